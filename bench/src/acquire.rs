@@ -121,7 +121,7 @@ impl Workload {
 
 /// The servers under load.
 struct Servers {
-    arbiter: Part,
+    global_cache: Part,
     echo: Part,
     redis: Option<Part>,
 }
@@ -143,7 +143,8 @@ pub async fn run(options: &Options) -> Result<()> {
             continue;
         }
         let part = |name| process::start(process::ourselves(&["bench-part", name], pinned)?);
-        let mut servers = Servers { arbiter: part("arbiter")?, echo: part("node-echo")?, redis: None };
+        let mut servers =
+            Servers { global_cache: part("global-cache")?, echo: part("node-echo")?, redis: None };
         for workload in workloads {
             if options.baseline.is_some() && workload.redis.is_some() {
                 // Restart it each time: expiring the earlier locks would add work.
@@ -206,7 +207,7 @@ fn ours(workload: &Workload, servers: &Servers) -> Vec<String> {
         Some(shape) => &["acquire-load", shape],
         None => &["dirty-load"],
     };
-    part.iter().chain(&["--addr", &servers.arbiter.addr]).map(|arg| (*arg).to_owned()).collect()
+    part.iter().chain(&["--addr", &servers.global_cache.addr]).map(|arg| (*arg).to_owned()).collect()
 }
 
 fn echo(workload: &Workload, servers: &Servers) -> Vec<String> {
@@ -217,15 +218,15 @@ fn echo(workload: &Workload, servers: &Servers) -> Vec<String> {
 
 /// Measures the global cache's memory for one session that holds many records.
 fn memory(options: &Options) -> Result<()> {
-    let arbiter = process::start(process::ourselves(&["bench-part", "arbiter"], false)?)?;
-    let before = resident(arbiter.pid())?;
+    let global_cache = process::start(process::ourselves(&["bench-part", "global-cache"], false)?)?;
+    let before = resident(global_cache.pid())?;
     let (keys, window) = (options.keys, 4_096.min(options.keys.max(1)));
     let [total, window] = [keys, window].map(|number| number.to_string());
-    let mut args = vec!["bench-part", "acquire-load", "modify", "--addr", &arbiter.addr];
+    let mut args = vec!["bench-part", "acquire-load", "modify", "--addr", &global_cache.addr];
     args.extend(["--window", &window, "--total", &total, "--measure-ms", "600000"]);
     let load = process::start(process::ourselves(&args, false)?)?;
     let per_s: f64 = load.addr.parse().context("failed to parse the result of the load")?;
-    let after = resident(arbiter.pid())?;
+    let after = resident(global_cache.pid())?;
     let bytes = after.saturating_sub(before) as f64 / keys as f64;
     if options.json {
         println!(

@@ -64,7 +64,7 @@ impl Shape {
     }
 
     /// Returns the session and record of a request. Requests of one slot are a window apart.
-    fn place(self, request: u64, window: u64) -> (usize, u64) {
+    fn target(self, request: u64, window: u64) -> (usize, u64) {
         let (turn, slot) = (request / window, request % window);
         match self {
             Self::Modify | Self::Many => (0, request),
@@ -89,7 +89,7 @@ fn grants(name: &str) -> Result<Grants, String> {
 }
 
 /// Runs a global cache without a grace period until the process is killed.
-pub async fn serve_arbiter(listen: SocketAddr, one_of: Option<&ReplicaOptions>) -> Result<()> {
+pub async fn serve_global_cache(listen: SocketAddr, one_of: Option<&ReplicaOptions>) -> Result<()> {
     let mut config = global_cache::Config { listen, grace: Some(Time::secs(0)), ..Default::default() };
     let mut name = "global-cache-1";
     if let Some(ReplicaOptions { grants, member }) = one_of {
@@ -108,8 +108,8 @@ pub async fn serve_arbiter(listen: SocketAddr, one_of: Option<&ReplicaOptions>) 
 pub fn client(addr: &str, node: &str, clock: Clock) -> Result<Client> {
     let (cluster, node) = (NodeConfig::default().cluster, NodeId::new(node)?);
     let (security, epoch) = (Security::Insecure, Epoch(node::clock::unix_micros()));
-    let place = Addresses::Listed(addr.split(',').map(str::to_owned).collect());
-    Ok(Client::new(Env { cluster, node, epoch, security, clock, storages: Vec::new(), place }))
+    let target = Addresses::Listed(addr.split(',').map(str::to_owned).collect());
+    Ok(Client::new(Env { cluster, node, epoch, security, clock, storages: Vec::new(), place: target }))
 }
 
 /// Runs the plan on this thread's runtime.
@@ -197,7 +197,7 @@ impl Load {
     }
 
     fn ask(&self, state: &mut State, request: u64, now: Instant) {
-        let (session, number) = self.plan.shape.place(request, self.window());
+        let (session, number) = self.plan.shape.target(request, self.window());
         let key = key(state.first_key.wrapping_add(number));
         let key = Bytes::copy_from_slice(&key);
         state.sent[(request % self.window()) as usize] = now;
@@ -229,14 +229,14 @@ impl Load {
         }
     }
 
-    /// Sends the queued messages. The session in `heard` flushes by itself after its callback.
-    fn say(&self, state: &mut State, heard: Option<usize>) {
+    /// Sends the queued messages. The session in `replied` flushes by itself after its callback.
+    fn say(&self, state: &mut State, replied: Option<usize>) {
         for (session, client) in self.clients.get().into_iter().flatten().enumerate() {
             if state.said[session].is_empty() {
                 continue;
             }
             client.say(&mut state.said[session]);
-            if heard != Some(session) {
+            if replied != Some(session) {
                 client.send();
             }
         }
@@ -320,9 +320,9 @@ mod tests {
 
     #[test]
     fn two_sessions_take_turns_at_the_records_of_their_slots() {
-        let places = |shape: Shape| (0..6).map(|request| shape.place(request, 2)).collect::<Vec<_>>();
-        assert_eq!(places(Shape::Modify), [(0, 0), (0, 1), (0, 2), (0, 3), (0, 4), (0, 5)]);
-        assert_eq!(places(Shape::Share), [(0, 0), (0, 1), (1, 0), (1, 1), (0, 2), (0, 3)]);
-        assert_eq!(places(Shape::Pingpong), [(0, 0), (0, 1), (1, 0), (1, 1), (0, 0), (0, 1)]);
+        let targets = |shape: Shape| (0..6).map(|request| shape.target(request, 2)).collect::<Vec<_>>();
+        assert_eq!(targets(Shape::Modify), [(0, 0), (0, 1), (0, 2), (0, 3), (0, 4), (0, 5)]);
+        assert_eq!(targets(Shape::Share), [(0, 0), (0, 1), (1, 0), (1, 1), (0, 2), (0, 3)]);
+        assert_eq!(targets(Shape::Pingpong), [(0, 0), (0, 1), (1, 0), (1, 1), (0, 0), (0, 1)]);
     }
 }

@@ -60,8 +60,8 @@ pub async fn run(options: &Options) -> Result<()> {
     if options.count == 0 {
         bail!("--count 0 measures nothing");
     }
-    let directory = process::start(process::ourselves(&["bench-part", "directory"], false)?)?;
-    let linkd = ["bench-part", "linkd", "--directory", &directory.addr];
+    let service_manager = process::start(process::ourselves(&["bench-part", "service-manager"], false)?)?;
+    let linkd = ["bench-part", "linkd", "--service-manager", &service_manager.addr];
     let linkd = process::start(process::ourselves(&linkd, false)?)?;
     // Warm up, to exclude one-time allocations.
     drop(hold(&linkd, 0, 200)?);

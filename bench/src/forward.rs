@@ -134,9 +134,9 @@ fn linkstead(tls: bool, pinned: bool) -> Result<Subject> {
         }
         process::start(process::ourselves(&args, pinned)?)
     };
-    let directory = start(&["directory"])?;
-    let linkd = start(&["linkd", "--directory", &directory.addr])?;
-    let provider = start(&["provider", "--directory", &directory.addr])?;
+    let service_manager = start(&["service-manager"])?;
+    let linkd = start(&["linkd", "--service-manager", &service_manager.addr])?;
+    let provider = start(&["provider", "--service-manager", &service_manager.addr])?;
     let around = if tls { "TLS 1.3 for players, mTLS between nodes" } else { "in clear" };
     Ok(Subject {
         name: "linkstead",
@@ -146,7 +146,7 @@ fn linkstead(tls: bool, pinned: bool) -> Result<Subject> {
         limits: format!("{around}, {}", limits::of_both()),
         ca: folder.map(|folder| format!("{folder}/ca.pem")),
         _certs: certs,
-        _parts: vec![provider, linkd, directory],
+        _parts: vec![provider, linkd, service_manager],
         _haproxy: None,
     })
 }

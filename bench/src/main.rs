@@ -9,8 +9,6 @@ mod cold;
 mod cold_load;
 mod connections;
 mod control;
-mod directory;
-mod directory_load;
 mod dirty_load;
 mod echo;
 mod flush;
@@ -37,6 +35,8 @@ mod report;
 mod restart;
 mod rounds;
 mod runtime;
+mod service_manager;
+mod service_manager_load;
 mod sessions;
 mod tally;
 mod test_cluster;
@@ -67,7 +67,7 @@ enum Bench {
     Connections(connections::Options),
     /// Measure the service manager's registration rate, and its notification latency with a thousand
     /// subscribers.
-    Directory(directory::Options),
+    Directory(service_manager::Options),
     /// Measure the throughput of transactions on cached records.
     Txn(txn::Options),
     /// Measure the throughput of acquires from a global cache in another process.
@@ -168,7 +168,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
     match bench {
         Bench::Forward(options) => block_on(forward::run(&options)),
         Bench::Connections(options) => block_on(connections::run(&options)),
-        Bench::Directory(options) => block_on(directory::run(&options)),
+        Bench::Directory(options) => block_on(service_manager::run(&options)),
         Bench::Txn(options) => txn::run(&options),
         Bench::Acquire(options) => block_on(acquire::run(&options)),
         Bench::Redirect(options) => block_on(redirect::run(&options)),

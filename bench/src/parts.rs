@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::limits::{self, ANY};
 use super::{
-    acquire_load, call_echo, cold_load, directory_load, dirty_load, echo, flush_load, hold, load, nats,
-    node_echo, process, raft, rank_load, redirect_load, redis, txn_load,
+    acquire_load, call_echo, cold_load, dirty_load, echo, flush_load, hold, load, nats, node_echo, process,
+    raft, rank_load, redirect_load, redis, service_manager_load, txn_load,
 };
 use raft::group::Member;
 
@@ -31,14 +31,14 @@ pub enum Part {
     /// Idle logged-in connections.
     Hold(hold::Plan),
     /// A service manager.
-    Directory(Directory),
+    ServiceManager(ServiceManager),
     /// The load on a service manager; prints its result as JSON.
-    DirectoryLoad(directory_load::Plan),
+    ServiceManagerLoad(service_manager_load::Plan),
     /// Transactions; prints its result as JSON.
     TxnLoad(txn_load::Plan),
     /// A global cache.
-    Arbiter,
-    ArbiterOf(acquire_load::ReplicaOptions),
+    GlobalCache,
+    GlobalCacheMember(acquire_load::ReplicaOptions),
     /// One of three members that keep keys and values, and the load on them.
     RaftMember(Member),
     RaftLoad(raft::member::Plan),
@@ -70,14 +70,14 @@ pub enum Part {
     /// A linkd.
     Linkd {
         #[arg(long)]
-        directory: String,
+        service_manager: String,
         #[command(flatten)]
         proof: TlsOptions,
     },
     /// A provider with the echo module.
     Provider {
         #[arg(long)]
-        directory: String,
+        service_manager: String,
         #[command(flatten)]
         proof: TlsOptions,
     },
@@ -85,7 +85,7 @@ pub enum Part {
 
 /// The options of a service manager.
 #[derive(Debug, clap::Args)]
-pub struct Directory {
+pub struct ServiceManager {
     #[command(flatten)]
     proof: TlsOptions,
     #[arg(long, default_value = "memory", value_parser = store_kind)]
@@ -152,7 +152,7 @@ pub fn run(part: Part) -> anyhow::Result<()> {
     node::descriptors::raise();
     // The service manager is multi-threaded, as in production. Transactions run on their own threads.
     let runtime = match part {
-        Part::Directory(_) | Part::TxnLoad(_) | Part::RankLoad(_) => {
+        Part::ServiceManager(_) | Part::TxnLoad(_) | Part::RankLoad(_) => {
             tokio::runtime::Builder::new_multi_thread().enable_all().build()?
         }
         // A game's tasks run on a pool: here of one thread.
@@ -169,18 +169,22 @@ pub fn run(part: Part) -> anyhow::Result<()> {
         Ok::<_, anyhow::Error>(match part {
             Part::Echo => return serves(echo::serve(ANY).await),
             Part::Hold(plan) => return serves(hold::run(&plan).await),
-            Part::Directory(options) => return serves(directory(options).await),
-            Part::Arbiter => return serves(acquire_load::serve_arbiter(ANY, None).await),
-            Part::ArbiterOf(one) => return serves(acquire_load::serve_arbiter(ANY, Some(&one)).await),
+            Part::ServiceManager(options) => return serves(service_manager(options).await),
+            Part::GlobalCache => return serves(acquire_load::serve_global_cache(ANY, None).await),
+            Part::GlobalCacheMember(one) => {
+                return serves(acquire_load::serve_global_cache(ANY, Some(&one)).await);
+            }
             Part::RaftMember(member) => return serves(raft::member::serve(&member).await),
             Part::RaftLoad(plan) => json!(raft::member::run(&plan).await?),
             Part::EtcdLoad(plan) => json!(raft::etcd::run(&plan).await?),
             Part::NodeEcho => return serves(node_echo::serve(ANY).await),
-            Part::Linkd { directory, proof } => return serves(linkd(&directory, &proof).await),
-            Part::Provider { directory, proof } => return serves(provider(&directory, &proof).await),
+            Part::Linkd { service_manager, proof } => return serves(linkd(&service_manager, &proof).await),
+            Part::Provider { service_manager, proof } => {
+                return serves(provider(&service_manager, &proof).await);
+            }
             Part::Overloaded(plan) => return serves(super::overload::game::serve(plan).await),
             Part::Load(plan) => json!(load::run(&plan).await?),
-            Part::DirectoryLoad(plan) => json!(directory_load::run(&plan).await?),
+            Part::ServiceManagerLoad(plan) => json!(service_manager_load::run(&plan).await?),
             Part::AcquireLoad(plan) => json!(acquire_load::run(&plan).await?),
             Part::DirtyLoad(plan) => json!(dirty_load::run(&plan).await?),
             Part::RankLoad(plan) => json!(rank_load::run(&plan).await?),
@@ -188,7 +192,7 @@ pub fn run(part: Part) -> anyhow::Result<()> {
             Part::RedisLoad(plan) => json!(redis::run(&plan).await?),
             Part::CallEcho => serves(call_echo::serve(ANY).await)?,
             Part::CallEchoLoad(plan) => json!(call_echo::run(&plan).await?),
-            Part::Callee(place) => serves(redirect_load::serve(&place).await)?,
+            Part::Callee(options) => serves(redirect_load::serve(&options).await)?,
             Part::CallLoad(plan) => json!(redirect_load::run(&plan).await?),
             Part::NatsLoad(plan) => json!(nats::run(&plan).await?),
             Part::NatsEcho(plan) => serves(nats::serve(&plan.addr).await)?,
@@ -208,8 +212,8 @@ fn serves(ended: anyhow::Result<()>) -> anyhow::Result<Value> {
     ended.map(|()| Value::Null)
 }
 
-async fn directory(options: Directory) -> anyhow::Result<()> {
-    let Directory { proof, store, data_dir, ttl_seconds } = options;
+async fn service_manager(options: ServiceManager) -> anyhow::Result<()> {
+    let ServiceManager { proof, store, data_dir, ttl_seconds } = options;
     let listener = Tcp::listen(ANY)?;
     process::print_ready(&listener.local_addr()?.to_string());
     let mut parts = service_manager::server::Parts::new(&NodeConfig::default(), None, None)?;
@@ -225,21 +229,21 @@ async fn directory(options: Directory) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn join(directory: &str, role: Role, security: Security) -> anyhow::Result<(NodeId, node::Directory)> {
+fn join(service_manager: &str, role: Role, security: Security) -> anyhow::Result<(NodeId, node::Directory)> {
     let node = NodeId::new(id(role))?;
-    let joined = join_as(directory, role, &node, security);
+    let joined = join_as(service_manager, role, &node, security);
     Ok((node, joined))
 }
 
 /// Joins the service manager as `node`.
-pub fn join_as(directory: &str, role: Role, node: &NodeId, security: Security) -> node::Directory {
-    let config = NodeConfig { directory: vec![directory.to_string()], ..NodeConfig::default() };
+pub fn join_as(service_manager: &str, role: Role, node: &NodeId, security: Security) -> node::Directory {
+    let config = NodeConfig { directory: vec![service_manager.to_string()], ..NodeConfig::default() };
     cli::join(&config, node, role, String::new(), security, CancellationToken::new())
 }
 
-async fn linkd(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
+async fn linkd(service_manager: &str, proof: &TlsOptions) -> anyhow::Result<()> {
     let security = proof.security(Role::Linkd)?;
-    let (node, directory) = join(directory, Role::Linkd, security.clone())?;
+    let (node, service_manager) = join(service_manager, Role::Linkd, security.clone())?;
     let config = limits::linkd();
     let files = |end: &str| {
         proof.certs.as_ref().map(|folder| folder.join(format!("{node}.{end}"))).unwrap_or_default()
@@ -249,16 +253,16 @@ async fn linkd(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
         linkd::config::Tls { cert: files("pem"), key: files("key"), ..Default::default() }.load()?;
     let tls = players.map(|players| players.tls);
     let cluster = NodeConfig::default().cluster;
-    let env = linkd::Env { security, tls, ..linkd::Env::insecure(&cluster, node, directory) };
+    let env = linkd::Env { security, tls, ..linkd::Env::insecure(&cluster, node, service_manager) };
     let linkd = linkd::start(&config, env).await?;
     process::print_ready(&linkd.client_addr.to_string());
     std::future::pending().await
 }
 
-async fn provider(directory: &str, proof: &TlsOptions) -> anyhow::Result<()> {
+async fn provider(service_manager: &str, proof: &TlsOptions) -> anyhow::Result<()> {
     let security = proof.security(Role::Provider)?;
-    let (node, directory) = join(directory, Role::Provider, security.clone())?;
-    let mut env = Env::new(&NodeConfig::default().cluster, node, Linkds::Directory(directory));
+    let (node, service_manager) = join(service_manager, Role::Provider, security.clone())?;
+    let mut env = Env::new(&NodeConfig::default().cluster, node, Linkds::Directory(service_manager));
     env.security = security;
     let running = linkstead::provider("echo")
         .module(|_| Ok(Echo))

@@ -87,10 +87,10 @@ fn waits(workload: &str, rounds: &[RunResult], as_json: bool) {
 
 /// Runs one round with a fresh global cache and load process.
 fn load(options: &Options, workload: &str, groups: u32, apart: bool) -> Result<RunResult> {
-    let arbiter = process::start(process::ourselves(&["bench-part", "arbiter"], false)?)?;
+    let global_cache = process::start(process::ourselves(&["bench-part", "global-cache"], false)?)?;
     let measure_ms = rounds::measure_ms(options.seconds);
     let (groups, window, measure_ms) = (groups.to_string(), TASKS.to_string(), measure_ms.to_string());
-    let args = ["bench-part", "rank-load", "--addr", &arbiter.addr, "--groups", &groups];
+    let args = ["bench-part", "rank-load", "--addr", &global_cache.addr, "--groups", &groups];
     let pace = ["--window", &window, "--measure-ms", &measure_ms];
     let apart: &[&str] = if apart { &["--apart"] } else { &[] };
     process::measured(process::ourselves(&[&args[..], &pace, apart].concat(), false)?, workload)

@@ -81,7 +81,7 @@ impl Workload {
 /// The callee and its service manager, dropped in that order.
 struct Pair {
     _callee: Part,
-    directory: Part,
+    service_manager: Part,
     certs: Option<tempfile::TempDir>,
 }
 
@@ -90,16 +90,17 @@ impl Pair {
         let certs = if tls { Some(parts::certificates()?) } else { None };
         let folder = certs.as_ref().map(|folder| folder.path().display().to_string());
         let proof: Vec<&str> = folder.iter().flat_map(|folder| ["--certs", folder]).collect();
-        let args = [&["bench-part", "directory"][..], &proof].concat();
-        let directory = process::start(process::ourselves(&args, pinned)?)?;
-        let args = [&["bench-part", "callee", "--directory", &directory.addr][..], &proof].concat();
+        let args = [&["bench-part", "service-manager"][..], &proof].concat();
+        let service_manager = process::start(process::ourselves(&args, pinned)?)?;
+        let args =
+            [&["bench-part", "callee", "--service-manager", &service_manager.addr][..], &proof].concat();
         let callee = process::start(process::ourselves(&args, pinned)?)?;
-        Ok(Self { _callee: callee, directory, certs })
+        Ok(Self { _callee: callee, service_manager, certs })
     }
 
     /// The load's arguments.
     fn load(&self, shape: &str) -> Vec<String> {
-        let mut args = vec!["call-load", shape, "--directory", &self.directory.addr];
+        let mut args = vec!["call-load", shape, "--service-manager", &self.service_manager.addr];
         let folder = self.certs.as_ref().map(|folder| folder.path().display().to_string());
         args.extend(folder.iter().flat_map(|folder| ["--certs", folder]));
         args.into_iter().map(str::to_owned).collect()

@@ -27,7 +27,7 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 #[derive(Debug, Clone, Args)]
 pub struct JoinOptions {
     #[arg(long)]
-    pub directory: String,
+    pub service_manager: String,
     #[command(flatten)]
     pub proof: TlsOptions,
 }
@@ -38,7 +38,7 @@ pub struct Plan {
     #[arg(value_enum)]
     pub shape: Shape,
     #[command(flatten)]
-    pub place: JoinOptions,
+    pub join: JoinOptions,
     #[command(flatten)]
     pub pace: Pace,
 }
@@ -82,28 +82,29 @@ struct Caller;
 impl Caller {}
 
 /// The provider that serves, until its process is killed.
-pub async fn serve(place: &JoinOptions) -> Result<()> {
+pub async fn serve(join: &JoinOptions) -> Result<()> {
     let game = linkstead::provider("callee").module(|setup| Ok(Callee { server: setup.server_id() }));
-    let (_running, _) = start(place, "game-1", SERVER, game).await?;
+    let (_running, _) = start(join, "game-1", SERVER, game).await?;
     process::print_ready("");
     std::future::pending().await
 }
 
 async fn start(
-    place: &JoinOptions,
+    join: &JoinOptions,
     name: &str,
     server_id: u32,
     game: linkstead::Builder,
 ) -> Result<(Running, Directory)> {
-    let security = place.proof.security_of(Role::Provider, name)?;
+    let security = join.proof.security_of(Role::Provider, name)?;
     let node = NodeId::new(name)?;
-    let directory = super::parts::join_as(&place.directory, Role::Provider, &node, security.clone());
+    let service_manager =
+        super::parts::join_as(&join.service_manager, Role::Provider, &node, security.clone());
     let cluster = node::config::NodeConfig::default().cluster;
-    let env = Env { security, ..Env::new(&cluster, node, Linkds::Directory(directory.clone())) };
+    let env = Env { security, ..Env::new(&cluster, node, Linkds::Directory(service_manager.clone())) };
     let mesh = MeshConfig { listen: Some(ANY), ..MeshConfig::default() };
     let config = linkstead::Config { server_id, mesh, ..limits::provider() };
     let running = game.start(config, env, CancellationToken::new()).await.context("a provider")?;
-    Ok((running, directory))
+    Ok((running, service_manager))
 }
 
 /// Runs the plan on this process's runtime.
@@ -113,7 +114,7 @@ pub async fn run(plan: &Plan) -> Result<Measured> {
         let _ = give.send(setup.redirect::<Callee>());
         Ok(Caller)
     });
-    let (running, _directory) = start(&plan.place, "game-2", SERVER + 1, game).await?;
+    let (running, _service_manager) = start(&plan.join, "game-2", SERVER + 1, game).await?;
     let calls = given.recv()?;
     let check = async || {
         let is_online = running.nodes().list().iter().any(|node| node.state == NodeState::Online);

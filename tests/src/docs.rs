@@ -68,8 +68,8 @@ pub fn blocks(page: &str, text: &str) -> Result<Vec<Block>> {
         } else if bare.starts_with("```") {
             let fence: String = bare.chars().take_while(|&c| c == '`').collect();
             let info = bare[fence.len()..].trim();
-            let place = || format!("{page}:{}", index + 1);
-            let kind = kind(info).with_context(place)?;
+            let location = || format!("{page}:{}", index + 1);
+            let kind = kind(info).with_context(location)?;
             let (page, line) = (page.to_owned(), index + 2);
             open = Some((fence, kind.map(|kind| Block { page, line, kind, script: String::new() })));
         }

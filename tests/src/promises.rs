@@ -71,17 +71,17 @@ impl Book {
             if line.trim().is_empty() || line.starts_with('#') {
                 continue;
             }
-            let place = || format!("promises.txt:{}", index + 1);
-            let (head, text) = line.split_once(" — ").with_context(|| format!("{}: no ` — `", place()))?;
+            let location = || format!("promises.txt:{}", index + 1);
+            let (head, text) = line.split_once(" — ").with_context(|| format!("{}: no ` — `", location()))?;
             let words: Vec<&str> = head.split_whitespace().collect();
             match words[..] {
                 ["range", letter, count] => {
-                    let count = count.parse().with_context(place)?;
+                    let count = count.parse().with_context(location)?;
                     book.ranges.push((letter.to_owned(), count, text.to_owned()));
                 }
                 [id, class, kinds] => {
                     if book.knows(id) {
-                        bail!("{}: `{id}` is listed twice", place());
+                        bail!("{}: `{id}` is listed twice", location());
                     }
                     book.promises.push(Promise {
                         id: id.to_owned(),
@@ -90,7 +90,7 @@ impl Book {
                         text: text.to_owned(),
                     });
                 }
-                _ => bail!("{}: expected `ID class kinds — text`", place()),
+                _ => bail!("{}: expected `ID class kinds — text`", location()),
             }
         }
         Ok(book)

@@ -37,7 +37,7 @@ pub fn listen(call: impl Fn(&[&str]) -> Result<Call, String> + Send + 'static) -
             let words: Vec<&str> = line.split_whitespace().collect();
             let Some((number, words)) = words.split_first() else { continue };
             match call(words) {
-                Ok(call) => drop(runtime.spawn(told(number.to_string(), call))),
+                Ok(call) => drop(runtime.spawn(print_outcome(number.to_string(), call))),
                 Err(why) => say(&format!("{number} not_a_call 0 {why}")),
             }
         }
@@ -55,7 +55,7 @@ pub fn word<T: std::str::FromStr>(words: &[&str], at: usize) -> Result<T, String
     word.parse().map_err(|_| format!("failed to parse {word:?}"))
 }
 
-async fn told(number: String, call: Call) {
+async fn print_outcome(number: String, call: Call) {
     let begun = Instant::now();
     let ended = call.await;
     let ms = begun.elapsed().as_millis();

@@ -47,7 +47,7 @@ struct Provider {
 #[derive(Debug, Clone)]
 struct State {
     /// The global cache's inputs. Its core is rebuilt from them at each step.
-    told: Vec<Event>,
+    history: Vec<Event>,
     image: String,
     providers: Vec<Provider>,
     /// The version of each record in the storage, and the last that was committed and not lost.
@@ -118,16 +118,16 @@ fn who(node: &NodeId) -> usize {
 }
 
 impl State {
-    fn arbiter(&mut self, event: Event) {
+    fn global_cache(&mut self, event: Event) {
         let settings = Settings { grace: Span::ZERO, ..Settings::new(Epoch(1)) };
         let mut core = Arbiter::new(settings, Mono::ZERO);
-        for before in &self.told {
+        for before in &self.history {
             core.step(Mono::ZERO, before.clone(), &mut Vec::new());
         }
         let mut actions = Vec::new();
         core.step(Mono::ZERO, event.clone(), &mut actions);
         core.check();
-        self.told.push(event);
+        self.history.push(event);
         self.image = core.image();
         for action in actions {
             let to = match &action {
@@ -149,7 +149,7 @@ impl State {
     fn login(&mut self, who: usize) {
         let epoch = self.providers[who].epoch;
         let conn = Generation(epoch * 10 + who as u64);
-        self.arbiter(Event::Login { conn, node: node(who), epoch: Epoch(epoch), storages: Vec::new() });
+        self.global_cache(Event::Login { conn, node: node(who), epoch: Epoch(epoch), storages: Vec::new() });
     }
 
     fn permit(&mut self, who: usize, key: usize, event: permit::Event) {
@@ -282,7 +282,7 @@ impl Model for World {
             down: VecDeque::new(),
         };
         let mut state = State {
-            told: Vec::new(),
+            history: Vec::new(),
             image: String::new(),
             providers: vec![provider; self.providers],
             stored: vec![1; self.keys],
@@ -339,7 +339,7 @@ impl Model for World {
             }
             Step::Up(who) => {
                 let event = state.providers[who].up.pop_front()?;
-                state.arbiter(event);
+                state.global_cache(event);
             }
             Step::Down(who) => state.down(who),
             Step::Load { who, key } => state.load(who, key),

@@ -152,7 +152,7 @@ fn records_hold_while_providers_call_each_other() {
 
 /// Holds: Z-39, Z-41, C-05, C-06, C-16, C-30, C-32, C-35, D105.
 #[test]
-fn records_hold_while_providers_that_call_are_cut_off() {
+fn records_hold_while_calling_providers_are_isolated() {
     let tally = hold(Setting::CallsApart);
     assert!(tally.called > 200 && tally.in_doubt > 0 && tally.ignored > 0, "{tally:?}");
 }

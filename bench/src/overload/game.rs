@@ -154,8 +154,8 @@ impl Over for SlowReads {
 /// Serves until the process is killed.
 pub async fn serve(Plan { service_manager, threshold_ms, rounds }: Plan) -> anyhow::Result<()> {
     let node = NodeId::new("game-1")?;
-    let directory = parts::join_as(&service_manager, Role::Provider, &node, Security::Insecure);
-    let mut env = Env::new(&NodeConfig::default().cluster, node, Linkds::Directory(directory));
+    let service_manager = parts::join_as(&service_manager, Role::Provider, &node, Security::Insecure);
+    let mut env = Env::new(&NodeConfig::default().cluster, node, Linkds::Directory(service_manager));
     let storage = backend::open(LocalKind::Memory, Path::new(""))?;
     env.storage = Some(Arc::new(SlowReads { storage, connections: Semaphore::new(CONNECTIONS) }));
     let (threshold, overload) = (Time::millis(threshold_ms), Time::millis(threshold_ms * 2));

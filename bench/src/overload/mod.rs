@@ -103,8 +103,8 @@ async fn measure(options: &Options) -> Result<()> {
 /// Starts a service manager, a linkd and a provider, each in its own process. Returns the linkd's address.
 fn cluster(threshold_ms: u64, rounds: u64) -> Result<(String, [Part; 3])> {
     let start = |part: &[&str]| process::start(process::ourselves(&[&["bench-part"], part].concat(), false)?);
-    let manager = start(&["directory"])?;
-    let linkd = start(&["linkd", "--directory", &manager.addr])?;
+    let manager = start(&["service-manager"])?;
+    let linkd = start(&["linkd", "--service-manager", &manager.addr])?;
     let (threshold_ms, rounds) = (threshold_ms.to_string(), rounds.to_string());
     let provider = start(&["overloaded", &manager.addr, &threshold_ms, &rounds])?;
     Ok((linkd.addr.clone(), [provider, linkd, manager]))

@@ -44,15 +44,15 @@ pub struct ThreeNodes {
 impl ThreeNodes {
     pub async fn start(pinned: bool) -> Result<Self> {
         let dir = tempfile::tempdir().context("failed to create a directory for etcd")?;
-        let mut places = Vec::new();
+        let mut addresses = Vec::new();
         for number in 1..=3 {
-            places.push((format!("n{number}"), process::free_port()?, process::free_port()?));
+            addresses.push((format!("n{number}"), process::free_port()?, process::free_port()?));
         }
         let url = |port: u16| format!("http://127.0.0.1:{port}");
         let cluster: Vec<String> =
-            places.iter().map(|(name, peer, _)| format!("{name}={}", url(*peer))).collect();
+            addresses.iter().map(|(name, peer, _)| format!("{name}={}", url(*peer))).collect();
         let mut starting = Vec::new();
-        for (name, peer, client) in &places {
+        for (name, peer, client) in &addresses {
             let mut command = Command::new(if pinned { "taskset" } else { "etcd" });
             if pinned {
                 command.args(["-c", "0", "etcd"]);

@@ -18,7 +18,7 @@ use super::super::acquire_load::client;
 use super::super::records::{Purse, Storage, change};
 use super::super::report::{self, Target};
 use super::recovery;
-use super::services::{ARBITER, DIRECTORY, FURTHER, Group, WAIT_MAX};
+use super::services::{FURTHER, GLOBAL_CACHE, Group, SERVICE_MANAGER, WAIT_MAX};
 
 const BENCH: &str = "failover";
 /// Tasks of the background load. Each waits `PACE` between requests.
@@ -52,30 +52,30 @@ pub struct Options {
 struct Provider {
     db: Db,
     purses: Table<u64, Purse>,
-    directory: node::Directory,
+    service_manager: node::Directory,
     next: AtomicU64,
     /// The longest acquire latency.
     longest_us: AtomicU64,
 }
 
 impl Provider {
-    async fn join(directories: &[String], arbiters: &[String]) -> Result<Self> {
+    async fn join(service_managers: &[String], global_caches: &[String]) -> Result<Self> {
         let node = base::NodeId::new("game-1")?;
-        let config = node::config::NodeConfig { directory: directories.to_vec(), ..Default::default() };
+        let config = node::config::NodeConfig { directory: service_managers.to_vec(), ..Default::default() };
         let (role, cancel) = (net::hello::Role::Provider, tokio_util::sync::CancellationToken::new());
         let security = net::Security::Insecure;
-        let directory = cli::join(&config, &node, role, String::new(), security, cancel);
-        directory.epoch().await?;
+        let service_manager = cli::join(&config, &node, role, String::new(), security, cancel);
+        service_manager.epoch().await?;
         let (backend, _) = Storage::Memory.here()?;
         let clock = Clock::start();
-        let client = client(&arbiters.join(","), node.as_str(), clock)?;
-        let client = Arc::new(client.with_groups(tables::arbiter::client::groups(&directory)));
+        let client = client(&global_caches.join(","), node.as_str(), clock)?;
+        let client = Arc::new(client.with_groups(tables::arbiter::client::groups(&service_manager)));
         let settings = Settings { cache_bytes_max: CACHE_BYTES, ..Settings::new(node) };
         let opening = Db::with(settings, backend, client.clone(), clock)?;
         client.start(opening.listener())?;
         let db = opening.done();
         let purses = db.table()?;
-        Ok(Self { db, purses, directory, next: AtomicU64::new(1), longest_us: AtomicU64::new(0) })
+        Ok(Self { db, purses, service_manager, next: AtomicU64::new(1), longest_us: AtomicU64::new(0) })
     }
 
     fn fresh(&self) -> u64 {
@@ -93,7 +93,7 @@ impl Provider {
     async fn claim(&self) -> bool {
         let key = format!("ticket/{}", self.fresh());
         let claim = Claim { key, value: vec![1], ttl: Duration::from_secs(30), outlives_node: true };
-        self.directory.claim(claim, WAIT_MAX).await.is_ok()
+        self.service_manager.claim(claim, WAIT_MAX).await.is_ok()
     }
 }
 
@@ -115,9 +115,9 @@ impl Asked {
 
 /// Measures and prints; fails when something could not be measured.
 pub async fn run(options: &Options) -> Result<()> {
-    let mut directories = Group::start(&DIRECTORY, &[]).await?;
+    let mut service_managers = Group::start(&SERVICE_MANAGER, &[]).await?;
     if let Some(workload @ ("outage" | "crash")) = options.workload.as_deref() {
-        for (name, seconds) in recovery::run(workload, options.rounds, &directories.addrs).await? {
+        for (name, seconds) in recovery::run(workload, options.rounds, &service_managers.addrs).await? {
             let measured = print_rounds(name, seconds, None, options.json).1;
             if name != recovery::CRASH_BASELINE {
                 let target = Target { figure: "worst_s", least: false, measured, target: RECOVERY_MAX_S };
@@ -126,13 +126,13 @@ pub async fn run(options: &Options) -> Result<()> {
         }
         return Ok(());
     }
-    let mut arbiters = Group::start(&ARBITER, &directories.addrs).await?;
-    let provider = Arc::new(Provider::join(&directories.addrs, &arbiters.addrs).await?);
+    let mut global_caches = Group::start(&GLOBAL_CACHE, &service_managers.addrs).await?;
+    let provider = Arc::new(Provider::join(&service_managers.addrs, &global_caches.addrs).await?);
     // No record is granted until the initial grace period ends.
     let granted = async { while !provider.grant().await {} };
     tokio::time::timeout(WAIT_MAX, granted).await.context("the first record was not granted")?;
     for (workload, asked, group) in
-        [("grants", Asked::Grants, &mut arbiters), ("claims", Asked::Claims, &mut directories)]
+        [("grants", Asked::Grants, &mut global_caches), ("claims", Asked::Claims, &mut service_managers)]
     {
         if options.workload.as_ref().is_some_and(|wanted| wanted != workload) {
             continue;
@@ -146,7 +146,7 @@ pub async fn run(options: &Options) -> Result<()> {
         say(workload, seconds, provider.db.status().losses, options.json);
     }
     if options.workload.as_ref().is_none_or(|wanted| wanted == "moves") {
-        moves(options, &directories, &arbiters, &provider).await?;
+        moves(options, &service_managers, &global_caches, &provider).await?;
     }
     Ok(())
 }
@@ -170,15 +170,15 @@ fn load(provider: &Arc<Provider>, asked: Asked) -> JoinSet<()> {
 /// latency.
 async fn moves(
     options: &Options,
-    directories: &Group,
-    arbiters: &Group,
+    service_managers: &Group,
+    global_caches: &Group,
     provider: &Arc<Provider>,
 ) -> Result<()> {
-    let further = Group::start(&FURTHER, &directories.addrs).await?;
+    let further = Group::start(&FURTHER, &service_managers.addrs).await?;
     let mut load = load(provider, Asked::Grants);
     let mut seconds = Vec::new();
     for round in 0..options.rounds {
-        let (from, to) = if round % 2 == 0 { (arbiters, "b") } else { (&further, "arbiter") };
+        let (from, to) = if round % 2 == 0 { (global_caches, "b") } else { (&further, "arbiter") };
         let leader = from.leader().await?;
         provider.longest_us.store(0, Ordering::Relaxed);
         let mut operator = Client::connect(&from.nodes[leader].ops).await?;

@@ -17,9 +17,9 @@ const REPLICATED_LEAST: f64 = 0.6;
 const RECLAIM_LEAST: f64 = 0.9;
 
 pub fn run(seconds: f64, json: bool) -> Result<()> {
-    let memory = process::start(process::ourselves(&["bench-part", "arbiter"], false)?)?;
-    let replicated = ThreeNodes::start(&["arbiter-of", "--grants", "replicated"], false)?;
-    let reclaim = ThreeNodes::start(&["arbiter-of", "--grants", "reclaim"], false)?;
+    let memory = process::start(process::ourselves(&["bench-part", "global-cache"], false)?)?;
+    let replicated = ThreeNodes::start(&["global-cache-member", "--grants", "replicated"], false)?;
+    let reclaim = ThreeNodes::start(&["global-cache-member", "--grants", "reclaim"], false)?;
     let commands = ThreeNodes::start(&["raft-member"], false)?;
     let load = |part: &[&str], addrs: String| {
         let owned = part.iter().map(|arg| (*arg).to_owned());
@@ -30,7 +30,7 @@ pub fn run(seconds: f64, json: bool) -> Result<()> {
         ("replicated", load(&acquire, replicated.addrs())),
         ("commands", load(&["raft-load"], commands.addrs())),
         ("reclaim", load(&acquire, reclaim.addrs())),
-        ("memory", load(&acquire, memory.addr.clone())),
+        ("memory", load(&acquire, memory.addr)),
     ];
     let shape = LoadShape { workload: WORKLOAD, window: WINDOW, pinned: false, seconds };
     let medians = rounds::medians(&shape, &subjects)?;

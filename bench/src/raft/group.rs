@@ -36,19 +36,19 @@ impl Member {
 
     /// Three of them, below one folder.
     pub fn three(dir: &std::path::Path) -> Result<Vec<Self>> {
-        let mut places = Vec::new();
+        let mut addresses = Vec::new();
         for number in 1..=MEMBERS {
-            places.push((format!("member-{number}"), process::free_port()?));
+            addresses.push((format!("member-{number}"), process::free_port()?));
         }
         let members: Vec<String> =
-            places.iter().map(|(node, port)| format!("{node}=127.0.0.1:{port}")).collect();
+            addresses.iter().map(|(node, port)| format!("{node}=127.0.0.1:{port}")).collect();
         let member = |(node, port): (String, u16)| Self {
             raft_listen: ([127, 0, 0, 1], port).into(),
             data_dir: dir.join(&node),
             members: members.clone(),
             node,
         };
-        Ok(places.into_iter().map(member).collect())
+        Ok(addresses.into_iter().map(member).collect())
     }
 
     fn args(&self) -> [String; 8] {

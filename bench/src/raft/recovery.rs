@@ -12,7 +12,7 @@ use tokio::task::LocalSet;
 
 use super::super::acquire_load::client;
 use super::super::records::{Purse, Storage, change};
-use super::services::{ARBITER, Group, LOW_LATENCY, WAIT_MAX};
+use super::services::{GLOBAL_CACHE, Group, LOW_LATENCY, WAIT_MAX};
 
 /// The row of `crash` with the default lease.
 pub const CRASH_BASELINE: &str = "crash-default";
@@ -47,15 +47,16 @@ impl Provider {
 pub async fn run(
     workload: &str,
     rounds: u32,
-    directories: &[String],
+    service_managers: &[String],
 ) -> Result<Vec<(&'static str, Vec<f64>)>> {
     let rows = match workload {
-        "outage" => vec![("outage", ARBITER)],
-        _ => vec![(CRASH_BASELINE, ARBITER), ("crash-low-latency", LOW_LATENCY)],
+        "outage" => vec![("outage", GLOBAL_CACHE)],
+        _ => vec![(CRASH_BASELINE, GLOBAL_CACHE), ("crash-low-latency", LOW_LATENCY)],
     };
     let mut results = Vec::new();
     for (name, role) in rows {
-        let (mut group, (backend, _)) = (Group::start(&role, directories).await?, Storage::Memory.here()?);
+        let (mut group, (backend, _)) =
+            (Group::start(&role, service_managers).await?, Storage::Memory.here()?);
         let measuring = async {
             let (provider, mut seconds) = (Provider::start("game-1", &group, &backend)?, Vec::new());
             provider.change(0).await?;

@@ -33,23 +33,23 @@ pub struct Role {
     profile: &'static str,
 }
 
-pub const DIRECTORY: Role = Role {
+pub const SERVICE_MANAGER: Role = Role {
     name: "directory",
     command: "service-manager",
     section: "service_manager",
     several: &["store=raft"],
     profile: "",
 };
-pub const ARBITER: Role = Role {
+pub const GLOBAL_CACHE: Role = Role {
     name: "arbiter",
     command: "global-cache",
     section: "global_cache",
     several: &["mode=raft"],
     profile: "",
 };
-pub const LOW_LATENCY: Role = Role { profile: "low-latency", ..ARBITER };
+pub const LOW_LATENCY: Role = Role { profile: "low-latency", ..GLOBAL_CACHE };
 /// A second global cache shard.
-pub const FURTHER: Role = Role { name: "b", several: &["mode=raft", "group=b"], ..ARBITER };
+pub const FURTHER: Role = Role { name: "b", several: &["mode=raft", "group=b"], ..GLOBAL_CACHE };
 
 pub struct Group {
     pub nodes: Vec<Node>,
@@ -59,7 +59,7 @@ pub struct Group {
 }
 
 impl Group {
-    pub async fn start(role: &Role, directories: &[String]) -> Result<Self> {
+    pub async fn start(role: &Role, service_managers: &[String]) -> Result<Self> {
         let dir = tempfile::tempdir().context("failed to create a directory for the members")?;
         let (mut nodes, mut addrs) = (Vec::new(), Vec::new());
         for member in Member::three(dir.path())? {
@@ -70,14 +70,14 @@ impl Group {
             };
             let name = format!("{}-{}", role.name, member.node);
             let members: Vec<String> =
-                member.members.iter().map(|place| format!("{}-{place}", role.name)).collect();
+                member.members.iter().map(|entry| format!("{}-{entry}", role.name)).collect();
             let mut sets = vec![
                 format!("node.id={name}"),
                 format!("node.ops={ops}"),
                 format!("node.profile={:?}", role.profile),
                 "node.insecure=true".to_owned(),
                 "node.log.level=error".to_owned(),
-                format!("node.directory=[{}]", quoted(directories)),
+                format!("node.directory=[{}]", quoted(service_managers)),
                 format!("{section}.listen={addr}"),
                 format!("{section}.raft.listen={}", member.raft_listen),
                 format!("{section}.raft.data_dir={}", member.data_dir.display()),

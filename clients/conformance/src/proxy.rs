@@ -7,7 +7,6 @@ use anyhow::{Context, Result};
 use bytes::{Bytes, BytesMut};
 use linkstead::TypeId;
 use parking_lot::{Mutex, MutexGuard};
-use servers::Poll;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::broadcast;
 use tokio::task::{JoinHandle, JoinSet};
@@ -19,6 +18,7 @@ use wire::payload::{self, Head};
 use crate::PATIENCE;
 use crate::transport::{Connection, Transport};
 
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Injected faults that a connection may have pending.
 const FAULTS_MAX: usize = 64;
 
@@ -73,7 +73,7 @@ pub(crate) struct State {
 #[derive(Clone)]
 enum Fault {
     Inject(Bytes),
-    Cut,
+    Disconnect,
     Silence,
 }
 
@@ -116,8 +116,8 @@ impl Proxy {
     }
 
     /// Drops the open connections without a report.
-    pub fn cut(&self) {
-        let _ = self.faults.send(Fault::Cut);
+    pub fn disconnect(&self) {
+        let _ = self.faults.send(Fault::Disconnect);
     }
 
     /// Stops forwarding on the open connections without closing them, as a change of networks does.
@@ -144,9 +144,12 @@ impl Drop for Proxy {
 }
 
 async fn poll<T>(state: &Mutex<State>, find: impl Fn(&State) -> Option<T>) -> T {
-    // A fault lasts as long as the scenario needs it.
-    let poll = Poll::every_ms(5).within(Duration::MAX);
-    poll.until("the proxy's state changes", || std::future::ready(find(&state.lock()))).await
+    loop {
+        if let Some(found) = find(&state.lock()) {
+            return found;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 async fn forward(
@@ -165,7 +168,7 @@ async fn forward(
             biased;
             fault = faults.recv() => match fault? {
                 Fault::Inject(bytes) => client.send(&bytes).await?,
-                Fault::Cut => return Ok(()),
+                Fault::Disconnect => return Ok(()),
                 Fault::Silence => std::future::pending().await,
             },
             is_open = server.receive(&mut downstream) => if !is_open { return client.close().await },

@@ -147,7 +147,7 @@ async fn request_once_survives_a_lost_connection() -> testing::Result {
     proxy.set(Way::Deaf);
     let fault = async {
         eventually("it commits", async || Ok(commits.load(Ordering::SeqCst) == 2)).await?;
-        proxy.set(Way::Cut);
+        proxy.set(Way::Broken);
         proxy.set(Way::Open);
         testing::Result::<()>::Ok(())
     };

@@ -14,12 +14,11 @@
 //! | [`settings`] | configuration files and flags |
 //! | [`certificates`] | certificates, DER and PEM |
 //! | [`keys`] | stored record keys |
-//! | [`directory`] | messages between nodes and the service manager, including claims |
+//! | [`service_manager`] | messages between nodes and the service manager, including claims |
 
 mod beans;
 pub mod cache;
 pub mod certificates;
-pub mod directory;
 pub mod frames;
 pub mod keys;
 pub mod links;
@@ -27,6 +26,7 @@ pub mod meshes;
 pub mod pieces;
 pub mod proofs;
 pub mod redirect;
+pub mod service_manager;
 pub mod settings;
 pub mod streams;
 pub mod texts;
@@ -135,6 +135,6 @@ pub const TARGETS: &[Target] = &[
     target("config_flags", settings::flags).heap(1_024).free(1 << 20),
     target("certificate", certificates::der).heap(128),
     target("certificate_file", certificates::pem).heap(128),
-    target("to_directory", directory::to).heap(512),
-    target("from_directory", directory::from).heap(512),
+    target("to_directory", service_manager::to).heap(512),
+    target("from_directory", service_manager::from).heap(512),
 ];

@@ -15,12 +15,12 @@ pub const WHOLE: usize = usize::MAX;
 pub struct Pieces<'a> {
     rest: &'a [u8],
     piece: usize,
-    pub heard: Vec<u8>,
+    pub written: Vec<u8>,
 }
 
 impl<'a> Pieces<'a> {
     pub fn new(bytes: &'a [u8], piece: usize) -> Self {
-        Self { rest: bytes, piece, heard: Vec::new() }
+        Self { rest: bytes, piece, written: Vec::new() }
     }
 
     /// Returns the unread input.
@@ -42,7 +42,7 @@ impl AsyncRead for Pieces<'_> {
 
 impl AsyncWrite for Pieces<'_> {
     fn poll_write(self: Pin<&mut Self>, _: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.get_mut().heard.extend_from_slice(bytes);
+        self.get_mut().written.extend_from_slice(bytes);
         Poll::Ready(Ok(bytes.len()))
     }
 

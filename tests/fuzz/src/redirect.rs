@@ -10,8 +10,8 @@ pub fn head(input: &[u8]) {
     let out = written(&read);
     assert_eq!(out.len(), input.len(), "the re-encoded length differs");
     assert_eq!(decode(&out).as_ref(), Ok(&read));
-    for cut in 0..out.len() {
-        assert!(decode(&out[..cut]).is_err(), "{cut} bytes are taken for a head of {}", out.len());
+    for length in 0..out.len() {
+        assert!(decode(&out[..length]).is_err(), "{length} bytes are taken for a head of {}", out.len());
     }
 }
 

@@ -29,7 +29,7 @@ pub fn preface(bytes: &[u8]) {
             assert_eq!(bytes.len() - stream.unread().len(), node::HEADER_BYTES);
             let mut said = Pieces::new(&[], 1);
             block(preface::send(&mut said, worker)).expect("a Pieces can always be written to");
-            assert_eq!(block(preface::read(&mut Pieces::new(&said.heard, 1))).ok(), Some(worker));
+            assert_eq!(block(preface::read(&mut Pieces::new(&said.written, 1))).ok(), Some(worker));
         }
         (worker, stream.unread())
     });
@@ -48,7 +48,7 @@ pub fn hello(bytes: &[u8]) {
     same_in_pieces(bytes, |piece| {
         let mut stream = Pieces::new(bytes, piece);
         let peer = block(hello::accept(&mut stream, &Proof::Simulated, &ours, &[Role::Provider]));
-        let answer = match node::decode(&stream.heard, node::FRAME_BYTES_MAX) {
+        let answer = match node::decode(&stream.written, node::FRAME_BYTES_MAX) {
             Ok(node::Decoded::Frame(frame)) => Some(frame.meta.kind),
             _ => None,
         };
@@ -58,7 +58,7 @@ pub fn hello(bytes: &[u8]) {
                 assert_ne!(peer.epoch, Epoch(0));
             }
             Err(HelloError::Refused { .. }) => assert_eq!(answer, Some(Kind::GOODBYE)),
-            Err(_) => assert!(stream.heard.is_empty()),
+            Err(_) => assert!(stream.written.is_empty()),
         }
         (peer.map_err(|error| error.to_string()), answer, stream.unread())
     });
@@ -73,11 +73,11 @@ pub fn upgrade(bytes: &[u8]) {
     same_in_pieces(request, |piece| {
         let mut stream = Pieces::new(request, piece);
         let judged = block(ws::upgrade::upgrade(&mut stream, &only));
-        let status = stream.heard.get(..12).map(<[u8]>::to_vec);
+        let status = stream.written.get(..12).map(<[u8]>::to_vec);
         match &judged {
             Ok(()) => assert_eq!(status.as_deref(), Some(&b"HTTP/1.1 101"[..])),
             Err(ws::Refused::Io(_)) => assert_eq!(status, None),
-            Err(_) => assert!(stream.heard.starts_with(b"HTTP/1.1 4")),
+            Err(_) => assert!(stream.written.starts_with(b"HTTP/1.1 4")),
         }
         assert!(request.len() - stream.unread().len() <= HEAD_BYTES_MAX);
         (judged.map_err(|error| error.to_string()), status)

@@ -35,13 +35,13 @@ fn inputs(target: &Target) -> Vec<(String, Vec<u8>)> {
 
 /// Evenly spread over the input, so that short ones are tried whole.
 fn neighbours(input: &[u8], most: usize) -> impl Iterator<Item = Vec<u8>> {
-    let (bits, cuts) = (input.len() * 8, input.len());
+    let (bits, lengths) = (input.len() * 8, input.len());
     let flips = (0..bits).step_by((bits / most).max(1)).map(|bit| {
         let mut near = input.to_vec();
         near[bit / 8] ^= 1 << (bit % 8);
         near
     });
-    flips.chain((0..cuts).step_by((cuts / most).max(1)).map(|cut| input[..cut].to_vec()))
+    flips.chain((0..lengths).step_by((lengths / most).max(1)).map(|length| input[..length].to_vec()))
 }
 
 /// Prints the current input on a panic.

@@ -15,7 +15,7 @@ pub enum Way {
     /// Forwards everything.
     Open,
     /// Forwards nothing and breaks open connections.
-    Cut,
+    Broken,
     /// Forwards requests and drops responses.
     Deaf,
     /// Holds back all bytes and closes until the way changes, like a network that drops packets without a reset.
@@ -75,7 +75,7 @@ impl Proxy {
         // With the lock, no thread is between its check and its wait.
         drop(self.shared.open.lock());
         self.shared.way_changed.notify_all();
-        if way == Way::Cut {
+        if way == Way::Broken {
             self.break_all();
         }
     }
@@ -117,7 +117,7 @@ impl Proxy {
 
 impl Drop for Proxy {
     fn drop(&mut self) {
-        self.set(Way::Cut);
+        self.set(Way::Broken);
         // Wake the accept thread so that it sees the proxy was dropped.
         let _ = TcpStream::connect(("127.0.0.1", self.port));
     }
@@ -129,7 +129,7 @@ impl Shared {
     }
 
     fn open(self: &Arc<Self>, inbound: TcpStream) -> Result<()> {
-        if self.is(Way::Cut) {
+        if self.is(Way::Broken) {
             return Ok(());
         }
         let outbound = TcpStream::connect(("127.0.0.1", self.to.load(Ordering::SeqCst)))?;
@@ -155,7 +155,7 @@ impl Shared {
         let mut bytes = vec![0; 64 * 1024];
         while let (Ok(read @ 1..), ()) = (from.read(&mut bytes), self.wait_while_partitioned()) {
             // Bytes that are read while the connections are being cut must not get through either.
-            if self.is(Way::Cut) || answers && self.is(Way::Deaf) {
+            if self.is(Way::Broken) || answers && self.is(Way::Deaf) {
                 continue;
             }
             if let Some(rewrite) = self.rewrite.get().filter(|rewrite| rewrite.in_responses == answers) {

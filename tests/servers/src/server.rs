@@ -69,7 +69,7 @@ pub struct Server {
     /// `None` for the machine's disk.
     disk: Option<Disk>,
     /// The network namespace that it runs in, and its address there; `None`: the machine's own, on loopback.
-    place: Option<(String, String)>,
+    network: Option<(String, String)>,
     child: Option<Process>,
     pooler: Option<Process>,
 }
@@ -114,7 +114,7 @@ impl Server {
         run(Command::new("cp").arg("-a").arg(install::template(server.kind)?).arg(server.data()))?;
         std::fs::write(server.data().join("pg_hba.conf"), "host all all samenet trust\n")?;
         server.port = server.own_port;
-        server.place = Some((namespace.to_owned(), address.to_owned()));
+        server.network = Some((namespace.to_owned(), address.to_owned()));
         server.run()?;
         Ok(server)
     }
@@ -141,7 +141,7 @@ impl Server {
             dir,
             proven: false,
             disk: None,
-            place: None,
+            network: None,
             child: None,
             pooler: None,
         };
@@ -274,7 +274,7 @@ impl Server {
             };
             server.args(tls.replace("{}", dir).split(' '));
         }
-        if let Some((namespace, _)) = &self.place {
+        if let Some((namespace, _)) = &self.network {
             let mut there = Command::new("ip");
             there.args(["netns", "exec", namespace]).arg(server.get_program()).args(server.get_args());
             server = there;
@@ -288,7 +288,7 @@ impl Server {
 
     /// Where it listens.
     fn address(&self) -> &str {
-        self.place.as_ref().map_or("127.0.0.1", |(_, address)| address)
+        self.network.as_ref().map_or("127.0.0.1", |(_, address)| address)
     }
 
     /// Fills its disk with a file, or takes the file away. On a disk of its own only.

@@ -57,9 +57,9 @@ fn main() -> Result<ExitCode> {
     }
     let failed = outcomes.iter().filter(|outcome| outcome.failure.is_some()).count();
     for outcome in &outcomes {
-        let place = format!("{}:{}", outcome.block.page, outcome.block.line);
+        let location = format!("{}:{}", outcome.block.page, outcome.block.line);
         let verdict = outcome.failure.as_deref().unwrap_or("ok");
-        println!("{place:<28} {:>6.1} s  {verdict}", outcome.took.as_secs_f64());
+        println!("{location:<28} {:>6.1} s  {verdict}", outcome.took.as_secs_f64());
     }
     println!("{} passed, {failed} failed", outcomes.len() - failed);
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -79,24 +79,24 @@ impl CacheServer {
     }
 
     /// Handles an event that does not come from a provider.
-    pub fn told(&mut self, now: Mono, event: Event, sends: &mut Sends) {
+    pub fn on_command(&mut self, now: Mono, event: Event, sends: &mut Sends) {
         self.step(now, event, None, sends);
     }
 
     pub fn receive(&mut self, now: Mono, conn: ConnId, up: Up, sends: &mut Sends) {
         let Some(session) = self.open.get(&conn).copied() else { return };
         let event = match (up, session) {
-            (Up::Login { place, sent }, _) => {
-                let (conn_name, epoch) = (Generation(conn), Epoch(place.life));
+            (Up::Login { pid, sent }, _) => {
+                let (conn_name, epoch) = (Generation(conn), Epoch(pid.life));
                 let event =
-                    Event::Login { conn: conn_name, node: node(place.who), epoch, storages: Vec::new() };
+                    Event::Login { conn: conn_name, node: node(pid.who), epoch, storages: Vec::new() };
                 return self.step(now, event, Some((conn, Down::Renewed { sent })), sends);
             }
-            (Up::Join { place, fence }, _) => {
+            (Up::Join { place: pid, fence }, _) => {
                 let event = Event::Join {
                     conn: Generation(conn),
-                    node: node(place.who),
-                    epoch: Epoch(place.life),
+                    node: node(pid.who),
+                    epoch: Epoch(pid.life),
                     fence,
                 };
                 return self.step(now, event, Some((conn, Down::Renewed { sent: Mono::ZERO })), sends);
@@ -158,9 +158,9 @@ impl CacheServer {
                 self.end(conn.0, code::SUPERSEDED.number, sends);
             }
             other => {
-                let Some((session, heard)) = heard(other) else { return };
+                let Some((session, received)) = heard(other) else { return };
                 if let Some(conn) = self.conns.get(&session) {
-                    sends.down.push((*conn, Down::Heard(heard)));
+                    sends.down.push((*conn, Down::Received(received)));
                 }
             }
         }

@@ -23,8 +23,8 @@ impl World {
         match fault {
             Fault::Pause { who, span } => {
                 self.providers[who].paused = true;
-                let place = self.providers[who].place();
-                self.watch.ledger.book.paused(place, self.now);
+                let pid = self.providers[who].pid();
+                self.watch.ledger.book.paused(pid, self.now);
                 let life = self.providers[who].life;
                 self.after(span, Item::Resume { who, life });
             }
@@ -33,10 +33,10 @@ impl World {
                 self.after(span, Item::Start { who });
             }
             Fault::Stop { who } => {
-                let place = self.providers[who].place();
-                self.after(Span::ZERO, Item::In { place, event: Event::Stop });
+                let pid = self.providers[who].pid();
+                self.after(Span::ZERO, Item::In { pid, event: Event::Stop });
             }
-            Fault::Cut { who } => self.cut(who, group),
+            Fault::Disconnect { who } => self.disconnect(who, group),
             Fault::Silence { who, up, down, span } => {
                 self.links.faults(who).shut = self.now + span;
                 if let Some(conn) = self.conn(who, group) {
@@ -51,8 +51,8 @@ impl World {
                 self.links.faults(who).slow = Some((most, self.now + span));
             }
             Fault::Ghost { who } => self.ghost(who),
-            Fault::ArbiterCrash { span } => self.crash_leader(group, span),
-            Fault::ArbiterPause { span } => {
+            Fault::CacheCrash { span } => self.crash_leader(group, span),
+            Fault::CachePause { span } => {
                 self.shards[group].paused = true;
                 let life = self.shards[group].life;
                 self.after(span, shard::Event::Resume { life }.at(group));
@@ -91,33 +91,33 @@ impl World {
     }
 
     /// Breaks a provider's global cache connection. Each end notices after a random delay.
-    pub(super) fn cut(&mut self, who: usize, group: usize) {
+    pub(super) fn disconnect(&mut self, who: usize, group: usize) {
         let Some(conn) = self.conn(who, group) else { return };
         self.links.silence(conn, Direction::Up);
         self.links.silence(conn, Direction::Down);
-        let place = self.providers[who].place();
+        let pid = self.providers[who].pid();
         let (up, down) = (self.rng.millis(0, 400), self.rng.millis(0, 400));
         self.over(conn, up, shard::Event::Disconnected { conn });
-        self.after(down, Item::In { place, event: Event::Closed { conn } });
+        self.after(down, Item::In { pid, event: Event::Closed { conn } });
     }
 
     /// Breaks the connections between two providers. Each end notices after a random delay.
     fn break_wires(&mut self, who: usize, other: usize) {
         for (wire, ends) in self.wires.between(who, other) {
-            for (side, place) in ends.into_iter().enumerate() {
+            for (side, pid) in ends.into_iter().enumerate() {
                 self.wires.close(wire, side);
                 let wait = self.rng.millis(0, 400);
-                self.after(wait, calls::Event::Closed { wire }.at(place));
+                self.after(wait, calls::Event::Closed { wire }.at(pid));
             }
         }
     }
 
     /// Closes a dead provider's connections. If `said` is set, its operating system notifies the peers.
-    fn drop_wires(&mut self, place: ProcessId, said: bool) {
-        self.watch.ledger.book.gone(place, self.now);
-        for (wire, side) in self.wires.of(place) {
+    fn drop_wires(&mut self, pid: ProcessId, said: bool) {
+        self.watch.ledger.book.gone(pid, self.now);
+        for (wire, side) in self.wires.of(pid) {
             if said {
-                self.tell_closed(wire, side);
+                self.notify_closed(wire, side);
             }
             self.wires.close(wire, side);
         }
@@ -125,12 +125,12 @@ impl World {
 
     /// Adds an incarnation to the service manager's list, or removes it.
     pub fn list(&mut self, who: usize, life: u64, listed: bool) {
-        let known = self.directory.get(&who).copied();
+        let known = self.registry.get(&who).copied();
         let there = self.providers[who].life == life && self.providers[who].process.is_some();
         if listed && there && known < Some(life) {
-            self.directory.insert(who, life);
+            self.registry.insert(who, life);
         } else if !listed && known == Some(life) {
-            self.directory.remove(&who);
+            self.registry.remove(&who);
         } else {
             return;
         }
@@ -140,32 +140,32 @@ impl World {
     /// Delivers a delayed login from an abandoned connection.
     fn ghost(&mut self, who: usize) {
         let provider = &self.providers[who];
-        let (place, sent) = (provider.place(), provider.clock.here(self.now));
+        let (pid, sent) = (provider.pid(), provider.clock.here(self.now));
         if provider.process.is_none() {
             return;
         }
         let Some(server) = &mut self.shards[FIRST].server else { return };
-        let conn = self.links.open(place, FIRST);
+        let conn = self.links.open(pid, FIRST);
         server.opened(conn);
         self.links.silence(conn, Direction::Down);
         let late = self.rng.millis(0, 1_500);
-        self.over(conn, late, shard::Event::Up { conn, up: Up::Login { place, sent } });
+        self.over(conn, late, shard::Event::Up { conn, up: Up::Login { pid, sent } });
         let over = late + self.rng.millis(0, 800);
         self.over(conn, over, shard::Event::Disconnected { conn });
     }
 
     fn crash(&mut self, who: usize) {
         let provider = &mut self.providers[who];
-        let place = provider.place();
+        let pid = provider.pid();
         let Some(process) = provider.process.take() else { return };
         provider.backlog.clear();
         provider.paused = false;
-        self.watch.ledger.lost(place);
+        self.watch.ledger.lost(pid);
         self.watch.ledger.local_states.remove(&who);
         let said = self.rng.one_in(2);
-        self.drop_wires(place, said);
+        self.drop_wires(pid, said);
         let noticed = self.rng.millis(200, 6_000);
-        self.after(noticed, Item::List { who, life: place.life, listed: false });
+        self.after(noticed, Item::List { who, life: pid.life, listed: false });
         for conn in process.conn.into_iter().chain(process.further.conn) {
             self.links.silence(conn, Direction::Up);
             self.links.silence(conn, Direction::Down);
@@ -187,7 +187,7 @@ impl World {
         } else {
             for who in 0..self.providers.len() {
                 if self.conn(who, group).is_some_and(|conn| server.has(conn)) {
-                    self.cut(who, group);
+                    self.disconnect(who, group);
                 }
             }
         }
@@ -196,14 +196,14 @@ impl World {
     }
 
     /// Handles a provider's clean exit. It restarts unless the run is ending.
-    pub fn left(&mut self, place: ProcessId) {
-        self.say(|| format!("{place} has left"));
-        self.drop_wires(place, true);
-        self.watch.ledger.local_states.remove(&place.who);
-        self.watch.ledger.lost(place);
+    pub fn left(&mut self, pid: ProcessId) {
+        self.say(|| format!("{pid} has left"));
+        self.drop_wires(pid, true);
+        self.watch.ledger.local_states.remove(&pid.who);
+        self.watch.ledger.lost(pid);
         if !matches!(self.phase, Phase::Leaving(_)) {
             let wait = self.rng.millis(1, 1_000);
-            self.after(wait, Item::Start { who: place.who });
+            self.after(wait, Item::Start { who: pid.who });
         }
     }
 
@@ -219,7 +219,7 @@ impl World {
             self.resume_leader(group);
         }
         for who in 0..self.providers.len() {
-            let (place, life) = (self.providers[who].place(), self.providers[who].life);
+            let (pid, life) = (self.providers[who].pid(), self.providers[who].life);
             if self.providers[who].process.is_none() {
                 self.after(Span::ZERO, Item::Start { who });
             }
@@ -228,7 +228,7 @@ impl World {
                     self.links.carries(conn, Direction::Up) && self.links.carries(conn, Direction::Down)
                 };
                 if let Some(conn) = self.conn(who, group).filter(|conn| !whole(*conn)) {
-                    self.after(Span::ZERO, Item::In { place, event: Event::Closed { conn } });
+                    self.after(Span::ZERO, Item::In { pid, event: Event::Closed { conn } });
                 }
             }
             self.after(Span::ZERO, Item::Resume { who, life });

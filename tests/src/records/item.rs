@@ -18,22 +18,22 @@ pub enum Item {
     Carry,
     /// A read reaches the storage.
     Load {
-        place: ProcessId,
+        pid: ProcessId,
         load: Load,
     },
     /// Raised fencing tokens reach the storage.
     Raise {
-        place: ProcessId,
+        pid: ProcessId,
         evicted: Vec<Evicted>,
     },
     /// A batch reaches the storage.
     Apply {
-        place: ProcessId,
+        pid: ProcessId,
         batch: Batch,
     },
     /// An event for a provider process.
     In {
-        place: ProcessId,
+        pid: ProcessId,
         event: Event,
     },
     Fault(usize),

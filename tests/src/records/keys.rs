@@ -175,7 +175,7 @@ impl Tables {
 
     /// Returns the transaction that already executed a call, if any. Uses the provider's comparison.
     pub fn done(&self, tx: &mut Tx, once: Once) -> Result<Option<u64>, Error> {
-        let Some(done) = self.dones.get(tx, &place(once))? else { return Ok(None) };
+        let Some(done) = self.dones.get(tx, &dedup_key(once))? else { return Ok(None) };
         let there = (done.epoch, done.request, done.digest);
         match compare_stored(there, (once.from.life, once.request, digest(once))) {
             StoredMatch::Earlier => Ok(None),
@@ -186,7 +186,7 @@ impl Tables {
 
     pub fn put_done(&self, tx: &mut Tx, once: Once, run: u64) -> Result<(), Error> {
         let (request, epoch) = (once.request, once.from.life);
-        self.dones.put(tx, &place(once), Done { request, digest: digest(once), epoch, run })
+        self.dones.put(tx, &dedup_key(once), Done { request, digest: digest(once), epoch, run })
     }
 
     pub fn get(&self, tx: &mut Tx, at: usize) -> Result<Seen, Error> {
@@ -231,7 +231,7 @@ impl Tables {
     }
 }
 
-fn place(once: Once) -> (u64, u32, u64) {
+fn dedup_key(once: Once) -> (u64, u32, u64) {
     (once.from.who as u64, once.group, once.request % CALLS_KEPT)
 }
 

@@ -16,7 +16,7 @@ use super::storage::{COINS, FOUNDER};
 #[derive(Debug, Clone)]
 pub struct Run {
     pub id: u64,
-    pub place: ProcessId,
+    pub pid: ProcessId,
     pub level: Level,
     /// The records read, and their values.
     pub reads: Vec<(usize, Record)>,
@@ -103,8 +103,8 @@ impl Ledger {
     }
 
     /// Returns the provider's last unflushed transaction on a record.
-    pub fn unwritten(&self, key: usize, place: ProcessId) -> Option<u64> {
-        self.pending[key].iter().rev().find(|(by, ..)| *by == place).map(|(_, id, _)| *id)
+    pub fn unwritten(&self, key: usize, pid: ProcessId) -> Option<u64> {
+        self.pending[key].iter().rev().find(|(by, ..)| *by == pid).map(|(_, id, _)| *id)
     }
 
     pub fn any_unwritten(&self) -> bool {
@@ -112,33 +112,33 @@ impl Ledger {
     }
 
     /// Returns whether the provider has a valid session.
-    pub fn is_alive(&self, place: ProcessId) -> bool {
-        self.lines.get(&place).is_some_and(|line| line.alive)
+    pub fn is_alive(&self, pid: ProcessId) -> bool {
+        self.lines.get(&pid).is_some_and(|line| line.alive)
     }
 
     /// Returns the fencing token of the provider's session.
-    pub fn fence(&self, place: ProcessId) -> Option<Fence> {
-        self.lines.get(&place)?.fence
+    pub fn fence(&self, pid: ProcessId) -> Option<Fence> {
+        self.lines.get(&pid)?.fence
     }
 
     /// Records that a session has started or continues under this fencing token.
-    pub fn opened(&mut self, place: ProcessId, fence: Fence) {
-        let line = self.lines.entry(place).or_default();
+    pub fn opened(&mut self, pid: ProcessId, fence: Fence) {
+        let line = self.lines.entry(pid).or_default();
         (line.fence, line.alive) = (Some(fence), true);
     }
 
     /// Discards the provider's unbatched commits. Batches in flight may still be applied.
-    pub fn lost(&mut self, place: ProcessId) {
-        if let Some(line) = self.lines.get_mut(&place) {
+    pub fn lost(&mut self, pid: ProcessId) {
+        if let Some(line) = self.lines.get_mut(&pid) {
             (line.alive, line.fence) = (false, None);
             line.unbatched.clear();
         }
-        self.forget(place);
+        self.forget(pid);
     }
 
-    fn forget(&mut self, place: ProcessId) {
+    fn forget(&mut self, pid: ProcessId) {
         for pending in &mut self.pending {
-            pending.retain(|(by, ..)| *by != place);
+            pending.retain(|(by, ..)| *by != pid);
         }
     }
 
@@ -146,38 +146,38 @@ impl Ledger {
     pub fn evicted(&mut self, which: impl Fn(Fence) -> bool) {
         let dead = self.lines.iter_mut().filter(|(_, line)| line.fence.is_some_and(&which));
         let dead: Vec<ProcessId> = dead
-            .map(|(place, line)| {
+            .map(|(pid, line)| {
                 line.alive = false;
-                *place
+                *pid
             })
             .collect();
-        for place in dead {
-            self.forget(place);
+        for pid in dead {
+            self.forget(pid);
         }
     }
 
     pub fn committed(&mut self, run: Run) {
         if !run.writes.is_empty() {
-            let line = self.lines.entry(run.place).or_default();
+            let line = self.lines.entry(run.pid).or_default();
             line.unbatched.push_back(run.id);
             for (key, coins) in run.writes.iter().filter(|_| line.alive) {
-                self.pending[*key].push((run.place, run.id, coins.map(|coins| (coins, run.id))));
+                self.pending[*key].push((run.pid, run.id, coins.map(|coins| (coins, run.id))));
             }
         }
         self.runs.insert(run.id, run);
     }
 
     /// Records that a batch of `commits` commits was sent.
-    pub fn taken(&mut self, place: ProcessId, first: u64, commits: u64) {
-        let line = self.lines.entry(place).or_default();
+    pub fn taken(&mut self, pid: ProcessId, first: u64, commits: u64) {
+        let line = self.lines.entry(pid).or_default();
         let count = (commits as usize).min(line.unbatched.len());
         let ids = line.unbatched.drain(..count).collect();
-        self.batches.insert((place, first), ids);
+        self.batches.insert((pid, first), ids);
     }
 
     /// The transactions of a batch, in order.
-    pub fn batch(&self, place: ProcessId, first: u64) -> Vec<&Run> {
-        let ids = self.batches.get(&(place, first)).map_or(&[][..], Vec::as_slice);
+    pub fn batch(&self, pid: ProcessId, first: u64) -> Vec<&Run> {
+        let ids = self.batches.get(&(pid, first)).map_or(&[][..], Vec::as_slice);
         ids.iter().filter_map(|id| self.runs.get(id)).collect()
     }
 
@@ -191,8 +191,8 @@ impl Ledger {
     }
 
     /// Records that the storage has applied a batch.
-    pub fn applied(&mut self, place: ProcessId, first: u64) {
-        let ids = self.batches.get(&(place, first)).cloned().unwrap_or_default();
+    pub fn applied(&mut self, pid: ProcessId, first: u64) {
+        let ids = self.batches.get(&(pid, first)).cloned().unwrap_or_default();
         for id in ids {
             let Some(run) = self.runs.get(&id) else { continue };
             for (key, coins) in &run.writes {

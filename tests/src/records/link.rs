@@ -18,7 +18,7 @@ pub enum Direction {
 /// One connection.
 #[derive(Debug)]
 pub struct Link {
-    pub place: ProcessId,
+    pub pid: ProcessId,
     /// The global cache shard.
     pub group: usize,
     /// Whether each direction drops messages.
@@ -45,9 +45,9 @@ pub struct Links {
 }
 
 impl Links {
-    pub fn open(&mut self, place: ProcessId, group: usize) -> ConnId {
+    pub fn open(&mut self, pid: ProcessId, group: usize) -> ConnId {
         self.made += 1;
-        let link = Link { place, group, broken: [false; 2], last: [Mono::ZERO; 2] };
+        let link = Link { pid, group, broken: [false; 2], last: [Mono::ZERO; 2] };
         self.links.insert(self.made, link);
         self.made
     }
@@ -75,7 +75,7 @@ impl Links {
     /// When a message that is sent now arrives: never before an earlier one.
     pub fn arrives(&mut self, conn: ConnId, way: Direction, now: Mono, rng: &mut Rng) -> Option<Mono> {
         let link = self.links.get_mut(&conn)?;
-        let slow = self.faults.get(&link.place.who).and_then(|faults| faults.slow);
+        let slow = self.faults.get(&link.pid.who).and_then(|faults| faults.slow);
         let more = slow.filter(|(_, until)| *until > now).map_or(0, |(most, _)| rng.below(most.0));
         // Occasionally a packet is lost and retransmitted.
         let lost = if rng.one_in(200) { rng.between(20_000, 250_000) } else { 0 };

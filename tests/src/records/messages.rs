@@ -25,7 +25,7 @@ pub type ConnId = u64;
 pub enum Up {
     /// `sent` is the time on the provider's clock, which the response echoes.
     Login {
-        place: ProcessId,
+        pid: ProcessId,
         sent: Mono,
     },
     /// Joins another shard under the first shard's session.
@@ -52,7 +52,7 @@ pub enum Down {
     Renewed {
         sent: Mono,
     },
-    Heard(FromArbiter),
+    Received(FromArbiter),
     /// The connection closes with this error code.
     Goodbye(i32),
     /// The answer to [`Up::Bye`].

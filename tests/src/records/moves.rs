@@ -20,7 +20,7 @@ impl World {
     /// Each leader publishes its slots, resends unfinished migrations, and occasionally starts a new one.
     pub fn carry(&mut self) {
         self.after(EVERY, Item::Carry);
-        self.tell_group(FIRST, &Event::AskLiving { conn: Generation(0) });
+        self.send_to_group(FIRST, &Event::AskLiving { conn: Generation(0) });
         for group in [FIRST, FURTHER] {
             let Some(server) = &self.shards[group].server else { continue };
             self.routes.learn(NAMES[group], &server.core.slots());
@@ -30,7 +30,7 @@ impl World {
                 leaving.push((slots::of(self.keys.all[key].record), NAMES[other(group)].to_owned()));
             }
             for (slot, to) in leaving {
-                self.at_shard(group, shard::Event::Told(Event::Give { slot, to }));
+                self.at_shard(group, shard::Event::Command(Event::Give { slot, to }));
             }
         }
     }
@@ -47,14 +47,14 @@ impl World {
             }
             _ => return,
         };
-        self.tell_group(other(group), &event);
+        self.send_to_group(other(group), &event);
     }
 
-    fn tell_group(&mut self, group: usize, event: &Event) {
+    fn send_to_group(&mut self, group: usize, event: &Event) {
         let troubled = self.phase == Phase::Faults && self.rng.one_in(5);
         for _ in 0..if troubled { self.rng.below(3) } else { 1 } {
             let takes = self.rng.millis(1, if troubled { 3_000 } else { 5 });
-            self.after(takes, shard::Event::Told(event.clone()).at(group));
+            self.after(takes, shard::Event::Command(event.clone()).at(group));
         }
     }
 }

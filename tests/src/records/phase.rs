@@ -29,11 +29,11 @@ pub enum Phase {
 
 impl World {
     /// Chooses a worker's next operation.
-    pub fn next_op(&mut self, place: ProcessId) -> Option<Op> {
+    pub fn next_op(&mut self, pid: ProcessId) -> Option<Op> {
         match self.phase {
             Phase::Faults => {}
             Phase::Healed => {
-                let missing = self.changed[place.who].iter().position(|changed| !changed);
+                let missing = self.changed[pid.who].iter().position(|changed| !changed);
                 if let Some(key) = missing.filter(|_| self.rng.one_in(2)) {
                     return Some(Op::change(&self.keys, key));
                 }
@@ -62,8 +62,8 @@ impl World {
                 self.see(&Seen::Rests);
                 self.phase = Phase::Leaving(self.now + REST);
                 for who in 0..self.providers.len() {
-                    let place = self.providers[who].place();
-                    self.after(Span::ZERO, Item::In { place, event: Event::Stop });
+                    let pid = self.providers[who].pid();
+                    self.after(Span::ZERO, Item::In { pid, event: Event::Stop });
                 }
                 false
             }

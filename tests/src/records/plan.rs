@@ -120,7 +120,7 @@ impl Setting {
         let who = rng.below(providers as u64) as usize;
         let span = |rng: &mut Rng, most| rng.millis(50, most);
         match self {
-            Self::Transfers | Self::Memory => Fault::Cut { who },
+            Self::Transfers | Self::Memory => Fault::Disconnect { who },
             Self::Delays => Fault::Slow { who, span: span(rng, 6_000), most: span(rng, 800) },
             Self::Pauses if rng.one_in(3) => {
                 Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 14_000) }
@@ -132,13 +132,13 @@ impl Setting {
             Self::Crashes => Fault::Crash { who, span: span(rng, 1_500) },
             Self::Stops => Fault::Stop { who },
             Self::Restarts => match rng.below(4) {
-                0 => Fault::Cut { who },
+                0 => Fault::Disconnect { who },
                 1 => Fault::Pause { who, span: span(rng, 9_000) },
-                _ => Fault::ArbiterCrash { span: span(rng, 3_000) },
+                _ => Fault::CacheCrash { span: span(rng, 3_000) },
             },
             // Provider faults continue during leader changes.
             Self::Leads | Self::Reclaims | Self::Moves if rng.one_in(2) => {
-                Fault::ArbiterCrash { span: span(rng, 2_000) }
+                Fault::CacheCrash { span: span(rng, 2_000) }
             }
             Self::Leads | Self::Reclaims => {
                 let kinds = [Self::Pauses, Self::Crashes, Self::Stops, Self::Doubles, Self::Kills];
@@ -155,14 +155,14 @@ impl Setting {
                 _ => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 3_000) },
             },
             Self::Doubles => match rng.below(4) {
-                0 => Fault::Cut { who },
+                0 => Fault::Disconnect { who },
                 1 => Fault::Slow { who, span: span(rng, 3_000), most: span(rng, 500) },
                 _ => Fault::Ghost { who },
             },
             Self::Kills => match rng.below(4) {
                 0 => Fault::Crash { who, span: span(rng, 500) },
-                1 => Fault::ArbiterPause { span: span(rng, 3_000) },
-                _ => Fault::Cut { who },
+                1 => Fault::CachePause { span: span(rng, 3_000) },
+                _ => Fault::Disconnect { who },
             },
             Self::Disk => match rng.below(5) {
                 0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 5_000)), span: span(rng, 8_000) },
@@ -241,7 +241,7 @@ pub enum Fault {
     Stop {
         who: usize,
     },
-    Cut {
+    Disconnect {
         who: usize,
     },
     Silence {
@@ -258,10 +258,10 @@ pub enum Fault {
     Ghost {
         who: usize,
     },
-    ArbiterCrash {
+    CacheCrash {
         span: Span,
     },
-    ArbiterPause {
+    CachePause {
         span: Span,
     },
     Storage {
@@ -307,7 +307,7 @@ pub struct Plan {
     pub cache_bytes: usize,
     /// Clock rate of each provider, in millionths of true time. `arbiter_rate` is the global cache's.
     pub rates: Vec<u64>,
-    pub arbiter_rate: u64,
+    pub cache_rate: u64,
     /// Providers call each other.
     pub calls: bool,
     /// The state that the global cache replicates.
@@ -346,7 +346,7 @@ impl Plan {
         );
         let mut rate = || if skewed { rng.between(900_000, 1_100_000) } else { 1_000_000 };
         let rates = (0..providers).map(|_| rate()).collect();
-        let arbiter_rate = rate();
+        let cache_rate = rate();
         let mut faults: Vec<(Mono, Fault)> = Vec::new();
         for _ in 0..setting.faults(rng) {
             let at = Mono(rng.between(500, FAULTS_UNTIL) * 1_000);
@@ -367,7 +367,7 @@ impl Plan {
             think,
             cache_bytes,
             rates,
-            arbiter_rate,
+            cache_rate,
             calls,
             saves,
             groups: 1 + usize::from(setting == Setting::Moves),
@@ -385,7 +385,7 @@ impl fmt::Display for Plan {
             setting.name()
         )?;
         if self.rates.iter().any(|rate| *rate != 1_000_000) {
-            writeln!(f, "  clock rates {:?}, global cache {}", self.rates, self.arbiter_rate)?;
+            writeln!(f, "  clock rates {:?}, global cache {}", self.rates, self.cache_rate)?;
         }
         for (at, fault) in &self.faults {
             writeln!(f, "  {at} {fault:?}")?;

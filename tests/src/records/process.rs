@@ -5,7 +5,7 @@ use base::lease::Terms;
 use base::{Fence, Mono, Span};
 use tables::arbiter::session::{self, Welcome};
 use tables::backend::{Applied, BackendError};
-use tables::{FromArbiter, Hear, sim};
+use tables::{ArbiterListener, FromArbiter, sim};
 
 use super::calls;
 use super::invariants::Seen;
@@ -25,39 +25,39 @@ const STALE: Span = Span::millis(5);
 
 impl World {
     /// Handles an event in a running process.
-    pub fn inside(&mut self, place: ProcessId, event: Event) {
-        let provider = &mut self.providers[place.who];
+    pub fn inside(&mut self, pid: ProcessId, event: Event) {
+        let provider = &mut self.providers[pid.who];
         let clock = provider.clock;
         let Some(mut process) = provider.process.take() else { return };
         process.set_clock(clock.here(self.now));
         self.perform(&mut process, event);
         self.settle(&mut process);
         self.plan_ahead(&mut process);
-        self.watch.ledger.local_states.insert(place.who, process.local_state(&self.keys, clock));
-        self.watch.ledger.book.executing.insert(place.who, process.rpc.executing());
+        self.watch.ledger.local_states.insert(pid.who, process.local_state(&self.keys, clock));
+        self.watch.ledger.book.executing.insert(pid.who, process.rpc.executing());
         if std::mem::take(&mut process.rpc.looks) {
-            self.watch.ledger.book.looks(process.rpc.view(place, clock.here(self.now)));
+            self.watch.ledger.book.looks(process.rpc.view(pid, clock.here(self.now)));
         }
         self.see(&Seen::LocalStates);
         if process.left {
-            return self.left(place);
+            return self.left(pid);
         }
-        self.providers[place.who].process = Some(process);
+        self.providers[pid.who].process = Some(process);
     }
 
-    pub fn here(&self, place: ProcessId) -> Mono {
-        self.providers[place.who].clock.here(self.now)
+    pub fn here(&self, pid: ProcessId) -> Mono {
+        self.providers[pid.who].clock.here(self.now)
     }
 
     /// Schedules an event after `span` on this process's clock.
-    pub fn later(&mut self, place: ProcessId, span: Span, event: Event) {
-        let clock = self.providers[place.who].clock;
+    pub fn later(&mut self, pid: ProcessId, span: Span, event: Event) {
+        let clock = self.providers[pid.who].clock;
         let at = clock.there(clock.here(self.now) + span);
-        self.queue.push(at.max(self.now), Item::In { place, event });
+        self.queue.push(at.max(self.now), Item::In { pid, event });
     }
 
     fn perform(&mut self, process: &mut Process, event: Event) {
-        let place = process.place;
+        let pid = process.pid;
         match event {
             Event::Dial => self.dial(process),
             Event::Down { conn, .. } if !self.links.carries(conn, Direction::Down) => {}
@@ -78,7 +78,7 @@ impl World {
                 }
             }
             Event::Loaded { load, result } => {
-                let result = if self.storage.refuses(self.now, place.who) {
+                let result = if self.storage.refuses(self.now, pid.who) {
                     Err(super::storage::failure())
                 } else {
                     result
@@ -88,7 +88,7 @@ impl World {
                 {
                     let version = stored.as_ref().map_or(0, |stored| stored.version);
                     let (key, version_min) = (self.keys.of_bytes(load.table, &load.key), load.version_min);
-                    self.see(&Seen::Loaded { place, key, version, version_min });
+                    self.see(&Seen::Loaded { pid, key, version, version_min });
                 }
                 process.cache.loaded(load, result);
             }
@@ -98,7 +98,7 @@ impl World {
                 if let Some(writing) = &process.writing {
                     let batch = writing.batch.clone();
                     let takes = self.storage.takes(self.now, &mut self.rng);
-                    self.after(takes, Item::Apply { place, batch });
+                    self.after(takes, Item::Apply { pid, batch });
                 }
             }
             Event::Flush => self.write(process),
@@ -107,7 +107,7 @@ impl World {
                 process.cache.look();
                 process.cache.evict();
                 self.poll_second_shard(process);
-                self.later(place, BEAT, Event::Beat);
+                self.later(pid, BEAT, Event::Beat);
             }
             Event::Tick => {
                 if process.tick.is_some_and(|tick| tick <= process.cache.now()) {
@@ -121,20 +121,20 @@ impl World {
             Event::Stop => {
                 process.stopping = true;
                 process.cache.stop();
-                self.after(Span::ZERO, Item::List { who: place.who, life: place.life, listed: false });
+                self.after(Span::ZERO, Item::List { who: pid.who, life: pid.life, listed: false });
             }
             Event::Calls(event) => self.calls(process, event),
         }
     }
 
     fn dial(&mut self, process: &mut Process) {
-        let place = process.place;
+        let pid = process.pid;
         if process.conn.is_some() {
             return;
         }
-        let Some(conn) = self.connect(place, FIRST) else {
+        let Some(conn) = self.connect(pid, FIRST) else {
             let wait = self.rng.millis(30, 200);
-            return self.after(wait, Item::In { place, event: Event::Dial });
+            return self.after(wait, Item::In { pid, event: Event::Dial });
         };
         process.conn = Some(conn);
         self.session(process, session::Event::Connected);
@@ -147,10 +147,10 @@ impl World {
                 self.session(process, session::Event::Welcome(welcome));
             }
             Down::Renewed { sent } => self.session(process, session::Event::Renewed { sent }),
-            Down::Heard(heard) => {
-                let reasserted = matches!(heard, FromArbiter::Reasserted { .. });
-                process.routing.heard(NAMES[FIRST], &heard);
-                process.cache.heard(&mut vec![heard]);
+            Down::Received(received) => {
+                let reasserted = matches!(received, FromArbiter::Reasserted { .. });
+                process.routing.heard(NAMES[FIRST], &received);
+                process.cache.heard(&mut vec![received]);
                 if reasserted {
                     process.asserting = process.asserting.saturating_sub(1);
                     if process.asserting == 0 {
@@ -168,7 +168,7 @@ impl World {
 
     fn session(&mut self, process: &mut Process, event: session::Event) {
         let mut actions = Vec::new();
-        process.session.step(self.here(process.place), event, &mut actions);
+        process.session.step(self.here(process.pid), event, &mut actions);
         process.session.check();
         for action in actions {
             self.obey(process, action);
@@ -177,17 +177,17 @@ impl World {
 
     fn obey(&mut self, process: &mut Process, action: session::Action) {
         use session::Action;
-        let (place, here) = (process.place, self.here(process.place));
-        self.say(|| format!("{place}: {action:?}"));
+        let (pid, here) = (process.pid, self.here(process.pid));
+        self.say(|| format!("{pid}: {action:?}"));
         match action {
             Action::Login => {
-                let up = Up::Login { place, sent: here };
+                let up = Up::Login { pid, sent: here };
                 self.up(process, up);
             }
             Action::Renew => self.up(process, Up::Renew { sent: here }),
             Action::Open { fence, until } => {
                 process.inside = true;
-                self.watch.ledger.opened(place, fence);
+                self.watch.ledger.opened(pid, fence);
                 self.up(process, Up::Settled);
                 process.cache.opened(fence.epoch, fence, until);
             }
@@ -209,7 +209,7 @@ impl World {
                     self.hang_up(conn);
                 }
                 let wait = after + self.rng.millis(1, 30);
-                self.later(place, wait, Event::Dial);
+                self.later(pid, wait, Event::Dial);
             }
             Action::Bye => {
                 process.bye = true;
@@ -221,7 +221,7 @@ impl World {
 
     fn reopen(&mut self, process: &mut Process, fence: Fence) {
         process.inside = true;
-        self.watch.ledger.opened(process.place, fence);
+        self.watch.ledger.opened(process.pid, fence);
         let words = process.cache.reopened(fence.epoch, fence);
         // Send the cache's own pending messages before the reassertions.
         self.settle(process);
@@ -243,32 +243,32 @@ impl World {
 
     /// Performs the cache's I/O requests until there are none left.
     fn settle(&mut self, process: &mut Process) {
-        let place = process.place;
+        let pid = process.pid;
         loop {
             let said = process.io.take();
             let lost = sim::counts(&process.cache).losses.get();
             if lost != process.losses {
                 process.losses = lost;
-                self.watch.ledger.lost(place);
+                self.watch.ledger.lost(pid);
             }
             let mut quiet = said.raises.is_empty() && said.loads.is_empty();
             for word in said.words {
                 quiet = false;
-                self.see(&Seen::Said { place, word: &word });
+                self.see(&Seen::Said { pid, word: &word });
                 self.route(process, word);
             }
             for load in said.loads {
                 let wait = if load.stale > 0 { STALE } else { Span::ZERO };
                 let takes = wait + self.storage.takes(self.now, &mut self.rng);
-                self.after(takes, Item::Load { place, load });
+                self.after(takes, Item::Load { pid, load });
             }
             for evicted in said.raises {
                 let takes = self.storage.takes(self.now, &mut self.rng);
-                self.after(takes, Item::Raise { place, evicted });
+                self.after(takes, Item::Raise { pid, evicted });
             }
             for at in said.looks {
-                let at = self.providers[place.who].clock.there(at);
-                self.queue.push(at.max(self.now), Item::In { place, event: Event::Look });
+                let at = self.providers[pid.who].clock.there(at);
+                self.queue.push(at.max(self.now), Item::In { pid, event: Event::Look });
             }
             if let Some(soon) = said.flush {
                 self.write_soon(process, soon);
@@ -276,7 +276,7 @@ impl World {
             if said.abandoned {
                 let fence = process.session.fence();
                 let wait = Span::micros(self.rng.between(0, 3_000));
-                self.after(wait, Item::In { place, event: Event::Abandon { fence } });
+                self.after(wait, Item::In { pid, event: Event::Abandon { fence } });
             }
             if quiet {
                 return;
@@ -286,25 +286,25 @@ impl World {
 
     /// Schedules the session's next tick and the workers that are ready, and completes a shutdown.
     fn plan_ahead(&mut self, process: &mut Process) {
-        let place = process.place;
+        let pid = process.pid;
         if let Some(next) = process.session.next()
             && process.tick.is_none_or(|tick| next < tick)
         {
             process.tick = Some(next);
-            let at = self.providers[place.who].clock.there(next);
-            self.queue.push(at.max(self.now), Item::In { place, event: Event::Tick });
+            let at = self.providers[pid.who].clock.there(next);
+            self.queue.push(at.max(self.now), Item::In { pid, event: Event::Tick });
         }
         for worker in 0..process.workers.len() {
             if !process.workers[worker].called && process.workers[worker].is_ready(process) {
                 process.workers[worker].called = true;
                 let ticket = process.workers[worker].ticket;
                 let wait = Span::micros(self.rng.between(0, 300));
-                self.after(wait, Item::In { place, event: Event::Work { worker, ticket } });
+                self.after(wait, Item::In { pid, event: Event::Work { worker, ticket } });
             }
         }
         for ticket in process.rpc.ready(process.cache.is_leased()) {
             let wait = Span::micros(self.rng.between(0, 300));
-            self.after(wait, calls::Event::Look { ticket }.at(place));
+            self.after(wait, calls::Event::Look { ticket }.at(pid));
         }
         if process.stopping
             && !process.left
@@ -322,34 +322,34 @@ impl World {
             return;
         }
         let wait = if soon { Span::ZERO } else { FLUSH };
-        self.later(process.place, wait, Event::Flush);
+        self.later(process.pid, wait, Event::Flush);
     }
 
     fn write(&mut self, process: &mut Process) {
         if process.writing.is_some() {
             return;
         }
-        let Some(cut) = process.cache.take() else { return };
-        let (place, batch, commits) = (process.place, cut.batch(0), cut.commits);
-        self.watch.ledger.taken(place, batch.first.0, commits);
-        process.writing = Some(Writing { cut, batch: batch.clone(), wait: WRITE_AGAIN });
+        let Some(sealed) = process.cache.take() else { return };
+        let (pid, batch, commits) = (process.pid, sealed.batch(0), sealed.commits);
+        self.watch.ledger.taken(pid, batch.first.0, commits);
+        process.writing = Some(Writing { sealed, batch: batch.clone(), wait: WRITE_AGAIN });
         let takes = self.storage.takes(self.now, &mut self.rng);
-        self.after(takes, Item::Apply { place, batch });
+        self.after(takes, Item::Apply { pid, batch });
     }
 
     fn applied(&mut self, process: &mut Process, result: Result<Applied, BackendError>) {
         let Some(mut writing) = process.writing.take() else { return };
         match result {
-            Ok(_) => process.cache.applied(writing.cut.cut),
+            Ok(_) => process.cache.applied(writing.sealed.cut),
             Err(BackendError::Busy { .. } | BackendError::Storage(_)) => {
                 let wait = writing.wait;
                 writing.wait = Span(wait.0 * 2).min(WRITE_AGAIN_MAX);
                 process.writing = Some(writing);
-                return self.later(process.place, wait, Event::WriteAgain);
+                return self.later(process.pid, wait, Event::WriteAgain);
             }
             Err(error) => {
                 self.watch.tally.refused += 1;
-                process.cache.refused(&writing.cut, &error);
+                process.cache.refused(&writing.sealed, &error);
             }
         }
         let more = process.more.take();

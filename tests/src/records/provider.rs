@@ -47,14 +47,14 @@ impl Clock {
 
 /// A batch in flight, which is retried until it is applied or rejected.
 pub struct Writing {
-    pub cut: SealedBatch,
+    pub sealed: SealedBatch,
     pub batch: Batch,
     pub wait: Span,
 }
 
 /// The state that is lost when the process ends.
 pub struct Process {
-    pub place: ProcessId,
+    pub pid: ProcessId,
     pub cache: Arc<Cache>,
     pub tables: Tables,
     pub io: Arc<RecordedIo>,
@@ -88,15 +88,15 @@ pub struct Process {
 }
 
 impl Process {
-    pub fn new(place: ProcessId, keys: usize, bytes: usize, workers: usize) -> Self {
+    pub fn new(pid: ProcessId, keys: usize, bytes: usize, workers: usize) -> Self {
         let (io, hand) = (RecordedIo::new(), Arc::new(AtomicU64::new(0)));
         let reading = hand.clone();
         let clock = Box::new(move || Mono(reading.load(Ordering::Relaxed)));
         let bytes = bytes + keys;
-        let cache = Cache::new(node(place.who), "sim", bytes, clock, io.clone(), io.clone());
+        let cache = Cache::new(node(pid.who), "sim", bytes, clock, io.clone(), io.clone());
         let cache = Arc::new(cache);
         Self {
-            place,
+            pid,
             tables: Tables::new(&cache),
             cache,
             io,
@@ -117,7 +117,7 @@ impl Process {
             stopping: false,
             left: false,
             bye: false,
-            rpc: RpcRuntime::new(place),
+            rpc: RpcRuntime::new(pid),
         }
     }
 
@@ -170,7 +170,7 @@ pub struct Provider {
 }
 
 impl Provider {
-    pub fn place(&self) -> ProcessId {
+    pub fn pid(&self) -> ProcessId {
         ProcessId { who: self.who, life: self.life }
     }
 }

@@ -1,7 +1,7 @@
 //! A provider's connection to the second global cache shard. As in the `tables` client, it depends on the
 //! session with the first shard and ends with it.
 
-use tables::{Hear, ToArbiter};
+use tables::{ArbiterListener, ToArbiter};
 
 use super::messages::{ConnId, Down, Up};
 use super::provider::Process;
@@ -27,10 +27,10 @@ impl World {
         }
         if process.further.conn.is_none()
             && let Some(fence) = process.session.fence()
-            && let Some(conn) = self.connect(process.place, FURTHER)
+            && let Some(conn) = self.connect(process.pid, FURTHER)
         {
             process.further.conn = Some(conn);
-            self.send_up(conn, Up::Join { place: process.place, fence });
+            self.send_up(conn, Up::Join { place: process.pid, fence });
         }
     }
 
@@ -40,9 +40,9 @@ impl World {
                 process.further.joined = true;
                 process.cache.resumed();
             }
-            Down::Heard(heard) => {
-                process.routing.heard(NAMES[FURTHER], &heard);
-                process.cache.heard(&mut vec![heard]);
+            Down::Received(received) => {
+                process.routing.heard(NAMES[FURTHER], &received);
+                process.cache.heard(&mut vec![received]);
             }
             Down::Goodbye(_) => self.leave_second_shard(process),
             Down::Renewed { .. } | Down::Done => {}

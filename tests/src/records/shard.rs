@@ -41,7 +41,7 @@ pub enum Event {
     /// A connection has closed.
     Disconnected { conn: ConnId },
     /// A message from the other shard or an operator.
-    Told(arbiter::Event),
+    Command(arbiter::Event),
     /// The timer.
     Tick { life: u64 },
     /// A majority has persisted the leader's next entry.
@@ -62,7 +62,7 @@ impl Event {
 
 impl Shard {
     pub fn new(plan: &Plan) -> Self {
-        let (log, clock) = (RaftLog::new(plan.saves), Clock { rate: plan.arbiter_rate, offset: 77 });
+        let (log, clock) = (RaftLog::new(plan.saves), Clock { rate: plan.cache_rate, offset: 77 });
         Self {
             server: None,
             stale_leader: None,
@@ -85,7 +85,7 @@ impl World {
     pub fn at_shard(&mut self, group: usize, event: Event) {
         let shard = &mut self.shards[group];
         match event {
-            Event::Up { .. } | Event::Disconnected { .. } | Event::Told(_) | Event::Tick { .. }
+            Event::Up { .. } | Event::Disconnected { .. } | Event::Command(_) | Event::Tick { .. }
                 if shard.paused =>
             {
                 shard.backlog.push_back(event);
@@ -96,11 +96,11 @@ impl World {
                 }
             }
             Event::Disconnected { conn } => shard.closed(conn),
-            Event::Told(event) => {
-                self.step_leader(group, |server, now, sends| server.told(now, event, sends))
+            Event::Command(event) => {
+                self.step_leader(group, |server, now, sends| server.on_command(now, event, sends))
             }
             Event::Tick { life } if life == shard.life && shard.server.is_some() => {
-                self.at_shard(group, Event::Told(arbiter::Event::Tick));
+                self.at_shard(group, Event::Command(arbiter::Event::Tick));
                 self.after(TICK, Event::Tick { life }.at(group));
             }
             Event::Saved { life } if life == shard.life => {

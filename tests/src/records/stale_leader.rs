@@ -24,7 +24,7 @@ impl World {
         self.say(|| "the global cache leader is partitioned from its group".to_owned());
         for who in 0..self.providers.len() {
             if self.rng.one_in(2) {
-                self.cut(who, group);
+                self.disconnect(who, group);
             }
         }
         self.shards[group].stale_leader = Some(StaleLeader { server, waits: false });
@@ -62,7 +62,7 @@ impl World {
         let Some(stale_leader) = self.shards[group].stale_leader.take() else { return };
         for who in 0..self.providers.len() {
             if self.conn(who, group).is_some_and(|conn| stale_leader.server.has(conn)) {
-                self.cut(who, group);
+                self.disconnect(who, group);
             }
         }
     }

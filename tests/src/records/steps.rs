@@ -26,7 +26,7 @@ impl World {
 
     /// Performs one step and returns the transaction's outcome if it has ended.
     fn step(&mut self, process: &mut Process, worker: &mut Worker, at: usize) -> Option<Ended> {
-        let place = process.place;
+        let pid = process.pid;
         let mut ended = None;
         if worker.call.is_some_and(|call| !self.may_go_on(process, call)) {
             ended = Some(Ended::Late);
@@ -34,13 +34,13 @@ impl World {
             if process.is_of_calls(at) {
                 return None;
             }
-            let op = self.next_op(place).filter(|_| !process.stopping)?;
+            let op = self.next_op(pid).filter(|_| !process.stopping)?;
             worker.begin(op, self.rng.one_in(6), self.now);
         } else if matches!(worker.state, State::Ran { .. }) {
             let (committed, over) = worker.finish(process, &self.keys);
             ended = over;
             if let Some((run, notes)) = committed {
-                self.say(|| format!("{place}: commits {run:?}"));
+                self.say(|| format!("{pid}: commits {run:?}"));
                 if let Op::Called { once, .. } = &worker.op
                     && !run.writes.is_empty()
                 {
@@ -52,7 +52,7 @@ impl World {
                 if let Some(count) = notes.scratch {
                     process.scratch += 1;
                     let known = process.scratch;
-                    self.see(&Seen::Scratch { place, count, known });
+                    self.see(&Seen::Scratch { pid, count, known });
                 }
             }
         } else {
@@ -74,17 +74,17 @@ impl World {
 
     /// Schedules the next step of an unfinished transaction.
     fn go_on(&mut self, process: &mut Process, worker: &mut Worker, at: usize) {
-        let (place, ticket) = (process.place, worker.ticket);
+        let (pid, ticket) = (process.pid, worker.ticket);
         let event = Event::Work { worker: at, ticket };
         if worker.waits() {
             let until = worker.until.max(self.now + Span::millis(1));
-            return self.queue.push(until, Item::In { place, event });
+            return self.queue.push(until, Item::In { pid, event });
         }
         if let State::Denied(after) = worker.state {
             self.watch.tally.denied += 1;
             worker.leave(process);
             worker.state = State::Again;
-            return self.later(place, after.max(Span::millis(5)), event);
+            return self.later(pid, after.max(Span::millis(5)), event);
         }
         if matches!(worker.state, State::Again | State::Lease) {
             self.ids += 1;
@@ -92,11 +92,11 @@ impl World {
         }
         let slow = if self.rng.one_in(40) { 60_000 } else { 800 };
         let wait = Span::micros(self.rng.between(0, slow));
-        self.after(wait, Item::In { place, event });
+        self.after(wait, Item::In { pid, event });
     }
 
     fn end(&mut self, process: &mut Process, worker: &mut Worker, at: usize, ended: &Ended) {
-        let place = process.place;
+        let pid = process.pid;
         worker.end(process);
         self.watch.count(ended);
         if let Ended::Acked(id) = ended {
@@ -104,16 +104,16 @@ impl World {
             if self.phase == Phase::Healed
                 && let Some(run) = self.watch.ledger.runs.get(id)
             {
-                run.writes.iter().for_each(|(key, _)| self.changed[place.who][*key] = true);
+                run.writes.iter().for_each(|(key, _)| self.changed[pid.who][*key] = true);
             }
         } else {
-            self.say(|| format!("{place}: {ended:?}"));
+            self.say(|| format!("{pid}: {ended:?}"));
         }
         if worker.call.is_some() {
             return;
         }
         let wait = Span(self.rng.between(500, self.plan.think.0));
         let event = Event::Work { worker: at, ticket: worker.ticket };
-        self.after(wait, Item::In { place, event });
+        self.after(wait, Item::In { pid, event });
     }
 }

@@ -279,9 +279,9 @@ impl Worker {
                 self.before = notes.before;
                 let sync = self.sync || notes.writes.iter().any(|(key, _)| all.all[*key].sync);
                 let sync = sync && !notes.writes.is_empty();
-                let (place, level) = (process.place, self.op.level());
+                let (pid, level) = (process.pid, self.op.level());
                 let (reads, writes) = (notes.reads.clone(), notes.writes.clone());
-                let run = Run { id, place, level, reads, writes, sync, leased };
+                let run = Run { id, pid, level, reads, writes, sync, leased };
                 let ended = if committed.waits {
                     sim::hurry(&process.cache);
                     self.state = State::Durable { committed, id };

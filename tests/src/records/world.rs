@@ -49,8 +49,8 @@ pub struct World {
     /// Connections between providers.
     pub wires: Wires,
     /// The listed providers and their epochs.
-    pub directory: BTreeMap<usize, u64>,
-    pub directory_version: u64,
+    pub registry: BTreeMap<usize, u64>,
+    pub registry_version: u64,
 }
 
 impl World {
@@ -74,8 +74,8 @@ impl World {
             changed: vec![vec![false; plan.keys]; plan.providers],
             called: vec![vec![!plan.calls; HASHES as usize]; plan.providers],
             wires: Wires::default(),
-            directory: BTreeMap::new(),
-            directory_version: 0,
+            registry: BTreeMap::new(),
+            registry_version: 0,
             keys,
             now: Mono::ZERO,
             queue: Queue::default(),
@@ -131,13 +131,13 @@ impl World {
         match item {
             Item::At { group, event } => self.at_shard(group, event),
             Item::Carry => self.carry(),
-            Item::Load { place, load } => {
+            Item::Load { pid, load } => {
                 let stored = self.storage.get(load.table, &load.key).cloned();
-                self.answer(place, Event::Loaded { load, result: Ok(stored) });
+                self.answer(pid, Event::Loaded { load, result: Ok(stored) });
             }
-            Item::Raise { place, evicted } => self.raise(place, evicted),
-            Item::Apply { place, batch } => self.apply(place, &batch),
-            Item::In { place, event } => self.to(place, event),
+            Item::Raise { pid, evicted } => self.raise(pid, evicted),
+            Item::Apply { pid, batch } => self.apply(pid, &batch),
+            Item::In { pid, event } => self.to(pid, event),
             Item::Fault(at) => self.fault(self.plan.faults[at].1),
             Item::Resume { who, life } => {
                 if self.providers[who].life == life {
@@ -151,48 +151,46 @@ impl World {
     }
 
     /// Delivers a storage response to a provider.
-    fn answer(&mut self, place: ProcessId, event: Event) {
+    fn answer(&mut self, pid: ProcessId, event: Event) {
         let takes = Span::micros(self.rng.between(50, 1_000));
-        self.after(takes, Item::In { place, event });
+        self.after(takes, Item::In { pid, event });
     }
 
-    fn raise(&mut self, place: ProcessId, evicted: Vec<tables::arbiter::Evicted>) {
-        if self.storage.refuses(self.now, place.who) {
+    fn raise(&mut self, pid: ProcessId, evicted: Vec<tables::arbiter::Evicted>) {
+        if self.storage.refuses(self.now, pid.who) {
             let wait = self.rng.millis(10, 200);
-            return self.after(wait, Item::Raise { place, evicted });
+            return self.after(wait, Item::Raise { pid, evicted });
         }
         for one in evicted {
-            self.say(|| {
-                format!("{place}: the minimum fencing token of {} is {}", name(&one.node), one.below)
-            });
+            self.say(|| format!("{pid}: the minimum fencing token of {} is {}", name(&one.node), one.below));
             self.see(&Seen::Raised { node: one.node.as_ref(), below: one.below });
             self.storage.raise(one.node, one.below);
         }
-        self.answer(place, Event::Raised);
+        self.answer(pid, Event::Raised);
     }
 
-    fn apply(&mut self, place: ProcessId, batch: &Batch) {
-        let result = self.make(place, batch);
-        self.answer(place, Event::Applied { result });
+    fn apply(&mut self, pid: ProcessId, batch: &Batch) {
+        let result = self.make(pid, batch);
+        self.answer(pid, Event::Applied { result });
     }
 
-    fn make(&mut self, place: ProcessId, batch: &Batch) -> Result<Applied, BackendError> {
-        if self.storage.refuses(self.now, place.who) {
+    fn make(&mut self, pid: ProcessId, batch: &Batch) -> Result<Applied, BackendError> {
+        if self.storage.refuses(self.now, pid.who) {
             return Err(failure());
         }
         let result = self.storage.apply(batch);
         self.say(|| {
             let (fence, first, last) = (batch.fence, batch.first.0, batch.last.0);
-            format!("{place}: batch {first}-{last} under {fence}: {result:?}")
+            format!("{pid}: batch {first}-{last} under {fence}: {result:?}")
         });
         if result == Ok(Applied::Now) {
             let contents = Ledger::contents(&self.keys, batch);
-            self.see(&Seen::Applied { place, batch, contents: &contents });
-            self.watch.ledger.applied(place, batch.first.0);
+            self.see(&Seen::Applied { pid, batch, contents: &contents });
+            self.watch.ledger.applied(pid, batch.first.0);
             self.see(&Seen::Stored);
         }
         if let Err(why) = &result {
-            self.see(&Seen::Refused { place, fence: batch.fence, why });
+            self.see(&Seen::Refused { pid, fence: batch.fence, why });
         }
         if result.is_ok() && self.storage.forgets(self.now) {
             return Err(failure());
@@ -201,10 +199,9 @@ impl World {
     }
 
     /// Connects to a shard's leader, if there is one and it is reachable.
-    pub fn connect(&mut self, place: ProcessId, group: usize) -> Option<ConnId> {
-        let server =
-            self.shards[group].server.as_mut().filter(|_| !self.links.is_shut(place.who, self.now))?;
-        let conn = self.links.open(place, group);
+    pub fn connect(&mut self, pid: ProcessId, group: usize) -> Option<ConnId> {
+        let server = self.shards[group].server.as_mut().filter(|_| !self.links.is_shut(pid.who, self.now))?;
+        let conn = self.links.open(pid, group);
         server.opened(conn);
         Some(conn)
     }
@@ -218,9 +215,9 @@ impl World {
     }
 
     pub fn send_down(&mut self, conn: ConnId, down: Down) {
-        let Some(place) = self.links.get(conn).map(|link| link.place) else { return };
+        let Some(pid) = self.links.get(conn).map(|link| link.pid) else { return };
         if let Some(at) = self.links.arrives(conn, Direction::Down, self.now, &mut self.rng) {
-            self.queue.push(at, Item::In { place, event: Event::Down { conn, down } });
+            self.queue.push(at, Item::In { pid, event: Event::Down { conn, down } });
         }
     }
 
@@ -245,21 +242,21 @@ impl World {
         let provider = &mut self.providers[who];
         provider.life += 1;
         (provider.paused, provider.backlog) = (false, VecDeque::new());
-        let place = provider.place();
-        provider.process = Some(Process::new(place, keys, cache_bytes, workers));
-        self.say(|| format!("{place} starts"));
+        let pid = provider.pid();
+        provider.process = Some(Process::new(pid, keys, cache_bytes, workers));
+        self.say(|| format!("{pid} starts"));
         let span = self.rng.millis(0, 20);
-        self.after(span, Item::In { place, event: Event::Dial });
-        self.after(span, Item::In { place, event: Event::Beat });
+        self.after(span, Item::In { pid, event: Event::Dial });
+        self.after(span, Item::In { pid, event: Event::Beat });
         for worker in 0..workers {
             let wait = self.rng.millis(1, 300);
-            self.after(wait, Item::In { place, event: Event::Work { worker, ticket: 0 } });
+            self.after(wait, Item::In { pid, event: Event::Work { worker, ticket: 0 } });
         }
         if self.plan.calls {
             let (list, begin) = (self.rng.millis(1, 300), self.rng.millis(1, 300));
-            self.after(list, Item::List { who, life: place.life, listed: true });
-            self.after(begin, calls::Event::Begin.at(place));
-            self.after(begin, calls::Event::Publish.at(place));
+            self.after(list, Item::List { who, life: pid.life, listed: true });
+            self.after(begin, calls::Event::Begin.at(pid));
+            self.after(begin, calls::Event::Publish.at(pid));
         }
     }
 
@@ -268,10 +265,10 @@ impl World {
         if !std::mem::take(&mut provider.paused) {
             return;
         }
-        let place = provider.place();
+        let pid = provider.pid();
         let mut backlog: Vec<Item> = std::mem::take(&mut provider.backlog).into();
-        self.say(|| format!("{place} resumes"));
-        self.watch.ledger.book.resumed_at(place, self.now);
+        self.say(|| format!("{pid} resumes"));
+        self.watch.ledger.book.resumed_at(pid, self.now);
         // Threads resume in any order, so workers often run before the session checks its lease.
         if self.rng.one_in(2) {
             backlog.sort_by_key(|item| !matches!(item, Item::In { event, .. } if event.is_work()));
@@ -281,14 +278,14 @@ impl World {
         }
     }
 
-    fn to(&mut self, place: ProcessId, event: Event) {
-        let provider = &mut self.providers[place.who];
-        if provider.place() != place || provider.process.is_none() {
+    fn to(&mut self, pid: ProcessId, event: Event) {
+        let provider = &mut self.providers[pid.who];
+        if provider.pid() != pid || provider.process.is_none() {
             return;
         }
         if provider.paused {
-            return provider.backlog.push_back(Item::In { place, event });
+            return provider.backlog.push_back(Item::In { pid, event });
         }
-        self.inside(place, event);
+        self.inside(pid, event);
     }
 }

@@ -62,8 +62,18 @@ pub struct ClientNode {
 
 #[derive(Debug)]
 enum State {
-    Away { until: Mono },
-    Here { conn: ConnId, shake: Handshake, authed: bool, until: Mono, heard: Mono, ping: Mono, refusals: u32 },
+    Away {
+        until: Mono,
+    },
+    Here {
+        conn: ConnId,
+        shake: Handshake,
+        authed: bool,
+        until: Mono,
+        received_at: Mono,
+        ping: Mono,
+        refusals: u32,
+    },
 }
 
 impl ClientNode {
@@ -107,7 +117,7 @@ impl ClientNode {
             }
             State::Away { .. } => {}
             State::Here { authed: false, until, .. } if env.now >= *until => self.leave(env),
-            State::Here { heard, .. } if env.now.since(*heard) >= SILENCE => self.leave(env),
+            State::Here { received_at, .. } if env.now.since(*received_at) >= SILENCE => self.leave(env),
             State::Here { refusals, .. } if *refusals >= 4 && env.rng.one_in(3) => self.leave(env),
             State::Here { authed, ping, conn, .. } => {
                 let (authed, conn, late) = (*authed, *conn, env.now >= *ping);
@@ -128,8 +138,8 @@ impl ClientNode {
         let odd = !env.healed && env.rng.one_in(8);
         let shake = env.rng.pick(if odd { ODD } else { POLITE }).unwrap_or(Handshake::Waits);
         let conn = env.dial(self.me, slot, Syn::Client);
-        let (until, heard, ping) = (env.now + LOGIN, env.now, env.now + KEEP_ALIVE);
-        self.state = State::Here { conn, shake, authed: false, until, heard, ping, refusals: 0 };
+        let (until, received_at, ping) = (env.now + LOGIN, env.now, env.now + KEEP_ALIVE);
+        self.state = State::Here { conn, shake, authed: false, until, received_at, ping, refusals: 0 };
         match shake {
             Handshake::Eager => {
                 self.say(env, conn, own(handshake::client_done));
@@ -199,11 +209,11 @@ impl ClientNode {
     }
 
     pub fn message(&mut self, env: &mut Env, conn: ConnId, bytes: &Bytes) {
-        let State::Here { conn: mine, shake, heard, .. } = &mut self.state else { return };
+        let State::Here { conn: mine, shake, received_at, .. } = &mut self.state else { return };
         if *mine != conn {
             return;
         }
-        *heard = env.now;
+        *received_at = env.now;
         let shake = *shake;
         let Some(frame) = frames::open(bytes) else { return };
         let Ok((head, body)) = payload::decode(frame.payload) else { return };
@@ -215,7 +225,7 @@ impl ClientNode {
             auth::AUTH => {}
             report::REPORT_ERROR => {
                 let code = report::ReportError::decode(body).map_or(0, |report| report.code);
-                env.see(&Seen::Client { conn, saw: Saw::Told(code) });
+                env.see(&Seen::Client { conn, saw: Saw::Report(code) });
                 // Some clients log in again when their provider fails, as the code advises.
                 if code == i64::from(code::PROVIDER_BROKEN.number) && env.rng.one_in(3) {
                     self.leave(env);

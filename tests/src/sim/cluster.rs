@@ -6,7 +6,6 @@ use servers::Rng;
 use service_manager::directory::Terms;
 
 use super::client::ClientNode;
-use super::directory::DirectoryNode;
 use super::disk::Disk;
 use super::env::{Env, TICK};
 use super::invariants::{Seen, Watch};
@@ -17,6 +16,7 @@ use super::plan::{HEAL, Plan, Who};
 use super::process::{Node, Slot};
 use super::provider::ProviderNode;
 use super::queue::{Item, Queue};
+use super::service_manager::ServiceManagerNode;
 use super::talk::Packet;
 use super::trace::{Keep, Trace};
 
@@ -43,7 +43,7 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn new(plan: Plan, keep: Keep) -> Self {
-        let mut slots = vec![Slot::new(Who::Directory, false)];
+        let mut slots = vec![Slot::new(Who::ServiceManager, false)];
         slots.extend((0..plan.linkds).map(|n| Slot::new(Who::Linkd(n), false)));
         slots.extend((0..plan.offers.len() as u8).map(|n| Slot::new(Who::Provider(n), false)));
         slots.extend((0..plan.clients).map(|n| Slot::new(Who::Client(n), false)));
@@ -103,14 +103,14 @@ impl Cluster {
 
     /// Returns whether all orphaned work has been taken over.
     fn is_handed_over(&self) -> bool {
-        self.directory().is_some_and(|directory| directory.core.status().left == 0)
+        self.service_manager().is_some_and(|service_manager| service_manager.core.status().left == 0)
     }
 
     fn happen(&mut self, item: Item) {
         match item {
             Item::Deliver { conn, to, talk } => self.deliver(conn, to, talk),
             Item::Gone { conn, to } => self.gone(conn, to),
-            Item::Tick(place) => self.tick(place),
+            Item::Tick(pid) => self.tick(pid),
             Item::Worked { at, conn, sid, job } => {
                 let slot = &mut self.slots[at.slot];
                 if slot.runs(at) && slot.paused {
@@ -119,12 +119,12 @@ impl Cluster {
                     node.worked(&mut self.env, conn, sid, job);
                 }
             }
-            Item::Saved(place) => {
-                let slot = &mut self.slots[place.slot];
-                if slot.runs(place) && slot.paused {
-                    slot.backlog.push_back(Item::Saved(place));
-                } else if let Some(Node::Directory(node)) =
-                    slot.node.as_mut().filter(|_| slot.life == place.life)
+            Item::Saved(pid) => {
+                let slot = &mut self.slots[pid.slot];
+                if slot.runs(pid) && slot.paused {
+                    slot.backlog.push_back(Item::Saved(pid));
+                } else if let Some(Node::ServiceManager(node)) =
+                    slot.node.as_mut().filter(|_| slot.life == pid.life)
                 {
                     node.saved(&mut self.env);
                 }
@@ -138,24 +138,24 @@ impl Cluster {
     }
 
     fn deliver(&mut self, conn: ConnId, to: Side, talk: Packet) {
-        let Some(place) = self.env.network.receiver(conn, to) else { return };
-        let Some(slot) = self.slots.get_mut(place.slot) else { return self.env.refuse(conn) };
+        let Some(pid) = self.env.network.receiver(conn, to) else { return };
+        let Some(slot) = self.slots.get_mut(pid.slot) else { return self.env.refuse(conn) };
         if let Packet::Syn(syn) = &talk {
             if !slot.node.as_ref().is_some_and(|node| node.accepts(syn)) {
                 return self.env.refuse(conn);
             }
             self.env.network.accept(conn, slot.life);
-        } else if !slot.runs(place) {
+        } else if !slot.runs(pid) {
             return;
         }
         if slot.paused {
             slot.backlog.push_back(Item::Deliver { conn, to, talk });
             return;
         }
-        let place = ProcessId { slot: place.slot, life: slot.life };
-        self.env.network.heard(conn, to, self.env.now);
+        let pid = ProcessId { slot: pid.slot, life: slot.life };
+        self.env.network.record_receipt(conn, to, self.env.now);
         match talk {
-            Packet::Ping => return self.env.send(place, conn, Packet::Pong),
+            Packet::Ping => return self.env.send(pid, conn, Packet::Pong),
             Packet::Pong => return,
             _ => {}
         }
@@ -163,35 +163,35 @@ impl Cluster {
         self.env.trace.say(self.env.now, || format!("{who} {conn} <- {talk}"));
         let node = slot.node.as_mut();
         if let Some(News::Refused) = node.and_then(|node| node.take(&mut self.env, conn, talk)) {
-            self.env.ended.push(place);
+            self.env.ended.push(pid);
         }
     }
 
     fn gone(&mut self, conn: ConnId, to: Side) {
-        let Some(place) = self.env.network.end(conn, to) else { return };
-        let Some(slot) = self.slots.get_mut(place.slot) else { return };
-        if slot.runs(place) && slot.paused {
+        let Some(pid) = self.env.network.end(conn, to) else { return };
+        let Some(slot) = self.slots.get_mut(pid.slot) else { return };
+        if slot.runs(pid) && slot.paused {
             slot.backlog.push_back(Item::Gone { conn, to });
             return;
         }
         // The end that sees the close also closes its own half.
-        self.env.end_told(conn, 1 - to);
+        self.env.notify_end(conn, 1 - to);
         self.env.network.shut(conn, to);
-        if let Some(node) = slot.node.as_mut().filter(|_| slot.life == place.life) {
+        if let Some(node) = slot.node.as_mut().filter(|_| slot.life == pid.life) {
             let who = slot.who;
             self.env.trace.say(self.env.now, || format!("{who} {conn} is over"));
             node.gone(&mut self.env, conn);
         }
     }
 
-    fn tick(&mut self, place: ProcessId) {
+    fn tick(&mut self, pid: ProcessId) {
         let linkds = self.listening();
-        let slot = &mut self.slots[place.slot];
-        if slot.runs(place) && slot.paused {
-            slot.backlog.push_back(Item::Tick(place));
-        } else if let Some(node) = slot.node.as_mut().filter(|_| slot.life == place.life) {
+        let slot = &mut self.slots[pid.slot];
+        if slot.runs(pid) && slot.paused {
+            slot.backlog.push_back(Item::Tick(pid));
+        } else if let Some(node) = slot.node.as_mut().filter(|_| slot.life == pid.life) {
             node.tick(&mut self.env, &linkds);
-            self.env.after(TICK, Item::Tick(place));
+            self.env.after(TICK, Item::Tick(pid));
         }
     }
 
@@ -223,17 +223,17 @@ impl Cluster {
     /// The process ends.
     pub fn stop(&mut self, index: usize, hard: bool) {
         let slot = &mut self.slots[index];
-        let place = ProcessId { slot: index, life: slot.life };
+        let pid = ProcessId { slot: index, life: slot.life };
         if let Some(node) = slot.node.take() {
-            if let Node::Directory(mut node) = node {
+            if let Node::ServiceManager(mut node) = node {
                 node.crash(&mut self.env);
             }
             slot.paused = false;
             slot.backlog.clear();
             let who = slot.who;
-            self.env.trace.say(self.env.now, || format!("{who} ends as {place}"));
-            self.env.hang_up(place, hard);
-            self.env.see(&Seen::Ended { place });
+            self.env.trace.say(self.env.now, || format!("{who} ends as {pid}"));
+            self.env.hang_up(pid, hard);
+            self.env.see(&Seen::Ended { pid });
         }
     }
 
@@ -246,11 +246,11 @@ impl Cluster {
 
     /// Restarts processes that exited, as a supervisor does.
     fn restart_exited(&mut self) {
-        while let Some(place) = self.env.ended.pop() {
-            self.stop(place.slot, false);
-            if !self.slots[place.slot].twin {
+        while let Some(pid) = self.env.ended.pop() {
+            self.stop(pid.slot, false);
+            if !self.slots[pid.slot].twin {
                 let wait = self.env.rng.millis(500, 2_500);
-                self.env.after(wait, Item::Start(place.slot));
+                self.env.after(wait, Item::Start(pid.slot));
             }
         }
     }
@@ -264,9 +264,9 @@ impl Cluster {
         names
     }
 
-    pub fn directory(&self) -> Option<&DirectoryNode> {
+    pub fn service_manager(&self) -> Option<&ServiceManagerNode> {
         self.slots.iter().find_map(|slot| match &slot.node {
-            Some(Node::Directory(node)) => Some(&**node),
+            Some(Node::ServiceManager(node)) => Some(&**node),
             _ => None,
         })
     }

@@ -17,7 +17,9 @@ impl Cluster {
         let Some(planned) = self.plan.faults.get(index).cloned() else { return };
         self.env.trace.say(self.env.now, || format!("--- {}", planned.fault));
         match planned.fault {
-            Fault::Cut { ends: [a, b], noticed } => self.cut([self.slot(a), self.slot(b)], noticed),
+            Fault::Disconnect { ends: [a, b], noticed } => {
+                self.disconnect([self.slot(a), self.slot(b)], noticed)
+            }
             Fault::Block { from, to, both, span } => {
                 let (from, to, until) = (self.slot(from), self.slot(to), self.env.now + span);
                 self.env.network.block(from, to, until);
@@ -37,7 +39,7 @@ impl Cluster {
             }
             Fault::Crash { who, hard, down, back } => {
                 let slot = self.slot(who);
-                if who == Who::Directory {
+                if who == Who::ServiceManager {
                     self.wall_back = back;
                 }
                 self.env.network.disturb(slot, self.env.now + down);
@@ -63,12 +65,12 @@ impl Cluster {
                 self.slots[slot].retired = true;
             }
             Fault::LoseNotice { to } => {
-                for conn in self.env.network.between(self.slot(to), self.slot(Who::Directory)) {
+                for conn in self.env.network.between(self.slot(to), self.slot(Who::ServiceManager)) {
                     self.env.network.lose_notice(conn);
                 }
             }
             Fault::DoubleNotice { to } => {
-                for conn in self.env.network.between(self.slot(to), self.slot(Who::Directory)) {
+                for conn in self.env.network.between(self.slot(to), self.slot(Who::ServiceManager)) {
                     self.env.network.double_notice(conn);
                 }
             }
@@ -84,16 +86,16 @@ impl Cluster {
         }
     }
 
-    fn cut(&mut self, slots: [usize; 2], noticed: [Option<Span>; 2]) {
+    fn disconnect(&mut self, slots: [usize; 2], noticed: [Option<Span>; 2]) {
         for conn in self.env.network.between(slots[0], slots[1]) {
-            self.env.network.cut(conn);
+            self.env.network.disconnect(conn);
             if slots.contains(&0) {
                 // A node that has not noticed the cut cannot send heartbeats to the service manager.
                 self.env.network.disturb(slots[0].max(slots[1]), self.env.now + self.env.terms.ttl);
             }
             for to in 0..2 {
-                let Some(place) = self.env.network.end(conn, to) else { continue };
-                let notice = noticed[usize::from(place.slot == slots[1])];
+                let Some(pid) = self.env.network.end(conn, to) else { continue };
+                let notice = noticed[usize::from(pid.slot == slots[1])];
                 if let Some(span) = notice {
                     self.env.after(span, Item::Gone { conn, to });
                 }

@@ -123,7 +123,7 @@ impl LinkdNode {
     fn client_opened(&mut self, env: &mut Env, conn: ConnId) {
         let sessions = |worker: &usize| self.workers[*worker].clients.len();
         let worker = (0..self.workers.len()).min_by_key(sessions).unwrap_or(0);
-        let slot = env.network.peer(conn, 1).map_or(0, |place| place.slot);
+        let slot = env.network.peer(conn, 1).map_or(0, |pid| pid.slot);
         let addr = ([10, 0, 0, slot as u8], 5_000).into();
         let before = self.conns.len();
         self.feed(env, worker, Input::ClientOpened { token: conn.0, addr, since: env.now });
@@ -221,13 +221,13 @@ impl LinkdNode {
     /// Steps a router, reports the step to the checkers and performs its actions.
     fn feed(&mut self, env: &mut Env, worker: usize, input: Input) {
         let Some(event) = input.event() else { return };
-        let stale = input.conn().is_some_and(|conn| !self.workers[worker].is_heard(conn));
+        let stale = input.conn().is_some_and(|conn| !self.workers[worker].is_current(conn));
         let router = &mut self.workers[worker].router;
         let state = |router: &Router| format!("{:?}", router.summary());
         let before = stale.then(|| state(router));
         let mut actions = Vec::new();
         router.step(env.now, event, &mut actions);
-        let at = RouterId { place: self.me, worker };
+        let at = RouterId { pid: self.me, worker };
         if let Some(before) = before {
             let acted = actions.iter().any(|action| !matches!(action, Action::Dropped(_)));
             env.see(&Seen::Stale { at: self.me, changed: acted || before != state(router) });
@@ -269,7 +269,7 @@ impl LinkdNode {
 
 impl Worker {
     /// Returns whether this is still its node's current connection.
-    fn is_heard(&self, conn: Generation) -> bool {
+    fn is_current(&self, conn: Generation) -> bool {
         self.providers.contains_key(&conn)
     }
 }

@@ -16,7 +16,7 @@ use super::wants::Wants;
 /// The cluster name.
 pub const CLUSTER: &str = "sim";
 /// The service manager's slot.
-const DIRECTORY: usize = 0;
+const SERVICE_MANAGER: usize = 0;
 const ADMISSION: Span = Span::secs(5);
 /// A session that lasts this long resets the backoff.
 const HELD: Span = Span::secs(1);
@@ -51,9 +51,22 @@ pub struct Member {
 
 #[derive(Debug)]
 enum Stage {
-    Waiting { until: Mono },
-    Hello { conn: ConnId, until: Mono },
-    Admitted { conn: ConnId, since: Mono, ttl: Span, every: Span, heard: Mono, beat: Mono, registered: u64 },
+    Waiting {
+        until: Mono,
+    },
+    Hello {
+        conn: ConnId,
+        until: Mono,
+    },
+    Admitted {
+        conn: ConnId,
+        since: Mono,
+        ttl: Span,
+        every: Span,
+        received_at: Mono,
+        beat: Mono,
+        registered: u64,
+    },
 }
 
 impl Member {
@@ -95,13 +108,13 @@ impl Member {
     pub fn tick(&mut self, env: &mut Env) {
         match &mut self.stage {
             Stage::Waiting { until } if env.now >= *until => {
-                let conn = env.dial(self.me, DIRECTORY, Syn::Member);
+                let conn = env.dial(self.me, SERVICE_MANAGER, Syn::Member);
                 self.stage = Stage::Hello { conn, until: env.now + ADMISSION };
                 let hello = self.hello();
                 env.send(self.me, conn, Packet::To(To::Hello(hello)));
             }
             Stage::Hello { until, .. } if env.now >= *until => self.end(env),
-            Stage::Admitted { heard, ttl, .. } if env.now.since(*heard) >= *ttl => self.end(env),
+            Stage::Admitted { received_at, ttl, .. } if env.now.since(*received_at) >= *ttl => self.end(env),
             Stage::Admitted { conn, beat, every, .. } if env.now >= *beat => {
                 *beat = env.now + *every;
                 let conn = *conn;
@@ -170,8 +183,8 @@ impl Member {
         if self.conn() != Some(conn) {
             return None;
         }
-        if let Stage::Admitted { heard, .. } = &mut self.stage {
-            *heard = env.now;
+        if let Stage::Admitted { received_at, .. } = &mut self.stage {
+            *received_at = env.now;
         }
         match (message, &self.stage) {
             (From::Welcome(welcome), Stage::Hello { .. }) => Some(self.admitted(env, conn, &welcome)),
@@ -190,8 +203,15 @@ impl Member {
         let another = self.epoch.0 != welcome.epoch;
         self.epoch = Epoch(welcome.epoch);
         env.see(&Seen::Met { at: self.me, epoch: welcome.epoch });
-        self.stage =
-            Stage::Admitted { conn, since: now, ttl, every, heard: now, beat: now + every, registered: 0 };
+        self.stage = Stage::Admitted {
+            conn,
+            since: now,
+            ttl,
+            every,
+            received_at: now,
+            beat: now + every,
+            registered: 0,
+        };
         self.sync(env);
         self.feed(env, view::Event::Connected);
         self.feed(env, view::Event::Follow { name: self.name.into() });

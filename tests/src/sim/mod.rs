@@ -13,7 +13,6 @@
 
 mod client;
 mod cluster;
-mod directory;
 mod disk;
 mod env;
 mod faults;
@@ -28,6 +27,7 @@ mod plan;
 mod process;
 mod provider;
 pub(crate) mod queue;
+mod service_manager;
 mod talk;
 pub(crate) mod trace;
 mod wants;

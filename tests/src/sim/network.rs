@@ -46,7 +46,7 @@ const NOBODY: u32 = u32::MAX;
 struct Wire {
     ends: [End; 2],
     /// All messages are dropped, including those in flight, and neither end is notified.
-    cut: bool,
+    is_broken: bool,
     /// The service manager's next notification is lost.
     loses_notice: bool,
     /// The next notification is duplicated.
@@ -55,11 +55,11 @@ struct Wire {
 
 #[derive(Debug)]
 struct End {
-    place: ProcessId,
+    pid: ProcessId,
     open: bool,
     /// The earliest arrival time of the next message.
     due: Mono,
-    heard: Mono,
+    received_at: Mono,
     asked: bool,
 }
 
@@ -76,29 +76,29 @@ pub struct Network {
 impl Network {
     /// Returns the receiver at this end, or `None` if the end is closed or the connection is cut.
     pub fn receiver(&self, conn: ConnId, to: Side) -> Option<ProcessId> {
-        let wire = self.wires.get(&conn).filter(|wire| !wire.cut)?;
-        wire.ends[to].open.then_some(wire.ends[to].place)
+        let wire = self.wires.get(&conn).filter(|wire| !wire.is_broken)?;
+        wire.ends[to].open.then_some(wire.ends[to].pid)
     }
 
     /// Returns the process at this end, even if the connection is cut.
     pub fn end(&self, conn: ConnId, to: Side) -> Option<ProcessId> {
         let wire = self.wires.get(&conn)?;
-        wire.ends[to].open.then_some(wire.ends[to].place)
+        wire.ends[to].open.then_some(wire.ends[to].pid)
     }
 
     pub fn peer(&self, conn: ConnId, of: Side) -> Option<ProcessId> {
-        Some(self.wires.get(&conn)?.ends[1 - of].place)
+        Some(self.wires.get(&conn)?.ends[1 - of].pid)
     }
 
     pub fn accept(&mut self, conn: ConnId, life: u32) {
         if let Some(wire) = self.wires.get_mut(&conn) {
-            wire.ends[1].place.life = life;
+            wire.ends[1].pid.life = life;
         }
     }
 
-    pub fn heard(&mut self, conn: ConnId, at: Side, now: Mono) {
+    pub fn record_receipt(&mut self, conn: ConnId, at: Side, now: Mono) {
         if let Some(wire) = self.wires.get_mut(&conn) {
-            (wire.ends[at].heard, wire.ends[at].asked) = (now, false);
+            (wire.ends[at].received_at, wire.ends[at].asked) = (now, false);
         }
     }
 
@@ -115,15 +115,15 @@ impl Network {
     /// Every connection between two slots.
     pub fn between(&self, a: usize, b: usize) -> Vec<ConnId> {
         let joins = |wire: &Wire| {
-            let slots = wire.ends.each_ref().map(|end| end.place.slot);
+            let slots = wire.ends.each_ref().map(|end| end.pid.slot);
             slots == [a, b] || slots == [b, a]
         };
         self.wires.iter().filter(|(_, wire)| joins(wire)).map(|(&conn, _)| conn).collect()
     }
 
-    pub fn cut(&mut self, conn: ConnId) {
+    pub fn disconnect(&mut self, conn: ConnId) {
         if let Some(wire) = self.wires.get_mut(&conn) {
-            wire.cut = true;
+            wire.is_broken = true;
         }
     }
 
@@ -157,23 +157,23 @@ impl Network {
 
     /// Returns whether the connection and its ends have been free of faults long enough to respond.
     pub fn is_healthy(&self, conn: ConnId, now: Mono) -> bool {
-        let Some(wire) = self.wires.get(&conn).filter(|wire| !wire.cut) else { return false };
-        wire.ends.iter().all(|end| end.open && self.is_calm(end.place.slot, now))
+        let Some(wire) = self.wires.get(&conn).filter(|wire| !wire.is_broken) else { return false };
+        wire.ends.iter().all(|end| end.open && self.is_calm(end.pid.slot, now))
     }
 
     /// Returns whether this incarnation is running and has been free of faults for a while.
-    pub fn could_speak(&self, place: ProcessId, now: Mono) -> bool {
-        let mine = |wire: &Wire| wire.ends.iter().any(|end| end.place == place && end.open);
-        self.is_calm(place.slot, now) && self.wires.values().any(mine)
+    pub fn could_speak(&self, pid: ProcessId, now: Mono) -> bool {
+        let mine = |wire: &Wire| wire.ends.iter().any(|end| end.pid == pid && end.open);
+        self.is_calm(pid.slot, now) && self.wires.values().any(mine)
     }
 
     fn is_calm(&self, slot: usize, now: Mono) -> bool {
         self.disturbed.get(&slot).is_none_or(|&over| over + Span::secs(3) < now)
     }
 
-    fn side(&self, conn: ConnId, place: ProcessId) -> Option<Side> {
+    fn side(&self, conn: ConnId, pid: ProcessId) -> Option<Side> {
         let wire = self.wires.get(&conn)?;
-        (0..2).find(|&side| wire.ends[side].place == place && wire.ends[side].open)
+        (0..2).find(|&side| wire.ends[side].pid == pid && wire.ends[side].open)
     }
 }
 
@@ -182,18 +182,18 @@ impl Env {
     pub fn dial(&mut self, from: ProcessId, to: usize, syn: Syn) -> ConnId {
         self.network.dialled += 1;
         let conn = ConnId(self.network.dialled);
-        let end = |place| End { place, open: true, due: Mono::ZERO, heard: self.now, asked: false };
+        let end = |pid| End { pid, open: true, due: Mono::ZERO, received_at: self.now, asked: false };
         let ends = [end(from), end(ProcessId { slot: to, life: NOBODY })];
         self.network
             .wires
-            .insert(conn, Wire { ends, cut: false, loses_notice: false, doubles_notice: false });
+            .insert(conn, Wire { ends, is_broken: false, loses_notice: false, doubles_notice: false });
         self.send(from, conn, Packet::Syn(syn));
         conn
     }
 
     pub fn send(&mut self, from: ProcessId, conn: ConnId, talk: Packet) {
         let Some(side) = self.network.side(conn, from) else { return };
-        let Some(wire) = self.network.wires.get_mut(&conn).filter(|wire| !wire.cut) else { return };
+        let Some(wire) = self.network.wires.get_mut(&conn).filter(|wire| !wire.is_broken) else { return };
         if wire.loses_notice && talk.is_notice() {
             wire.loses_notice = false;
             self.trace.say(self.now, || format!("{conn} loses {talk}"));
@@ -217,19 +217,19 @@ impl Env {
     /// Closes this end; the other learns it behind what was sent before.
     pub fn close(&mut self, from: ProcessId, conn: ConnId) {
         let Some(side) = self.network.side(conn, from) else { return };
-        self.end_told(conn, 1 - side);
+        self.notify_end(conn, 1 - side);
         self.network.shut(conn, side);
     }
 
     /// Closes only the sending half. Messages are received until the peer closes.
     pub fn finish(&mut self, from: ProcessId, conn: ConnId) {
         if let Some(side) = self.network.side(conn, from) {
-            self.end_told(conn, 1 - side);
+            self.notify_end(conn, 1 - side);
         }
     }
 
     /// Tells the end `to` that the connection is over, in order, unless the connection is cut.
-    pub fn end_told(&mut self, conn: ConnId, to: Side) {
+    pub fn notify_end(&mut self, conn: ConnId, to: Side) {
         if self.network.receiver(conn, to).is_some()
             && let Some(at) = self.due(conn, to)
         {
@@ -238,16 +238,14 @@ impl Env {
     }
 
     /// Closes a dead process's connections. Peers are notified unless `hard` is set.
-    pub fn hang_up(&mut self, place: ProcessId, hard: bool) {
+    pub fn hang_up(&mut self, pid: ProcessId, hard: bool) {
         let ends = |(&conn, wire): (&ConnId, &Wire)| {
-            (0..2)
-                .find(|&side| wire.ends[side].place == place && wire.ends[side].open)
-                .map(|side| (conn, side))
+            (0..2).find(|&side| wire.ends[side].pid == pid && wire.ends[side].open).map(|side| (conn, side))
         };
         let mine: Vec<_> = self.network.wires.iter().filter_map(ends).collect();
         for (conn, side) in mine {
             if !hard {
-                self.end_told(conn, 1 - side);
+                self.notify_end(conn, 1 - side);
             }
             self.network.shut(conn, side);
         }
@@ -255,7 +253,7 @@ impl Env {
 
     /// Refuses a connection.
     pub fn refuse(&mut self, conn: ConnId) {
-        self.end_told(conn, 0);
+        self.notify_end(conn, 0);
         self.network.shut(conn, 1);
     }
 
@@ -263,7 +261,7 @@ impl Env {
     pub fn silence(&mut self, me: ProcessId, conn: ConnId) -> Option<Span> {
         let side = self.network.side(conn, me)?;
         let end = &mut self.network.wires.get_mut(&conn)?.ends[side];
-        let silent = self.now.since(end.heard);
+        let silent = self.now.since(end.received_at);
         if silent >= self.beat && !end.asked {
             end.asked = true;
             self.send(me, conn, Packet::Ping);
@@ -279,7 +277,7 @@ impl Env {
             _ => Span::micros(self.rng.between(150, 3_000)),
         };
         let wire = self.network.wires.get_mut(&conn)?;
-        let (from, slot) = (wire.ends[1 - to].place.slot, wire.ends[to].place.slot);
+        let (from, slot) = (wire.ends[1 - to].pid.slot, wire.ends[to].pid.slot);
         let free = self.network.blocked.get(&(from, slot)).copied().unwrap_or_default();
         let end = &mut wire.ends[to];
         end.due = end.due.max(self.now.max(free) + delay);

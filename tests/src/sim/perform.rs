@@ -63,11 +63,11 @@ impl LinkdNode {
                     env.close(self.me, conn);
                 }
             }
-            other => self.tell_provider(env, worker, input, other),
+            other => self.send_to_provider(env, worker, input, other),
         }
     }
 
-    fn tell_provider(&self, env: &mut Env, worker: usize, input: &Input, action: Action) {
+    fn send_to_provider(&self, env: &mut Env, worker: usize, input: &Input, action: Action) {
         match action {
             Action::Dispatch { to, sid, type_id, .. } => {
                 let Input::Frame { bytes, .. } = input else { return };

@@ -17,7 +17,7 @@ const FAULTS_MAX: u64 = 14;
 /// A part of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Who {
-    Directory,
+    ServiceManager,
     Linkd(u8),
     Provider(u8),
     Client(u8),
@@ -26,7 +26,7 @@ pub enum Who {
 impl fmt::Display for Who {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Who::Directory => f.write_str("directory"),
+            Who::ServiceManager => f.write_str("directory"),
             Who::Linkd(n) => write!(f, "linkd-{n}"),
             Who::Provider(n) => write!(f, "game-{n}"),
             Who::Client(n) => write!(f, "client-{n}"),
@@ -55,7 +55,7 @@ pub enum Condition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// Cuts all connections between two nodes. Each end notices after a delay, or only by its idle timeout.
-    Cut {
+    Disconnect {
         ends: [Who; 2],
         noticed: [Option<Span>; 2],
     },
@@ -175,7 +175,7 @@ impl Plan {
             0..4 => {
                 let ends = self.pair(rng);
                 let notice = |rng: &mut Rng| (!rng.one_in(3)).then(|| rng.millis(5, 1_500));
-                Fault::Cut { ends, noticed: [notice(rng), notice(rng)] }
+                Fault::Disconnect { ends, noticed: [notice(rng), notice(rng)] }
             }
             4..7 => {
                 let [from, to] = self.pair(rng);
@@ -184,7 +184,7 @@ impl Plan {
             7..9 => Fault::Pause { who: self.node(rng), span: span(rng, 300, 20_000) },
             9..13 => {
                 let who = self.node(rng);
-                let back = who == Who::Directory && rng.one_in(3);
+                let back = who == Who::ServiceManager && rng.one_in(3);
                 let back = if back { Span::secs(3_600) } else { Span::ZERO };
                 Fault::Crash { who, hard: rng.one_in(2), down: span(rng, 200, 9_000), back }
             }
@@ -218,7 +218,7 @@ impl Plan {
     }
 
     fn node(&self, rng: &mut Rng) -> Who {
-        if rng.one_in(4) { Who::Directory } else { self.member(rng) }
+        if rng.one_in(4) { Who::ServiceManager } else { self.member(rng) }
     }
 
     /// Two that talk to each other.
@@ -229,8 +229,8 @@ impl Plan {
         let pairs =
             [[provider, linkd], [provider, linkd], [linkd, provider], [client, linkd], [linkd, client]];
         match rng.below(8) {
-            0 => [self.member(rng), Who::Directory],
-            1 => [Who::Directory, self.member(rng)],
+            0 => [self.member(rng), Who::ServiceManager],
+            1 => [Who::ServiceManager, self.member(rng)],
             _ => rng.pick(&pairs).unwrap_or([provider, linkd]),
         }
     }
@@ -275,7 +275,7 @@ impl fmt::Display for Plan {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Fault::Cut { ends: [a, b], noticed } => {
+            Fault::Disconnect { ends: [a, b], noticed } => {
                 let word = |noticed: &Option<Span>| {
                     noticed.map_or("by timeout".into(), |span| format!("after {span}"))
                 };

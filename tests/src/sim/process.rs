@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use base::{LinkSid, NodeId};
 
 use super::client::ClientNode;
-use super::directory::DirectoryNode;
 use super::env::Env;
 use super::invariants::Seen;
 use super::linkd::LinkdNode;
@@ -14,6 +13,7 @@ use super::network::{ConnId, ProcessId};
 use super::plan::{Plan, Who};
 use super::provider::{Job, ProviderNode};
 use super::queue::Item;
+use super::service_manager::ServiceManagerNode;
 use super::talk::{Packet, Syn};
 
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub struct Slot {
 
 #[derive(Debug)]
 pub enum Node {
-    Directory(Box<DirectoryNode>),
+    ServiceManager(Box<ServiceManagerNode>),
     Linkd(Box<LinkdNode>),
     Provider(Box<ProviderNode>),
     Client(Box<ClientNode>),
@@ -44,17 +44,17 @@ impl Slot {
     }
 
     /// Returns whether this incarnation is running.
-    pub fn runs(&self, place: ProcessId) -> bool {
-        self.node.is_some() && self.life == place.life
+    pub fn runs(&self, pid: ProcessId) -> bool {
+        self.node.is_some() && self.life == pid.life
     }
 }
 
 impl Node {
     pub fn new(env: &mut Env, plan: &Plan, who: Who, me: ProcessId, wall: u64) -> Self {
         match who {
-            Who::Directory => {
+            Who::ServiceManager => {
                 env.see(&Seen::Restarts { at: env.now });
-                Node::Directory(Box::new(DirectoryNode::new(env, me, wall, plan.store)))
+                Node::ServiceManager(Box::new(ServiceManagerNode::new(env, me, wall, plan.store)))
             }
             Who::Linkd(_) => Node::Linkd(Box::new(LinkdNode::new(me, node_id(who), plan.workers))),
             Who::Provider(n) => {
@@ -68,7 +68,7 @@ impl Node {
     /// Returns whether the node accepts this connection.
     pub fn accepts(&self, syn: &Syn) -> bool {
         match (self, syn) {
-            (Node::Directory(_), Syn::Member) => true,
+            (Node::ServiceManager(_), Syn::Member) => true,
             (Node::Linkd(linkd), Syn::Client | Syn::Provider { .. }) => linkd.is_open(),
             _ => false,
         }
@@ -76,8 +76,10 @@ impl Node {
 
     pub fn take(&mut self, env: &mut Env, conn: ConnId, talk: Packet) -> Option<News> {
         match (self, talk) {
-            (Node::Directory(directory), Packet::Syn(_)) => directory.opened(env, conn),
-            (Node::Directory(directory), Packet::To(message)) => directory.message(env, conn, message),
+            (Node::ServiceManager(service_manager), Packet::Syn(_)) => service_manager.opened(env, conn),
+            (Node::ServiceManager(service_manager), Packet::To(message)) => {
+                service_manager.message(env, conn, message)
+            }
             (Node::Linkd(linkd), Packet::Syn(syn)) => linkd.opened(env, conn, syn),
             (Node::Linkd(linkd), talk) => return linkd.message(env, conn, talk),
             (Node::Provider(provider), talk) => return provider.message(env, conn, talk),
@@ -89,7 +91,7 @@ impl Node {
 
     pub fn gone(&mut self, env: &mut Env, conn: ConnId) {
         match self {
-            Node::Directory(directory) => directory.gone(env, conn),
+            Node::ServiceManager(service_manager) => service_manager.gone(env, conn),
             Node::Linkd(linkd) => linkd.gone(env, conn),
             Node::Provider(provider) => provider.gone(env, conn),
             Node::Client(client) => client.gone(env, conn),
@@ -98,7 +100,7 @@ impl Node {
 
     pub fn tick(&mut self, env: &mut Env, linkds: &[usize]) {
         match self {
-            Node::Directory(directory) => directory.tick(env),
+            Node::ServiceManager(service_manager) => service_manager.tick(env),
             Node::Linkd(linkd) => linkd.tick(env),
             Node::Provider(provider) => provider.tick(env),
             Node::Client(client) => client.tick(env, linkds),

@@ -14,7 +14,7 @@ async fn until_served(callee: &Provider, served: u64) {
 
 /// Breaks the open connections and accepts new ones.
 fn break_once(line: &Proxy) {
-    line.set(Way::Cut);
+    line.set(Way::Broken);
     line.set(Way::Open);
 }
 
@@ -61,7 +61,7 @@ async fn transaction_runs_once_across_an_owner_change() {
     let call = tokio::spawn(async move { calls.count(&cx, hash, 1).await });
     until_served(callee, served).await;
     // The caller now owns every hash; the former owner keeps running without noticing.
-    callee.directory.register(Vec::new());
+    callee.service_manager.register(Vec::new());
     let looks = || async {
         let other = caller.calls.count(&caller.cx, hash + 8, 0);
         tokio::time::timeout(Duration::from_millis(100), other).await.is_ok_and(|counted| counted.is_ok())
@@ -88,7 +88,7 @@ async fn failed_retry_reports_an_unknown_outcome() {
     let (calls, cx) = (caller.calls.clone(), caller.cx.clone());
     let kept = tokio::spawn(async move { calls.count(&cx, hash + 8, 1).await.map(drop) });
     until_served(callee, served + 1).await;
-    line.set(Way::Cut);
+    line.set(Way::Broken);
     for call in [plain, kept] {
         let error = call.await.unwrap().unwrap_err().to_string();
         assert!(error.starts_with(code::UNAVAILABLE.name) && error.contains("unknown"), "{error}");
@@ -112,7 +112,7 @@ async fn lease_loss_cancels_the_calls_of_a_partition() {
         tokio::spawn(async move { calls.stay(&cx, hash, format!("at {server}")).await });
         until(|| world.log.contains(&format!("at {server} begins"))).await;
     }
-    world.stop_arbiter().await;
+    world.stop_global_cache().await;
     for server in [1, 2] {
         until(|| world.log.contains(&format!("at {server} is dropped"))).await;
     }

@@ -46,11 +46,11 @@ async fn connect_raw(world: &World, at: usize) -> Link {
 }
 
 /// A call of `Shop`.
-fn head(name: &str, place: u32, request: u64) -> Head<'static> {
+fn head(name: &str, target: u32, request: u64) -> Head<'static> {
     Head {
         method: method(41, hash32(&format!("Shop.{name}"))),
         request,
-        place,
+        place: target,
         version: 0,
         version_min: 0,
         once: 0,

@@ -56,15 +56,15 @@ async fn overlapping_versions_work_and_others_are_rejected() {
     let said = asked(async || new.quote(&new_cx, ServerId(1), item(), 3).await).await.unwrap();
     assert_eq!(said, "old sword");
 
-    let told = old.order(&old_cx, ServerId(2)).await.unwrap_err().to_string();
-    assert!(told.starts_with(code::VERSION_MISMATCH.name), "{told}");
-    assert!(told.contains("2 to 2 on the callee and 1 to 1 on the caller"), "{told}");
-    let told = new.order(&new_cx, ServerId(1)).await.unwrap_err().to_string();
-    assert!(told.starts_with(code::VERSION_MISMATCH.name), "{told}");
+    let error = old.order(&old_cx, ServerId(2)).await.unwrap_err().to_string();
+    assert!(error.starts_with(code::VERSION_MISMATCH.name), "{error}");
+    assert!(error.contains("2 to 2 on the callee and 1 to 1 on the caller"), "{error}");
+    let error = new.order(&new_cx, ServerId(1)).await.unwrap_err().to_string();
+    assert!(error.starts_with(code::VERSION_MISMATCH.name), "{error}");
     new.order(&new_cx, ServerId(2)).await.unwrap();
 
-    let told = new.refund(&new_cx, ServerId(1)).await.unwrap_err().to_string();
-    assert!(told.starts_with(code::METHOD_NOT_FOUND.name), "{told}");
+    let error = new.refund(&new_cx, ServerId(1)).await.unwrap_err().to_string();
+    assert!(error.starts_with(code::METHOD_NOT_FOUND.name), "{error}");
     for running in [first, second] {
         running.stop().await.unwrap();
     }

@@ -38,9 +38,9 @@ const STOP: Budgets = Budgets {
 
 /// The running cluster.
 pub struct World {
-    directory_addr: String,
+    service_manager_addr: String,
     pub storage: Arc<Gate>,
-    arbiter: Arc<global_cache::Server>,
+    global_cache: Arc<global_cache::Server>,
     pub log: Log,
     pub providers: Vec<Provider>,
     cancel: CancellationToken,
@@ -51,7 +51,7 @@ pub struct Provider {
     pub running: Running,
     pub calls: ShopCalls,
     pub cx: Cx,
-    pub directory: Directory,
+    pub service_manager: Directory,
     cancel: CancellationToken,
 }
 
@@ -96,10 +96,17 @@ impl World {
     /// Starts a cluster without providers.
     pub async fn empty() -> Self {
         let cancel = CancellationToken::new();
-        let directory_addr = directory(&cancel);
-        let arbiter = arbiter(&directory_addr, &cancel).await;
+        let service_manager_addr = service_manager(&cancel);
+        let global_cache = global_cache(&service_manager_addr, &cancel).await;
         let storage = Gate::new(Arc::new(Local::memory(StoreId(7)).unwrap()));
-        Self { directory_addr, storage, arbiter, log: Log::default(), providers: Vec::new(), cancel }
+        Self {
+            service_manager_addr,
+            storage,
+            global_cache,
+            log: Log::default(),
+            providers: Vec::new(),
+            cancel,
+        }
     }
 
     /// One more provider.
@@ -115,21 +122,21 @@ impl World {
             *give.lock() = Some(calls.clone());
             Ok(Shop { calls, log, counts: setup.table()?, server: setup.server_id() })
         });
-        let (running, directory, cancel) = self.start_game(server, mesh, game).await;
+        let (running, service_manager, cancel) = self.start_game(server, mesh, game).await;
         let (calls, cx) = (given.lock().take().unwrap(), running.cx());
-        self.providers.push(Provider { running, calls, cx, directory, cancel });
+        self.providers.push(Provider { running, calls, cx, service_manager, cancel });
     }
 
     /// A provider of any game. It stops with the world.
     pub async fn start_game(&self, server: u32, mesh: MeshConfig, game: Builder) -> Started {
         let cancel = self.cancel.child_token();
         let name = format!("game-{server}");
-        let directory = join(&self.directory_addr, &name, Role::Provider, &cancel);
+        let service_manager = join(&self.service_manager_addr, &name, Role::Provider, &cancel);
         let node = NodeId::new(&name).unwrap();
         let env = Env {
             storage: Some(self.storage.clone()),
             budgets: STOP,
-            ..Env::new(CLUSTER, node, Linkds::Directory(directory.clone()))
+            ..Env::new(CLUSTER, node, Linkds::Directory(service_manager.clone()))
         };
         let config = linkstead::Config {
             server_id: server,
@@ -138,13 +145,13 @@ impl World {
             ..linkstead::Config::default()
         };
         let running = game.start(config, env, cancel.clone()).await.unwrap();
-        (running, directory, cancel)
+        (running, service_manager, cancel)
     }
 
     /// Where the mesh of a provider listens.
     pub async fn mesh_address(&self, at: usize) -> String {
         let node = NodeId::new(self.providers[at].running.status()["node"].as_str().unwrap()).unwrap();
-        let mut meshes = self.providers[at].directory.subscribe("mesh");
+        let mut meshes = self.providers[at].service_manager.subscribe("mesh");
         loop {
             let found = meshes.borrow_and_update().values().find(|one| one.node == node).cloned();
             if let Some(one) = found {
@@ -166,8 +173,8 @@ impl World {
     }
 
     /// Stops the global cache.
-    pub async fn stop_arbiter(&self) {
-        self.arbiter.stop().await;
+    pub async fn stop_global_cache(&self) {
+        self.global_cache.stop().await;
     }
 
     /// Waits until all providers reach each other and agree on the membership.
@@ -199,7 +206,7 @@ impl World {
         for provider in self.providers {
             provider.stop().await;
         }
-        self.arbiter.stop().await;
+        self.global_cache.stop().await;
         self.cancel.cancel();
     }
 }
@@ -212,7 +219,7 @@ impl Provider {
 
     pub async fn stop(self) {
         self.running.stop().await.unwrap();
-        self.directory.leave().await;
+        self.service_manager.leave().await;
         self.cancel.cancel();
     }
 }
@@ -233,7 +240,7 @@ pub async fn until(mut holds: impl FnMut() -> bool) {
     Poll::every_ms(5).within(WAIT_MAX).until("the condition holds", async || holds()).await;
 }
 
-fn directory(cancel: &CancellationToken) -> String {
+fn service_manager(cancel: &CancellationToken) -> String {
     let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
     let addr = listener.local_addr().unwrap().to_string();
     let parts =
@@ -244,27 +251,27 @@ fn directory(cancel: &CancellationToken) -> String {
     addr
 }
 
-async fn arbiter(directory: &str, cancel: &CancellationToken) -> Arc<global_cache::Server> {
-    let directory = join(directory, "arbiter-1", Role::Arbiter, cancel);
+async fn global_cache(service_manager: &str, cancel: &CancellationToken) -> Arc<global_cache::Server> {
+    let service_manager = join(service_manager, "arbiter-1", Role::Arbiter, cancel);
     let config = global_cache::Config {
         listen: ([127, 0, 0, 1], 0).into(),
         grace: Some(Time::millis(0)),
         ..global_cache::Config::default()
     };
-    let epoch: Epoch = directory.epoch().await.unwrap();
+    let epoch: Epoch = service_manager.epoch().await.unwrap();
     let node = NodeId::new("arbiter-1").unwrap();
     let env = global_cache::Env { cluster: CLUSTER.into(), node, epoch, security: Security::Insecure };
     let server = Arc::new(global_cache::start(&config, env).await.unwrap());
-    server.announce(&directory);
+    server.announce(&service_manager);
     server
 }
 
-fn join(directory: &str, name: &str, role: Role, cancel: &CancellationToken) -> Directory {
+fn join(service_manager: &str, name: &str, role: Role, cancel: &CancellationToken) -> Directory {
     let (millis, node) = (Duration::from_millis, NodeId::new(name).unwrap());
     let node_config = NodeConfig {
         cluster: CLUSTER.into(),
         host: name.into(),
-        directory: vec![directory.to_owned()],
+        directory: vec![service_manager.to_owned()],
         ..NodeConfig::default()
     };
     let reconnect = Backoff::new(millis(10), millis(100), base::hash::bytes(name.as_bytes()));

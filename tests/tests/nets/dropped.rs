@@ -46,17 +46,17 @@ fn partitioned_node_goes_offline_and_reconnects_needs_netns() {
     let mut world = World::start(3);
     let (there, alone) = (pending(&mut world, &A, &B, "there"), pending(&mut world, &B, &C, "alone"));
     let before = world.answered(&A, "start 2");
-    world.net.cut_off(&B);
-    let cut = Instant::now();
+    world.net.isolate(&B);
+    let partitioned_at = Instant::now();
     for (host, of) in [(&A, &B), (&C, &B), (&B, &A), (&B, &C)] {
-        let after = world.until_state(host, of, "offline") - cut;
+        let after = world.until_state(host, of, "offline") - partitioned_at;
         println!("{} sees {} offline after {after:?}", host.name, of.name);
         assert!(after <= NOTICED, "{} took {after:?} to see that {} is gone", host.name, of.name);
     }
     new_ones_fail_at_once(&mut world, &A, &B);
     new_ones_fail_at_once(&mut world, &B, &A);
-    all_end(&mut world, &A, there, cut);
-    all_end(&mut world, &B, alone, cut);
+    all_end(&mut world, &A, there, partitioned_at);
+    all_end(&mut world, &B, alone, partitioned_at);
     // The other nodes are unaffected.
     assert_eq!(world.at(&A).ask("start 3").code, "ok");
     assert_eq!(world.view(&A, &C)["reconnects"], "0");

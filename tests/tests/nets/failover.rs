@@ -18,7 +18,7 @@ const MACHINES: [Host; 3] = [
 ];
 /// The database's machine, which has no faults.
 const STORE: Host = Host { name: "store", address: "10.77.0.9" };
-const DIRECTORIES: [&str; 3] = ["10.77.0.1:7720", "10.77.0.2:7720", "10.77.0.3:7720"];
+const SERVICE_MANAGERS: [&str; 3] = ["10.77.0.1:7720", "10.77.0.2:7720", "10.77.0.3:7720"];
 /// Records that both providers count.
 const RECORDS: u64 = 3;
 /// Maximum failover time, including detection, election and discovery on two busy cores.
@@ -92,7 +92,7 @@ impl ReplicatedCluster {
         for host in [A, B] {
             let mut command =
                 world.net.command(host.name, std::path::Path::new(env!("CARGO_BIN_EXE_game_calls")));
-            command.args(flags(&common(world.certs.path(), &DIRECTORIES))).args(flags(&[
+            command.args(flags(&common(world.certs.path(), &SERVICE_MANAGERS))).args(flags(&[
                 format!("node.host={}", host.address),
                 format!("provider.server_id={}", server(&host)),
                 format!("provider.mesh.listen={}:7740", host.address),
@@ -113,7 +113,7 @@ impl ReplicatedCluster {
         let member = |machine: usize| format!("{}={}:{}", name(machine), MACHINES[machine].address, port + 1);
         let members: Vec<String> = (0..MACHINES.len()).filter(|_| founder).map(member).collect();
         let mut command = self.net.command(host.name, &linkstead());
-        command.arg(verb).args(flags(&common(self.certs.path(), &DIRECTORIES))).args(flags(&[
+        command.arg(verb).args(flags(&common(self.certs.path(), &SERVICE_MANAGERS))).args(flags(&[
             format!("node.id={}", name(machine)),
             format!("node.host={}", host.address),
             format!("{section}.listen={}:{port}", host.address),
@@ -285,11 +285,11 @@ fn counters_stay_linearizable_across_failovers_needs_netns() {
     // Partition the leader's machine, with one provider, from the other two.
     let leader = world.leader(1);
     let others: Vec<Host> = (0..MACHINES.len()).filter(|at| *at != leader).map(|at| MACHINES[at]).collect();
-    world.net.cut_off_from(&MACHINES[leader], &[&others[..], &[B]].concat());
-    world.net.cut_off_from(&A, &others);
-    let cut = Instant::now();
+    world.net.isolate_from(&MACHINES[leader], &[&others[..], &[B]].concat());
+    world.net.isolate_from(&A, &others);
+    let partitioned_at = Instant::now();
     while !world.count_at(1) {
-        assert!(cut.elapsed() < WAIT_MAX, "the majority never gives the record to its provider");
+        assert!(partitioned_at.elapsed() < WAIT_MAX, "the majority never gives the record to its provider");
     }
     assert!(!world.count_at(0), "the provider on the minority side still commits");
     world.net.heal(&MACHINES[leader]);

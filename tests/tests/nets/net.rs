@@ -83,19 +83,19 @@ impl Net {
     }
 
     /// Silently drops all packets to and from a machine.
-    pub fn cut_off(&self, host: &Host) {
+    pub fn isolate(&self, host: &Host) {
         self.drop_at(host, &[("input", "iifname != \"lo\""), ("output", "oifname != \"lo\"")]);
     }
 
     /// Everything between a machine and these others is lost.
-    pub fn cut_off_from(&self, host: &Host, others: &[Host]) {
+    pub fn isolate_from(&self, host: &Host, others: &[Host]) {
         let all = others.iter().map(|other| other.address).collect::<Vec<_>>().join(", ");
         let (from, to) = (format!("ip saddr {{ {all} }}"), format!("ip daddr {{ {all} }}"));
         self.drop_at(host, &[("input", &from), ("output", &to)]);
     }
 
     /// Drops packets from `from` to `to`, but not in the other direction.
-    pub fn cut(&self, from: &Host, to: &Host) {
+    pub fn drop_packets(&self, from: &Host, to: &Host) {
         self.drop_at(to, &[("input", &format!("ip saddr {}", from.address))]);
     }
 

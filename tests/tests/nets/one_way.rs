@@ -15,19 +15,19 @@ fn neither_side_stays_online(from: &Host, to: &Host) {
     let mut world = World::start(3);
     let there = pending(&mut world, from, to, "there");
     let back = pending(&mut world, to, from, "back");
-    world.net.cut(from, to);
-    let cut = Instant::now();
+    world.net.drop_packets(from, to);
+    let partitioned_at = Instant::now();
     for (host, of) in [(from, to), (to, from)] {
-        let after = world.until_state(host, of, "offline") - cut;
+        let after = world.until_state(host, of, "offline") - partitioned_at;
         println!("{} sees {} offline after {after:?}", host.name, of.name);
         assert!(after <= NOTICED, "{} took {after:?} to see that {} is gone", host.name, of.name);
     }
     for (host, of) in [(from, to), (to, from)] {
         new_ones_fail_at_once(&mut world, host, of);
     }
-    all_end(&mut world, from, there, cut);
-    all_end(&mut world, to, back, cut);
-    while cut.elapsed() < WATCHED + NOTICED {
+    all_end(&mut world, from, there, partitioned_at);
+    all_end(&mut world, to, back, partitioned_at);
+    while partitioned_at.elapsed() < WATCHED + NOTICED {
         for (host, of) in [(from, to), (to, from)] {
             let state = world.view(host, of)["state"].clone();
             assert_eq!(state, "offline", "{} sees {} so while no call can pass", host.name, of.name);

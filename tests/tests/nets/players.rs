@@ -7,7 +7,9 @@ use servers::Server;
 
 use crate::net::{Host, Net};
 use crate::process::{POLL, Process};
-use crate::world::{A, B, CENTRE, DIRECTORY, OPS_PORT, certificates, common, flags, linkstead, node, server};
+use crate::world::{
+    A, B, CENTRE, OPS_PORT, SERVICE_MANAGER, certificates, common, flags, linkstead, node, server,
+};
 
 const GLOBAL_CACHE_PORT: u16 = 7730;
 const LINKD_PORT: u16 = 7712;
@@ -29,7 +31,7 @@ impl Bazaar {
         let database = Server::start_in(&net.space(CENTRE.name), CENTRE.address).unwrap();
         let mut bazaar = Self { services: Vec::new(), database, certs, net };
         for (role, listen) in [
-            ("service-manager", format!("service_manager.listen={DIRECTORY}")),
+            ("service-manager", format!("service_manager.listen={SERVICE_MANAGER}")),
             ("global-cache", format!("global_cache.listen={}:{GLOBAL_CACHE_PORT}", CENTRE.address)),
             ("linkd", format!("linkd.provider_listen={}:{LINKD_PORT}", CENTRE.address)),
         ] {
@@ -46,7 +48,7 @@ impl Bazaar {
     fn spawn(&self, host: &Host, program: &Path, subcommand: &str, sets: &[String]) -> Process {
         let mut command = self.net.command(host.name, program);
         command.args([subcommand, "--profile", "dev"]);
-        command.args(flags(&common(self.certs.path(), &[DIRECTORY]))).args(flags(sets));
+        command.args(flags(&common(self.certs.path(), &[SERVICE_MANAGER]))).args(flags(sets));
         Process::start(command)
     }
 

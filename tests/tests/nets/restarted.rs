@@ -58,7 +58,7 @@ fn power_cycled_provider_returns_with_a_new_epoch_needs_netns() {
     let mut world = World::start(3);
     let before = world.answered(&A, "start 2");
     let calls = pending(&mut world, &A, &B, "earlier");
-    world.net.cut_off(&B);
+    world.net.isolate(&B);
     let killed = Instant::now();
     world.at(&B).kill();
     world.net.power_cycle(&B);

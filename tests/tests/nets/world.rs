@@ -18,7 +18,7 @@ pub const A: Host = Host { name: "a", address: "10.77.0.11" };
 pub const B: Host = Host { name: "b", address: "10.77.0.12" };
 pub const C: Host = Host { name: "c", address: "10.77.0.13" };
 const PROVIDERS: [Host; 3] = [A, B, C];
-pub const DIRECTORY: &str = "10.77.0.1:7720";
+pub const SERVICE_MANAGER: &str = "10.77.0.1:7720";
 pub const OPS_PORT: u16 = 7703;
 
 /// Failure detection time: three missed heartbeats of one second each.
@@ -37,8 +37,8 @@ pub const AT_ONCE: Duration = Duration::from_millis(250);
 /// The running cluster. The processes are dropped before their network.
 pub struct World {
     providers: Vec<Process>,
-    _arbiter: Process,
-    _directory: Process,
+    _global_cache: Process,
+    _service_manager: Process,
     database: Server,
     programs: Vec<PathBuf>,
     certs: tempfile::TempDir,
@@ -58,21 +58,21 @@ impl World {
         let certs = certificates(1, &hosts);
         let central = |verb: &str, sets: &[String]| {
             let mut command = net.command(CENTRE.name, &linkstead());
-            command.arg(verb).args(flags(&common(certs.path(), &[DIRECTORY]))).args(flags(sets));
+            command.arg(verb).args(flags(&common(certs.path(), &[SERVICE_MANAGER]))).args(flags(sets));
             let mut process = Process::start(command);
             process.wait_for(&format!("{verb} ready"));
             process
         };
-        let listen = format!("service_manager.listen={DIRECTORY}");
-        let directory = central("service-manager", &[listen, "service_manager.warming=0s".to_owned()]);
+        let listen = format!("service_manager.listen={SERVICE_MANAGER}");
+        let service_manager = central("service-manager", &[listen, "service_manager.warming=0s".to_owned()]);
         let listen = format!("global_cache.listen={}:7730", CENTRE.address);
-        let arbiter = central("global-cache", &[listen, "global_cache.grace=0s".to_owned()]);
+        let global_cache = central("global-cache", &[listen, "global_cache.grace=0s".to_owned()]);
         let database = Server::start_in(&net.space(CENTRE.name), CENTRE.address).unwrap();
         let programs = programs.iter().map(|program| program.to_path_buf()).collect();
         let mut world = Self {
             providers: Vec::new(),
-            _arbiter: arbiter,
-            _directory: directory,
+            _global_cache: global_cache,
+            _service_manager: service_manager,
             database,
             programs,
             certs,
@@ -100,7 +100,7 @@ impl World {
 
     fn process(&self, host: &Host) -> Process {
         let mut command = self.net.command(host.name, &self.programs[index(host)]);
-        command.args(flags(&common(self.certs.path(), &[DIRECTORY]))).args(flags(&[
+        command.args(flags(&common(self.certs.path(), &[SERVICE_MANAGER]))).args(flags(&[
             format!("node.host={}", host.address),
             format!("provider.server_id={}", server(host)),
             format!("provider.mesh.listen={}:7740", host.address),
@@ -189,10 +189,10 @@ pub fn node(host: &Host) -> String {
 }
 
 /// Returns the settings that all nodes share.
-pub fn common(certs: &Path, directories: &[&str]) -> [String; 4] {
+pub fn common(certs: &Path, service_managers: &[&str]) -> [String; 4] {
     [
         format!("node.cluster={CLUSTER}"),
-        format!("node.directory={directories:?}"),
+        format!("node.directory={service_managers:?}"),
         format!("node.tls.dir={}", certs.display()),
         "node.log.level=warn".to_owned(),
     ]

@@ -18,7 +18,7 @@ pub struct Ask {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub struct Told {
+pub struct Answer {
     #[prost(uint64, tag = "1")]
     pub number: u64,
     #[prost(string, tag = "2")]
@@ -42,7 +42,7 @@ pub struct Desk {
 #[module(id = 9, choice = "hash_account", pushes(Note))]
 impl Desk {
     #[handler]
-    async fn ask(&self, cx: &Cx, ask: Ask) -> Result<Told> {
+    async fn ask(&self, cx: &Cx, ask: Ask) -> Result<Answer> {
         let (account, at) = (cx.account().as_str(), format!("{} {}", self.node, self.epoch));
         tracing::info!(account, number = ask.number, link = %cx.link(), "runs");
         self.ledger.lock().ran(account, ask.number, cx.link(), at);
@@ -52,7 +52,7 @@ impl Desk {
         }
         // A session that has ended receives neither the push nor the response.
         let _ = cx.push(&Note { number: ask.number });
-        Ok(Told { number: ask.number, account: account.to_owned() })
+        Ok(Answer { number: ask.number, account: account.to_owned() })
     }
 }
 

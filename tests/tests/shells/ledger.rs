@@ -34,7 +34,7 @@ pub struct Ledger {
     accounts: BTreeMap<LinkRef, String>,
     epochs: BTreeMap<String, Epoch>,
     /// When each player received a report that its requests may be lost.
-    told: BTreeMap<String, Vec<Duration>>,
+    reports: BTreeMap<String, Vec<Duration>>,
     /// Violations, in the order found.
     wrong: Vec<String>,
 }
@@ -59,8 +59,8 @@ impl Ledger {
     }
 
     /// Records that a player received a report.
-    pub fn told(&mut self, account: &str, at: Duration) {
-        self.told.entry(account.to_owned()).or_default().push(at);
+    pub fn record_report(&mut self, account: &str, at: Duration) {
+        self.reports.entry(account.to_owned()).or_default().push(at);
     }
 
     /// Records a request's response or error.
@@ -130,7 +130,7 @@ impl Ledger {
             ));
         }
         match error {
-            Error::Timeout(_) if plan.cuts(&key.0) || self.was_told(&key.0, began) => None,
+            Error::Timeout(_) if plan.isolates(&key.0) || self.got_report(&key.0, began) => None,
             Error::Timeout(_) => {
                 Some(format!("began at {began:?} and timed out without a loss report: {error}"))
             }
@@ -144,15 +144,15 @@ impl Ledger {
     }
 
     /// Returns whether a player received a loss report while this request was pending.
-    fn was_told(&self, account: &str, began: Duration) -> bool {
+    fn got_report(&self, account: &str, began: Duration) -> bool {
         let waited = began..=began + ANSWER_MAX;
-        self.told.get(account).is_some_and(|told| told.iter().any(|at| waited.contains(at)))
+        self.reports.get(account).is_some_and(|reports| reports.iter().any(|at| waited.contains(at)))
     }
 }
 
 /// Returns whether the request path had no faults. The service manager is not on that path.
 fn undisturbed(plan: &Plan) -> bool {
-    matches!(plan.theme, Theme::Calm | Theme::LostDirectory)
+    matches!(plan.theme, Theme::Calm | Theme::LostServiceManager)
 }
 
 #[cfg(test)]

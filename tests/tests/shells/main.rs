@@ -37,8 +37,8 @@ fn a_calm_cluster_answers_everything() {
 
 /// Requests lost between linkd and provider are reported after the idle timeout, and the two reconnect.
 #[test]
-fn a_cut_between_linkd_and_provider_heals() {
-    hold(Theme::CutLink, 2);
+fn partition_between_linkd_and_provider_heals() {
+    hold(Theme::LinkPartition, 2);
 }
 
 /// Holds: Z-08, H-09.
@@ -57,12 +57,12 @@ fn a_lost_linkd_comes_back() {
 /// Holds: Z-23, H-15.
 #[test]
 fn service_manager_outage_does_not_affect_players() {
-    hold(Theme::LostDirectory, 2);
+    hold(Theme::LostServiceManager, 2);
 }
 
 #[test]
-fn a_player_whose_connection_is_cut_comes_back() {
-    hold(Theme::CutPlayer, 2);
+fn partitioned_player_reconnects() {
+    hold(Theme::PlayerPartition, 2);
 }
 
 #[test]

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::game::{Desk, TokenAuthenticator};
 use crate::ledger::Shared;
 use crate::net::{Process, Simulated};
-use crate::plan::{DIRECTORY, GAMES, LINKDS, Plan};
+use crate::plan::{GAMES, LINKDS, Plan, SERVICE_MANAGER};
 
 const CLUSTER: &str = "storm";
 /// The wait before a node that has ended is started again.
@@ -29,7 +29,7 @@ fn port(port: u16) -> SocketAddr {
 }
 
 /// Runs the service manager until its host dies.
-pub async fn directory() -> turmoil::Result {
+pub async fn service_manager() -> turmoil::Result {
     let config = ServiceManagerConfig { listen: port(7720), ..ServiceManagerConfig::default() };
     let process = Process::default();
     let listener = process.0.bind(config.listen).await?;
@@ -55,23 +55,23 @@ pub async fn linkd(name: &'static str, plan: Plan, ledger: Shared) -> turmoil::R
     };
     loop {
         let process = Process::default();
-        let (node, directory, cancel) = join(&process.0, name, Role::Linkd)?;
+        let (node, service_manager, cancel) = join(&process.0, name, Role::Linkd)?;
         let env = linkd::Env {
             security: Security::Simulated,
-            ..linkd::Env::insecure(CLUSTER, node, directory.clone())
+            ..linkd::Env::insecure(CLUSTER, node, service_manager.clone())
         };
         let linkd = linkd::start_over(process.0.clone(), &config, env).await?;
-        ledger.lock().started(name, directory.current_epoch());
+        ledger.lock().started(name, service_manager.current_epoch());
         tokio::select! {
             biased;
-            () = directory.outlived() => {}
+            () = service_manager.outlived() => {}
             () = recovered(&plan) => {
                 let providers = linkd.summary().providers;
                 for game in GAMES.iter().filter(|game| !providers.keys().any(|node| node.as_str() == **game)) {
                     ledger.lock().wrong(format!("{name} has not got {game} back"));
                 }
-                look(name, &directory, &ledger).await;
-                directory.outlived().await;
+                look(name, &service_manager, &ledger).await;
+                service_manager.outlived().await;
             }
         }
         linkd.stop().await;
@@ -86,12 +86,12 @@ pub async fn game(name: &'static str, server_id: u32, plan: Plan, ledger: Shared
     let config = linkstead::Config { server_id, max_online_new: u32::MAX, ..linkstead::Config::default() };
     loop {
         let process = Process::default();
-        let (node, directory, cancel) = join(&process.0, name, Role::Provider)?;
+        let (node, service_manager, cancel) = join(&process.0, name, Role::Provider)?;
         let env = linkstead::Env {
             security: Security::Simulated,
-            ..linkstead::Env::new(CLUSTER, node, Linkds::Directory(directory.clone()))
+            ..linkstead::Env::new(CLUSTER, node, Linkds::Directory(service_manager.clone()))
         };
-        let epoch = directory.epoch().await?;
+        let epoch = service_manager.epoch().await?;
         ledger.lock().started(name, epoch);
         let desk = Desk { ledger: ledger.clone(), node: name.to_owned(), epoch };
         let game = linkstead::provider("desk").authenticator(TokenAuthenticator).module(move |_| Ok(desk));
@@ -103,7 +103,7 @@ pub async fn game(name: &'static str, server_id: u32, plan: Plan, ledger: Shared
                 if !running.is_ready() {
                     ledger.lock().wrong(format!("{name} is not back at every linkd: {}", running.status()));
                 }
-                look(name, &directory, &ledger).await;
+                look(name, &service_manager, &ledger).await;
                 running.stopped().await
             }
         };
@@ -125,14 +125,14 @@ async fn recovered(plan: &Plan) {
 }
 
 /// Every node must see every other.
-async fn look(name: &str, directory: &Directory, ledger: &Shared) {
-    let nodes = directory.nodes().await;
+async fn look(name: &str, service_manager: &Directory, ledger: &Shared) {
+    let nodes = service_manager.nodes().await;
     for other in LINKDS.into_iter().chain(GAMES) {
         if !nodes.iter().any(|node| node.node.as_str() == other) {
             ledger.lock().wrong(format!("{name} does not see {other} in the service manager's list"));
         }
     }
-    if !directory.connected() {
+    if !service_manager.connected() {
         ledger.lock().wrong(format!("{name} has not reconnected to the service manager"));
     }
 }
@@ -147,7 +147,7 @@ fn join(
     let node_config = NodeConfig {
         cluster: CLUSTER.into(),
         host: name.into(),
-        directory: vec![format!("{DIRECTORY}:7720")],
+        directory: vec![format!("{SERVICE_MANAGER}:7720")],
         ..NodeConfig::default()
     };
     let reconnect = Backoff::new(millis(50), millis(1_000), hash::bytes(name.as_bytes()));

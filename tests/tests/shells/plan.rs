@@ -17,7 +17,7 @@ const RECOVERY: u64 = 14_000;
 /// The same if a player's connection was cut silently, which the client detects only after 60 s.
 const RECOVERY_OF_PLAYERS: u64 = 66_000;
 
-pub const DIRECTORY: &str = "directory";
+pub const SERVICE_MANAGER: &str = "directory";
 pub const LINKDS: [&str; 2] = ["linkd-1", "linkd-2"];
 pub const GAMES: [&str; 2] = ["game-1", "game-2"];
 /// Chosen so that two players hash to each pair of linkd and provider.
@@ -27,7 +27,7 @@ pub const PLAYERS: [&str; 8] = ["ann", "bob", "dan", "eve", "gus", "ida", "jim",
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// Partitions two hosts in both directions, dropping packets in flight.
-    Cut(&'static str, &'static str),
+    Partition(&'static str, &'static str),
     /// The same, but the packets arrive when the fault ends, as with TCP retransmission.
     Held(&'static str, &'static str),
     /// Sets the latency, in milliseconds.
@@ -50,11 +50,11 @@ pub struct FaultWindow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Theme {
     Calm,
-    CutLink,
+    LinkPartition,
     LostProvider,
     LostLinkd,
-    LostDirectory,
-    CutPlayer,
+    LostServiceManager,
+    PlayerPartition,
     Delays,
     Storm,
 }
@@ -62,11 +62,11 @@ pub enum Theme {
 impl Theme {
     pub const ALL: [Theme; 8] = [
         Theme::Calm,
-        Theme::CutLink,
+        Theme::LinkPartition,
         Theme::LostProvider,
         Theme::LostLinkd,
-        Theme::LostDirectory,
-        Theme::CutPlayer,
+        Theme::LostServiceManager,
+        Theme::PlayerPartition,
         Theme::Delays,
         Theme::Storm,
     ];
@@ -113,14 +113,14 @@ impl Plan {
 
     /// From here on everything must work.
     pub fn recovered(&self) -> Duration {
-        let unheard = PLAYERS.iter().any(|player| self.cuts(player));
-        self.healed() + millis(if unheard { RECOVERY_OF_PLAYERS } else { RECOVERY })
+        let is_isolated = PLAYERS.iter().any(|player| self.isolates(player));
+        self.healed() + millis(if is_isolated { RECOVERY_OF_PLAYERS } else { RECOVERY })
     }
 
     /// Returns whether this player's connection may break without notice.
-    pub fn cuts(&self, player: &str) -> bool {
+    pub fn isolates(&self, player: &str) -> bool {
         self.faults.iter().any(|window| match window.fault {
-            Fault::Cut(one, _) => one == player,
+            Fault::Partition(one, _) => one == player,
             Fault::Vanish(host) => LINKDS.contains(&host),
             _ => false,
         })
@@ -141,17 +141,19 @@ fn draw(theme: Theme, rng: &mut Rng) -> (Fault, u64) {
     let player = rng.pick(&PLAYERS).unwrap_or(PLAYERS[0]);
     let dies = |host, rng: &mut Rng| if rng.one_in(3) { Fault::Vanish(host) } else { Fault::Crash(host) };
     match theme {
-        Theme::Calm | Theme::Storm | Theme::CutLink => (Fault::Cut(linkd, game), rng.between(1_000, 20_000)),
+        Theme::Calm | Theme::Storm | Theme::LinkPartition => {
+            (Fault::Partition(linkd, game), rng.between(1_000, 20_000))
+        }
         Theme::LostProvider => (dies(game, rng), rng.between(200, 20_000)),
         Theme::LostLinkd => (dies(linkd, rng), rng.between(200, 20_000)),
         // The lease is 15 s.
-        Theme::LostDirectory => match rng.below(4) {
-            0 => (Fault::Cut(DIRECTORY, game), rng.between(2_000, 25_000)),
-            1 => (Fault::Cut(DIRECTORY, linkd), rng.between(2_000, 25_000)),
-            _ => (dies(DIRECTORY, rng), rng.between(500, 25_000)),
+        Theme::LostServiceManager => match rng.below(4) {
+            0 => (Fault::Partition(SERVICE_MANAGER, game), rng.between(2_000, 25_000)),
+            1 => (Fault::Partition(SERVICE_MANAGER, linkd), rng.between(2_000, 25_000)),
+            _ => (dies(SERVICE_MANAGER, rng), rng.between(500, 25_000)),
         },
-        Theme::CutPlayer => match rng.one_in(2) {
-            true => (Fault::Cut(player, linkd), rng.between(1_000, 20_000)),
+        Theme::PlayerPartition => match rng.one_in(2) {
+            true => (Fault::Partition(player, linkd), rng.between(1_000, 20_000)),
             false => (Fault::Held(player, linkd), rng.between(1_000, 20_000)),
         },
         Theme::Delays => match rng.one_in(2) {

@@ -9,7 +9,7 @@ use servers::Rng;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::game::{Ask, Desk, Note, Told};
+use crate::game::{Answer, Ask, Desk, Note};
 use crate::ledger::{ANSWER_MAX, Shared};
 use crate::net::Simulated;
 use crate::plan::{LINKDS, OPEN, Plan};
@@ -28,7 +28,7 @@ pub async fn play(account: &'static str, plan: Plan, ledger: Shared) -> turmoil:
     };
     let mut rng = Rng::new(plan.seed ^ base::hash::bytes(account.as_bytes()));
     let (mut asking, mut number) = (JoinSet::new(), 0);
-    let mut heard = Received { account, began, last: 0, pushed: BTreeSet::new(), ledger: ledger.clone() };
+    let mut received = Received { account, began, last: 0, pushed: BTreeSet::new(), ledger: ledger.clone() };
     while Instant::now() < over {
         for _ in 0..rng.between(1, 2) {
             number += 1;
@@ -36,11 +36,11 @@ pub async fn play(account: &'static str, plan: Plan, ledger: Shared) -> turmoil:
             asking.spawn_local(ask(client.clone(), account, Ask { number, wait_ms }, began, ledger.clone()));
         }
         let next = Instant::now() + Duration::from_millis(rng.between(100, 600));
-        heard.until(next, &client).await;
+        received.until(next, &client).await;
         while asking.try_join_next().is_some() {}
     }
     while asking.join_next().await.is_some() {}
-    heard.end(&client);
+    received.end(&client);
     tracing::info!(account, number, stats = ?client.stats(), "played");
     Ok(())
 }
@@ -82,10 +82,10 @@ async fn ask(client: Client, account: &'static str, ask: Ask, began: Instant, le
 }
 
 /// Records a violation if `reply` belongs to another request.
-fn check_reply(account: &str, number: u64, reply: Told, ledger: &Shared) {
-    let Told { number: told, account: of } = reply;
-    if (told, of.as_str()) != (number, account) {
-        ledger.lock().wrong(format!("{account}'s request {number} got the answer of {of}'s {told}"));
+fn check_reply(account: &str, number: u64, reply: Answer, ledger: &Shared) {
+    let Answer { number: answered, account: of } = reply;
+    if (answered, of.as_str()) != (number, account) {
+        ledger.lock().wrong(format!("{account}'s request {number} got the answer of {of}'s {answered}"));
     }
 }
 
@@ -132,7 +132,7 @@ impl Received {
             Event::Report(report) if report.code().is_none_or(|code| code.retry == Retry::Never) => {
                 self.ledger.lock().wrong(format!("{account} received a permanent error: {report}"));
             }
-            Event::Report(_) => self.ledger.lock().told(account, self.began.elapsed()),
+            Event::Report(_) => self.ledger.lock().record_report(account, self.began.elapsed()),
             _ => {}
         }
     }
@@ -192,7 +192,7 @@ mod tests {
     fn reply_to_another_request_is_rejected() {
         for bad in [("bob", 1), (PLAYER, 2)] {
             check_player("got the answer of", [(PLAYER, 1), bad], |player, (account, number)| {
-                check_reply(PLAYER, 1, Told { number, account: account.into() }, &player.ledger);
+                check_reply(PLAYER, 1, Answer { number, account: account.into() }, &player.ledger);
             });
         }
     }

@@ -7,7 +7,7 @@ use turmoil::Sim;
 
 use crate::ledger::{ANSWER_MAX, Ledger, Shared};
 use crate::nodes;
-use crate::plan::{DIRECTORY, Fault, GAMES, LINKDS, PLAYERS, Plan};
+use crate::plan::{Fault, GAMES, LINKDS, PLAYERS, Plan, SERVICE_MANAGER};
 use crate::player;
 use crate::trace::Trace;
 
@@ -92,7 +92,7 @@ fn populate(sim: &mut Sim<'_>, plan: &Plan, ledger: &Shared) {
     for name in everybody() {
         sim.lookup(name);
     }
-    sim.host(DIRECTORY, nodes::directory);
+    sim.host(SERVICE_MANAGER, nodes::service_manager);
     for name in LINKDS {
         let (plan, ledger) = (plan.clone(), ledger.clone());
         sim.host(name, move || nodes::linkd(name, plan.clone(), ledger.clone()));
@@ -107,12 +107,12 @@ fn populate(sim: &mut Sim<'_>, plan: &Plan, ledger: &Shared) {
 }
 
 fn everybody() -> impl Iterator<Item = &'static str> {
-    [DIRECTORY].into_iter().chain(LINKDS).chain(GAMES).chain(PLAYERS)
+    [SERVICE_MANAGER].into_iter().chain(LINKDS).chain(GAMES).chain(PLAYERS)
 }
 
 fn strike(sim: &mut Sim<'_>, fault: &Fault) {
     match *fault {
-        Fault::Cut(a, b) => sim.partition(a, b),
+        Fault::Partition(a, b) => sim.partition(a, b),
         Fault::Held(a, b) => sim.hold(a, b),
         Fault::Slow(a, b, ms) => sim.set_link_latency(a, b, Duration::from_millis(ms)),
         Fault::Crash(host) => sim.crash(host),
@@ -125,7 +125,7 @@ fn strike(sim: &mut Sim<'_>, fault: &Fault) {
 
 fn heal(sim: &mut Sim<'_>, fault: &Fault) {
     match *fault {
-        Fault::Cut(a, b) => sim.repair(a, b),
+        Fault::Partition(a, b) => sim.repair(a, b),
         Fault::Held(a, b) => sim.release(a, b),
         Fault::Slow(a, b, _) => sim.set_link_latency(a, b, Duration::from_millis(LATENCY_MS.1 / 4)),
         Fault::Crash(host) => sim.bounce(host),

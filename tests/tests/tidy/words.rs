@@ -46,7 +46,7 @@ fn names_a_machine(line: &str) -> bool {
 }
 
 #[test]
-fn the_tree_names_no_foreign_place() {
+fn the_tree_names_no_foreign_location() {
     demand_none(texts().iter().flat_map(rule).collect());
 }
 

@@ -56,7 +56,7 @@ pub async fn at_login(sdk: &Sdk) -> Result<()> {
 pub async fn while_offline(sdk: &Sdk) -> Result<()> {
     let setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
     setup.proxy.state().is_offline = true;
-    setup.proxy.cut();
+    setup.proxy.disconnect();
     ban_permanently(&setup).await?;
     setup.proxy.state().is_offline = false;
     expect_permanent_ban(setup).await

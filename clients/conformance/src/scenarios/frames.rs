@@ -89,11 +89,11 @@ pub async fn truncated_head(sdk: &Sdk) -> Result<()> {
     rejected(sdk, raw(2, &[0, 0x7f])).await
 }
 
-pub async fn cut_in_frame(sdk: &Sdk) -> Result<()> {
+pub async fn disconnect_in_frame(sdk: &Sdk) -> Result<()> {
     let mut setup = Setup::logged_in(sdk, Login::PLAIN).await?;
     let (id, reply) = pending(&mut setup).await?;
     setup.proxy.inject(reply.encode().slice(..15));
-    setup.proxy.cut();
+    setup.proxy.disconnect();
     setup.driver.expect_event("closed", "lost -").await?;
     setup.driver.expect_error(&id, "lost - 0").await?;
     setup.finish().await

@@ -79,7 +79,7 @@ pub async fn rejoin(sdk: &Sdk) -> Result<()> {
     let id = input(&mut setup.driver, 5)?;
     setup.proxy.withheld_reply(INPUT).await?;
     setup.proxy.state().withheld = None;
-    setup.proxy.cut();
+    setup.proxy.disconnect();
     setup.driver.expect_reply(&id, &Amount { value: 5 }).await?;
     let id = input(&mut setup.driver, 2)?;
     setup.driver.expect_reply(&id, &Amount { value: 7 }).await?;

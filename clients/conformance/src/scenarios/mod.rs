@@ -36,7 +36,7 @@ pub const ALL: &[Scenario] = scenarios! {
     requests: concurrent, out_of_order, deadline, typed_errors, busy_retry_time, pushes, close_fails_pending;
     sessions: keep_alive, silent_server, replaced, reconnect, resume, once, drain_hint;
     matches: state_deltas, rejoin, silent_connection, named_rejection;
-    frames: fragmented, coalesced, largest, oversized, empty, unknown_family, truncated_head, cut_in_frame,
+    frames: fragmented, coalesced, largest, oversized, empty, unknown_family, truncated_head, disconnect_in_frame,
         undecodable_bodies;
     codec: random_messages, unknown_fields, merged_messages, malformed_messages, numbers_and_unicode;
 };

@@ -55,7 +55,7 @@ pub async fn replaced(sdk: &Sdk) -> Result<()> {
 pub async fn reconnect(sdk: &Sdk) -> Result<()> {
     let mut setup = Setup::logged_in(sdk, Login { reconnect: true, ..Login::PLAIN }).await?;
     let (id, _) = pending(&mut setup).await?;
-    setup.proxy.cut();
+    setup.proxy.disconnect();
     setup.driver.expect_error(&id, "lost - 0").await?;
     setup.driver.event("connected").await?;
     setup.round_trip().await?;
@@ -72,7 +72,7 @@ pub async fn resume(sdk: &Sdk) -> Result<()> {
         setup.driver.expect_push(&Note::new("mail", first)).await?;
         setup.proxy.state().is_offline = true;
         setup.proxy.state().gateway = setup.gateways[gateway].clone();
-        setup.proxy.cut();
+        setup.proxy.disconnect();
         for number in first + 1..first + 10 {
             mail(&setup, number).await?;
         }
@@ -94,7 +94,7 @@ pub async fn once(sdk: &Sdk) -> Result<()> {
     let id = setup.driver.request("add", &add(5))?;
     setup.proxy.withheld_reply(Probe::ADD.type_id).await?;
     setup.proxy.state().withheld = None;
-    setup.proxy.cut();
+    setup.proxy.disconnect();
     setup.driver.expect_reply(&id, &Note::new("", 5)).await?;
     setup.driver.call("add", &add(2), &Note::new("", 7)).await?;
     setup.finish().await

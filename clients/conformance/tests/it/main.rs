@@ -49,12 +49,12 @@ fn faulty_sdks_fail_the_suite() {
 }
 
 #[tokio::test]
-async fn quick_start_hears_its_own_line() -> testing::Result {
+async fn quick_start_receives_its_own_line() -> testing::Result {
     let (_, code) = include_str!("quick_start.rs").split_once("\n\n").unwrap();
     let page = include_str!("../../../../docs/guides/rust-client.md");
     assert!(page.contains(code), "docs/guides/rust-client.md differs from quick_start.rs");
     let cluster = Cluster::start(tavern::provider).await?;
-    let heard = quick_start::chat(&cluster.options("ann").addrs.join(",")).await.unwrap();
-    assert_eq!(heard, "ann: hello");
+    let received = quick_start::chat(&cluster.options("ann").addrs.join(",")).await.unwrap();
+    assert_eq!(received, "ann: hello");
     cluster.stop().await
 }

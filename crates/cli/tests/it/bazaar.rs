@@ -75,10 +75,10 @@ async fn record_metrics_can_be_scraped() {
             let line = text.lines().find(|line| line.starts_with(&format!("{name} ")));
             line.map_or(-1.0, |line| line.rsplit(' ').next().unwrap().parse().unwrap())
         };
-        let told = value("linkstead_records_asked_total") >= 2.0
+        let is_reported = value("linkstead_records_asked_total") >= 2.0
             && value("linkstead_records_in_memory") >= 2.0
             && value("linkstead_records_bytes") > 0.0;
-        if told {
+        if is_reported {
             assert_eq!(value("linkstead_records_commits_total"), 1.0, "{text}");
             assert!(value("linkstead_records_runs_again_total") >= 1.0, "{text}");
             assert_eq!(value("linkstead_records_without_lease"), 0.0, "{text}");

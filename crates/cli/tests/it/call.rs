@@ -14,7 +14,7 @@ struct World {
     ops: String,
     running: Running,
     _room: Registration,
-    _directory: Directory,
+    _service_manager: Directory,
 }
 
 fn room() -> Service {
@@ -36,10 +36,11 @@ fn room() -> Service {
 
 impl World {
     async fn start() -> Self {
-        let directory = Directory::start();
+        let service_manager = Directory::start();
         let listener = net::Tcp::listen(ANY).unwrap();
         let ops = listener.local_addr().unwrap().to_string();
-        let (node, membership, cancel) = join_with_ops(directory.addr, "game-1", "provider", ops.clone());
+        let (node, membership, cancel) =
+            join_with_ops(service_manager.addr, "game-1", "provider", ops.clone());
         let env = Env::new("test", node, Linkds::Directory(membership.clone()));
         let mesh = MeshConfig { listen: Some(ANY), ..MeshConfig::default() };
         let config = linkstead::Config { mesh, ..linkstead::Config::default() };
@@ -49,7 +50,7 @@ impl World {
             Ops { shutdown: running.shutdown().clone(), readiness: Readiness::new(&[]), metrics: None };
         let operator = linkstead::Operator { status: running.reader(), directory: membership };
         tokio::spawn(ops::serve(listener, shown, Arc::new(operator), cancel));
-        Self { ops, running, _room: room, _directory: directory }
+        Self { ops, running, _room: room, _service_manager: service_manager }
     }
 
     /// Runs `linkstead call`.

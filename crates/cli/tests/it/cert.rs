@@ -106,14 +106,14 @@ fn process_joins_up_with_a_shared_ca() {
     let folder = certs.to_str().unwrap();
     let mut up = Process::spawn(linkstead(&["up", "--base-port", "0", "--certs", folder]));
     let line = up.wait_for("service-manager-1");
-    let directory = addr_after(&line, "ready   ");
+    let service_manager = addr_after(&line, "ready   ");
     up.wait_for("the cluster is up");
     assert_eq!(issue(&certs, "linkd", "linkd-9").0, 0);
     let log = dir.path().join("log");
     let sets = [
         "node.id=linkd-9".to_owned(),
         format!("node.tls.dir={folder}"),
-        format!("node.directory=[\"{directory}\"]"),
+        format!("node.directory=[\"{service_manager}\"]"),
         "linkd.listen=127.0.0.1:0".to_owned(),
         "linkd.provider_listen=127.0.0.1:0".to_owned(),
         "node.ops=127.0.0.1:0".to_owned(),

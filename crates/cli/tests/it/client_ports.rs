@@ -24,20 +24,20 @@ use crate::identity::world::{SOON, authority, id};
 
 /// A gateway with these settings, and its players' certificate if there is one.
 async fn linkd(
-    directory: &Directory,
+    service_manager: &Directory,
     tls: Option<&Authority>,
     change: impl FnOnce(&mut linkd::Config),
 ) -> Arc<linkd::Linkd> {
-    linkd_with(directory, tls, &Extra::default(), change).await
+    linkd_with(service_manager, tls, &Extra::default(), change).await
 }
 
 pub async fn linkd_with(
-    directory: &Directory,
+    service_manager: &Directory,
     tls: Option<&Authority>,
     extra: &Extra,
     change: impl FnOnce(&mut linkd::Config),
 ) -> Arc<linkd::Linkd> {
-    let (node, joined, _) = join(directory.addr, "linkd-1", "linkd");
+    let (node, joined, _) = join(service_manager.addr, "linkd-1", "linkd");
     let mut config = linkd::Config {
         listen: ANY,
         ws_listen: Listen::At(ANY),
@@ -79,9 +79,9 @@ where
 /// Holds: Q42, Q57.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_player_comes_by_websocket_inside_tls() {
-    let (directory, authority) = (Directory::start(), authority());
-    let linkd = linkd(&directory, Some(&authority), |_| {}).await;
-    let (_game, _membership) = provider(directory.addr, "game-1", 1).await;
+    let (service_manager, authority) = (Directory::start(), authority());
+    let linkd = linkd(&service_manager, Some(&authority), |_| {}).await;
+    let (_game, _membership) = provider(service_manager.addr, "game-1", 1).await;
     let addr = linkd.ws_addr.unwrap().to_string();
     let player = ClientTls::player(authority.pem.as_bytes(), NODE_NAME).unwrap();
     let stream = net::Tcp::dial(&addr).await.unwrap();
@@ -101,9 +101,9 @@ async fn a_player_comes_by_websocket_inside_tls() {
 #[tokio::test(flavor = "multi_thread")]
 async fn both_ports_accept_tls_1_2_unless_1_3_is_required() {
     for (required, expected) in [(false, "admitted"), (true, "version")] {
-        let (directory, authority, mut extra) = (Directory::start(), authority(), Extra::default());
+        let (service_manager, authority, mut extra) = (Directory::start(), authority(), Extra::default());
         extra.tls.require_tls13 = required;
-        let linkd = linkd_with(&directory, Some(&authority), &extra, |_| {}).await;
+        let linkd = linkd_with(&service_manager, Some(&authority), &extra, |_| {}).await;
         for addr in [linkd.client_addr, linkd.ws_addr.unwrap()] {
             let stream = net::Tcp::dial(&addr.to_string()).await.unwrap();
             assert_eq!(old_tls(&authority, stream).await, expected);
@@ -116,12 +116,12 @@ async fn both_ports_accept_tls_1_2_unless_1_3_is_required() {
 /// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_bypassing_the_balancer_is_closed() {
-    let directory = Directory::start();
+    let service_manager = Directory::start();
     let behind = |config: &mut linkd::Config| {
         config.proxy_protocol = ProxyProtocol::Required;
         config.proxy_from = vec!["10.0.0.0/8".to_owned().try_into().unwrap()];
     };
-    let linkd = linkd(&directory, None, behind).await;
+    let linkd = linkd(&service_manager, None, behind).await;
     let line = b"PROXY TCP4 203.0.113.7 10.0.0.1 5 443\r\n";
     for addr in [linkd.client_addr, linkd.ws_addr.unwrap()] {
         let mut stranger = Client::connect(&addr.to_string()).await;
@@ -135,9 +135,9 @@ async fn connection_bypassing_the_balancer_is_closed() {
 /// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_limits_send_their_codes() {
-    let directory = Directory::start();
+    let service_manager = Directory::start();
     let caps = |config: &mut linkd::Config| (config.connections_max, config.unauthed_max) = (3, 2);
-    let linkd = linkd(&directory, None, caps).await;
+    let linkd = linkd(&service_manager, None, caps).await;
     let addr = linkd.client_addr.to_string();
     let login = |name: &'static str| auth(Auth { account: name.as_bytes(), ..Auth::default() });
     let mut one = Client::connect(&addr).await;

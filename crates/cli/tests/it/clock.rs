@@ -40,9 +40,10 @@ fn ten_years_ago(role: &str, sets: &[String]) -> Process {
 /// Holds: BI-119, H-12.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_clock_ten_years_back_refuses_tickets_and_ends_no_lease() {
-    let mut directory = ten_years_ago("service-manager", &["service_manager.listen=127.0.0.1:0".to_owned()]);
-    directory.wait_for(WARNING);
-    let at = addr_after(&directory.wait_for("service-manager ready"), "ready on ");
+    let mut service_manager =
+        ten_years_ago("service-manager", &["service_manager.listen=127.0.0.1:0".to_owned()]);
+    service_manager.wait_for(WARNING);
+    let at = addr_after(&service_manager.wait_for("service-manager ready"), "ready on ");
     let dir = tempfile::tempdir().unwrap();
     let signer = Signer::new(1, &[8; 32]);
     let key = dir.path().join("key");

@@ -61,13 +61,17 @@ impl Directory {
     }
 }
 
-pub fn join(directory: SocketAddr, name: &str, role: &str) -> (NodeId, node::Directory, CancellationToken) {
-    join_with_ops(directory, name, role, String::new())
+pub fn join(
+    service_manager: SocketAddr,
+    name: &str,
+    role: &str,
+) -> (NodeId, node::Directory, CancellationToken) {
+    join_with_ops(service_manager, name, role, String::new())
 }
 
 /// A node that operators find.
 pub fn join_with_ops(
-    directory: SocketAddr,
+    service_manager: SocketAddr,
     name: &str,
     role: &str,
     ops_address: String,
@@ -77,7 +81,7 @@ pub fn join_with_ops(
     let node_config = NodeConfig {
         cluster: "test".into(),
         host: "here".into(),
-        directory: vec![directory.to_string()],
+        directory: vec![service_manager.to_string()],
         ..NodeConfig::default()
     };
     let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), seed);
@@ -88,18 +92,18 @@ pub fn join_with_ops(
     (node, node::directory::join(join, cancel.clone()), cancel)
 }
 
-async fn linkd(directory: SocketAddr, name: &str) -> Arc<linkd::Linkd> {
-    guarded_linkd(directory, name, linkd::config::Auth::Open, Vec::new()).await
+async fn linkd(service_manager: SocketAddr, name: &str) -> Arc<linkd::Linkd> {
+    guarded_linkd(service_manager, name, linkd::config::Auth::Open, Vec::new()).await
 }
 
 /// Starts a linkd with the given authentication.
 pub async fn guarded_linkd(
-    directory: SocketAddr,
+    service_manager: SocketAddr,
     name: &str,
     auth: linkd::config::Auth,
     ticket_keys: Vec<wire::ticket::Key>,
 ) -> Arc<linkd::Linkd> {
-    let (node, directory, _) = join(directory, name, "linkd");
+    let (node, service_manager, _) = join(service_manager, name, "linkd");
     let config = linkd::Config {
         listen: ANY,
         ws_listen: linkd::config::Listen::Off,
@@ -111,14 +115,18 @@ pub async fn guarded_linkd(
         auth_failures_burst: 10_000,
         ..linkd::Config::default()
     };
-    let env = linkd::Env { ticket_keys, ..linkd::Env::insecure("test", node, directory) };
+    let env = linkd::Env { ticket_keys, ..linkd::Env::insecure("test", node, service_manager) };
     Arc::new(within(linkd::start(&config, env)).await.unwrap())
 }
 
 /// Starts a provider and returns a token that kills it abruptly.
-pub async fn provider(directory: SocketAddr, name: &str, server_id: u32) -> (Running, CancellationToken) {
-    let (node, directory, membership) = join(directory, name, "provider");
-    let env = Env::new("test", node, Linkds::Directory(directory));
+pub async fn provider(
+    service_manager: SocketAddr,
+    name: &str,
+    server_id: u32,
+) -> (Running, CancellationToken) {
+    let (node, service_manager, membership) = join(service_manager, name, "provider");
+    let env = Env::new("test", node, Linkds::Directory(service_manager));
     let config = linkstead::Config { server_id, max_online_new: u32::MAX, ..linkstead::Config::default() };
     let running = within(tavern::provider().start(config, env, membership.clone())).await.unwrap();
     within(running.ready()).await;
@@ -172,15 +180,15 @@ async fn plays(client: &Client, room: &str) {
 /// Holds: Q30, Z-20, Z-23, H-13, H-15, Z-19.
 #[tokio::test(flavor = "multi_thread")]
 async fn service_manager_outage_disconnects_no_player() {
-    let directory = Directory::start();
-    let addr = directory.addr;
+    let service_manager = Directory::start();
+    let addr = service_manager.addr;
     let first = linkd(addr, "linkd-1").await;
     let (one, _one) = provider(addr, "game-1", 1).await;
     let (_two, _) = provider(addr, "game-2", 2).await;
     let ann = player(&first, "ann").await;
     plays(&ann, "attic").await;
 
-    directory.kill().await;
+    service_manager.kill().await;
     let dead_since = Instant::now();
     // Longer than the lease of every node.
     while dead_since.elapsed() < Duration::from_millis(2_500) {
@@ -191,7 +199,7 @@ async fn service_manager_outage_disconnects_no_player() {
     let bob = player(&first, "bob").await;
     plays(&bob, "cellar").await;
 
-    let _directory = Directory::start_at(addr);
+    let _service_manager = Directory::start_at(addr);
     let second = linkd(addr, "linkd-2").await;
     let started = Instant::now();
     let cid = player(&second, "cid").await;
@@ -206,9 +214,9 @@ async fn service_manager_outage_disconnects_no_player() {
 /// Holds: Z-08, H-09, Z-24.
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_provider_is_reported_and_its_restart_serves() {
-    let directory = Directory::start();
-    let linkd = linkd(directory.addr, "linkd-1").await;
-    let (game, kill) = provider(directory.addr, "game-1", 1).await;
+    let service_manager = Directory::start();
+    let linkd = linkd(service_manager.addr, "linkd-1").await;
+    let (game, kill) = provider(service_manager.addr, "game-1", 1).await;
     let ann = player(&linkd, "ann").await;
     plays(&ann, "attic").await;
     let old = game.status()["epoch"].as_str().unwrap().parse::<u64>().unwrap();
@@ -222,7 +230,7 @@ async fn lost_provider_is_reported_and_its_restart_serves() {
             None => panic!("the connection ended"),
         }
     }
-    let (again, _keep) = provider(directory.addr, "game-1", 1).await;
+    let (again, _keep) = provider(service_manager.addr, "game-1", 1).await;
     assert!(again.status()["epoch"].as_str().unwrap().parse::<u64>().unwrap() > old);
     within(ann.request(Tavern::LOGIN, Login::default())).await.unwrap();
     plays(&ann, "attic").await;
@@ -234,9 +242,12 @@ async fn lost_provider_is_reported_and_its_restart_serves() {
 /// Holds: Z-12, Z-05.
 #[tokio::test(flavor = "multi_thread")]
 async fn rooms_are_not_split_across_linkds() {
-    let directory = Directory::start();
-    let linkds = [linkd(directory.addr, "linkd-1").await, linkd(directory.addr, "linkd-2").await];
-    let _games = [provider(directory.addr, "game-1", 1).await, provider(directory.addr, "game-2", 2).await];
+    let service_manager = Directory::start();
+    let linkds = [linkd(service_manager.addr, "linkd-1").await, linkd(service_manager.addr, "linkd-2").await];
+    let _games = [
+        provider(service_manager.addr, "game-1", 1).await,
+        provider(service_manager.addr, "game-2", 2).await,
+    ];
     let mut players = Vec::new();
     for n in 0..100 {
         let client = player(&linkds[n % 2], &format!("p{n}")).await;
@@ -254,9 +265,9 @@ async fn rooms_are_not_split_across_linkds() {
 /// Holds: Q54.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_workers_of_a_linkd_share_its_sessions() {
-    let directory = Directory::start();
-    let linkd = linkd(directory.addr, "linkd-1").await;
-    let _game = provider(directory.addr, "game-1", 1).await;
+    let service_manager = Directory::start();
+    let linkd = linkd(service_manager.addr, "linkd-1").await;
+    let _game = provider(service_manager.addr, "game-1", 1).await;
     let (mut players, mut sessions) = (Vec::new(), [0; 2]);
     for n in 0..20 {
         let account = format!("p{n}");
@@ -274,11 +285,11 @@ async fn the_workers_of_a_linkd_share_its_sessions() {
 /// many workers refused it.
 #[tokio::test(flavor = "multi_thread")]
 async fn choice_conflict_is_shown_in_status() {
-    let directory = Directory::start();
-    let linkd = linkd(directory.addr, "linkd-1").await;
-    let _first = provider(directory.addr, "game-1", 1).await;
+    let service_manager = Directory::start();
+    let linkd = linkd(service_manager.addr, "linkd-1").await;
+    let _first = provider(service_manager.addr, "game-1", 1).await;
     assert_eq!(linkd.status()["clashes"], serde_json::json!([]));
-    let (node, membership, cancel) = join(directory.addr, "game-2", "provider");
+    let (node, membership, cancel) = join(service_manager.addr, "game-2", "provider");
     let env = Env::new("test", node, Linkds::Directory(membership));
     let mut config = linkstead::Config { server_id: 2, ..linkstead::Config::default() };
     let choice = linkstead::ModuleConfig { choice: Some(linkstead::Choice::Load) };

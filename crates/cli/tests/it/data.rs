@@ -69,15 +69,15 @@ fn refused(command: Command, says: &[&str]) {
 
 /// Claims keys until `count` are held or a claim fails, and returns the held keys.
 async fn claim(addr: &str, name: &str, count: u32, bytes: usize) -> Vec<String> {
-    let (_, directory, cancel) = join(addr.parse().unwrap(), name, "provider");
+    let (_, service_manager, cancel) = join(addr.parse().unwrap(), name, "provider");
     let _gone = cancel.drop_guard();
-    within(directory.epoch()).await.unwrap();
+    within(service_manager.epoch()).await.unwrap();
     let mut held = Vec::new();
     for n in 0..count {
         let key = format!("{name}/{n}");
         let (ttl, value) = (Duration::from_secs(3_600), vec![n as u8; bytes]);
         let claim = Claim { key: key.clone(), value, ttl, outlives_node: true };
-        match directory.claim(claim, PATIENCE).await {
+        match service_manager.claim(claim, PATIENCE).await {
             Ok(()) => held.push(key),
             Err(ClaimError::Unknown | ClaimError::NotNow) => break,
             Err(error) => panic!("{error}"),
@@ -87,13 +87,13 @@ async fn claim(addr: &str, name: &str, count: u32, bytes: usize) -> Vec<String> 
 }
 
 async fn is_held(addr: &str, held: &[String]) {
-    let (_, directory, cancel) = join(addr.parse().unwrap(), "other", "provider");
+    let (_, service_manager, cancel) = join(addr.parse().unwrap(), "other", "provider");
     let _gone = cancel.drop_guard();
-    within(directory.epoch()).await.unwrap();
+    within(service_manager.epoch()).await.unwrap();
     for key in held {
         let (ttl, value) = (Duration::from_secs(60), b"other".to_vec());
         let claim = Claim { key: key.clone(), value, ttl, outlives_node: true };
-        assert_eq!(directory.claim(claim, PATIENCE).await, Err(ClaimError::Taken), "{key}");
+        assert_eq!(service_manager.claim(claim, PATIENCE).await, Err(ClaimError::Taken), "{key}");
     }
 }
 

@@ -30,7 +30,7 @@ fn start(addr: &str, store: &str, dir: &Path) -> Process {
 }
 
 struct Node {
-    directory: Directory,
+    service_manager: Directory,
     cancel: CancellationToken,
     name: String,
 }
@@ -50,17 +50,17 @@ impl Node {
             reconnect,
             ..node::Join::new(&node_config, node, "provider", String::new(), net::Security::Insecure)
         };
-        Self { directory: node::directory::join(join, cancel.clone()), cancel, name: name.to_owned() }
+        Self { service_manager: node::directory::join(join, cancel.clone()), cancel, name: name.to_owned() }
     }
 
     async fn claim(&self, key: String) -> Result<(), ClaimError> {
         let ttl = Duration::from_secs(3_600);
         let claim = Claim { key, value: self.name.clone().into_bytes(), ttl, outlives_node: true };
-        self.directory.claim(claim, PATIENCE).await
+        self.service_manager.claim(claim, PATIENCE).await
     }
 
     async fn ids(&self) -> Result<Range<u64>, IdsError> {
-        self.directory.allocate_ids("guild", 3, PATIENCE).await
+        self.service_manager.allocate_ids("guild", 3, PATIENCE).await
     }
 }
 
@@ -79,11 +79,11 @@ struct Answered {
 }
 
 /// Sends requests and kills the service manager partway through.
-async fn ask(node: &Node, round: u64, directory: &mut Process, answered: &mut Answered) {
-    answered.epochs.push(node.directory.epoch().await.unwrap());
+async fn ask(node: &Node, round: u64, service_manager: &mut Process, answered: &mut Answered) {
+    answered.epochs.push(node.service_manager.epoch().await.unwrap());
     for n in 0.. {
         if n == 20 + 17 * round {
-            directory.signal("KILL");
+            service_manager.signal("KILL");
         }
         let key = format!("ticket/{round}/{n}");
         match node.claim(key.clone()).await {
@@ -110,17 +110,17 @@ async fn remembers(store: &str) {
     let data = dir.path().join("directory");
     let mut answered = Answered::default();
     for round in 0..ROUNDS {
-        let mut directory = start(&addr, store, &data);
+        let mut service_manager = start(&addr, store, &data);
         let node = Node::join(&addr, &format!("asker-{round}"));
-        ask(&node, round, &mut directory, &mut answered).await;
+        ask(&node, round, &mut service_manager, &mut answered).await;
         // A node that survived the restart would replay its claims.
         drop(node);
-        directory.end();
+        service_manager.end();
     }
     assert!(answered.claims.len() as u64 >= ROUNDS * 20);
-    let mut directory = start(&addr, store, &data);
+    let mut service_manager = start(&addr, store, &data);
     let other = Node::join(&addr, "other");
-    answered.epochs.push(other.directory.epoch().await.unwrap());
+    answered.epochs.push(other.service_manager.epoch().await.unwrap());
     assert!(answered.epochs.is_sorted_by(|a, b| a < b), "{:?}", answered.epochs);
     for key in &answered.claims {
         assert_eq!(other.claim(key.clone()).await, Err(ClaimError::Taken), "{key}");
@@ -129,8 +129,8 @@ async fn remembers(store: &str) {
     check_ids(&answered.ids);
     let busy = linkstead(&["store", "verify", data.to_str().unwrap()]).output().unwrap();
     assert_eq!(busy.status.code(), Some(2), "{busy:?}");
-    directory.signal("TERM");
-    assert!(directory.end().success());
+    service_manager.signal("TERM");
+    assert!(service_manager.end().success());
 }
 
 /// Holds: H-09, Z-24.
@@ -150,13 +150,13 @@ async fn sled_service_manager_survives_kills() {
 async fn service_manager_migrates_between_stores() {
     let (dir, addr) = (tempfile::tempdir().unwrap(), free_addr());
     let (old, new, file) = (dir.path().join("old"), dir.path().join("new"), dir.path().join("backup"));
-    let mut directory = start(&addr, "sled", &old);
+    let mut service_manager = start(&addr, "sled", &old);
     let node = Node::join(&addr, "asker");
-    node.directory.epoch().await.unwrap();
+    node.service_manager.epoch().await.unwrap();
     node.claim("ticket/1".to_owned()).await.unwrap();
     let first = node.ids().await.unwrap();
-    directory.signal("TERM");
-    assert!(directory.end().success());
+    service_manager.signal("TERM");
+    assert!(service_manager.end().success());
     drop(node);
     let run = |args: &[&str]| {
         let output = linkstead(args).output().unwrap();
@@ -168,13 +168,13 @@ async fn service_manager_migrates_between_stores() {
     let exported = run(&["store", "export", old, file, "--json"]);
     assert_eq!(run(&["store", "verify", file, "--json"]), exported);
     assert!(run(&["store", "import", file, new, "--kind", "redb"]).starts_with("imported: store "));
-    let mut directory = start(&addr, "redb", new.as_ref());
+    let mut service_manager = start(&addr, "redb", new.as_ref());
     let other = Node::join(&addr, "other");
-    other.directory.epoch().await.unwrap();
+    other.service_manager.epoch().await.unwrap();
     assert_eq!(other.claim("ticket/1".to_owned()).await, Err(ClaimError::Taken));
     check_ids(&[first, other.ids().await.unwrap()]);
-    directory.signal("TERM");
-    assert!(directory.end().success());
+    service_manager.signal("TERM");
+    assert!(service_manager.end().success());
 }
 
 /// Holds: BI-111.

@@ -51,13 +51,13 @@ async fn list(dir: &Path, groups: u32) -> Vec<(String, i64)> {
 async fn regroup_preserves_scores_in_a_data_dir() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().join("records");
-    let place = data.to_str().unwrap();
-    let (code, out) = play(&["--data-dir", place]);
+    let data_dir = data.to_str().unwrap();
+    let (code, out) = play(&["--data-dir", data_dir]);
     assert_eq!(code, 0, "{out}");
     let before = list(&data, 128).await;
     assert_eq!(before.len(), 40);
     let regroup = |name: &str, groups: &str, more: &[&str]| {
-        let args = ["regroup", "--store", place, "--name", name, "--groups", groups];
+        let args = ["regroup", "--store", data_dir, "--name", name, "--groups", groups];
         let (code, out, err) = output(&[&args[..], more].concat());
         (code, format!("{out}{err}"))
     };
@@ -72,7 +72,7 @@ async fn regroup_preserves_scores_in_a_data_dir() {
     assert_eq!((code, text.trim()), (0, "arena: 48 groups, 128 before; 1 periods, 40 members"));
     assert_eq!(list(&data, 48).await, before);
     // The game declares 128 groups, so it reports the mismatch and does not start.
-    let (code, text) = play(&["--data-dir", place]);
+    let (code, text) = play(&["--data-dir", data_dir]);
     assert!(
         code == 2 && text.contains("`arena` is registered with 48 groups but declared with 128"),
         "{code}: {text}"
@@ -84,7 +84,7 @@ async fn regroup_preserves_scores_in_a_data_dir() {
         (0, &48.into(), &128.into(), &40.into())
     );
     assert_eq!(list(&data, 128).await, before);
-    let (code, out) = play(&["--data-dir", place, "--seed", "2"]);
+    let (code, out) = play(&["--data-dir", data_dir, "--seed", "2"]);
     assert_eq!(code, 0, "{out}");
 }
 

@@ -54,9 +54,10 @@ async fn sessions(linkd: &Linkd) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_limit_applies_to_each_client() {
-    let directory = Directory::start();
+    let service_manager = Directory::start();
     let linkd =
-        linkd_with(&directory, None, &trusting("127.0.0.0/8"), |config| config.per_address_max = 1).await;
+        linkd_with(&service_manager, None, &trusting("127.0.0.0/8"), |config| config.per_address_max = 1)
+            .await;
     // All are connected before the first has sent its request.
     let (one, two, three) = (dial(&linkd).await, dial(&linkd).await, dial(&linkd).await);
     let mut first = upgrade(one, "192.0.2.1").await.unwrap();
@@ -70,9 +71,10 @@ async fn connection_limit_applies_to_each_client() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn header_from_another_peer_is_ignored() {
-    let directory = Directory::start();
+    let service_manager = Directory::start();
     let linkd =
-        linkd_with(&directory, None, &trusting("10.0.0.0/8"), |config| config.per_address_max = 1).await;
+        linkd_with(&service_manager, None, &trusting("10.0.0.0/8"), |config| config.per_address_max = 1)
+            .await;
     let mut first = upgrade(dial(&linkd).await, "192.0.2.1").await.unwrap();
     assert_eq!(upgrade(dial(&linkd).await, "192.0.2.2").await.err(), Some(503));
     assert_eq!(log_in(&mut first).await, 0);
@@ -82,8 +84,8 @@ async fn header_from_another_peer_is_ignored() {
 /// The address in the PROXY header, not the balancer's, decides whether the HTTP header is trusted.
 #[tokio::test(flavor = "multi_thread")]
 async fn http_proxy_may_be_behind_a_balancer() {
-    let directory = Directory::start();
-    let linkd = linkd_with(&directory, None, &trusting("10.0.0.0/8"), |config| {
+    let service_manager = Directory::start();
+    let linkd = linkd_with(&service_manager, None, &trusting("10.0.0.0/8"), |config| {
         (config.proxy_protocol, config.per_address_max) = (ProxyProtocol::Required, 1);
         config.proxy_from = vec!["127.0.0.1".to_owned().try_into().unwrap()];
     })
@@ -98,14 +100,14 @@ async fn http_proxy_may_be_behind_a_balancer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_logins_lock_out_only_their_client() {
-    let (directory, dir) = (Directory::start(), tempfile::tempdir().unwrap());
+    let (service_manager, dir) = (Directory::start(), tempfile::tempdir().unwrap());
     let key = dir.path().join("ticket.pub");
     std::fs::write(&key, wire::ticket::Signer::new(1, &[7; 32]).public().to_string()).unwrap();
     let strict = |config: &mut Config| {
         (config.auth, config.ticket.keys) = (Mode::Ticket, vec![key]);
         (config.auth_failures_burst, config.auth_failures_per_second) = (1, 1);
     };
-    let linkd = linkd_with(&directory, None, &trusting("127.0.0.1"), strict).await;
+    let linkd = linkd_with(&service_manager, None, &trusting("127.0.0.1"), strict).await;
     let attempt = async |client| log_in(&mut upgrade(dial(&linkd).await, client).await.unwrap()).await;
     within(async { while attempt("192.0.2.1").await != code::TOO_MANY_ATTEMPTS.result() {} }).await;
     assert_eq!(attempt("192.0.2.2").await, code::TICKET_INVALID.result());
@@ -114,9 +116,9 @@ async fn failed_logins_lock_out_only_their_client() {
 /// One client only responds to pings, as a throttled browser tab does. The other does not even read.
 #[tokio::test(flavor = "multi_thread")]
 async fn pongs_keep_an_idle_client_connected() {
-    let directory = Directory::start();
+    let service_manager = Directory::start();
     let idle = |config: &mut Config| config.idle_timeout = Time(Duration::from_secs(3));
-    let linkd = linkd_with(&directory, None, &Extra::default(), idle).await;
+    let linkd = linkd_with(&service_manager, None, &Extra::default(), idle).await;
     let mut tab = upgrade(dial(&linkd).await, "").await.unwrap();
     assert_eq!(log_in(&mut tab).await, 0);
     let mut dead = upgrade(dial(&linkd).await, "").await.unwrap();

@@ -37,7 +37,7 @@ impl Member {
         Self { name: name.to_owned(), at, process }
     }
 
-    fn place(&self) -> String {
+    fn member_entry(&self) -> String {
         format!("{}={}", self.name, self.at[1])
     }
 
@@ -51,7 +51,7 @@ impl Member {
     }
 }
 
-fn places() -> [String; 3] {
+fn addresses() -> [String; 3] {
     [free_addr(), free_addr(), free_addr()]
 }
 
@@ -104,10 +104,12 @@ async fn epoch_by(members: &[Member]) -> u64 {
             net::Security::Insecure,
         )
     };
-    let directory = node::directory::join(join, cancel);
-    let epoch =
-        tokio::time::timeout(PATIENCE, directory.epoch()).await.expect("the node was not admitted").unwrap();
-    directory.leave().await;
+    let service_manager = node::directory::join(join, cancel);
+    let epoch = tokio::time::timeout(PATIENCE, service_manager.epoch())
+        .await
+        .expect("the node was not admitted")
+        .unwrap();
+    service_manager.leave().await;
     epoch.0
 }
 
@@ -117,12 +119,15 @@ async fn epoch_by(members: &[Member]) -> u64 {
 async fn raft_commands_maintain_a_service_manager_group() {
     let dir = tempfile::tempdir().unwrap();
     let names = ["directory-1", "directory-2", "directory-3"];
-    let places = names.map(|_| places());
+    let addresses = names.map(|_| addresses());
     let all: Vec<String> =
-        names.iter().zip(&places).map(|(name, at)| format!("\"{name}={}\"", at[1])).collect();
+        names.iter().zip(&addresses).map(|(name, at)| format!("\"{name}={}\"", at[1])).collect();
     let all = all.join(",");
-    let mut members: Vec<Member> =
-        names.into_iter().zip(places).map(|(name, at)| Member::start(dir.path(), name, at, &all)).collect();
+    let mut members: Vec<Member> = names
+        .into_iter()
+        .zip(addresses)
+        .map(|(name, at)| Member::start(dir.path(), name, at, &all))
+        .collect();
     let first = leader(&members).await;
     let epoch = epoch_by(&members).await;
 
@@ -145,9 +150,9 @@ async fn raft_commands_maintain_a_service_manager_group() {
     let (_, out, _) = output(&["raft", "status", "--ops", members[at].ops()]);
     let silent: Vec<&str> = out.lines().filter(|line| line.contains("SILENT")).collect();
     assert!(matches!(silent[..], [line] if line.starts_with(&name)), "{out}");
-    members.push(Member::start(dir.path(), "directory-4", self::places(), ""));
-    let place = members[2].place();
-    let (code, status, err) = raft(&["add", &place, "--ops", members[at].ops()]);
+    members.push(Member::start(dir.path(), "directory-4", self::addresses(), ""));
+    let member_entry = members[2].member_entry();
+    let (code, status, err) = raft(&["add", &member_entry, "--ops", members[at].ops()]);
     assert_eq!((code, status["members"].as_array().map(Vec::len)), (0, Some(4)), "{err}");
     let (code, status, err) = raft(&["remove", &name, "--ops", members[at].ops()]);
     assert_eq!((code, status["members"].as_array().map(Vec::len)), (0, Some(3)), "{err}");
@@ -169,9 +174,9 @@ async fn raft_commands_maintain_a_service_manager_group() {
     assert!(out.contains("no leader"), "{out}");
     left.kill();
     for (from, name) in [(old, "directory-5"), (copy, "directory-6")] {
-        let at = self::places();
-        let (to, place) = (dir.path().join(name), format!("{name}={}", at[1]));
-        let restore = ["restore", from.to_str().unwrap(), to.to_str().unwrap(), "--member", &place];
+        let at = self::addresses();
+        let (to, member_entry) = (dir.path().join(name), format!("{name}={}", at[1]));
+        let restore = ["restore", from.to_str().unwrap(), to.to_str().unwrap(), "--member", &member_entry];
         let (code, _, err) = raft(&restore);
         assert_eq!(code, 0, "{err}");
         let (code, _, err) = raft(&restore);

@@ -149,24 +149,29 @@ async fn status_shows_a_refused_provider() {
         let ops = listener.local_addr().unwrap().to_string();
         (listener, ops.clone(), join_with_ops(service_manager.addr, name, role, ops))
     };
-    let (listener, ops, (node, directory, cancel)) = join("linkd-1", "linkd");
+    let (listener, ops, (node, service_manager, cancel)) = join("linkd-1", "linkd");
     let ws_listen = linkd::config::Listen::Off;
     let config =
         linkd::Config { listen: ANY, provider_listen: ANY, ws_listen, workers: 1, ..Default::default() };
-    let env = linkd::Env::insecure("test", node, directory.clone());
+    let env = linkd::Env::insecure("test", node, service_manager.clone());
     let linkd = Arc::new(within(linkd::start(&config, env)).await.unwrap());
     let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).unwrap();
-    serve_ops(listener, shutdown.clone(), linkd::Operator { linkd, directory, shutdown }, cancel);
+    serve_ops(
+        listener,
+        shutdown.clone(),
+        linkd::Operator { linkd, directory: service_manager, shutdown },
+        cancel,
+    );
     let mut providers = Vec::new();
     for name in ["game-1", "game-2"] {
-        let (listener, _, (node, directory, cancel)) = join(name, "provider");
-        let env = Env::new("test", node, Linkds::Directory(directory.clone()));
+        let (listener, _, (node, service_manager, cancel)) = join(name, "provider");
+        let env = Env::new("test", node, Linkds::Directory(service_manager.clone()));
         let running =
             within(tavern::provider().start(Default::default(), env, cancel.clone())).await.unwrap();
         if providers.is_empty() {
             within(running.ready()).await;
         }
-        let operator = linkstead::Operator { status: running.reader(), directory };
+        let operator = linkstead::Operator { status: running.reader(), directory: service_manager };
         serve_ops(listener, running.shutdown().clone(), operator, cancel);
         providers.push(running);
     }

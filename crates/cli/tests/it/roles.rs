@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::process::{Process, addr_after, free_addr, linkstead, output};
 
-fn directory(port: &str) -> Process {
+fn service_manager(port: &str) -> Process {
     let set = format!("service_manager.listen={port}");
     let mut process = Process::spawn(linkstead(&[
         "service-manager",
@@ -21,7 +21,7 @@ fn directory(port: &str) -> Process {
     process
 }
 
-fn linkd_args(directory: &str) -> Vec<String> {
+fn linkd_args(service_manager: &str) -> Vec<String> {
     let mut args = vec!["linkd".into(), "--profile".into(), "dev".into()];
     for set in [
         "linkd.listen=127.0.0.1:0",
@@ -32,20 +32,21 @@ fn linkd_args(directory: &str) -> Vec<String> {
     ] {
         args.extend(["--set".into(), set.to_string()]);
     }
-    args.extend(["--set".into(), format!("node.directory=[\"{directory}\"]")]);
+    args.extend(["--set".into(), format!("node.directory=[\"{service_manager}\"]")]);
     args
 }
 
-fn arbiter(directory: &str) -> Process {
-    let directory = format!("node.directory=[\"{directory}\"]");
-    let sets = ["global_cache.listen=127.0.0.1:0", "node.ops=127.0.0.1:0", "node.insecure=true", &directory];
+fn global_cache(service_manager: &str) -> Process {
+    let service_manager = format!("node.directory=[\"{service_manager}\"]");
+    let sets =
+        ["global_cache.listen=127.0.0.1:0", "node.ops=127.0.0.1:0", "node.insecure=true", &service_manager];
     let mut args = vec!["global-cache", "--profile", "dev"];
     sets.iter().for_each(|set| args.extend(["--set", set]));
     Process::spawn(linkstead(&args))
 }
 
-fn linkd(directory: &str) -> Process {
-    let args = linkd_args(directory);
+fn linkd(service_manager: &str) -> Process {
+    let args = linkd_args(service_manager);
     Process::spawn(linkstead(&args.iter().map(String::as_str).collect::<Vec<_>>()))
 }
 
@@ -56,12 +57,12 @@ fn linkd(directory: &str) -> Process {
 async fn linkd_waits_for_the_service_manager() {
     let addr = free_addr();
     let mut linkd = linkd(&addr);
-    let mut directory = directory(&addr);
+    let mut service_manager = service_manager(&addr);
     linkd.wait_for("linkd ready");
     linkd.signal("TERM");
     assert!(linkd.end().success(), "{:#?}", linkd.seen);
-    directory.signal("TERM");
-    assert!(directory.end().success(), "{:#?}", directory.seen);
+    service_manager.signal("TERM");
+    assert!(service_manager.end().success(), "{:#?}", service_manager.seen);
 }
 
 /// The second linkd with the same name is refused while the first one lives, and admitted at once when it was killed.
@@ -70,7 +71,7 @@ async fn linkd_waits_for_the_service_manager() {
 #[tokio::test]
 async fn a_node_name_has_one_living_process() {
     let addr = free_addr();
-    let _directory = directory(&addr);
+    let _service_manager = service_manager(&addr);
     let mut first = linkd(&addr);
     let line = first.wait_for("linkd ready");
     assert!(addr_after(&line, "clients on ").starts_with("127.0.0.1:"));
@@ -90,7 +91,7 @@ async fn a_node_name_has_one_living_process() {
 async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
     let (addr, ops) = (free_addr(), free_addr());
     let set = [format!("service_manager.listen={addr}"), format!("node.ops={ops}")];
-    let mut directory = Process::spawn(linkstead(&[
+    let mut service_manager = Process::spawn(linkstead(&[
         "service-manager",
         "--profile",
         "dev",
@@ -101,16 +102,16 @@ async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
         "--set",
         "node.insecure=true",
     ]));
-    directory.wait_for("service-manager ready");
+    service_manager.wait_for("service-manager ready");
     let mut linkds = ["linkd-1", "linkd-2"].map(|name| {
         let mut args = linkd_args(&addr);
         args.extend(["--set".into(), format!("node.id={name}")]);
         Process::spawn(linkstead(&args.iter().map(String::as_str).collect::<Vec<_>>()))
     });
     linkds.iter_mut().for_each(|linkd| drop(linkd.wait_for("linkd ready")));
-    let mut arbiter = arbiter(&addr);
+    let mut global_cache = global_cache(&addr);
     // The `dev` profile has no grace period.
-    let line = arbiter.wait_for("global-cache ready");
+    let line = global_cache.wait_for("global-cache ready");
     assert!(!line.contains("grants in"), "{line}");
     let (code, out, err) = output(&["stop", "linkd-2", "--json", "--ops", &ops]);
     assert_eq!((code, out.trim()), (0, r#"{"stopped":["linkd-2"]}"#), "{err}");
@@ -121,7 +122,7 @@ async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
         (0, r#"{"stopped":["linkd-1","global-cache-1","service-manager-1"]}"#),
         "{err}"
     );
-    assert!(linkds[0].end().success() && arbiter.end().success() && directory.end().success());
+    assert!(linkds[0].end().success() && global_cache.end().success() && service_manager.end().success());
 }
 
 /// It raises its descriptor limit and warns if that is too low for `connections_max`.

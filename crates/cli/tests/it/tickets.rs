@@ -65,10 +65,10 @@ async fn patiently(linkd: &linkd::Linkd, account: &str, token: &str) -> &'static
 /// Holds: BI-022, Q37.
 #[tokio::test(flavor = "multi_thread")]
 async fn ticket_raced_at_two_gateways_logs_in_once() {
-    let directory = Directory::start();
+    let service_manager = Directory::start();
     let keys = || vec![signer().public()];
-    let one = guarded_linkd(directory.addr, "linkd-1", Auth::Ticket, keys()).await;
-    let two = guarded_linkd(directory.addr, "linkd-2", Auth::Ticket, keys()).await;
+    let one = guarded_linkd(service_manager.addr, "linkd-1", Auth::Ticket, keys()).await;
+    let two = guarded_linkd(service_manager.addr, "linkd-2", Auth::Ticket, keys()).await;
     // A new service manager refuses claims while it warms up.
     assert_eq!(patiently(&one, "first", &ticket(1_000, "first")).await, "in");
     assert_eq!(patiently(&two, "second", &ticket(1_001, "second")).await, "in");
@@ -92,20 +92,20 @@ async fn ticket_raced_at_two_gateways_logs_in_once() {
 /// Holds: BI-022.
 #[tokio::test(flavor = "multi_thread")]
 async fn used_ticket_stays_used_after_state_loss() {
-    let directory = Directory::start();
-    let addr = directory.addr;
+    let service_manager = Directory::start();
+    let addr = service_manager.addr;
     let one = guarded_linkd(addr, "linkd-1", Auth::Ticket, vec![signer().public()]).await;
     let two = guarded_linkd(addr, "linkd-2", Auth::Ticket, vec![signer().public()]).await;
     let (used, new) = (ticket(1, "ann"), ticket(2, "bob"));
     assert_eq!(patiently(&one, "ann", &used).await, "in");
-    directory.kill().await;
+    service_manager.kill().await;
     for linkd in [&one, &two] {
         let options = Options::new(&linkd.client_addr.to_string(), "bob").token(new.as_str());
         let error = within(Client::connect(options)).await.unwrap_err();
         assert_eq!(error.code(), Some(&code::BUSY));
         assert!(matches!(error.retry(), Retry::After(_)), "{error}");
     }
-    let _directory = Directory::start_at(addr);
+    let _service_manager = Directory::start_at(addr);
     assert_eq!(patiently(&two, "ann", &used).await, "TICKET_REPLAYED");
     assert_eq!(patiently(&one, "ann", &used).await, "TICKET_REPLAYED");
     assert_eq!(patiently(&two, "bob", &new).await, "in");
@@ -124,11 +124,11 @@ impl Authenticator for Word {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn game_authenticator_logs_players_in() {
-    let directory = Directory::start();
-    let linkd = guarded_linkd(directory.addr, "linkd-1", Auth::Module, Vec::new()).await;
+    let service_manager = Directory::start();
+    let linkd = guarded_linkd(service_manager.addr, "linkd-1", Auth::Module, Vec::new()).await;
     let (name, _) = log_in(&linkd, "ann", "mellon").await;
     assert_eq!(name, "NO_PROVIDER");
-    let (node, member, cancel) = join(directory.addr, "game-1", "provider");
+    let (node, member, cancel) = join(service_manager.addr, "game-1", "provider");
     let env = Env::new("test", node, Linkds::Directory(member));
     let config = linkstead::Config { server_id: 1, ..linkstead::Config::default() };
     let running = within(tavern::provider().authenticator(Word).start(config, env, cancel)).await.unwrap();

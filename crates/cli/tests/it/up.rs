@@ -117,10 +117,10 @@ fn a_provider_is_closed_and_opened_and_every_linkd_knows() {
         serde_json::from_str(&out).unwrap()
     };
     for (verb, closed) in [("drain", true), ("undrain", false)] {
-        let told = json(&[verb, "game-1"]);
-        assert_eq!((&told["closed"], &told["failed"]), (&closed.into(), &Value::Array(vec![])));
+        let reply = json(&[verb, "game-1"]);
+        assert_eq!((&reply["closed"], &reply["failed"]), (&closed.into(), &Value::Array(vec![])));
         // Both linkds, each of its workers.
-        assert!(told["acknowledged"].as_u64().unwrap() >= 2, "{told}");
+        assert!(reply["acknowledged"].as_u64().unwrap() >= 2, "{reply}");
         assert_eq!(json(&["status"])["game-1"]["disabled"], closed);
     }
     assert_eq!(json(&["lookup", "nobody"]), Value::Array(vec![]));

@@ -38,7 +38,7 @@ async fn task_continues_when_its_owner_stops() {
     game.permits.add_permits(1);
     reaches(&c, &id, |task| task.done == 1).await;
 
-    balancer.set(Way::Cut);
+    balancer.set(Way::Broken);
     a.stop().await;
     game.permits.add_permits(2);
     balancer.lead_to(port(&c));
@@ -112,7 +112,7 @@ async fn lost_task_times_out_and_a_late_success_counts() {
     let balancer = Proxy::start(port(&a)).unwrap();
     let (_agent, game) = connect("game-1", balancer.port).await;
     let id = a.start_task(call(&a, "export", json!(1)).await).await.unwrap().id;
-    balancer.set(Way::Cut);
+    balancer.set(Way::Broken);
     a.stop().await;
     game.permits.add_permits(3);
     let task = reaches(&b, &id, |task| task.state.is_terminal()).await;

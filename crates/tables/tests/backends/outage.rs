@@ -50,7 +50,7 @@ async fn disconnected(kind: Kind) {
     for round in 0..6 {
         earning.more(20).await;
         if round % 2 == 0 {
-            proxy.set(Way::Cut);
+            proxy.set(Way::Broken);
         } else {
             // Requests in flight are applied, but their responses are lost.
             proxy.set(Way::Deaf);

@@ -10,7 +10,7 @@ use super::messages::Reply;
 
 /// The result that a caller received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Told {
+pub enum CallEnd {
     Done(Reply),
     /// The call was not and will not be executed. Holds the error code.
     NotDone(i32),
@@ -31,7 +31,7 @@ pub struct Call {
     pub runs: Vec<u64>,
     /// Number of executions of a non-transactional method.
     pub begun: u32,
-    pub told: Vec<(Mono, Told)>,
+    pub ends: Vec<(Mono, CallEnd)>,
     /// The caller has crashed or exited.
     pub orphan: bool,
 }
@@ -46,7 +46,7 @@ pub struct Executing {
 /// One provider's view of one peer.
 #[derive(Debug, Clone)]
 pub struct Sight {
-    pub place: ProcessId,
+    pub pid: ProcessId,
     pub state: State,
     /// The peer's advertised services.
     pub offers: Option<String>,
@@ -55,7 +55,7 @@ pub struct Sight {
 /// One provider's view of all peers.
 #[derive(Debug, Clone)]
 pub struct View {
-    pub place: ProcessId,
+    pub pid: ProcessId,
     pub sights: Vec<Sight>,
     /// The provider's own services.
     pub offers: String,
@@ -82,7 +82,7 @@ pub struct CallHistory {
 
 impl CallHistory {
     pub fn begun(&mut self, id: u64, caller: ProcessId, kept: bool, until: Mono) {
-        let call = Call { caller, kept, until, runs: Vec::new(), begun: 0, told: Vec::new(), orphan: false };
+        let call = Call { caller, kept, until, runs: Vec::new(), begun: 0, ends: Vec::new(), orphan: false };
         self.calls.insert(id, call);
     }
 
@@ -99,45 +99,45 @@ impl CallHistory {
         }
     }
 
-    pub fn told(&mut self, id: u64, now: Mono, told: Told) {
+    pub fn record_end(&mut self, id: u64, now: Mono, call_end: CallEnd) {
         if let Some(call) = self.calls.get_mut(&id) {
-            call.told.push((now, told));
+            call.ends.push((now, call_end));
         }
     }
 
     /// Records a provider's current view.
     pub fn looks(&mut self, view: View) {
-        let who = view.place.who;
+        let who = view.pid.who;
         self.looked = Some((who, self.resumed.get(&who).copied().unwrap_or_default()));
         self.views.insert(who, view);
     }
 
     /// Records that a provider is paused.
-    pub fn paused(&mut self, place: ProcessId, now: Mono) {
-        self.gone.insert(place, now);
+    pub fn paused(&mut self, pid: ProcessId, now: Mono) {
+        self.gone.insert(pid, now);
     }
 
-    pub fn resumed_at(&mut self, place: ProcessId, now: Mono) {
-        self.gone.remove(&place);
-        self.resumed.insert(place.who, now);
+    pub fn resumed_at(&mut self, pid: ProcessId, now: Mono) {
+        self.gone.remove(&pid);
+        self.resumed.insert(pid.who, now);
     }
 
-    pub fn gone_since(&self, place: ProcessId) -> Option<Mono> {
-        self.gone.get(&place).copied()
+    pub fn gone_since(&self, pid: ProcessId) -> Option<Mono> {
+        self.gone.get(&pid).copied()
     }
 
     /// Returns whether a provider resumed from a pause at or after `then`.
-    pub fn stood_still_after(&self, place: ProcessId, then: Mono) -> bool {
-        self.resumed.get(&place.who).is_some_and(|resumed| *resumed >= then)
+    pub fn stood_still_after(&self, pid: ProcessId, then: Mono) -> bool {
+        self.resumed.get(&pid.who).is_some_and(|resumed| *resumed >= then)
     }
 
     /// Records that a provider has crashed or exited.
-    pub fn gone(&mut self, place: ProcessId, now: Mono) {
-        self.gone.insert(place, now);
-        self.views.remove(&place.who);
+    pub fn gone(&mut self, pid: ProcessId, now: Mono) {
+        self.gone.insert(pid, now);
+        self.views.remove(&pid.who);
         self.looked = None;
-        self.executing.remove(&place.who);
-        for call in self.calls.values_mut().filter(|call| call.caller == place) {
+        self.executing.remove(&pid.who);
+        for call in self.calls.values_mut().filter(|call| call.caller == pid) {
             call.orphan = true;
         }
     }

@@ -43,19 +43,19 @@ impl World {
 
     /// Handles a local call.
     pub fn call_here(&mut self, process: &mut Process, number: u64, sent: Sent) {
-        let place = process.place;
+        let pid = process.pid;
         let origin = Origin { connection: HERE, call: number };
-        let Some(caller) = process.rpc.desk.caller(&node(place.who), Epoch(place.life)) else {
+        let Some(caller) = process.rpc.desk.caller(&node(pid.who), Epoch(pid.life)) else {
             return self.reply(process, origin, Err(refusal(&code::STALE_EPOCH)));
         };
         let Sent { id, hash, once, left, .. } = sent;
-        let job = Job { id, hash, once, from: place, until: self.now + left, elsewhere: false };
+        let job = Job { id, hash, once, from: pid, until: self.now + left, elsewhere: false };
         self.arrive(process, caller, origin, RequestId(0), job);
     }
 
     fn arrive(&mut self, process: &mut Process, caller: u64, origin: Origin, request: RequestId, job: Job) {
         let owner = process.rpc.members.owner(group(job.hash));
-        if owner != Some(&node(process.place.who)) {
+        if owner != Some(&node(process.pid.who)) {
             return self.reply(process, origin, Err(refusal(&code::NOT_OWNER)));
         }
         // The digest differs between calls, so transactional and plain methods never match.
@@ -68,7 +68,7 @@ impl World {
     /// Feeds an event to the call scheduler and performs the resulting actions.
     pub fn desk(&mut self, process: &mut Process, event: Desk<Job, Outcome>) {
         let (mut todo, mut actions) = (VecDeque::new(), Vec::new());
-        let now = self.here(process.place);
+        let now = self.here(process.pid);
         process.rpc.desk.step(now, event, &mut actions);
         todo.extend(actions.drain(..));
         while let Some(action) = todo.pop_front() {
@@ -101,10 +101,10 @@ impl World {
     }
 
     fn begin_run(&mut self, process: &mut Process, ticket: Ticket, job: Job) -> Result<(), Refusal> {
-        let place = process.place;
-        self.say(|| format!("{place}: call {} of hash {} starts", job.id, job.hash));
+        let pid = process.pid;
+        self.say(|| format!("{pid}: call {} of hash {} starts", job.id, job.hash));
         let late = job.until.max(self.now + Span::micros(1));
-        self.at(late, place, Event::Late { ticket });
+        self.at(late, pid, Event::Late { ticket });
         let held = process.tables.try_hold(job.hash);
         let run = Run { job, stage: Stage::Denied, called: true };
         process.rpc.runs.insert(ticket, run);
@@ -139,8 +139,8 @@ impl World {
                 match (outcome, hold.flatten()) {
                     (_, Some(hold)) => self.go_to_work(process, ticket, hold),
                     (Some(Err(Error::Denied { retry_after, .. })), _) => {
-                        let place = process.place;
-                        self.later(place, retry_after.max(AGAIN), Event::Look { ticket }.into());
+                        let pid = process.pid;
+                        self.later(pid, retry_after.max(AGAIN), Event::Look { ticket }.into());
                     }
                     (Some(Err(_)), None) => self.end_run(process, ticket, Err(refusal(&code::EXCEPTION))),
                     // The global cache requested the record back, or the lease has expired.
@@ -156,14 +156,14 @@ impl World {
     }
 
     fn go_to_work(&mut self, process: &mut Process, ticket: Ticket, hold: tables::Hold) {
-        let (place, run) = (process.place, run_of(process, ticket));
+        let (pid, run) = (process.pid, run_of(process, ticket));
         run.called = true;
         let Job { id, hash, once, from, elsewhere, .. } = run.job;
         if once == 0 {
             run.stage = Stage::Working { hold, worker: None };
             self.watch.ledger.book.executes(id);
             let wait = self.rng.millis(1, 400);
-            return self.later(place, wait, Event::Worked { ticket }.into());
+            return self.later(pid, wait, Event::Worked { ticket }.into());
         }
         let worker = process.free_worker();
         run_of(process, ticket).stage = Stage::Working { hold, worker: Some(worker) };
@@ -175,7 +175,7 @@ impl World {
         self.after(
             Span::ZERO,
             super::super::item::Item::In {
-                place,
+                pid,
                 event: super::super::item::Event::Work { worker, ticket: step },
             },
         );
@@ -221,8 +221,8 @@ impl World {
 
     pub fn end_run(&mut self, process: &mut Process, ticket: Ticket, result: Outcome) {
         let Some(run) = process.rpc.runs.remove(&ticket) else { return };
-        let place = process.place;
-        self.say(|| format!("{place}: call {} ends with {result:?}", run.job.id));
+        let pid = process.pid;
+        self.say(|| format!("{pid}: call {} ends with {result:?}", run.job.id));
         self.release(process, run);
         self.desk(process, Desk::Ended { ticket, result });
     }

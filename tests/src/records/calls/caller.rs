@@ -10,7 +10,7 @@ use super::super::cache_server::node;
 use super::super::phase::Phase;
 use super::super::provider::Process;
 use super::super::world::World;
-use super::book::Told;
+use super::book::CallEnd;
 use super::callee::HERE;
 use super::messages::{Event, Frame, Outcome, Sent};
 use super::runtime::{AGREE, Asking, State};
@@ -20,14 +20,14 @@ use super::{GROUPS, HASHES, MODULE, TIMEOUT};
 impl World {
     /// Starts a call and schedules the next one.
     pub fn begin_call(&mut self, process: &mut Process) {
-        let place = process.place;
+        let pid = process.pid;
         let wait = Span(self.rng.between(50_000, 500_000));
-        self.after(wait, Event::Begin.at(place));
+        self.after(wait, Event::Begin.at(pid));
         let over = !matches!(self.phase, Phase::Faults | Phase::Healed);
         if over || process.stopping || process.rpc.asking.len() >= 8 {
             return;
         }
-        let missing = self.called[place.who].iter().position(|called| !called);
+        let missing = self.called[pid.who].iter().position(|called| !called);
         let missing = missing.filter(|_| self.phase == Phase::Healed);
         let drawn = self.rng.below(u64::from(HASHES)) as u32;
         let hash = missing.and_then(|hash| u32::try_from(hash).ok()).unwrap_or(drawn);
@@ -41,23 +41,23 @@ impl World {
         self.ids += 1;
         let (id, until) = (self.ids, self.now + Span(self.rng.between(1_000_000, TIMEOUT.0)));
         self.say(|| {
-            format!("{place}: call {id} of hash {hash}, {}", if kept { "once" } else { "at most once" })
+            format!("{pid}: call {id} of hash {hash}, {}", if kept { "once" } else { "at most once" })
         });
-        self.watch.ledger.book.begun(id, place, kept, until);
+        self.watch.ledger.book.begun(id, pid, kept, until);
         let asking =
             Asking { hash, tries: RetryState::new(kept), number: None, once, until, state: State::New };
         process.rpc.asking.insert(id, asking);
-        self.at(until, place, Event::GaveUp { id, late: true });
+        self.at(until, pid, Event::GaveUp { id, late: true });
         if self.rng.one_in(12) {
             let wait = self.rng.millis(1, 600);
-            self.after(wait, Event::GaveUp { id, late: false }.at(place));
+            self.after(wait, Event::GaveUp { id, late: false }.at(pid));
         }
         self.send_call(process, id);
     }
 
     /// Sends an unsent call to the current owner of its hash.
     pub fn send_call(&mut self, process: &mut Process, id: u64) {
-        let (now, here) = (self.now, self.here(process.place));
+        let (now, here) = (self.now, self.here(process.pid));
         let Some(asking) = process.rpc.asking.get(&id).filter(|asking| asking.state == State::New) else {
             return;
         };
@@ -65,9 +65,9 @@ impl World {
         let once = asking.once.as_ref().map_or(0, |once| once.number);
         let owner = process.rpc.members.owner(super::group(hash)).cloned();
         let Some(owner) = owner else { return self.unsent(process, id) };
-        let place = process.place;
-        let to = if owner == node(place.who) {
-            Some((None, place))
+        let pid = process.pid;
+        let to = if owner == node(pid.who) {
+            Some((None, pid))
         } else {
             let who = (0..self.providers.len()).find(|who| node(*who) == owner);
             who.and_then(|who| process.rpc.reach(who, here)).map(|(wire, peer)| (Some(wire), peer))
@@ -95,18 +95,18 @@ impl World {
     }
 
     fn unsent(&mut self, process: &mut Process, id: u64) {
-        let here = self.here(process.place);
+        let here = self.here(process.pid);
         let Some(asking) = process.rpc.asking.get(&id) else { return };
         match asking.tries.unsent(here) {
-            Unsent::Told => self.tell(process, id, Told::NotDone(code::SERVER_NOT_FOUND.number)),
-            Unsent::Unknown => self.tell(process, id, Told::Unknown(code::UNAVAILABLE.number)),
+            Unsent::Told => self.end_call(process, id, CallEnd::NotDone(code::SERVER_NOT_FOUND.number)),
+            Unsent::Unknown => self.end_call(process, id, CallEnd::Unknown(code::UNAVAILABLE.number)),
             Unsent::Waits => self.try_again(process, id),
         }
     }
 
     fn try_again(&mut self, process: &mut Process, id: u64) {
         let wait = Span(self.rng.between(1_000, AGREE.0));
-        self.after(wait, Event::Again { id }.at(process.place));
+        self.after(wait, Event::Again { id }.at(process.pid));
     }
 
     /// Handles a reply from a connection or from the local scheduler.
@@ -114,7 +114,7 @@ impl World {
         // Ignore a reply to a cancelled call, or a duplicate.
         let Some(id) = process.rpc.waiting.remove(&(wire, number)) else { return };
         match outcome {
-            Ok(reply) => self.tell(process, id, Told::Done(reply)),
+            Ok(reply) => self.end_call(process, id, CallEnd::Done(reply)),
             Err(refusal) => self.failed(process, id, CallError::Refused(refusal)),
         }
     }
@@ -131,15 +131,17 @@ impl World {
     }
 
     fn failed(&mut self, process: &mut Process, id: u64, failed: CallError) {
-        let (now, here) = (self.now, self.here(process.place));
+        let (now, here) = (self.now, self.here(process.pid));
         let Some(asking) = process.rpc.asking.get_mut(&id) else { return };
         asking.state = State::New;
-        let told = match asking.tries.failed(here, asking.until.since(now), failed) {
+        let call_end = match asking.tries.failed(here, asking.until.since(now), failed) {
             Next::Again => return self.try_again(process, id),
-            Next::Told(CallError::Refused(refusal)) if is_clean(refusal.code) => Told::NotDone(refusal.code),
-            Next::Told(failed) => Told::Unknown(failed.code().number),
+            Next::Told(CallError::Refused(refusal)) if is_clean(refusal.code) => {
+                CallEnd::NotDone(refusal.code)
+            }
+            Next::Told(failed) => CallEnd::Unknown(failed.code().number),
         };
-        self.tell(process, id, told);
+        self.end_call(process, id, call_end);
     }
 
     /// Cancels a call.
@@ -156,18 +158,22 @@ impl World {
                 }
             }
         }
-        self.tell(process, id, if late { Told::Unknown(code::TIMEOUT.number) } else { Told::GaveUp });
+        self.end_call(
+            process,
+            id,
+            if late { CallEnd::Unknown(code::TIMEOUT.number) } else { CallEnd::GaveUp },
+        );
     }
 
-    fn tell(&mut self, process: &mut Process, id: u64, told: Told) {
-        let place = process.place;
+    fn end_call(&mut self, process: &mut Process, id: u64, call_end: CallEnd) {
+        let pid = process.pid;
         let Some(asking) = process.rpc.asking.remove(&id) else { return };
-        self.say(|| format!("{place}: call {id}: {told:?}"));
-        self.watch.ledger.book.told(id, self.now, told);
-        self.watch.told(&told);
-        self.see(&super::super::invariants::Seen::Told { call: id });
-        if matches!(told, Told::Done(_)) && self.phase == Phase::Healed {
-            self.called[place.who][asking.hash as usize] = true;
+        self.say(|| format!("{pid}: call {id}: {call_end:?}"));
+        self.watch.ledger.book.record_end(id, self.now, call_end);
+        self.watch.record_end(&call_end);
+        self.see(&super::super::invariants::Seen::CallEnd { call: id });
+        if matches!(call_end, CallEnd::Done(_)) && self.phase == Phase::Healed {
+            self.called[pid.who][asking.hash as usize] = true;
         }
     }
 }

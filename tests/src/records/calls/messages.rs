@@ -78,7 +78,7 @@ pub enum Event {
     DialFailed {
         slot: Slot,
     },
-    Heard {
+    Received {
         wire: WireId,
         frame: Frame,
     },

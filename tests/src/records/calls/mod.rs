@@ -15,7 +15,7 @@ mod wires;
 
 use base::Span;
 
-pub use book::{CallHistory, Told};
+pub use book::{CallEnd, CallHistory};
 #[cfg(test)]
 pub use book::{Executing, Sight, View};
 pub use messages::Event;

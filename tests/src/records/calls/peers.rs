@@ -24,8 +24,8 @@ const DIAL_MAX: Span = Span::secs(2);
 
 impl Event {
     /// Addresses the event to a provider.
-    pub fn at(self, place: ProcessId) -> Item {
-        Item::In { place, event: self.into() }
+    pub fn at(self, pid: ProcessId) -> Item {
+        Item::In { pid, event: self.into() }
     }
 }
 
@@ -37,12 +37,12 @@ impl From<Event> for super::super::item::Event {
 
 impl World {
     /// Schedules an event for a provider.
-    pub fn at(&mut self, at: Mono, place: ProcessId, event: Event) {
-        self.queue.push(at, event.at(place));
+    pub fn at(&mut self, at: Mono, pid: ProcessId, event: Event) {
+        self.queue.push(at, event.at(pid));
     }
 
     pub fn calls(&mut self, process: &mut Process, event: Event) {
-        let place = process.place;
+        let pid = process.pid;
         match event {
             Event::Listed { version, all } => self.listed(process, version, &all),
             Event::Accepted { wire, from } => {
@@ -60,10 +60,10 @@ impl World {
                 }
             }
             Event::DialFailed { slot } => self.peers(process, Peers::DialFailed { slot }),
-            Event::Heard { wire, frame } => self.heard(process, wire, frame),
+            Event::Received { wire, frame } => self.on_frame(process, wire, frame),
             Event::Closed { wire } => self.closed(process, wire),
             Event::Tick => {
-                let now = self.here(place);
+                let now = self.here(pid);
                 if process.rpc.tick.is_some_and(|tick| tick <= now) {
                     process.rpc.tick = None;
                     self.peers(process, Peers::Tick);
@@ -75,7 +75,7 @@ impl World {
                 let version = process.rpc.version;
                 self.peers(process, Peers::Published { version });
                 let wait = self.rng.millis(200, 6_000);
-                self.after(wait, Event::Publish.at(place));
+                self.after(wait, Event::Publish.at(pid));
             }
             Event::Begin => self.begin_call(process),
             Event::Again { id } => self.send_call(process, id),
@@ -91,16 +91,16 @@ impl World {
             return;
         }
         process.rpc.listed = version;
-        let offer = |place: &ProcessId| Offer { node: node(place.who), server: ServerId(place.who as u32) };
+        let offer = |pid: &ProcessId| Offer { node: node(pid.who), server: ServerId(pid.who as u32) };
         process.rpc.members = Members::new(all.iter().map(offer).collect());
-        let listed = |place: &ProcessId| Listed {
-            node: Some((node(place.who), Epoch(place.life))),
-            address: place.who.to_string(),
+        let listed = |pid: &ProcessId| Listed {
+            node: Some((node(pid.who), Epoch(pid.life))),
+            address: pid.who.to_string(),
         };
         self.peers(process, Peers::Listed(all.iter().map(listed).collect()));
     }
 
-    fn heard(&mut self, process: &mut Process, wire: WireId, frame: Frame) {
+    fn on_frame(&mut self, process: &mut Process, wire: WireId, frame: Frame) {
         let Some(conn) = process.rpc.conns.get_mut(&wire) else { return };
         let (generation, peer) = (conn.generation, conn.peer);
         match frame {
@@ -135,38 +135,38 @@ impl World {
     /// Closes a connection. The peer sees the close after the frames already sent.
     fn hang_up_wire(&mut self, process: &mut Process, wire: WireId) {
         let Some(conn) = process.rpc.conns.remove(&wire) else { return };
-        self.tell_closed(wire, conn.side);
+        self.notify_closed(wire, conn.side);
         self.wires.close(wire, conn.side);
         self.broken(process, wire);
     }
 
     /// Notifies the other end that this end has closed.
-    pub fn tell_closed(&mut self, wire: WireId, side: usize) {
-        if let Some((place, at, _)) = self.wires.arrives(wire, side, self.now, &mut self.rng) {
-            self.at(at, place, Event::Closed { wire });
+    pub fn notify_closed(&mut self, wire: WireId, side: usize) {
+        if let Some((pid, at, _)) = self.wires.arrives(wire, side, self.now, &mut self.rng) {
+            self.at(at, pid, Event::Closed { wire });
         }
     }
 
     /// Sends a frame.
     pub fn frame(&mut self, process: &Process, wire: WireId, frame: Frame) {
         let Some(conn) = process.rpc.conns.get(&wire) else { return };
-        let Some((place, at, twice)) = self.wires.arrives(wire, conn.side, self.now, &mut self.rng) else {
+        let Some((pid, at, twice)) = self.wires.arrives(wire, conn.side, self.now, &mut self.rng) else {
             return;
         };
-        if self.providers[place.who].place() != place {
+        if self.providers[pid.who].pid() != pid {
             // A new incarnation has the port and resets the connection.
-            return self.at(at, process.place, Event::Closed { wire });
+            return self.at(at, process.pid, Event::Closed { wire });
         }
         if twice {
             let again = frame.clone();
-            self.at(at, place, Event::Heard { wire, frame: again });
+            self.at(at, pid, Event::Received { wire, frame: again });
         }
-        self.at(at, place, Event::Heard { wire, frame });
+        self.at(at, pid, Event::Received { wire, frame });
     }
 
     fn peers(&mut self, process: &mut Process, event: Peers) {
         let mut actions = Vec::new();
-        let here = self.here(process.place);
+        let here = self.here(process.pid);
         process.rpc.peers.step(here, event, &mut actions);
         process.rpc.peers.check();
         process.rpc.looks = true;
@@ -176,13 +176,13 @@ impl World {
         let due = process.rpc.peers.due();
         if let Some(due) = due.filter(|due| process.rpc.tick.is_none_or(|tick| *due < tick)) {
             process.rpc.tick = Some(due);
-            let at = self.providers[process.place.who].clock.there(due).max(self.now);
-            self.at(at, process.place, Event::Tick);
+            let at = self.providers[process.pid.who].clock.there(due).max(self.now);
+            self.at(at, process.pid, Event::Tick);
         }
     }
 
     fn obey_peers(&mut self, process: &mut Process, action: Action) {
-        let place = process.place;
+        let pid = process.pid;
         match action {
             Action::Dial { slot, address } => self.dial_peer(process, slot, &address),
             Action::Close { generation, .. } => {
@@ -193,12 +193,12 @@ impl World {
             Action::Beat { generation, beat } => self.frame_on(process, generation, Frame::Beat(beat)),
             Action::Echo { generation, echo } => self.frame_on(process, generation, Frame::Echo(echo)),
             Action::SendTable { generation } => {
-                let table = Table { epoch: place.life, version: process.rpc.version };
-                let names = Arc::new(BTreeSet::from([process.rpc.offers(place)]));
+                let table = Table { epoch: pid.life, version: process.rpc.version };
+                let names = Arc::new(BTreeSet::from([process.rpc.offers(pid)]));
                 self.frame_on(process, generation, Frame::Table { table, names });
             }
             Action::Changed { node, from, to } => {
-                self.say(|| format!("{place}: {node} was {} and is {}", from.as_str(), to.as_str()));
+                self.say(|| format!("{pid}: {node} was {} and is {}", from.as_str(), to.as_str()));
             }
             Action::Ignored(_) => self.watch.tally.ignored += 1,
             Action::NotReached { .. } | Action::Offers { .. } => {}
@@ -215,44 +215,44 @@ impl World {
     }
 
     fn dial_peer(&mut self, process: &mut Process, slot: Slot, address: &str) {
-        let (place, who) = (process.place, address.parse::<usize>().unwrap_or_default());
+        let (pid, who) = (process.pid, address.parse::<usize>().unwrap_or_default());
         let there = &self.providers[who];
-        let peer = there.place();
+        let peer = there.pid();
         if there.process.is_none() {
             let wait = self.rng.millis(1, 20);
-            return self.after(wait, Event::DialFailed { slot }.at(place));
+            return self.after(wait, Event::DialFailed { slot }.at(pid));
         }
-        let wire = self.wires.open(place, peer);
+        let wire = self.wires.open(pid, peer);
         let generation = process.rpc.generation();
         let conn = Conn { generation, side: 0, peer, dialling: Some(slot), caller: None };
         process.rpc.conns.insert(wire, conn);
         if let Some((peer, at, _)) = self.wires.arrives(wire, 0, self.now, &mut self.rng) {
-            self.at(at, peer, Event::Accepted { wire, from: place });
+            self.at(at, peer, Event::Accepted { wire, from: pid });
         }
-        self.after(DIAL_MAX, Event::DialLate { wire, slot }.at(place));
+        self.after(DIAL_MAX, Event::DialLate { wire, slot }.at(pid));
     }
 
     /// Records every provider's view of its peers.
     pub fn look_around(&mut self) {
         for who in 0..self.providers.len() {
-            let (place, here) = (self.providers[who].place(), self.here(self.providers[who].place()));
+            let (pid, here) = (self.providers[who].pid(), self.here(self.providers[who].pid()));
             if let Some(process) = self.providers[who].process.as_ref().filter(|_| self.plan.calls) {
-                self.watch.ledger.book.looks(process.rpc.view(place, here));
+                self.watch.ledger.book.looks(process.rpc.view(pid, here));
             }
         }
     }
 
     /// Publishes a new service list, which each provider receives after a random delay.
     pub fn relist(&mut self) {
-        self.directory_version += 1;
-        let version = self.directory_version;
+        self.registry_version += 1;
+        let version = self.registry_version;
         let all: Vec<ProcessId> =
-            self.directory.iter().map(|(who, life)| ProcessId { who: *who, life: *life }).collect();
+            self.registry.iter().map(|(who, life)| ProcessId { who: *who, life: *life }).collect();
         self.say(|| format!("the service manager lists {all:?}"));
         for who in 0..self.providers.len() {
-            let place = self.providers[who].place();
+            let pid = self.providers[who].pid();
             let wait = if self.rng.one_in(3) { self.rng.millis(1, 1_500) } else { self.rng.millis(1, 30) };
-            self.after(wait, Event::Listed { version, all: all.clone() }.at(place));
+            self.after(wait, Event::Listed { version, all: all.clone() }.at(pid));
         }
     }
 }

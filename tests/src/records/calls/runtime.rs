@@ -104,8 +104,8 @@ pub struct RpcRuntime {
 }
 
 impl RpcRuntime {
-    pub fn new(place: ProcessId) -> Self {
-        let (node, epoch) = (node(place.who), Epoch(place.life));
+    pub fn new(pid: ProcessId) -> Self {
+        let (node, epoch) = (node(pid.who), Epoch(pid.life));
         Self {
             peers: Peers::new(Rules { node, epoch, heartbeat: HEARTBEAT, lazy: false }),
             members: Members::default(),
@@ -168,19 +168,19 @@ impl RpcRuntime {
     }
 
     /// Returns this provider's view of its peers.
-    pub fn view(&self, place: ProcessId, now: Mono) -> View {
+    pub fn view(&self, pid: ProcessId, now: Mono) -> View {
         let sight = |peer: mesh::peers::ShownPeer| Sight {
-            place: ProcessId { who: who(&peer.node), life: peer.epoch.0 },
+            pid: ProcessId { who: who(&peer.node), life: peer.epoch.0 },
             state: peer.state,
             offers: peer.names.and_then(|names| names.first().cloned()),
         };
         let sights = self.peers.show(now).0.into_iter().map(sight).collect();
-        View { place, sights, offers: self.offers(place), is_quiet: self.is_quiet() }
+        View { pid, sights, offers: self.offers(pid), is_quiet: self.is_quiet() }
     }
 
     /// Returns this provider's advertised services.
-    pub fn offers(&self, place: ProcessId) -> String {
-        format!("{}/{}", place.life, self.version)
+    pub fn offers(&self, pid: ProcessId) -> String {
+        format!("{}/{}", pid.life, self.version)
     }
 
     pub fn is_quiet(&self) -> bool {

@@ -73,9 +73,9 @@ impl Wires {
     }
 
     /// Returns a provider's open ends.
-    pub fn of(&self, place: ProcessId) -> Vec<(WireId, Side)> {
+    pub fn of(&self, pid: ProcessId) -> Vec<(WireId, Side)> {
         let ends = self.wires.iter().flat_map(|(wire, there)| {
-            (0..2).filter(|side| there.ends[*side] == place && there.open[*side]).map(|side| (*wire, side))
+            (0..2).filter(|side| there.ends[*side] == pid && there.open[*side]).map(|side| (*wire, side))
         });
         ends.collect()
     }

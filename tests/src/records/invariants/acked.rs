@@ -35,8 +35,8 @@ impl Invariant for Acked {
                 }
                 Ok(())
             }
-            Seen::Scratch { place, count, known } => {
-                hold(count == known, || format!("{place} has counted to {known} and finds {count}"))
+            Seen::Scratch { pid, count, known } => {
+                hold(count == known, || format!("{pid} has counted to {known} and finds {count}"))
             }
             _ => Ok(()),
         }

@@ -2,7 +2,7 @@
 //! was not.
 //! Holds: Z-39, C-32, D105.
 
-use super::super::calls::Told;
+use super::super::calls::CallEnd;
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
@@ -15,9 +15,9 @@ impl Invariant for DoneOnce {
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         match seen {
-            Seen::Told { call } => told(ledger, *call),
-            Seen::Applied { place, batch, .. } => {
-                for run in ledger.batch(*place, batch.first.0) {
+            Seen::CallEnd { call } => check_end(ledger, *call),
+            Seen::Applied { pid, batch, .. } => {
+                for run in ledger.batch(*pid, batch.first.0) {
                     let Some(call) = ledger.book.of_run(run.id) else { continue };
                     let before =
                         ledger.book.calls[&call].runs.iter().find(|run| ledger.durable.contains(run));
@@ -33,9 +33,9 @@ impl Invariant for DoneOnce {
     }
 }
 
-fn told(ledger: &Ledger, id: u64) -> Verdict {
+fn check_end(ledger: &Ledger, id: u64) -> Verdict {
     let call = &ledger.book.calls[&id];
-    let Some((_, Told::Done(reply))) = call.told.last() else { return Ok(()) };
+    let Some((_, CallEnd::Done(reply))) = call.ends.last() else { return Ok(()) };
     hold(reply.call == id, || format!("call {id} received the reply to call {}", reply.call))?;
     if call.kept {
         let known = call.runs.contains(&reply.run);
@@ -55,8 +55,8 @@ fn at_the_end(ledger: &Ledger, id: u64) -> Verdict {
     let done = call.runs.iter().filter(|run| ledger.durable.contains(run)).count();
     let times = if call.kept { done } else { call.begun as usize };
     hold(times <= 1, || format!("call {id} was done {times} times: {call:?}"))?;
-    match call.told.last() {
-        Some((_, Told::NotDone(code))) => {
+    match call.ends.last() {
+        Some((_, CallEnd::NotDone(code))) => {
             hold(times == 0, || format!("call {id} was rejected with {code} but executed: {call:?}"))
         }
         _ => Ok(()),

@@ -18,15 +18,15 @@ impl Invariant for End {
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         match seen {
-            Seen::Told { call: id } => {
+            Seen::CallEnd { call: id } => {
                 let call = &ledger.book.calls[id];
-                hold(call.told.len() == 1, || format!("call {id} has ended before: {call:?}"))?;
+                hold(call.ends.len() == 1, || format!("call {id} has ended before: {call:?}"))?;
                 let paused = ledger.book.stood_still_after(call.caller, call.until);
-                let late = call.told.iter().any(|(at, _)| *at > call.until + LATE);
+                let late = call.ends.iter().any(|(at, _)| *at > call.until + LATE);
                 hold(paused || !late, || format!("call {id} ends late: {call:?}"))
             }
             Seen::Rests => ledger.book.calls.iter().try_for_each(|(id, call)| {
-                hold(call.orphan || call.told.len() == 1, || format!("call {id} never ends: {call:?}"))
+                hold(call.orphan || call.ends.len() == 1, || format!("call {id} never ends: {call:?}"))
             }),
             _ => Ok(()),
         }

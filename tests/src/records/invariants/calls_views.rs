@@ -31,11 +31,11 @@ impl Invariant for Views {
 fn nobody_false(ledger: &Ledger) -> Verdict {
     let Some((viewer, view)) = ledger.book.looked else { return Ok(()) };
     for sight in &ledger.book.views[&viewer].sights {
-        let gone = ledger.book.gone_since(sight.place).filter(|_| sight.state == State::Online);
+        let gone = ledger.book.gone_since(sight.pid).filter(|_| sight.state == State::Online);
         let Some(gone) = gone else { continue };
         let since = gone.max(view);
         hold(ledger.now.since(since) <= SHOWN_MAX, || {
-            format!("p{viewer} shows {} online, but it has been down since {gone}", sight.place)
+            format!("p{viewer} shows {} online, but it has been down since {gone}", sight.pid)
         })?;
     }
     Ok(())
@@ -45,14 +45,14 @@ fn all_right(ledger: &Ledger) -> Verdict {
     for (viewer, view) in &ledger.book.views {
         hold(view.is_quiet, || format!("p{viewer} still has calls"))?;
         for (who, other) in ledger.book.views.iter().filter(|(who, _)| *who != viewer) {
-            let sight = view.sights.iter().find(|sight| sight.place.who == *who);
+            let sight = view.sights.iter().find(|sight| sight.pid.who == *who);
             let right = sight.is_some_and(|sight| {
                 sight.state == State::Online
-                    && sight.place == other.place
+                    && sight.pid == other.pid
                     && sight.offers.as_deref() == Some(other.offers.as_str())
             });
             hold(right, || {
-                format!("p{viewer} sees {sight:?} of {}, which offers {}", other.place, other.offers)
+                format!("p{viewer} sees {sight:?} of {}, which offers {}", other.pid, other.offers)
             })?;
         }
     }

@@ -13,11 +13,11 @@ impl Invariant for HoldersWrite {
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Refused { place, fence, why } = seen else { return Ok(()) };
+        let Seen::Refused { pid, fence, why } = seen else { return Ok(()) };
         let leased =
-            ledger.local_states.get(&place.who).is_some_and(|local_state| local_state.until > ledger.now);
-        hold(!leased || ledger.fence(*place) != Some(*fence), || {
-            format!("{place} is refused under {fence}: {why}")
+            ledger.local_states.get(&pid.who).is_some_and(|local_state| local_state.until > ledger.now);
+        hold(!leased || ledger.fence(*pid) != Some(*fence), || {
+            format!("{pid} is refused under {fence}: {why}")
         })
     }
 }

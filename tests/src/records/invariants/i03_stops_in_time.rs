@@ -74,10 +74,10 @@ impl Invariant for StopsInTime {
             Seen::Committed { run } if !(run.reads.is_empty() && run.writes.is_empty()) => {
                 let serializable = run.level == tables::Level::Serializable;
                 hold(run.leased || !serializable, || {
-                    format!("{} commits without a lease: {run:?}", run.place)
+                    format!("{} commits without a lease: {run:?}", run.pid)
                 })?;
-                hold(ledger.is_alive(run.place) || !serializable, || {
-                    format!("{} commits after others may have its records: {run:?}", run.place)
+                hold(ledger.is_alive(run.pid) || !serializable, || {
+                    format!("{} commits after others may have its records: {run:?}", run.pid)
                 })
             }
             _ => Ok(()),

@@ -24,14 +24,14 @@ impl Invariant for ReducedIsDurable {
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Said { place, word: ToArbiter::Reduced { record, seq, to, .. } } = seen else {
+        let Seen::Said { pid, word: ToArbiter::Reduced { record, seq, to, .. } } = seen else {
             return Ok(());
         };
         let Some(key) = self.records.get(record) else { return Ok(()) };
-        let unwritten = ledger.unwritten(*key, *place).filter(|_| ledger.is_alive(*place));
+        let unwritten = ledger.unwritten(*key, *pid).filter(|_| ledger.is_alive(*pid));
         hold(unwritten.is_none(), || {
             format!(
-                "{place} gives {seq} of record {key} up to {to:?} with transaction {unwritten:?} not written"
+                "{pid} gives {seq} of record {key} up to {to:?} with transaction {unwritten:?} not written"
             )
         })
     }

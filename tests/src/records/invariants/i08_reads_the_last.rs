@@ -12,9 +12,9 @@ impl Invariant for ReadsTheLast {
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
-        let Seen::Loaded { place, key, version, version_min } = seen else { return Ok(()) };
+        let Seen::Loaded { pid, key, version, version_min } = seen else { return Ok(()) };
         hold(version >= version_min, || {
-            format!("{place} reads version {version} of record {key:?}, which was at {version_min}")
+            format!("{pid} reads version {version} of record {key:?}, which was at {version_min}")
         })
     }
 }

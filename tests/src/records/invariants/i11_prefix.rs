@@ -17,12 +17,12 @@ impl Invariant for Prefix {
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
         match seen {
-            Seen::Applied { place, batch, contents } => {
-                let runs = ledger.batch(*place, batch.first.0);
+            Seen::Applied { pid, batch, contents } => {
+                let runs = ledger.batch(*pid, batch.first.0);
                 let count = batch.last.0 + 1 - batch.first.0;
                 hold(runs.len() as u64 == count, || {
                     let (first, last) = (batch.first.0, batch.last.0);
-                    format!("{place} writes {first} to {last}, which are {} transactions", runs.len())
+                    format!("{pid} writes {first} to {last}, which are {} transactions", runs.len())
                 })?;
                 let mut expected = BTreeMap::new();
                 let mut there: BTreeMap<usize, Option<(i64, u64)>> = BTreeMap::new();
@@ -48,7 +48,7 @@ impl Invariant for Prefix {
                     durable.push(run.id);
                 }
                 hold(expected == **contents, || {
-                    format!("{place} writes {contents:?}, and its transactions make {expected:?}")
+                    format!("{pid} writes {contents:?}, and its transactions make {expected:?}")
                 })
             }
             Seen::Rests => hold(!ledger.any_unwritten(), || "some commits are still not written".to_owned()),

@@ -32,7 +32,7 @@ use tables::ToArbiter;
 use tables::backend::{BackendError, Batch};
 
 use super::cache_server::CoreStep;
-use super::calls::Told;
+use super::calls::CallEnd;
 use super::keys::{Keys, Seen as Record};
 use super::ledger::{Ledger, Run};
 use super::messages::ProcessId;
@@ -46,25 +46,25 @@ pub enum Seen<'a> {
     /// A provider's local state may have changed.
     LocalStates,
     /// A provider sends a message.
-    Said { place: ProcessId, word: &'a ToArbiter },
+    Said { pid: ProcessId, word: &'a ToArbiter },
     /// A provider has read a record.
-    Loaded { place: ProcessId, key: Option<usize>, version: u64, version_min: u64 },
+    Loaded { pid: ProcessId, key: Option<usize>, version: u64, version_min: u64 },
     /// A transaction is committed.
     Committed { run: &'a Run },
     /// Its response is sent.
     Acked { id: u64 },
     /// A provider incremented its in-memory counter to `count`; `known` is the expected value.
-    Scratch { place: ProcessId, count: i64, known: i64 },
+    Scratch { pid: ProcessId, count: i64, known: i64 },
     /// The storage's minimum fencing token for a node is raised.
     Raised { node: Option<&'a NodeId>, below: Fence },
     /// The storage is about to apply a batch.
-    Applied { place: ProcessId, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
+    Applied { pid: ProcessId, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
     /// The storage has applied the batch, and the ledger includes it.
     Stored,
     /// The storage rejects a batch permanently.
-    Refused { place: ProcessId, fence: Fence, why: &'a BackendError },
+    Refused { pid: ProcessId, fence: Fence, why: &'a BackendError },
     /// A caller received the result of its call.
-    Told { call: u64 },
+    CallEnd { call: u64 },
     /// The system is quiescent.
     Rests,
     /// All providers have exited. Holds the global cache's final status.
@@ -205,11 +205,11 @@ impl Watch {
         self.violation.get_or_insert(Violation { invariant, at, why });
     }
 
-    pub fn told(&mut self, told: &Told) {
-        match told {
-            Told::Done(_) => self.tally.called += 1,
-            Told::Unknown(_) => self.tally.in_doubt += 1,
-            Told::NotDone(_) | Told::GaveUp => {}
+    pub fn record_end(&mut self, call_end: &CallEnd) {
+        match call_end {
+            CallEnd::Done(_) => self.tally.called += 1,
+            CallEnd::Unknown(_) => self.tally.in_doubt += 1,
+            CallEnd::NotDone(_) | CallEnd::GaveUp => {}
         }
     }
 

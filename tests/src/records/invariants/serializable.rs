@@ -22,7 +22,7 @@ impl Invariant for Serializable {
         for (key, read) in &run.reads {
             let head = ledger.head(*key);
             hold(*read == head, || {
-                format!("{} of {} saw {read:?} in record {key}, which is {head:?}", run.id, run.place)
+                format!("{} of {} saw {read:?} in record {key}, which is {head:?}", run.id, run.pid)
             })?;
         }
         Ok(())

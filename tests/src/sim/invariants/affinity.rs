@@ -9,7 +9,7 @@ use linkd::router::Action;
 
 use super::super::frames::{Route, Said};
 use super::super::input::Input;
-use super::{Invariant, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Seen, Verdict, hold};
 
 /// The module, the account or key, and the eligible providers.
 type Question = (ModuleId, String, BTreeSet<NodeId>);
@@ -24,13 +24,15 @@ impl Invariant for Affinity {
         "affinity"
     }
 
-    fn see(&mut self, told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, observed: &Observed, seen: &Seen<'_>) -> Verdict {
         let Seen::Router { at, input: Input::Frame { said: Said::Asked(asked), .. }, actions } = seen else {
             return Ok(());
         };
         for action in *actions {
             let Action::Dispatch { to, sid, .. } = action else { continue };
-            let (Some(router), Some(session)) = (told.router(*at), told.session(*at, *sid)) else { continue };
+            let (Some(router), Some(session)) = (observed.router(*at), observed.session(*at, *sid)) else {
+                continue;
+            };
             let module = asked.way.module();
             let by = match asked.way {
                 Route::Key => asked.key.clone(),

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use super::super::cluster::Cluster;
 use super::super::network::ProcessId;
-use super::{Invariant, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct EpochsGrow {
@@ -29,7 +29,7 @@ impl Invariant for EpochsGrow {
         "epochs_grow"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         let (node, start, claimed, epoch, warming) = match *seen {
             // A persistent service manager may never assign a smaller epoch.
             Seen::Welcome { node, start, claimed, epoch, warming, remembers, .. } => {
@@ -41,9 +41,9 @@ impl Invariant for EpochsGrow {
                 *most = epoch.max(*most);
                 return Ok(());
             }
-            Seen::Ended { place } => {
-                self.seen.remove(&place);
-                self.doubtful.retain(|_, (start, _)| *start != place);
+            Seen::Ended { pid } => {
+                self.seen.remove(&pid);
+                self.doubtful.retain(|_, (start, _)| *start != pid);
                 return Ok(());
             }
             _ => return Ok(()),

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::super::cluster::Cluster;
-use super::{Invariant, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct IdsOnce {
@@ -16,7 +16,7 @@ impl Invariant for IdsOnce {
         "ids_once"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         let Seen::Ids { at, code: 0, ids } = seen else { return Ok(()) };
         let again = self.given.iter().find(|given| given.start < ids.end && ids.start < given.end);
         hold(again.is_none(), || format!("{at} is given {ids:?}, and {again:?} were given before"))?;

@@ -9,7 +9,7 @@ use linkstead::{LinkRef, sessions};
 
 use super::super::cluster::Cluster;
 use super::super::network::ProcessId;
-use super::{Invariant, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct KickedIsEnded {
@@ -22,19 +22,17 @@ impl Invariant for KickedIsEnded {
         "kicked_is_ended"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match seen {
             Seen::Kicked { at, link } => {
                 self.kicked.insert((*at, (*link).clone()));
             }
-            Seen::Ended { place } => self.kicked.retain(|(at, _)| at != place),
+            Seen::Ended { pid } => self.kicked.retain(|(at, _)| at != pid),
             Seen::Sessions { at, key, actions, .. } => {
                 for action in *actions {
                     let sessions::Action::Run { sid, .. } = action else { continue };
                     let link = LinkRef { linkd: key.node.clone(), epoch: key.epoch, sid: *sid };
-                    hold(!self.kicked.contains(&(at.place, link)), || {
-                        format!("{sid} is kicked and runs on")
-                    })?;
+                    hold(!self.kicked.contains(&(at.pid, link)), || format!("{sid} is kicked and runs on"))?;
                 }
             }
             _ => {}
@@ -43,9 +41,9 @@ impl Invariant for KickedIsEnded {
     }
 
     fn end(&mut self, cluster: &Cluster) -> Verdict {
-        for (place, link) in &self.kicked {
+        for (pid, link) in &self.kicked {
             let there = cluster.holds(link);
-            hold(!there, || format!("{link} was kicked by {place:?} and is still there"))?;
+            hold(!there, || format!("{link} was kicked by {pid:?} and is still there"))?;
         }
         Ok(())
     }

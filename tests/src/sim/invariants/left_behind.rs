@@ -7,7 +7,7 @@ use base::Mono;
 
 use super::super::cluster::{Cluster, LINGER};
 use super::super::network::ProcessId;
-use super::{Invariant, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Seen, Verdict, hold};
 
 /// A node, and an id that it named.
 type Key = (String, String);
@@ -29,7 +29,7 @@ pub struct LeftBehind {
 struct Named {
     epoch: u64,
     /// The service manager incarnation that received it.
-    directory: ProcessId,
+    service_manager: ProcessId,
 }
 
 impl Invariant for LeftBehind {
@@ -37,7 +37,7 @@ impl Invariant for LeftBehind {
         "left_behind"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match *seen {
             Seen::Welcome { node, at, epoch, .. } => {
                 if let Some(before) = self.here.insert(node.to_owned(), epoch) {
@@ -55,23 +55,23 @@ impl Invariant for LeftBehind {
                     self.last.insert((node, epoch), at);
                 }
             }
-            Seen::Named { directory, node, ids } => {
+            Seen::Named { service_manager, node, ids } => {
                 let epoch = self.here.get(node).copied().unwrap_or_default();
                 self.named.retain(|(named, _), _| named != node);
                 for id in ids {
                     let key = (node.to_owned(), id.clone());
                     self.taken.retain(|(taken, _)| *taken != key);
-                    self.named.insert(key, Named { epoch, directory });
+                    self.named.insert(key, Named { epoch, service_manager });
                 }
             }
-            Seen::HandedOver { directory, at, question } => {
+            Seen::HandedOver { service_manager, at, question } => {
                 let key = ((question.node.clone(), question.id.clone()), question.epoch);
                 self.judge(at, &key)?;
-                self.asked.insert((directory, question.seq), key);
+                self.asked.insert((service_manager, question.seq), key);
             }
-            Seen::TakenOver { directory, seq } => {
-                let asked = self.asked.get(&(directory, seq));
-                hold(asked.is_some(), || format!("{directory} has not requested takeover {seq}"))?;
+            Seen::TakenOver { service_manager, seq } => {
+                let asked = self.asked.get(&(service_manager, seq));
+                hold(asked.is_some(), || format!("{service_manager} has not requested takeover {seq}"))?;
                 self.taken.extend(asked.cloned());
             }
             _ => {}
@@ -80,10 +80,11 @@ impl Invariant for LeftBehind {
     }
 
     fn end(&mut self, cluster: &Cluster) -> Verdict {
-        let (alive, directory) = (cluster.members(), cluster.directory().map(|directory| directory.me));
+        let (alive, service_manager) =
+            (cluster.members(), cluster.service_manager().map(|service_manager| service_manager.me));
         for (key, named) in self.named.iter().filter(|((node, _), _)| !alive.contains(node)) {
             // Without a store, only the incarnation that received it knows it.
-            let known = cluster.plan.store || Some(named.directory) == directory;
+            let known = cluster.plan.store || Some(named.service_manager) == service_manager;
             // After a restart, the work belongs to the node's last incarnation.
             let taken = self.taken.range((key.clone(), named.epoch)..).any(|(taken, _)| taken == key);
             hold(!known || taken, || format!("{key:?} was orphaned and never taken over"))?;

@@ -8,6 +8,7 @@ mod kicked_is_ended;
 mod left_behind;
 mod no_misrouted_frame;
 mod no_silent_loss;
+mod observed;
 mod one_holder;
 mod one_home;
 mod one_start;
@@ -17,7 +18,6 @@ mod session_fifo;
 mod stale_connections_change_nothing;
 #[cfg(test)]
 mod tests;
-mod told;
 mod views_converge;
 
 use std::collections::BTreeMap;
@@ -37,19 +37,19 @@ use super::input::Input;
 use super::network::{ConnId, ProcessId};
 use super::provider::{Info, Job};
 
-pub use told::{Provider, Told};
+pub use observed::{Observed, Provider};
 
 /// One router of the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RouterId {
-    pub place: ProcessId,
+    pub pid: ProcessId,
     pub worker: usize,
 }
 
 /// One provider's side of a connection to a linkd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkId {
-    pub place: ProcessId,
+    pub pid: ProcessId,
     pub conn: ConnId,
 }
 
@@ -68,7 +68,7 @@ pub enum Seen<'a> {
     Stale { at: ProcessId, changed: bool },
     /// The service manager admitted an incarnation.
     Welcome {
-        directory: ProcessId,
+        service_manager: ProcessId,
         at: Mono,
         node: &'a str,
         start: ProcessId,
@@ -80,17 +80,17 @@ pub enum Seen<'a> {
     /// The service manager unlisted a node.
     Lost { node: &'a str, at: Mono },
     /// The service manager's warm-up has ended. Nodes that have not reconnected are considered dead.
-    Warm { directory: ProcessId },
+    Warm { service_manager: ProcessId },
     /// The service manager starts.
     Restarts { at: Mono },
     /// It granted or renewed a claim.
     Claimed(Claimed<'a>),
     /// A node registered the work to take over if it fails.
-    Named { directory: ProcessId, node: &'a str, ids: &'a [String] },
+    Named { service_manager: ProcessId, node: &'a str, ids: &'a [String] },
     /// The service manager requests a takeover.
-    HandedOver { directory: ProcessId, at: Mono, question: &'a msg::Offline },
+    HandedOver { service_manager: ProcessId, at: Mono, question: &'a msg::Offline },
     /// A node accepted a takeover.
-    TakenOver { directory: ProcessId, seq: u64 },
+    TakenOver { service_manager: ProcessId, seq: u64 },
     /// The response to an ID allocation.
     Ids { at: ProcessId, code: i32, ids: Range<u64> },
     /// A process learned of this epoch, of any node.
@@ -102,13 +102,13 @@ pub enum Seen<'a> {
     /// A client sent or received something.
     Client { conn: ConnId, saw: Saw<'a> },
     /// A process is gone.
-    Ended { place: ProcessId },
+    Ended { pid: ProcessId },
 }
 
 /// A claim that was granted.
 #[derive(Debug, Clone, Copy)]
 pub struct Claimed<'a> {
-    pub directory: ProcessId,
+    pub service_manager: ProcessId,
     pub remembers: bool,
     pub warming: bool,
     pub node: &'a str,
@@ -146,7 +146,7 @@ pub enum Saw<'a> {
         by: Option<u64>,
     },
     /// A report with this code.
-    Told(i64),
+    Report(i64),
     /// Its connection is over.
     Closed,
 }
@@ -157,8 +157,8 @@ pub type Verdict = Result<(), String>;
 pub trait Invariant: fmt::Debug {
     fn name(&self) -> &'static str;
 
-    /// Checks an event. `told` is the state before it.
-    fn see(&mut self, _told: &Told, _seen: &Seen<'_>) -> Verdict {
+    /// Checks an event. `observed` is the state before it.
+    fn see(&mut self, _observed: &Observed, _seen: &Seen<'_>) -> Verdict {
         Ok(())
     }
 
@@ -207,7 +207,7 @@ impl Tally {
 #[derive(Debug)]
 pub struct Watch {
     invariants: Vec<Box<dyn Invariant>>,
-    told: Told,
+    observed: Observed,
     pub violation: Option<Violation>,
     pub tally: Tally,
 }
@@ -231,7 +231,7 @@ impl Default for Watch {
             Box::<kicked_is_ended::KickedIsEnded>::default(),
             Box::<progress::Progress>::default(),
         ];
-        Self { invariants, told: Told::default(), violation: None, tally: Tally::default() }
+        Self { invariants, observed: Observed::default(), violation: None, tally: Tally::default() }
     }
 }
 
@@ -239,12 +239,12 @@ impl Watch {
     pub fn see(&mut self, now: Mono, seen: &Seen<'_>) {
         self.count(seen);
         for invariant in &mut self.invariants {
-            if let Err(why) = invariant.see(&self.told, seen) {
+            if let Err(why) = invariant.see(&self.observed, seen) {
                 let invariant = invariant.name();
                 self.violation.get_or_insert(Violation { invariant, at: now, why });
             }
         }
-        self.told.observe(seen);
+        self.observed.observe(seen);
     }
 
     /// Runs the end-of-run checks.
@@ -265,7 +265,7 @@ impl Watch {
                 Saw::Answered { result: 0, .. } => self.tally.answered += 1,
                 Saw::Answered { .. } => self.tally.refused += 1,
                 Saw::Closed => self.tally.closed += 1,
-                Saw::Told(_) => {}
+                Saw::Report(_) => {}
             },
             Seen::Stale { .. } => self.tally.stale += 1,
             _ => {}

@@ -8,7 +8,7 @@ use linkd::router::Action;
 
 use super::super::frames::{Route, Said};
 use super::super::input::Input;
-use super::{Invariant, Provider, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Provider, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct NoMisroutedFrame;
@@ -18,18 +18,18 @@ impl Invariant for NoMisroutedFrame {
         "no_misrouted_frame"
     }
 
-    fn see(&mut self, told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, observed: &Observed, seen: &Seen<'_>) -> Verdict {
         let Seen::Router { at, input: Input::Frame { said, .. }, actions } = seen else { return Ok(()) };
         for action in *actions {
             let Action::Dispatch { to, sid, type_id, .. } = action else { continue };
             let Said::Asked(asked) = said else {
                 return Err(format!("{type_id} was dispatched, but {sid} sent no request"));
             };
-            let provider = told
+            let provider = observed
                 .provider(*at, to.conn)
                 .ok_or_else(|| format!("{type_id} of {sid} goes to an unknown provider"))?;
             let session =
-                told.session(*at, *sid).ok_or_else(|| format!("{sid} has ended and sends {type_id}"))?;
+                observed.session(*at, *sid).ok_or_else(|| format!("{sid} has ended and sends {type_id}"))?;
             hold(session.account.is_some(), || format!("{sid} has not logged in and sends {type_id}"))?;
             let module = asked.way.module();
             let bound = (asked.way != Route::Key).then(|| session.binds.get(&module)).flatten();

@@ -12,7 +12,7 @@ use super::super::cluster::Cluster;
 use super::super::frames::Said;
 use super::super::input::Input;
 use super::super::network::ConnId;
-use super::{Invariant, Saw, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Saw, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct NoSilentLoss {
@@ -34,7 +34,7 @@ impl Invariant for NoSilentLoss {
         "no_silent_loss"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match seen {
             Seen::Client { conn, saw } => self.client(*conn, saw),
             Seen::Router { input: Input::Frame { said: Said::Asked(asked), .. }, actions, .. } => {
@@ -85,7 +85,7 @@ impl NoSilentLoss {
                 hold(asked, || format!("request {uid} {again} is answered on {conn}"))?;
                 self.ended.insert(*uid);
             }
-            Saw::Told(_) => {}
+            Saw::Report(_) => {}
             Saw::Closed => self.open.retain(|_, open| open.conn != conn),
         }
         Ok(())

@@ -9,7 +9,7 @@ use base::Mono;
 use super::super::cluster::Cluster;
 use super::super::network::ProcessId;
 use super::super::wants::OWNED;
-use super::{Claimed, Invariant, Seen, Told, Verdict, hold};
+use super::{Claimed, Invariant, Observed, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct OneHolder {
@@ -25,7 +25,7 @@ struct Held {
     /// The node that the claim is tied to.
     node: Option<String>,
     /// The service manager incarnation that last received it.
-    directory: ProcessId,
+    service_manager: ProcessId,
 }
 
 impl Invariant for OneHolder {
@@ -33,23 +33,23 @@ impl Invariant for OneHolder {
         "one_holder"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match *seen {
             Seen::Claimed(ref claimed) => return self.claimed(claimed),
             Seen::Lost { node, .. } => {
                 self.here.remove(node);
                 self.free(node);
             }
-            Seen::Welcome { directory, node, epoch, claimed, .. } => {
+            Seen::Welcome { service_manager, node, epoch, claimed, .. } => {
                 if epoch != claimed {
                     self.free(node);
                 }
-                self.here.insert(node.to_owned(), (directory, epoch));
+                self.here.insert(node.to_owned(), (service_manager, epoch));
             }
             // Nodes that have not reconnected by now are dead.
-            Seen::Warm { directory } => {
+            Seen::Warm { service_manager } => {
                 let here = &self.here;
-                let back = |node: &String| here.get(node).is_some_and(|(life, _)| *life == directory);
+                let back = |node: &String| here.get(node).is_some_and(|(life, _)| *life == service_manager);
                 self.held.retain(|_, held| held.node.as_ref().is_none_or(back));
             }
             _ => {}
@@ -70,12 +70,12 @@ impl OneHolder {
     }
 
     fn claimed(&mut self, claimed: &Claimed<'_>) -> Verdict {
-        let Claimed { directory, remembers, warming, node, claim, at, until } = *claimed;
+        let Claimed { service_manager, remembers, warming, node, claim, at, until } = *claimed;
         let (key, value) = (claim.key.as_str(), claim.value.to_vec());
         let owner = (!claim.outlives_node).then(|| node.to_owned());
         let known = self.held.get(key).filter(|held| held.until > at);
-        let Some(held) = known.filter(|held| remembers || held.directory == directory) else {
-            self.held.insert(key.to_owned(), Held { value, until, node: owner, directory });
+        let Some(held) = known.filter(|held| remembers || held.service_manager == service_manager) else {
+            self.held.insert(key.to_owned(), Held { value, until, node: owner, service_manager });
             return hold(remembers || claim.replay || !warming, || {
                 format!("{node} is given {key} while its holder may not be back")
             });
@@ -85,7 +85,7 @@ impl OneHolder {
             format!("{key} is {:?}'s and is given to {:?}", text(&held.value), text(&value))
         })?;
         let (until, node) = (held.until.max(until), held.node.clone().and(owner));
-        self.held.insert(key.to_owned(), Held { value, until, node, directory });
+        self.held.insert(key.to_owned(), Held { value, until, node, service_manager });
         Ok(())
     }
 }

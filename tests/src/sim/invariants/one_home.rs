@@ -11,7 +11,7 @@ use wire::code;
 
 use super::super::frames::{ROOM, Route, Said};
 use super::super::input::Input;
-use super::{Invariant, RouterId, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, RouterId, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct OneHome {
@@ -23,9 +23,9 @@ impl Invariant for OneHome {
         "one_home"
     }
 
-    fn see(&mut self, told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match seen {
-            Seen::Ended { place } => self.homes.retain(|(at, ..), _| at.place != *place),
+            Seen::Ended { pid } => self.homes.retain(|(at, ..), _| at.pid != *pid),
             Seen::Router { at, input, actions } => {
                 let ended = ended(input, actions);
                 for action in *actions {
@@ -37,7 +37,7 @@ impl Invariant for OneHome {
                         }
                         Action::Dispatch { to, sid, .. } => {
                             if let Input::Frame { said: Said::Asked(asked), .. } = input {
-                                self.dispatched(told, *at, *sid, asked.way, to.conn)?;
+                                self.dispatched(observed, *at, *sid, asked.way, to.conn)?;
                             }
                         }
                         Action::CloseClient { sid, .. } => self.forget(*at, *sid),
@@ -55,12 +55,19 @@ impl Invariant for OneHome {
 }
 
 impl OneHome {
-    fn dispatched(&mut self, told: &Told, at: RouterId, sid: LinkSid, way: Route, to: Generation) -> Verdict {
+    fn dispatched(
+        &mut self,
+        observed: &Observed,
+        at: RouterId,
+        sid: LinkSid,
+        way: Route,
+        to: Generation,
+    ) -> Verdict {
         if way == Route::Key {
             return Ok(());
         }
         if way.module() == ROOM {
-            let bound = told.session(at, sid).and_then(|session| session.binds.get(&ROOM));
+            let bound = observed.session(at, sid).and_then(|session| session.binds.get(&ROOM));
             return hold(bound.is_none_or(|home| *home == to), || {
                 format!("{sid} is bound to {bound:?} for its room and goes to {to}")
             });

@@ -2,7 +2,7 @@
 //!
 //! Holds: H-10, Z-24.
 
-use super::{Invariant, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct OneStart;
@@ -12,7 +12,7 @@ impl Invariant for OneStart {
         "one_start"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match *seen {
             // A process that claims an epoch is the newer incarnation, which a restarted service manager
             // admitted second.

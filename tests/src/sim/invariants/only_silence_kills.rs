@@ -3,7 +3,7 @@
 //!
 //! Holds: H-11.
 
-use super::{Invariant, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct OnlySilenceKills;
@@ -13,7 +13,7 @@ impl Invariant for OnlySilenceKills {
         "only_silence_kills"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match *seen {
             Seen::Evicted { node, healthy } => {
                 hold(!healthy, || format!("{node} was healthy but is evicted"))

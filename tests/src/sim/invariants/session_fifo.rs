@@ -13,7 +13,7 @@ use linkstead::sessions::{self, Dropped};
 use super::super::input::Input;
 use super::super::network::ConnId;
 use super::super::provider::{Info, Job};
-use super::{Fed, Invariant, LinkId, RouterId, Saw, Seen, Told, Verdict, hold};
+use super::{Fed, Invariant, LinkId, Observed, RouterId, Saw, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct SessionFifo {
@@ -38,7 +38,7 @@ impl Invariant for SessionFifo {
         "session_fifo"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match seen {
             Seen::Router { at, input, actions } => self.router(*at, input, actions),
             Seen::Sessions { at, fed, actions, .. } => self.sessions(*at, *fed, actions),
@@ -52,9 +52,9 @@ impl Invariant for SessionFifo {
                 self.answers.retain(|(known, _), _| known != conn);
                 Ok(())
             }
-            Seen::Ended { place } => {
-                self.introduced.retain(|(at, ..)| at.place != *place);
-                self.open.retain(|(at, _), _| at.place != *place);
+            Seen::Ended { pid } => {
+                self.introduced.retain(|(at, ..)| at.pid != *pid);
+                self.open.retain(|(at, _), _| at.pid != *pid);
                 Ok(())
             }
             _ => Ok(()),
@@ -96,8 +96,8 @@ impl SessionFifo {
                 _ => {}
             }
         }
-        let untold = self.introduced.iter().find(|(router, sid, _)| *router == at && over.contains(sid));
-        hold(untold.is_none(), || format!("a provider was not notified of this close: {untold:?}"))
+        let unnotified = self.introduced.iter().find(|(router, sid, _)| *router == at && over.contains(sid));
+        hold(unnotified.is_none(), || format!("a provider was not notified of this close: {unnotified:?}"))
     }
 
     fn sessions(&mut self, at: LinkId, fed: Fed, actions: &[sessions::Action<Info, Job>]) -> Verdict {

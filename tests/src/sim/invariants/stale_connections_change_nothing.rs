@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use linkd::router::Action;
 
-use super::{Invariant, RouterId, Seen, Told, Verdict, hold};
+use super::{Invariant, Observed, RouterId, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct StaleConnectionsChangeNothing {
@@ -19,7 +19,7 @@ impl Invariant for StaleConnectionsChangeNothing {
         "stale_connections_change_nothing"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         match seen {
             Seen::Stale { at, changed } => {
                 hold(!changed, || format!("an old connection changed something at {at}"))

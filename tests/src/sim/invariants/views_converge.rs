@@ -10,7 +10,7 @@ use node::directory::view;
 
 use super::super::cluster::Cluster;
 use super::super::member::Member;
-use super::{Invariant, Listing, Seen, Told, Verdict, hold};
+use super::{Invariant, Listing, Observed, Seen, Verdict, hold};
 
 #[derive(Debug, Default)]
 pub struct ViewsConverge;
@@ -20,12 +20,13 @@ impl Invariant for ViewsConverge {
         "views_converge"
     }
 
-    fn see(&mut self, _told: &Told, seen: &Seen<'_>) -> Verdict {
+    fn see(&mut self, _observed: &Observed, seen: &Seen<'_>) -> Verdict {
         let Seen::View { at, listing, actions } = seen else { return Ok(()) };
-        let told = matches!(listing, Listing::Delta | Listing::Warm | Listing::Snapshot { warming: false });
+        let is_authoritative =
+            matches!(listing, Listing::Delta | Listing::Warm | Listing::Snapshot { warming: false });
         for action in *actions {
             if let view::Action::Changed { name, removed, .. } = action {
-                let forgets = !told && !removed.is_empty();
+                let forgets = !is_authoritative && !removed.is_empty();
                 hold(!forgets, || format!("{at} forgets {removed:?} of {name} by {listing:?}"))?;
             }
         }
@@ -33,12 +34,15 @@ impl Invariant for ViewsConverge {
     }
 
     fn end(&mut self, cluster: &Cluster) -> Verdict {
-        let Some(directory) = cluster.directory() else { return Err("there is no service manager".into()) };
-        let names: Vec<_> = directory.core.nodes().into_iter().map(|info| info.node.to_string()).collect();
+        let Some(service_manager) = cluster.service_manager() else {
+            return Err("there is no service manager".into());
+        };
+        let names: Vec<_> =
+            service_manager.core.nodes().into_iter().map(|info| info.node.to_string()).collect();
         let alive = cluster.members();
         hold(names == alive, || format!("the service manager lists {names:?}, alive are {alive:?}"))?;
         let mut listed: BTreeMap<(String, String), (Epoch, String)> = BTreeMap::new();
-        for info in directory.core.nodes() {
+        for info in service_manager.core.nodes() {
             for service in info.services {
                 listed.insert((service.name, info.node.to_string()), (info.epoch, service.address));
             }

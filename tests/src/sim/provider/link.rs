@@ -81,7 +81,7 @@ impl Link {
 }
 
 impl ProviderNode {
-    pub(super) fn heard(&mut self, env: &mut Env, conn: ConnId, talk: Packet) {
+    pub(super) fn on_packet(&mut self, env: &mut Env, conn: ConnId, talk: Packet) {
         let Some(link) = self.links.get(&conn).filter(|link| link.stage != Stage::Over) else { return };
         match talk {
             Packet::Hello { node, epoch } if link.stage == Stage::Hello => {

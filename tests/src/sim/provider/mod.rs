@@ -151,7 +151,7 @@ impl ProviderNode {
             }
             return news;
         }
-        self.heard(env, conn, talk);
+        self.on_packet(env, conn, talk);
         None
     }
 

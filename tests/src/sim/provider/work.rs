@@ -56,7 +56,7 @@ impl ProviderNode {
             }
             _ => {}
         }
-        let at = LinkId { place: self.me, conn };
+        let at = LinkId { pid: self.me, conn };
         let key = link.key.clone();
         env.see(&Seen::Sessions { at, key: &key, fed, actions: &actions });
         link.sessions.check();

@@ -95,7 +95,7 @@ fn failure_in_a_healthy_cluster_is_rejected() {
     for (theme, message, times) in [
         (Theme::Storm, "after everything had recovered", [recovered - TICK, recovered]),
         (Theme::Calm, "nothing between player and game", [SETTLED, SETTLED + TICK]),
-        (Theme::LostDirectory, "nothing between player and game", [SETTLED, SETTLED + TICK]),
+        (Theme::LostServiceManager, "nothing between player and game", [SETTLED, SETTLED + TICK]),
     ] {
         check(theme, message, times, |ledger, began| {
             ledger.ended(PLAYER, 1, began, Err(Error::Reconnecting))
@@ -106,7 +106,7 @@ fn failure_in_a_healthy_cluster_is_rejected() {
 #[test]
 fn timeout_without_a_loss_report_is_rejected() {
     check(Theme::Storm, "without a loss report", [ANSWER_MAX, ANSWER_MAX + TICK], |ledger, reported| {
-        ledger.told(PLAYER, reported);
+        ledger.record_report(PLAYER, reported);
         ledger.ended(PLAYER, 1, Duration::ZERO, Err(Error::Timeout(ANSWER_MAX)));
     });
 }

@@ -90,14 +90,14 @@ impl Client {
     }
 
     /// The next frame; `None` at the end.
-    pub async fn heard(&mut self) -> Option<Received> {
+    pub async fn receive(&mut self) -> Option<Received> {
         loop {
             if let Decoded::Frame(frame) = frame::decode(&self.buf, 4 << 20).unwrap() {
                 let (head, body) = payload::decode(frame.payload).unwrap();
-                let heard = Received { type_id: frame.type_id, head, body: body.to_vec() };
+                let received = Received { type_id: frame.type_id, head, body: body.to_vec() };
                 let used = frame.whole.len();
                 self.buf.advance(used);
-                return Some(heard);
+                return Some(received);
             }
             if !matches!(within(self.stream.read_buf(&mut self.buf)).await, Ok(n) if n > 0) {
                 return None;
@@ -120,9 +120,9 @@ impl Client {
     /// itself, and sooner.
     pub async fn ask(&mut self, input: &[u8]) -> Got {
         self.send(input).await;
-        while let Some(heard) = self.heard().await {
-            if heard.head.family == Family::Response && heard.head.session == 1 {
-                let code = Code::of_result(heard.head.code).map_or("answered", |code| code.name);
+        while let Some(received) = self.receive().await {
+            if received.head.family == Family::Response && received.head.session == 1 {
+                let code = Code::of_result(received.head.code).map_or("answered", |code| code.name);
                 let Got { after, .. } = self.say(&[]).await;
                 return Got { code: code.to_owned(), after };
             }
@@ -140,16 +140,16 @@ impl Client {
     pub async fn outcome(&mut self) -> Got {
         let named = |found: Option<&'static Code>| found.map_or("a code of the game", |code| code.name);
         let mut code = "nothing";
-        while let Some(heard) = self.heard().await {
-            match heard.type_id {
-                KEEP_ALIVE if heard.head == Head::response(ALIVE, 0) => {
+        while let Some(received) = self.receive().await {
+            match received.type_id {
+                KEEP_ALIVE if received.head == Head::response(ALIVE, 0) => {
                     return Got { code: code.to_owned(), after: After::Open };
                 }
                 REPORT_ERROR => {
-                    let report = ReportError::decode(&heard.body).unwrap();
+                    let report = ReportError::decode(&received.body).unwrap();
                     code = named(i32::try_from(report.code).ok().and_then(Code::find));
                 }
-                _ if heard.head.code != 0 => code = named(Code::of_result(heard.head.code)),
+                _ if received.head.code != 0 => code = named(Code::of_result(received.head.code)),
                 handshake::SHANDSHAKE0 | handshake::SHANDSHAKE | KEEP_ALIVE => {}
                 _ if code == "nothing" => code = "answered",
                 _ => {}
@@ -166,11 +166,11 @@ impl Client {
         self.send(&request).await;
         let answer = async {
             loop {
-                let heard = self.heard().await.expect("the neighbour is connected");
-                if heard.head == Head::response(self.asked, 0) {
-                    return heard.body;
+                let received = self.receive().await.expect("the neighbour is connected");
+                if received.head == Head::response(self.asked, 0) {
+                    return received.body;
                 }
-                assert_eq!(heard.head.code, 0, "the neighbour is refused nothing");
+                assert_eq!(received.head.code, 0, "the neighbour is refused nothing");
             }
         };
         let body = tokio::time::timeout(Duration::from_secs(10), answer).await.expect("an answer in time");

@@ -61,9 +61,8 @@ pub const LIST: &[(&str, &str, &str)] = &[
 #[test]
 fn listed_cases_are_covered_by_their_files() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    for (id, place, _) in LIST.iter().filter(|(_, place, _)| !place.is_empty()) {
-        let text =
-            std::fs::read_to_string(root.join(place)).unwrap_or_else(|error| panic!("{place}: {error}"));
-        assert!(text.contains(id), "{place} does not name {id}");
+    for (id, path, _) in LIST.iter().filter(|(_, path, _)| !path.is_empty()) {
+        let text = std::fs::read_to_string(root.join(path)).unwrap_or_else(|error| panic!("{path}: {error}"));
+        assert!(text.contains(id), "{path} does not name {id}");
     }
 }

@@ -1,13 +1,13 @@
 //! The table of bad inputs. Each is sent to a gateway, service manager or global cache process while a
 //! provider and a player keep working. `cargo bad-input` prints it.
 
-mod arbiter;
 pub mod client;
-mod directory;
 mod elsewhere;
+mod global_cache;
 mod logins;
 mod players;
 mod providers;
+mod service_manager;
 mod settings;
 mod table;
 mod world;
@@ -37,8 +37,8 @@ async fn bad_inputs_are_refused_without_side_effects() {
     players::run(&world, &mut table).await;
     logins::run(&world, &mut table).await;
     providers::run(&world, &mut table).await;
-    settings::run(&mut table, world.directory());
-    directory::run(&mut table).await;
-    arbiter::run(&mut table, world.directory()).await;
+    settings::run(&mut table, world.service_manager());
+    service_manager::run(&mut table).await;
+    global_cache::run(&mut table, world.service_manager()).await;
     table.end();
 }

@@ -242,9 +242,9 @@ async fn many(world: &World, table: &mut Table) {
     let mut player = world.player("split").await;
     let split = async {
         let whole = request(1, b"");
-        for cut in 1..whole.len() {
-            player.send(&whole[..cut]).await;
-            let got = player.ask(&whole[cut..]).await;
+        for at in 1..whole.len() {
+            player.send(&whole[..at]).await;
+            let got = player.ask(&whole[at..]).await;
             if got.code != "answered" {
                 return got;
             }
@@ -262,7 +262,7 @@ async fn in_order(player: &mut Client, requests: &[u8]) -> Got {
     for _ in 0..5 {
         player.send(requests).await;
         for n in 1..=IN_ORDER {
-            match player.heard().await.map(|heard| heard.head) {
+            match player.receive().await.map(|received| received.head) {
                 Some(head) if head == Head::response(n, 0) => {}
                 other => return Got { code: format!("{other:?} instead of {n}"), after: Open },
             }

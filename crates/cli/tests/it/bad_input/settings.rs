@@ -16,7 +16,7 @@ fn refused(table: &mut Table, id: &str, input: &str, args: &[&str], says: &[&str
     table.process(id, input, "exit 2", got);
 }
 
-pub fn run(table: &mut Table, directory: SocketAddr) {
+pub fn run(table: &mut Table, service_manager: SocketAddr) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("linkstead.toml");
     let path = path.to_str().unwrap();
@@ -73,7 +73,7 @@ pub fn run(table: &mut Table, directory: SocketAddr) {
     text(table, "BI-109", "a number that can't work", "[provider]\nio_workers = 0\n", &none);
     let none = ["linkstead.toml:2", "global_cache.held_max"];
     text(table, "BI-109", "a global cache with no grant quota", "[global_cache]\nheld_max = 0\n", &none);
-    ports(table, directory);
+    ports(table, service_manager);
     for (input, args) in [
         ("an unknown command", &["no-such-command"][..]),
         ("an unknown flag", &["linkd", "--nothing"]),
@@ -92,7 +92,7 @@ fn files(table: &mut Table, dir: &Path, path: &str) {
 }
 
 /// Ports that are taken, and a node id that can't be one.
-fn ports(table: &mut Table, directory: SocketAddr) {
+fn ports(table: &mut Table, service_manager: SocketAddr) {
     let listener = net::Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
     let taken = listener.local_addr().unwrap();
     for (role, key) in [
@@ -104,7 +104,8 @@ fn ports(table: &mut Table, directory: SocketAddr) {
         ("linkd", "linkd.listen"),
         ("linkd", "linkd.provider_listen"),
     ] {
-        let (set, directory) = (format!("{key}={taken}"), format!("node.directory=[\"{directory}\"]"));
+        let (set, service_manager) =
+            (format!("{key}={taken}"), format!("node.directory=[\"{service_manager}\"]"));
         let free = [
             "service_manager.listen=127.0.0.1:0",
             "global_cache.listen=127.0.0.1:0",
@@ -118,7 +119,7 @@ fn ports(table: &mut Table, directory: SocketAddr) {
             "node.log.level=off",
         ];
         let mut args = vec![role];
-        for set in free.into_iter().chain([set.as_str(), directory.as_str()]) {
+        for set in free.into_iter().chain([set.as_str(), service_manager.as_str()]) {
             args.extend(["--set", set]);
         }
         refused(table, "BI-110", &format!("a port that is taken: {key} of {role}"), &args, &[key]);

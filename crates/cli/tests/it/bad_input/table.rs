@@ -126,8 +126,8 @@ impl Table {
     /// Every input of the catalogue is in the table or listed with its place, and not both for nothing.
     pub fn end(self) {
         println!();
-        for (id, place, why) in elsewhere::LIST {
-            println!("{id:<7} {why} ({place})");
+        for (id, path, why) in elsewhere::LIST {
+            println!("{id:<7} {why} ({path})");
         }
         let listed: BTreeSet<String> = elsewhere::LIST.iter().map(|(id, ..)| (*id).to_owned()).collect();
         let twice: Vec<_> = listed.intersection(&self.tried).collect();

@@ -65,7 +65,7 @@ pub struct World {
 }
 
 /// Starts one, which writes its log to a file.
-fn gateway(directory: std::net::SocketAddr, name: &str, set: &[String], log: &Path) -> Gateway {
+fn gateway(service_manager: std::net::SocketAddr, name: &str, set: &[String], log: &Path) -> Gateway {
     let mut args = vec!["linkd".to_owned(), "--profile".to_owned(), "dev".to_owned()];
     let always = [
         "linkd.listen=127.0.0.1:0",
@@ -78,7 +78,7 @@ fn gateway(directory: std::net::SocketAddr, name: &str, set: &[String], log: &Pa
         "node.log.level=trace",
     ];
     let always = always.into_iter().map(str::to_owned);
-    let named = [format!("node.id={name}"), format!("node.directory=[\"{directory}\"]")];
+    let named = [format!("node.id={name}"), format!("node.directory=[\"{service_manager}\"]")];
     for set in always.chain(named).chain(set.iter().cloned()) {
         args.extend(["--set".to_owned(), set]);
     }
@@ -93,8 +93,8 @@ fn gateway(directory: std::net::SocketAddr, name: &str, set: &[String], log: &Pa
 
 impl World {
     pub async fn start() -> Self {
-        let directory = Directory::start();
-        let addr = directory.addr;
+        let service_manager = Directory::start();
+        let addr = service_manager.addr;
         let dir = tempfile::tempdir().unwrap();
         let (signer, retired) = (Signer::new(1, &[8; 32]), Signer::new(2, &[7; 32]));
         let keys = [(signer.public(), "one"), (retired.public(), "two")].map(|(mut key, name)| {
@@ -137,10 +137,10 @@ impl World {
         while !game.is_ready() || game.status()["links"].as_array().unwrap().len() < 2 {
             within(changes.changed()).await.unwrap();
         }
-        Self { open, guarded, signer, retired, _game: game, rest: (directory, dir) }
+        Self { open, guarded, signer, retired, _game: game, rest: (service_manager, dir) }
     }
 
-    pub fn directory(&self) -> std::net::SocketAddr {
+    pub fn service_manager(&self) -> std::net::SocketAddr {
         self.rest.0.addr
     }
 

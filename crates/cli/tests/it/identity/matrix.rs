@@ -177,8 +177,8 @@ fn said(hello: Result<net::Peer, HelloError>) -> String {
     }
 }
 
-async fn at_directory(world: &World, case: &Case) -> String {
-    let stream = Tcp::dial(&world.directory.to_string()).await.unwrap();
+async fn at_service_manager(world: &World, case: &Case) -> String {
+    let stream = Tcp::dial(&world.service_manager.to_string()).await.unwrap();
     let (mut stream, _) = match shake(&case.shows, &world.authority, stream).await {
         Ok(shaken) => shaken,
         Err(label) => return label,
@@ -188,7 +188,7 @@ async fn at_directory(world: &World, case: &Case) -> String {
         return HelloError::from(error).label().to_owned();
     }
     let Shows::Certificate(security) = &case.shows else { return "admitted".to_owned() };
-    let joined = join(world.directory, case.says.1, case.says.0, security.clone());
+    let joined = join(world.service_manager, case.says.1, case.says.0, security.clone());
     match within(joined.epoch()).await {
         Ok(_) => {
             joined.leave().await;
@@ -222,13 +222,15 @@ async fn each_port_accepts_only_valid_identities() {
     for case in cases(&world.authority) {
         let found = [
             at_provider_port(&world, &case).await,
-            at_directory(&world, &case).await,
+            at_service_manager(&world, &case).await,
             at_players_port(&world, &case).await,
         ];
-        let arbiter = at_node(&world.arbiter.addr.to_string(), Role::Arbiter, &world.authority, &case).await;
-        println!("{:<52} {}, global cache {arbiter}", case.name, found.join(", "));
-        if arbiter != case.expected[0] {
-            wrong.push(format!("{}: {arbiter} at the global cache, not {}", case.name, case.expected[0]));
+        let global_cache =
+            at_node(&world.global_cache.addr.to_string(), Role::Arbiter, &world.authority, &case).await;
+        println!("{:<52} {}, global cache {global_cache}", case.name, found.join(", "));
+        if global_cache != case.expected[0] {
+            wrong
+                .push(format!("{}: {global_cache} at the global cache, not {}", case.name, case.expected[0]));
         }
         if found != case.expected {
             wrong.push(format!("{}: {found:?}, not {:?}", case.name, case.expected));

@@ -41,10 +41,10 @@ pub fn security(believes: &Authority, issued: &Issued) -> Security {
 /// A service manager, a gateway, a provider and a global cache with mutual TLS.
 pub struct World {
     pub authority: Authority,
-    pub directory: SocketAddr,
+    pub service_manager: SocketAddr,
     pub linkd: Arc<linkd::Linkd>,
     pub game: Running,
-    pub arbiter: global_cache::Server,
+    pub global_cache: global_cache::Server,
     _over: CancellationToken,
 }
 
@@ -57,7 +57,7 @@ impl World {
 
     pub async fn start_with(authority: Authority, of_linkd: Security) -> Self {
         let listener = Tcp::listen(ANY).unwrap();
-        let directory = listener.local_addr().unwrap();
+        let service_manager = listener.local_addr().unwrap();
         let config = NodeConfig { cluster: "test".into(), ..NodeConfig::default() };
         let mut parts = service_manager::server::Parts::new(&config, None, None).unwrap();
         parts.security = authority.security(Role::Directory, &parts.node).unwrap();
@@ -70,7 +70,7 @@ impl World {
         let player = authority.issue(Role::Linkd, &id("linkd-1"), &[], 1).unwrap();
         let tls = Material::players(player.cert.as_bytes(), player.key.as_bytes()).unwrap();
         let tls = Some(ServerTls::players(&tls).unwrap());
-        let joined = join(directory, "linkd-1", Role::Linkd, of_linkd.clone());
+        let joined = join(service_manager, "linkd-1", Role::Linkd, of_linkd.clone());
         let env =
             linkd::Env { security: of_linkd, tls, ..linkd::Env::insecure("test", id("linkd-1"), joined) };
         let ws_listen = linkd::config::Listen::Off;
@@ -80,7 +80,7 @@ impl World {
         let config = linkd::Config { frames_per_second: 0, ..config };
         let linkd = Arc::new(within(linkd::start(&config, env)).await.unwrap());
         let of_game = authority.security(Role::Provider, &id("game-1")).unwrap();
-        let joined = join(directory, "game-1", Role::Provider, of_game.clone());
+        let joined = join(service_manager, "game-1", Role::Provider, of_game.clone());
         let mut env = Env::new("test", id("game-1"), Linkds::Directory(joined));
         env.security = of_game;
         let config = linkstead::Config { max_online_new: u32::MAX, ..linkstead::Config::default() };
@@ -93,8 +93,8 @@ impl World {
             security: authority.security(Role::Arbiter, &id("global-cache-1")).unwrap(),
         };
         let config = global_cache::Config { listen: ANY, ..global_cache::Config::default() };
-        let arbiter = within(global_cache::start(&config, env)).await.unwrap();
-        Self { authority, directory, linkd, game, arbiter, _over: over }
+        let global_cache = within(global_cache::start(&config, env)).await.unwrap();
+        Self { authority, service_manager, linkd, game, global_cache, _over: over }
     }
 
     pub async fn player(&self, account: &str) -> Result<Client, client::Error> {
@@ -103,11 +103,11 @@ impl World {
     }
 }
 
-pub fn join(directory: SocketAddr, name: &str, role: Role, security: Security) -> node::Directory {
+pub fn join(service_manager: SocketAddr, name: &str, role: Role, security: Security) -> node::Directory {
     let node_config = NodeConfig {
         cluster: "test".into(),
         host: "here".into(),
-        directory: vec![directory.to_string()],
+        directory: vec![service_manager.to_string()],
         ..NodeConfig::default()
     };
     let reconnect = net::dial::Backoff::new(Duration::from_millis(10), Duration::from_millis(100), 1);

@@ -45,69 +45,70 @@ async fn sessions_leave_a_provider_without_its_database() {
     let ((server, url), cluster) = (database(), Deployment::new());
     let proxy = Proxy::start(server.port).unwrap();
     let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
-    let cut = cluster.provider(1, &server.url_at(proxy.port, "bazaar")).ready();
+    let isolated = cluster.provider(1, &server.url_at(proxy.port, "bazaar")).ready();
     let bound = players(&cluster, "bound").await;
     let healthy = cluster.provider(2, &url).ready();
 
-    proxy.set(Way::Cut);
-    cut.shows("/readyz", "the database is unreachable").await;
+    proxy.set(Way::Broken);
+    isolated.shows("/readyz", "the database is unreachable").await;
     // Reads of cached records succeed at either provider, until the sessions move.
     while requests(&healthy).await == 0 {
         bound[0].request(Bank::BALANCE, Look {}).await.unwrap();
     }
-    let before = requests(&cut).await;
+    let before = requests(&isolated).await;
     for client in &bound {
         assert!(!client.request(Bank::OPEN, Open {}).await.unwrap().fresh);
     }
     players(&cluster, "new").await;
-    assert_eq!(requests(&cut).await, before);
+    assert_eq!(requests(&isolated).await, before);
 
     proxy.set(Way::Open);
-    cut.shows("/readyz", READY).await;
+    isolated.shows("/readyz", READY).await;
     players(&cluster, "later").await;
-    assert!(requests(&cut).await > before, "a recovered provider gets new sessions");
+    assert!(requests(&isolated).await > before, "a recovered provider gets new sessions");
 }
 
 /// Cuts off a provider's database just before a write of "ann", and starts a second provider.
-async fn cut_off_before<Q: Message, A: Message + Default>(
+async fn isolate_before<Q: Message, A: Message + Default>(
     (server, url): &(Server, String),
     cluster: &Deployment,
     (rpc, request): (Rpc<Q, A>, Q),
 ) -> (Proxy, Client, [Node; 2]) {
     let proxy = Proxy::start(server.port).unwrap();
-    let cut = cluster.provider(1, &server.url_at(proxy.port, "bazaar")).ready();
+    let isolated = cluster.provider(1, &server.url_at(proxy.port, "bazaar")).ready();
     let client = cluster.login("ann").await;
     client.request(Bank::ENTER, Enter {}).await.unwrap();
     // This commit is durable, and so are all before it.
     client.request(Bank::OPEN, Open {}).await.unwrap();
     let healthy = cluster.provider(2, url).ready();
-    proxy.set(Way::Cut);
+    proxy.set(Way::Broken);
     // A `sync` commit times out, and any other is acknowledged.
     let _ = client.request(rpc, request).await;
-    (proxy, client, [cut, healthy])
+    (proxy, client, [isolated, healthy])
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unacknowledged_commits_do_not_block_their_records() {
     let (database, cluster) = (database(), Deployment::new());
     let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
-    let (proxy, client, [cut, _healthy]) = cut_off_before(&database, &cluster, (Bank::OPEN, Open {})).await;
+    let (proxy, client, [isolated, _healthy]) =
+        isolate_before(&database, &cluster, (Bank::OPEN, Open {})).await;
     assert!(!open_with_retry(&client).await);
     proxy.set(Way::Open);
-    cut.shows("/readyz", READY).await;
+    isolated.shows("/readyz", READY).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_commits_wait_for_the_database() {
     let (database, cluster) = (database(), Deployment::new());
     let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
-    let (proxy, client, [mut cut, _healthy]) =
-        cut_off_before(&database, &cluster, (Bank::ENTER, Enter {})).await;
-    cut.process.wait_for("records are unavailable");
+    let (proxy, client, [mut isolated, _healthy]) =
+        isolate_before(&database, &cluster, (Bank::ENTER, Enter {})).await;
+    isolated.process.wait_for("records are unavailable");
     // Sleep: longer than a provider waits before it drops unacknowledged commits.
     tokio::time::sleep(std::time::Duration::from_secs(8)).await;
     proxy.set(Way::Open);
-    cut.shows("/readyz", READY).await;
+    isolated.shows("/readyz", READY).await;
     assert_eq!(client.request(Bank::ENTER, Enter {}).await.unwrap().visits, 3);
 }
 

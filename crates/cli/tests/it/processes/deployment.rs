@@ -77,7 +77,7 @@ pub struct Deployment {
     pub game: &'static str,
     pub game_environment: &'static [(&'static str, &'static str)],
     /// The service manager's address.
-    pub directory: String,
+    pub service_manager: String,
     /// The linkd's client address.
     pub players: String,
 }
@@ -88,7 +88,7 @@ impl Deployment {
             profile: "dev",
             game: "bazaar",
             game_environment: &[],
-            directory: free_addr(),
+            service_manager: free_addr(),
             players: free_addr(),
         }
     }
@@ -96,7 +96,7 @@ impl Deployment {
     pub fn spawn(&self, mut command: Command, own: &[String], more: &[&str]) -> Node {
         let ops = free_addr();
         let always = [
-            format!("node.directory=[{:?}]", self.directory),
+            format!("node.directory=[{:?}]", self.service_manager),
             format!("node.ops={ops}"),
             "node.insecure=true".to_owned(),
             "node.stop.propagation=0s".to_owned(),
@@ -113,12 +113,13 @@ impl Deployment {
     }
 
     pub fn service_manager_from(&self, command: Command) -> Node {
-        let listen = format!("service_manager.listen={}", self.directory);
+        let listen = format!("service_manager.listen={}", self.service_manager);
         self.spawn(command, &[listen], &["service_manager.warming=0s"]).ready()
     }
 
     pub fn service_manager_with(&self, sets: &[&str]) -> Node {
-        let own = [format!("service_manager.listen={}", self.directory), "service_manager.warming=0s".into()];
+        let own =
+            [format!("service_manager.listen={}", self.service_manager), "service_manager.warming=0s".into()];
         self.spawn(linkstead(&["service-manager"]), &own, sets).ready()
     }
 

@@ -8,7 +8,7 @@ use tavern::Tavern;
 use tavern::messages::Login;
 
 use super::players::refused;
-use super::world::{DIRECTORY, World, ready};
+use super::world::{SERVICE_MANAGER, World, ready};
 use crate::process::PATIENCE;
 
 /// Time limit from a node's registration until its subscribers use it.
@@ -49,7 +49,7 @@ async fn served(client: &Client) {
 async fn new_nodes_are_discovered_by_subscribers() {
     let world = World::new();
     let mut nodes = Vec::new();
-    for node in [DIRECTORY, "linkd-1"] {
+    for node in [SERVICE_MANAGER, "linkd-1"] {
         let mut process = world.start(node);
         process.wait_for(&ready(node));
         nodes.push(process);

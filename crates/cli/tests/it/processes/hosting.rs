@@ -7,7 +7,7 @@ use std::process::Command;
 
 use servers::{Capture, Launcher, Poll};
 
-use super::world::{ARBITER, DIRECTORY, NODES, World, ready};
+use super::world::{GLOBAL_CACHE, NODES, SERVICE_MANAGER, World, ready};
 use crate::process::{PATIENCE, Process, free_addr, linkstead};
 
 const POLL: Poll = Poll::every_ms(20);
@@ -40,8 +40,8 @@ fn after(shell: &str, command: &Command) -> Command {
 /// The key of each role's port for other nodes.
 fn node_port(node: &str) -> &'static str {
     match node {
-        DIRECTORY => "service_manager.listen",
-        ARBITER => "global_cache.listen",
+        SERVICE_MANAGER => "service_manager.listen",
+        GLOBAL_CACHE => "global_cache.listen",
         _ if node.starts_with("linkd") => "linkd.provider_listen",
         _ => "provider.mesh.listen",
     }
@@ -52,7 +52,7 @@ fn node_ports(world: &mut World) -> BTreeMap<&'static str, String> {
     let ports: BTreeMap<_, _> = NODES.into_iter().map(|node| (node, free_addr())).collect();
     for node in NODES {
         world.set(node, &format!("{}={}", node_port(node), ports[node]));
-        world.set(node, &format!("node.directory={}", ports[DIRECTORY]));
+        world.set(node, &format!("node.directory={}", ports[SERVICE_MANAGER]));
     }
     ports
 }
@@ -68,17 +68,17 @@ fn start_health_checks_and_stop_log_no_warning() {
     let probes: BTreeMap<_, _> = NODES.into_iter().map(|node| (node, free_addr())).collect();
     let raft = free_addr();
     for setting in ["mode=raft", "raft.data_dir=raft", &format!("raft.listen={raft}")] {
-        world.set(ARBITER, &format!("global_cache.{setting}"));
+        world.set(GLOBAL_CACHE, &format!("global_cache.{setting}"));
     }
-    world.set(ARBITER, &format!("global_cache.raft.members=global-cache-1={raft}"));
+    world.set(GLOBAL_CACHE, &format!("global_cache.raft.members=global-cache-1={raft}"));
     // The defaults need more descriptors than some machines allow.
-    world.set(ARBITER, "global_cache.sessions_max=100");
+    world.set(GLOBAL_CACHE, "global_cache.sessions_max=100");
     for node in NODES {
         world.set(node, &format!("node.probes={}", probes[node]));
         world.set(node, "linkd.connections_max=100");
     }
     let mut nodes = world.start_all();
-    let others = [raft.as_str(), world.gateway(0), world.ops(DIRECTORY)];
+    let others = [raft.as_str(), world.gateway(0), world.ops(SERVICE_MANAGER)];
     for addr in ports.values().chain(probes.values()).map(String::as_str).chain(others) {
         drop(TcpStream::connect(addr).unwrap());
     }
@@ -117,7 +117,7 @@ fn up_starts_and_stops_without_a_warning() {
 /// dropped lines if `drops`, and stop on SIGTERM.
 fn serves_with(redirect: impl Fn(Command) -> Command, drops: bool) {
     let world = World::new();
-    let roles = [DIRECTORY, ARBITER, "linkd-1", "game-1"];
+    let roles = [SERVICE_MANAGER, GLOBAL_CACHE, "linkd-1", "game-1"];
     let start =
         |node| Launcher::new(Capture::Nothing).start(&mut redirect(world.command(node, false))).unwrap();
     let mut children = roles.map(start);
@@ -168,7 +168,7 @@ fn probes_answer_without_free_descriptors() {
     let mut world = World::new();
     let ports = node_ports(&mut world);
     let mut running = Vec::new();
-    for node in [DIRECTORY, ARBITER, "linkd-1", "game-1"] {
+    for node in [SERVICE_MANAGER, GLOBAL_CACHE, "linkd-1", "game-1"] {
         let probes = free_addr();
         for setting in [&format!("node.probes={probes}"), "linkd.workers=1", "provider.workers=1"] {
             world.set(node, setting);

@@ -58,7 +58,7 @@ async fn requests_keep_their_order_when_the_session_moves() {
     cluster.open("payee-0").await;
     cluster.open("payee-1").await;
     earlier.stop();
-    let cut = cluster.provider(1, &server.url_at(proxy.port, "bazaar")).ready();
+    let isolated = cluster.provider(1, &server.url_at(proxy.port, "bazaar")).ready();
     let ann = cluster.login("ann").await;
     let first = ann.request(Bank::OPEN, Open {}).await.unwrap().first_request;
     let healthy = cluster.provider(2, &url).ready();
@@ -71,7 +71,7 @@ async fn requests_keep_their_order_when_the_session_moves() {
         )
     };
     let later = async {
-        cut.shows("/readyz", "503").await;
+        isolated.shows("/readyz", "503").await;
         // Sleep: a session moves once its provider has been unhealthy for 2 s.
         tokio::time::sleep(Duration::from_secs(3)).await;
         let heal = async {

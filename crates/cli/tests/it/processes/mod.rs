@@ -1,12 +1,12 @@
 //! The deployment of `examples/configs` as processes: in every order of starting, with kills under load, to the end.
 
-mod arbiter;
 mod availability;
 mod bazaar;
 mod configs;
 mod database;
 mod deployment;
 mod discovery;
+mod global_cache;
 mod hosting;
 mod late_messages;
 mod market;

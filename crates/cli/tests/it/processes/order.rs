@@ -8,7 +8,7 @@ use servers::Poll;
 use tavern::Tavern;
 use tavern::messages::Login;
 
-use super::world::{ARBITER, DIRECTORY, NODES, World, ready};
+use super::world::{GLOBAL_CACHE, NODES, SERVICE_MANAGER, World, ready};
 use crate::process::{Process, output};
 
 /// Time limit for a node to log that it is waiting.
@@ -17,7 +17,7 @@ const SAYS: Duration = Duration::from_secs(2);
 const SERVES: Duration = Duration::from_secs(5);
 /// How long nodes are left waiting.
 const MISSING: Duration = Duration::from_secs(3);
-const NO_DIRECTORY: &str = "waiting for the service manager";
+const NO_SERVICE_MANAGER: &str = "waiting for the service manager";
 const NO_LINKD: &str = "waiting for linkds";
 
 /// Counts the "waiting for" log lines.
@@ -49,11 +49,11 @@ async fn serves(world: &World, began: Instant) {
 }
 
 /// Starts `first`, which wait for the service manager, then `rest` in order.
-async fn without_a_directory(first: &[&'static str], rest: &[&'static str]) {
+async fn without_a_service_manager(first: &[&'static str], rest: &[&'static str]) {
     let world = World::new();
     let mut waiting: Vec<_> = first.iter().map(|node| (*node, world.start(node))).collect();
     for (node, process) in &mut waiting {
-        process.wait_within(NO_DIRECTORY, SAYS);
+        process.wait_within(NO_SERVICE_MANAGER, SAYS);
         let status = world.status(node);
         assert_eq!(status["waiting_for"], "directory", "{status}");
     }
@@ -69,20 +69,24 @@ async fn without_a_directory(first: &[&'static str], rest: &[&'static str]) {
 /// Holds: Z-66, Z-20.
 #[tokio::test]
 async fn early_provider_waits_for_the_service_manager() {
-    without_a_directory(&["game-1", "game-2"], &[DIRECTORY, ARBITER, "linkd-1", "linkd-2"]).await;
+    without_a_service_manager(&["game-1", "game-2"], &[SERVICE_MANAGER, GLOBAL_CACHE, "linkd-1", "linkd-2"])
+        .await;
 }
 
 /// Holds: Z-66.
 #[tokio::test]
 async fn early_linkds_wait_for_the_service_manager() {
-    without_a_directory(&["linkd-1", "linkd-2", "game-1"], &["game-2", DIRECTORY, ARBITER]).await;
+    without_a_service_manager(&["linkd-1", "linkd-2", "game-1"], &["game-2", SERVICE_MANAGER, GLOBAL_CACHE])
+        .await;
 }
 
 /// Holds: Z-66.
 #[tokio::test]
 async fn global_cache_may_start_first_or_last() {
-    without_a_directory(&[ARBITER], &["game-1", DIRECTORY, "linkd-1", "game-2", "linkd-2"]).await;
-    without_a_directory(&["game-1"], &[DIRECTORY, "linkd-2", "linkd-1", "game-2", ARBITER]).await;
+    without_a_service_manager(&[GLOBAL_CACHE], &["game-1", SERVICE_MANAGER, "linkd-1", "game-2", "linkd-2"])
+        .await;
+    without_a_service_manager(&["game-1"], &[SERVICE_MANAGER, "linkd-2", "linkd-1", "game-2", GLOBAL_CACHE])
+        .await;
 }
 
 /// Holds: Z-66.
@@ -101,8 +105,8 @@ async fn all_at_once_comes_to_the_same_cluster() {
 #[tokio::test]
 async fn providers_wait_for_a_linkd() {
     let world = World::new();
-    let mut directory = world.start(DIRECTORY);
-    directory.wait_for(&ready(DIRECTORY));
+    let mut service_manager = world.start(SERVICE_MANAGER);
+    service_manager.wait_for(&ready(SERVICE_MANAGER));
     let mut games = vec![("game-1", world.start("game-1")), ("game-2", world.start("game-2"))];
     for (_, game) in &mut games {
         let line = game.wait_within(NO_LINKD, SAYS);
@@ -123,17 +127,17 @@ async fn providers_wait_for_a_linkd() {
 #[tokio::test]
 async fn a_node_that_waits_stops_at_once() {
     let world = World::new();
-    for node in ["linkd-1", "game-1", ARBITER] {
+    for node in ["linkd-1", "game-1", GLOBAL_CACHE] {
         let mut process = world.start(node);
-        process.wait_within(NO_DIRECTORY, SAYS);
+        process.wait_within(NO_SERVICE_MANAGER, SAYS);
         let began = Instant::now();
         process.signal("TERM");
         assert!(process.end().success(), "{node}: {:#?}", process.seen);
         assert!(began.elapsed() < SAYS, "{node} took {:?}", began.elapsed());
     }
     // A service manager with no nodes returns an empty topology.
-    let mut directory = world.start(DIRECTORY);
-    directory.wait_for(&ready(DIRECTORY));
-    let (code, out, err) = output(&["topology", "--ops", world.ops(DIRECTORY), "--json"]);
+    let mut service_manager = world.start(SERVICE_MANAGER);
+    service_manager.wait_for(&ready(SERVICE_MANAGER));
+    let (code, out, err) = output(&["topology", "--ops", world.ops(SERVICE_MANAGER), "--json"]);
     assert_eq!((code, out.trim()), (0, "[]"), "{err}");
 }

@@ -24,7 +24,7 @@ const AGAIN: Duration = Duration::from_millis(100);
 struct Seen {
     /// Messages that were acknowledged, and those received back as pushes.
     said: BTreeSet<String>,
-    heard: BTreeSet<String>,
+    received: BTreeSet<String>,
     /// Beginning of the last request that succeeded.
     served: Option<Instant>,
     failed: Vec<Error>,
@@ -93,7 +93,7 @@ impl Players {
         for (n, seen) in self.seen.iter().enumerate() {
             let mut seen = seen.lock();
             assert!(seen.wrong.is_empty(), "player-{n}: {:#?}", seen.wrong);
-            let lost: Vec<_> = seen.said.difference(&seen.heard).collect();
+            let lost: Vec<_> = seen.said.difference(&seen.received).collect();
             assert!(lost.is_empty(), "player-{n}: acknowledged but never pushed: {lost:?}");
             outcome.said += seen.said.len();
             outcome.reconnects += seen.reconnects;
@@ -113,7 +113,7 @@ async fn play(account: String, options: Options, seen: Arc<Mutex<Seen>>, over: C
         tokio::time::sleep(AGAIN).await;
     };
     let player = Player { room: format!("room of {account}"), account, client, seen };
-    let hearing = tokio::spawn(player.clone().hear());
+    let receiving = tokio::spawn(player.clone().receive());
     let (mut inside, mut number) = (false, 0);
     while !over.is_cancelled() {
         number += 1;
@@ -130,7 +130,7 @@ async fn play(account: String, options: Options, seen: Arc<Mutex<Seen>>, over: C
         tokio::time::sleep(PAUSE).await;
     }
     player.client.close().await;
-    hearing.await.unwrap();
+    receiving.await.unwrap();
     let stats = player.client.stats();
     if stats.unexpected > 0 || stats.ignored > 0 {
         player.seen.lock().wrong.push(format!("{stats:?}"));
@@ -157,11 +157,11 @@ impl Player {
             self.client.request(Rooms::ENTER, Enter { room: self.room.clone() }).await?;
         }
         let text = format!("{} {number}", self.account);
-        let heard =
+        let received =
             self.client.request(Rooms::SAY, Say { room: self.room.clone(), text: text.clone() }).await?;
         let mut seen = self.seen.lock();
-        if heard.by != 1 {
-            seen.wrong.push(format!("{text:?} went to {} players in a room of one", heard.by));
+        if received.by != 1 {
+            seen.wrong.push(format!("{text:?} went to {} players in a room of one", received.by));
         }
         seen.said.insert(text);
         seen.served = Some(began);
@@ -169,13 +169,13 @@ impl Player {
     }
 
     /// Receives pushes and connection events.
-    async fn hear(self) {
+    async fn receive(self) {
         while let Some(event) = self.client.events().next().await {
             let mut seen = self.seen.lock();
             match event {
                 Event::Push(push) => match push.decode::<Said>() {
                     Some(Ok(said)) if said.from == self.account && said.room == self.room => {
-                        if !seen.heard.insert(said.text.clone()) {
+                        if !seen.received.insert(said.text.clone()) {
                             seen.wrong.push(format!("received twice: {said:?}"));
                         }
                     }

@@ -1,6 +1,6 @@
 //! `check-config` and a start refuse the same configurations, with exit code 2 and the same key.
 
-use super::world::{ARBITER, DIRECTORY, World, ready};
+use super::world::{GLOBAL_CACHE, SERVICE_MANAGER, World, ready};
 use crate::process::Process;
 
 const LINKD: &str = "linkd-1";
@@ -16,7 +16,8 @@ fn run(world: &World, node: &'static str, check: bool, settings: &[&str]) -> (Op
 #[test]
 fn check_config_fails_whenever_the_start_does() {
     let world = World::new();
-    let (all, joining) = (&[DIRECTORY, ARBITER, LINKD, GAME][..], &[ARBITER, LINKD, GAME][..]);
+    let (all, joining) =
+        (&[SERVICE_MANAGER, GLOBAL_CACHE, LINKD, GAME][..], &[GLOBAL_CACHE, LINKD, GAME][..]);
     let raft =
         ["global_cache.mode=raft", "global_cache.raft.data_dir=raft", "global_cache.raft.members=a=h:1"];
     let plain_mesh = ["node.tls.dir=", "node.insecure=true", "provider.mesh.listen=:0"];
@@ -31,10 +32,10 @@ fn check_config_fails_whenever_the_start_does() {
         (joining, &["node.directory=[]"], "no service manager is listed"),
         (joining, &["node.directory=http://127.0.0.1:7720"], "is a URL"),
         (joining, &["node.directory=localhost"], "has no port"),
-        (&[DIRECTORY], &["service_manager.data_dir=certs/ca.pem/data"], "is not a directory"),
-        (&[DIRECTORY], &["service_manager.hello=0"], "would close every connection"),
-        (&[DIRECTORY], &["service_manager.set_max=0"], "would refuse everything"),
-        (&[ARBITER], &raft, "global-cache-1 is not among the members"),
+        (&[SERVICE_MANAGER], &["service_manager.data_dir=certs/ca.pem/data"], "is not a directory"),
+        (&[SERVICE_MANAGER], &["service_manager.hello=0"], "would close every connection"),
+        (&[SERVICE_MANAGER], &["service_manager.set_max=0"], "would refuse everything"),
+        (&[GLOBAL_CACHE], &raft, "global-cache-1 is not among the members"),
         (&[GAME], &plain_mesh, "provider.mesh.listen"),
         (&[GAME], &records, "provider.records.data_dir"),
     ] {
@@ -48,10 +49,10 @@ fn check_config_fails_whenever_the_start_does() {
 #[test]
 fn check_config_passes_next_to_the_running_node() {
     let world = World::new();
-    let mut running = world.start(DIRECTORY);
-    running.wait_for(&ready(DIRECTORY));
-    assert_eq!(run(&world, DIRECTORY, true, &[]).0, Some(0));
-    let (code, text) = run(&world, DIRECTORY, true, &["service_manager.store=sled"]);
+    let mut running = world.start(SERVICE_MANAGER);
+    running.wait_for(&ready(SERVICE_MANAGER));
+    assert_eq!(run(&world, SERVICE_MANAGER, true, &[]).0, Some(0));
+    let (code, text) = run(&world, SERVICE_MANAGER, true, &["service_manager.store=sled"]);
     assert!(code == Some(2) && text.contains("contains redb, expected sled"), "{text}");
 }
 
@@ -59,10 +60,10 @@ fn check_config_passes_next_to_the_running_node() {
 fn wrong_cluster_name_exits_with_2() {
     let mut world = World::new();
     let plain = ["node.tls.dir=", "node.insecure=true"];
-    plain.iter().for_each(|setting| world.set(DIRECTORY, setting));
-    let mut running = world.start(DIRECTORY);
-    running.wait_for(&ready(DIRECTORY));
-    for node in [ARBITER, LINKD, GAME] {
+    plain.iter().for_each(|setting| world.set(SERVICE_MANAGER, setting));
+    let mut running = world.start(SERVICE_MANAGER);
+    running.wait_for(&ready(SERVICE_MANAGER));
+    for node in [GLOBAL_CACHE, LINKD, GAME] {
         let (code, text) = run(&world, node, false, &[plain[0], plain[1], "node.cluster=other"]);
         assert!(code == Some(2) && text.contains("serves cluster \"isles\""), "{node}: {code:?} {text}");
     }

@@ -35,7 +35,7 @@ async fn ready_only_when_caught_up(cluster: &Deployment, role: &str, mode: &str)
     }
 
     nodes[2].stop();
-    proxies[2].set(Way::Cut);
+    proxies[2].set(Way::Broken);
     // The loss of the quorum also forces an election, whose entry the third member then lacks.
     nodes[1].stop();
     nodes[0].shows("/readyz", BEHIND).await;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use client::{Client, Error, Options};
 
 use super::players::{Players, lost, refused};
-use super::world::{DIRECTORY, World, ready};
+use super::world::{SERVICE_MANAGER, World, ready};
 use crate::process::PATIENCE;
 
 const PLAYERS: usize = 16;
@@ -19,16 +19,16 @@ const SERVED: Duration = Duration::from_secs(5);
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn service_manager_crash_does_not_affect_players() {
     let mut world = World::new();
-    world.set(DIRECTORY, "service_manager.ttl=3s");
-    world.set(DIRECTORY, "service_manager.heartbeat=500ms");
+    world.set(SERVICE_MANAGER, "service_manager.ttl=3s");
+    world.set(SERVICE_MANAGER, "service_manager.heartbeat=500ms");
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
     let before = world.epochs();
     assert_eq!(before.len(), 5, "{before:?}");
 
-    let mut directory = nodes.remove(DIRECTORY).unwrap();
-    directory.signal("KILL");
-    assert!(!directory.end().success());
+    let mut service_manager = nodes.remove(SERVICE_MANAGER).unwrap();
+    service_manager.signal("KILL");
+    assert!(!service_manager.end().success());
     let died = Instant::now();
     // A new ticket cannot be checked for replay, so the login gets a retryable refusal.
     let newcomer = Options { reconnect: None, ..world.options("newcomer") };
@@ -39,8 +39,8 @@ async fn service_manager_crash_does_not_affect_players() {
     }
 
     let began = Instant::now();
-    let mut directory = world.start(DIRECTORY);
-    directory.wait_for(&ready(DIRECTORY));
+    let mut service_manager = world.start(SERVICE_MANAGER);
+    service_manager.wait_for(&ready(SERVICE_MANAGER));
     while world.epochs() != before {
         assert!(began.elapsed() < SERVED * 2, "{:?} instead of {before:?}", world.epochs());
     }

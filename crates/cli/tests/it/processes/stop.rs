@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use super::players::{Players, refused};
-use super::world::{ARBITER, DIRECTORY, World, ready};
+use super::world::{GLOBAL_CACHE, SERVICE_MANAGER, World, ready};
 
 const PLAYERS: usize = 16;
 const STOPS: Duration = Duration::from_secs(10);
@@ -40,8 +40,8 @@ async fn ordered_stop_is_clean_and_loses_no_request() {
     assert_eq!(outcome.reconnects, 0, "a provider's end is no end of a connection");
     stop("linkd-1");
     stop("linkd-2");
-    stop(ARBITER);
-    stop(DIRECTORY);
+    stop(GLOBAL_CACHE);
+    stop(SERVICE_MANAGER);
 }
 
 /// One node after the other is stopped and started again, and the players play on.
@@ -52,7 +52,7 @@ async fn rolling_restart_keeps_serving_players() {
     let world = World::new();
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
-    for node in [DIRECTORY, ARBITER, "game-1", "game-2", "linkd-1", "linkd-2"] {
+    for node in [SERVICE_MANAGER, GLOBAL_CACHE, "game-1", "game-2", "linkd-1", "linkd-2"] {
         let mut process = nodes.remove(node).unwrap();
         process.signal("TERM");
         assert_eq!(process.end().code(), Some(0), "{node}: {:#?}", process.seen);

@@ -16,10 +16,10 @@ use serde_json::Value;
 use crate::process::{Process, free_addr, linkstead, output};
 use crate::tickets::{signer, ticket_for};
 
-pub const DIRECTORY: &str = "service-manager";
-pub const ARBITER: &str = "global-cache";
+pub const SERVICE_MANAGER: &str = "service-manager";
+pub const GLOBAL_CACHE: &str = "global-cache";
 /// In the documented order.
-pub const NODES: [&str; 6] = [DIRECTORY, ARBITER, "linkd-1", "linkd-2", "game-1", "game-2"];
+pub const NODES: [&str; 6] = [SERVICE_MANAGER, GLOBAL_CACHE, "linkd-1", "linkd-2", "game-1", "game-2"];
 const CLUSTER: &str = "isles";
 
 pub fn configs() -> PathBuf {
@@ -29,8 +29,8 @@ pub fn configs() -> PathBuf {
 /// A node's ready line.
 pub fn ready(node: &str) -> String {
     match node {
-        DIRECTORY => "service-manager ready".to_owned(),
-        ARBITER => "global-cache ready".to_owned(),
+        SERVICE_MANAGER => "service-manager ready".to_owned(),
+        GLOBAL_CACHE => "global-cache ready".to_owned(),
         _ if node.starts_with("linkd") => "linkd ready".to_owned(),
         _ => format!("{node} ready"),
     }
@@ -55,8 +55,8 @@ impl World {
         run(&["cert", "init", "--dir", certs_text, "--cluster", CLUSTER]);
         for node in NODES {
             let (role, id) = match node {
-                DIRECTORY => ("directory", id(node)),
-                ARBITER => ("arbiter", id(node)),
+                SERVICE_MANAGER => ("directory", id(node)),
+                GLOBAL_CACHE => ("arbiter", id(node)),
                 _ if node.starts_with("linkd") => ("linkd", node),
                 _ => ("provider", node),
             };
@@ -64,10 +64,10 @@ impl World {
             run(&[&issue[..], &["--name", "localhost"]].concat());
         }
         std::fs::write(certs.join("ticket-1.pub"), signer().public().to_string()).unwrap();
-        let directory = free_addr();
+        let service_manager = free_addr();
         let players = [free_addr(), free_addr()];
         let ops: BTreeMap<_, _> = NODES.into_iter().map(|node| (node, free_addr())).collect();
-        let sets = NODES.into_iter().map(|node| (node, sets(node, &directory, &players, &ops[node])));
+        let sets = NODES.into_iter().map(|node| (node, sets(node, &service_manager, &players, &ops[node])));
         Self { sets: sets.collect(), dir, players, ops }
     }
 
@@ -83,11 +83,11 @@ impl World {
                 tavern.arg("check-config");
                 tavern
             }
-            (DIRECTORY, true) => linkstead(&["check-config", "--role", "directory"]),
-            (ARBITER, true) => linkstead(&["check-config", "--role", "arbiter"]),
+            (SERVICE_MANAGER, true) => linkstead(&["check-config", "--role", "directory"]),
+            (GLOBAL_CACHE, true) => linkstead(&["check-config", "--role", "arbiter"]),
             (_, true) => linkstead(&["check-config", "--role", "linkd"]),
-            (DIRECTORY, false) => linkstead(&["service-manager"]),
-            (ARBITER, false) => linkstead(&["global-cache"]),
+            (SERVICE_MANAGER, false) => linkstead(&["service-manager"]),
+            (GLOBAL_CACHE, false) => linkstead(&["global-cache"]),
             _ if node.starts_with("linkd") => linkstead(&["linkd"]),
             _ => Command::new(tavern()),
         };
@@ -162,7 +162,7 @@ impl World {
 
     /// The epoch of each registered node.
     pub fn epochs(&self) -> BTreeMap<String, u64> {
-        let (_, out, err) = output(&["topology", "--ops", self.ops(DIRECTORY), "--json"]);
+        let (_, out, err) = output(&["topology", "--ops", self.ops(SERVICE_MANAGER), "--json"]);
         let nodes: Vec<Value> = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{out}{err}"));
         let epoch = |node: &Value| {
             (node["node"].as_str().unwrap().to_owned(), node["epoch"].as_str().unwrap().parse().unwrap())
@@ -174,22 +174,22 @@ impl World {
 /// The id of a node by the name of its file.
 pub fn id(node: &str) -> &str {
     match node {
-        DIRECTORY => "service-manager-1",
-        ARBITER => "global-cache-1",
+        SERVICE_MANAGER => "service-manager-1",
+        GLOBAL_CACHE => "global-cache-1",
         _ => node,
     }
 }
 
-fn sets(node: &str, directory: &str, players: &[String; 2], ops: &str) -> Vec<String> {
+fn sets(node: &str, service_manager: &str, players: &[String; 2], ops: &str) -> Vec<String> {
     let mut sets = vec![
-        format!("node.directory=[\"{directory}\"]"),
+        format!("node.directory=[\"{service_manager}\"]"),
         format!("node.ops={ops}"),
         // No balancer has to notice that a node of a test stops.
         "node.stop.propagation=200ms".to_owned(),
     ];
     match node {
-        DIRECTORY => sets.push(format!("service_manager.listen={directory}")),
-        ARBITER => sets.push("global_cache.listen=127.0.0.1:0".to_owned()),
+        SERVICE_MANAGER => sets.push(format!("service_manager.listen={service_manager}")),
+        GLOBAL_CACHE => sets.push("global_cache.listen=127.0.0.1:0".to_owned()),
         "linkd-1" | "linkd-2" => {
             let own = &players[usize::from(node == "linkd-2")];
             sets.push(format!("linkd.listen={own}"));

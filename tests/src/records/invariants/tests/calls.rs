@@ -5,19 +5,19 @@ use mesh::State;
 use tables::Mode;
 
 use super::{EXPIRED, History, P0, P1, ProcessId, Seen, VALID, check, transaction};
-use crate::records::calls::{Executing, GROUPS, HEARTBEAT, Reply, Sight, TIMEOUT, Told, View};
+use crate::records::calls::{CallEnd, Executing, GROUPS, HEARTBEAT, Reply, Sight, TIMEOUT, View};
 
 const CALL: u64 = 1;
-const DONE: Told = Told::Done(Reply { call: CALL, run: 1 });
+const DONE: CallEnd = CallEnd::Done(Reply { call: CALL, run: 1 });
 
 impl History {
     fn begin_call(&mut self, transactional: bool) {
         self.watch.ledger.book.begun(CALL, P1, transactional, Mono::ZERO + TIMEOUT);
     }
 
-    fn end_call(&mut self, after: Span, outcome: Told) {
-        self.watch.ledger.book.told(CALL, Mono::ZERO + after, outcome);
-        self.event(Seen::Told { call: CALL });
+    fn end_call(&mut self, after: Span, outcome: CallEnd) {
+        self.watch.ledger.book.record_end(CALL, Mono::ZERO + after, outcome);
+        self.event(Seen::CallEnd { call: CALL });
     }
 
     /// Executes the call as transaction `id`, and optionally flushes it.
@@ -37,9 +37,9 @@ impl History {
 }
 
 /// Returns the correct view of an idle provider whose only peer is online.
-fn view(place: ProcessId, peer: ProcessId) -> View {
-    let sights = vec![Sight { place: peer, state: State::Online, offers: Some("game".into()) }];
-    View { place, sights, offers: "game".into(), is_quiet: true }
+fn view(pid: ProcessId, peer: ProcessId) -> View {
+    let sights = vec![Sight { pid: peer, state: State::Online, offers: Some("game".into()) }];
+    View { pid, sights, offers: "game".into(), is_quiet: true }
 }
 
 #[test]
@@ -69,8 +69,8 @@ fn call_that_is_stored_twice_is_rejected() {
 #[test]
 fn wrong_or_premature_reply_is_rejected() {
     for (message, bad) in [
-        ("the reply to call 2", (true, Told::Done(Reply { call: 2, run: 1 }))),
-        ("which did not execute it", (true, Told::Done(Reply { call: CALL, run: 2 }))),
+        ("the reply to call 2", (true, CallEnd::Done(Reply { call: 2, run: 1 }))),
+        ("which did not execute it", (true, CallEnd::Done(Reply { call: CALL, run: 2 }))),
         ("is acknowledged but not durable", (false, DONE)),
     ] {
         check("a call is done once", message, [(true, DONE), bad], |history, (flushed, outcome)| {
@@ -85,8 +85,8 @@ fn wrong_or_premature_reply_is_rejected() {
 fn wrong_number_of_executions_is_rejected() {
     for (message, outcome, counts) in [
         ("started 0 times", DONE, [1, 0]),
-        ("was done 2 times", Told::Unknown(1), [1, 2]),
-        ("but executed", Told::NotDone(1), [0, 1]),
+        ("was done 2 times", CallEnd::Unknown(1), [1, 2]),
+        ("but executed", CallEnd::NotDone(1), [0, 1]),
     ] {
         check("a call is done once", message, counts, |history, count| {
             history.begin_call(false);
@@ -105,7 +105,7 @@ fn call_must_end_once_and_in_time() {
     {
         check("every call ends", message, [&[TIMEOUT][..], bad], |history, ends| {
             history.begin_call(false);
-            ends.iter().for_each(|after| history.end_call(*after, Told::GaveUp));
+            ends.iter().for_each(|after| history.end_call(*after, CallEnd::GaveUp));
             history.event(Seen::Rests);
         });
     }

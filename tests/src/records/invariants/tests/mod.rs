@@ -81,7 +81,7 @@ impl History {
         let batch =
             Batch { node: node(0), fence: FENCE, first: Csn(csn), last: Csn(csn), changes: Vec::new() };
         let contents: BTreeMap<_, _> = contents.iter().copied().collect();
-        self.event(Seen::Applied { place: P0, batch: &batch, contents: &contents });
+        self.event(Seen::Applied { pid: P0, batch: &batch, contents: &contents });
         self.watch.ledger.applied(P0, csn);
         self.event(Seen::Stored);
     }
@@ -98,7 +98,7 @@ impl History {
 /// Returns a serializable transaction of provider 0 under a valid lease.
 fn transaction(id: u64, reads: &[(usize, Record)], writes: &[(usize, Option<i64>)]) -> Run {
     let (reads, writes) = (reads.to_vec(), writes.to_vec());
-    Run { id, place: P0, level: Level::Serializable, reads, writes, sync: false, leased: true }
+    Run { id, pid: P0, level: Level::Serializable, reads, writes, sync: false, leased: true }
 }
 
 /// The liveness check is part of the simulator's loop, so this test drives a `World`.

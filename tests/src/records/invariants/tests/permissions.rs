@@ -156,6 +156,6 @@ fn fencing_a_lease_holder_is_rejected() {
     check("a lease holder", "p0.1 is refused under", [EXPIRED, VALID], |history, until| {
         history.holds(P0, Modify, until);
         let why = BackendError::Fenced { node: node(0), fence: FENCE, below: Fence { session: 2, ..FENCE } };
-        history.event(Seen::Refused { place: P0, fence: FENCE, why: &why });
+        history.event(Seen::Refused { pid: P0, fence: FENCE, why: &why });
     });
 }

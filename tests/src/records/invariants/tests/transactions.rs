@@ -31,14 +31,14 @@ fn release_before_the_flush_is_rejected() {
         history.write(0, flushed);
         let word =
             ToArbiter::Reduced { record: history.keys.all[0].record, seq: 1, to: Mode::Share, flushed: 1 };
-        history.event(Seen::Said { place: P0, word: &word });
+        history.event(Seen::Said { pid: P0, word: &word });
     });
 }
 
 #[test]
 fn load_of_an_old_version_is_rejected() {
     check("I8:", "reads version 1", [2, 1], |history, version| {
-        history.event(Seen::Loaded { place: P0, key: Some(0), version, version_min: 2 });
+        history.event(Seen::Loaded { pid: P0, key: Some(0), version, version_min: 2 });
     });
 }
 
@@ -107,7 +107,7 @@ fn response_before_the_flush_is_rejected() {
 #[test]
 fn lost_in_memory_update_is_rejected() {
     check("acknowledged commits", "has counted to 2 and finds 1", [2, 1], |history, count| {
-        history.event(Seen::Scratch { place: P0, count, known: 2 });
+        history.event(Seen::Scratch { pid: P0, count, known: 2 });
     });
 }
 

@@ -47,7 +47,7 @@ impl History {
     }
 
     fn router(&mut self, input: Input, actions: &[Action]) {
-        self.event(Seen::Router { at: RouterId { place: PROCESS, worker: 0 }, input: &input, actions });
+        self.event(Seen::Router { at: RouterId { pid: PROCESS, worker: 0 }, input: &input, actions });
     }
 
     fn client(&mut self, saw: Saw<'_>) {

@@ -17,21 +17,31 @@ const TTL: Span = Span::secs(5);
 impl History {
     /// Admits incarnation `life` of the node. Only a service manager without a store is `warming`.
     fn welcome(&mut self, life: u32, claimed: u64, epoch: u64, warming: bool) {
-        let (directory, at, start, remembers) = (MANAGER, Mono::ZERO, ProcessId { slot: 1, life }, !warming);
-        self.event(Seen::Welcome { directory, at, node: NODE, start, claimed, epoch, warming, remembers });
+        let (service_manager, at, start, remembers) =
+            (MANAGER, Mono::ZERO, ProcessId { slot: 1, life }, !warming);
+        self.event(Seen::Welcome {
+            service_manager,
+            at,
+            node: NODE,
+            start,
+            claimed,
+            epoch,
+            warming,
+            remembers,
+        });
     }
 
     fn grant_claim(&mut self, node: &str, at: Mono, warming: bool) {
         let claim =
             &msg::Claim { key: "key".into(), value: node.as_bytes().to_vec().into(), ..Default::default() };
-        let (directory, remembers, until) = (MANAGER, false, at + TTL);
-        self.event(Seen::Claimed(Claimed { directory, remembers, warming, node, claim, at, until }));
+        let (service_manager, remembers, until) = (MANAGER, false, at + TTL);
+        self.event(Seen::Claimed(Claimed { service_manager, remembers, warming, node, claim, at, until }));
     }
 
     /// Admits the node and registers work that another node must take over when it fails.
     fn register_work(&mut self) {
         self.welcome(1, 0, 1, false);
-        self.event(Seen::Named { directory: MANAGER, node: NODE, ids: &["work".into()] });
+        self.event(Seen::Named { service_manager: MANAGER, node: NODE, ids: &["work".into()] });
     }
 
     fn lose(&mut self, node: &str) {
@@ -40,11 +50,11 @@ impl History {
 
     fn offer_work(&mut self, after: Span) {
         let question = &msg::Offline { seq: 1, id: "work".into(), node: NODE.into(), epoch: 1 };
-        self.event(Seen::HandedOver { directory: MANAGER, at: Mono::ZERO + after, question });
+        self.event(Seen::HandedOver { service_manager: MANAGER, at: Mono::ZERO + after, question });
     }
 
     fn take_over(&mut self, seq: u64) {
-        self.event(Seen::TakenOver { directory: MANAGER, seq });
+        self.event(Seen::TakenOver { service_manager: MANAGER, seq });
     }
 }
 

@@ -18,12 +18,7 @@ const OTHER: LinkSid = LinkSid(2);
 impl History {
     fn sessions(&mut self, fed: Fed, actions: &[sessions::Action<Info, Job>]) {
         let key = Key { node: node("linkd-0"), epoch: Epoch(1), worker: 0 };
-        self.event(Seen::Sessions {
-            at: LinkId { place: PROCESS, conn: ConnId(1) },
-            key: &key,
-            fed,
-            actions,
-        });
+        self.event(Seen::Sessions { at: LinkId { pid: PROCESS, conn: ConnId(1) }, key: &key, fed, actions });
     }
 
     fn run(&mut self, uid: u64) {
@@ -54,7 +49,7 @@ fn request_needs_exactly_one_routing_outcome() {
 
 #[test]
 fn request_without_a_response_is_rejected() {
-    check("no_silent_loss", "no answer and no refusal", [Saw::Closed, Saw::Told(1)], |history, last| {
+    check("no_silent_loss", "no answer and no refusal", [Saw::Closed, Saw::Report(1)], |history, last| {
         history.client(Saw::Asked(&request(1, Route::Hall)));
         history.client(last);
         history.finish(&new_cluster());

@@ -7,7 +7,7 @@ use tokio::task::block_in_place;
 use super::players::Players;
 use super::site::{POLL, SHORT_LEASE, Site};
 
-async fn cut_off_host_hands_over(way: Way, is_draining: bool) {
+async fn isolated_host_hands_over(way: Way, is_draining: bool) {
     let mut site = Site::shared(Kind::Postgres, &[]).await;
     let [to_linkd, _to_manager] = site.restart_behind_proxy("game-1").await;
     let mut players = Players::start(&site).await;
@@ -27,12 +27,12 @@ async fn cut_off_host_hands_over(way: Way, is_draining: bool) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn draining_host_hands_over_when_its_links_close() {
-    cut_off_host_hands_over(Way::Cut, true).await;
+    isolated_host_hands_over(Way::Broken, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn host_hands_over_when_its_links_drop_packets() {
-    cut_off_host_hands_over(Way::Partitioned, false).await;
+    isolated_host_hands_over(Way::Partitioned, false).await;
 }
 
 /// The other provider's state has changed without a new `BUILD`. Neither a handover nor a crash gives it the match.

@@ -78,13 +78,14 @@ impl Site {
         let ready =
             self.services[1].process.seen.iter().find(|line| line.starts_with("linkd ready")).unwrap();
         let linkd = addr_after(ready, "providers on ");
-        let [to_linkd, to_manager] = [&linkd, &self.cluster.directory]
+        let [to_linkd, to_manager] = [&linkd, &self.cluster.service_manager]
             .map(|address| Proxy::start(address.rsplit_once(':').unwrap().1.parse().unwrap()).unwrap());
         to_manager.rewrite_responses(&linkd, &format!("127.0.0.1:{}", to_linkd.port));
         self.game(name).stop();
-        let direct = std::mem::replace(&mut self.cluster.directory, format!("127.0.0.1:{}", to_manager.port));
+        let direct =
+            std::mem::replace(&mut self.cluster.service_manager, format!("127.0.0.1:{}", to_manager.port));
         self.start(name);
-        self.cluster.directory = direct;
+        self.cluster.service_manager = direct;
         self.until_connected().await;
         [to_linkd, to_manager]
     }

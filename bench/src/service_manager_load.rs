@@ -196,7 +196,7 @@ async fn next(seen: &mut mpsc::Receiver<Sight>) -> Result<Sight> {
 async fn follow(mut session: Session, sights: mpsc::Sender<Sight>) -> Result<()> {
     session.say(To::Subscribe(msg::Subscribe { name: PREFIX.to_owned(), loads: false })).await?;
     loop {
-        let revision = match session.hear().await? {
+        let revision = match session.receive().await? {
             From::Snapshot(page) if !page.more => page.revision,
             From::Delta(delta) => delta.revision,
             _ => continue,
@@ -228,7 +228,7 @@ impl Session {
         to.send(msg::ToDirectory { kind: Some(To::Hello(hello)) }).await?;
         let from = DirectoryClient::new(channel).session(ReceiverStream::new(said)).await?.into_inner();
         let mut session = Self { to, from };
-        match session.hear().await? {
+        match session.receive().await? {
             From::Welcome(_) => Ok(session),
             other => bail!("not admitted: {other:?}"),
         }
@@ -241,7 +241,7 @@ impl Session {
             .context("the service manager closed the session")
     }
 
-    async fn hear(&mut self) -> Result<From> {
+    async fn receive(&mut self) -> Result<From> {
         let message = self.from.message().await?.context("the service manager closed the session")?;
         message.kind.context("a message without content")
     }
@@ -264,7 +264,7 @@ impl Session {
         let services = (1..=SERVICES).map(service).collect();
         self.say(To::Register(msg::Register { seq, services })).await?;
         loop {
-            match self.hear().await? {
+            match self.receive().await? {
                 From::Registered(answer) if answer.code == 0 => return Ok(answer.revision),
                 From::Registered(answer) => bail!("refused: {}", answer.text),
                 _ => {}

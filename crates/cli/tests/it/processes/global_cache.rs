@@ -9,7 +9,7 @@ use serde_json::Value;
 use wire::cache::message::Welcome;
 use wire::cache::mode;
 
-use super::world::{ARBITER, DIRECTORY, World, ready};
+use super::world::{GLOBAL_CACHE, SERVICE_MANAGER, World, ready};
 use crate::holder::{FromCache, Holder};
 use crate::process::{PATIENCE, Process, addr_after, output};
 
@@ -34,10 +34,10 @@ fn json(args: &[&str]) -> Value {
 
 /// The global cache's address, as registered at the service manager.
 fn found(world: &World) -> String {
-    let nodes = json(&["topology", "--json", "--ops", world.ops(DIRECTORY)]);
-    let arbiter = nodes.as_array().unwrap().iter().find(|node| node["role"] == "arbiter").unwrap();
-    assert_eq!(arbiter["services"][0]["name"], "arbiter");
-    arbiter["services"][0]["address"].as_str().unwrap().to_owned()
+    let nodes = json(&["topology", "--json", "--ops", world.ops(SERVICE_MANAGER)]);
+    let global_cache = nodes.as_array().unwrap().iter().find(|node| node["role"] == "arbiter").unwrap();
+    assert_eq!(global_cache["services"][0]["name"], "arbiter");
+    global_cache["services"][0]["address"].as_str().unwrap().to_owned()
 }
 
 /// A provider of the cluster, by its certificate.
@@ -72,7 +72,7 @@ async fn receive(holder: &mut Holder) -> FromCache {
 }
 
 fn start(world: &World) -> [Process; 2] {
-    [DIRECTORY, ARBITER].map(|node| {
+    [SERVICE_MANAGER, GLOBAL_CACHE].map(|node| {
         let mut process = world.start(node);
         process.wait_for(&ready(node));
         process
@@ -81,7 +81,7 @@ fn start(world: &World) -> [Process; 2] {
 
 fn short() -> World {
     let mut world = World::new();
-    LEASE.iter().for_each(|setting| world.set(ARBITER, setting));
+    LEASE.iter().for_each(|setting| world.set(GLOBAL_CACHE, setting));
     world
 }
 
@@ -92,7 +92,7 @@ fn short() -> World {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restarted_global_cache_waits_out_its_grace() {
     let world = short();
-    let [_directory, mut arbiter] = start(&world);
+    let [_service_manager, mut global_cache] = start(&world);
     let (mut a, before) = logged_in(&world, "game-1").await;
     // The first start has its grace, too.
     let granted = loop {
@@ -106,11 +106,11 @@ async fn restarted_global_cache_waits_out_its_grace() {
     };
     assert_eq!(granted.mode, mode::MODIFY);
 
-    arbiter.signal("KILL");
+    global_cache.signal("KILL");
     let died = Instant::now();
-    assert!(!arbiter.end().success());
-    let mut arbiter = world.start(ARBITER);
-    let line = arbiter.wait_for(&ready(ARBITER));
+    assert!(!global_cache.end().success());
+    let mut global_cache = world.start(GLOBAL_CACHE);
+    let line = global_cache.wait_for(&ready(GLOBAL_CACHE));
     assert!(line.contains("grants in 3 s"), "{line}");
     // Querying the service manager would use up part of the grace period.
     let addr = addr_after(&line, "providers on ");
@@ -149,12 +149,12 @@ async fn restarted_global_cache_waits_out_its_grace() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unresponsive_provider_is_evicted_on_time() {
     let mut world = short();
-    world.set(ARBITER, "global_cache.grace=0s");
+    world.set(GLOBAL_CACHE, "global_cache.grace=0s");
     let _nodes = start(&world);
     let addr = found(&world);
     let (mut a, _) = logged_in_at(&world, &addr, "game-1").await;
     let (mut b, _) = logged_in_at(&world, &addr, "game-2").await;
-    let heard = Instant::now();
+    let last_message = Instant::now();
     a.renew().await.unwrap();
     a.modify(1, KEY).await;
     let mut request = 0;
@@ -167,10 +167,10 @@ async fn unresponsive_provider_is_evicted_on_time() {
             other => panic!("{other:?}"),
         }
     }
-    assert!(heard.elapsed() >= EVICTION, "evicted after {:?}", heard.elapsed());
+    assert!(last_message.elapsed() >= EVICTION, "evicted after {:?}", last_message.elapsed());
     b.renew().await.unwrap();
     assert!(a.renew().await.is_err(), "it has no session any more");
-    let status = world.status(ARBITER);
+    let status = world.status(GLOBAL_CACHE);
     assert!(status["counts"]["evicted"].as_u64().unwrap() >= 1, "{status}");
 }
 
@@ -206,21 +206,21 @@ async fn global_cache_accepts_only_providers() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn global_cache_id_is_exclusive_until_it_stops() {
     let world = World::new();
-    let [mut directory, mut arbiter] = start(&world);
-    let mut second = Process::spawn_with_log(world.beside(ARBITER));
+    let [mut service_manager, mut global_cache] = start(&world);
+    let mut second = Process::spawn_with_log(world.beside(GLOBAL_CACHE));
     assert_eq!(second.end().code(), Some(1), "{:#?}", second.seen);
     assert!(second.output().iter().any(|line| line.contains("already running")), "{:#?}", second.seen);
     let log = second.output().join("\n");
     assert!(!log.contains('\u{1b}'), "a log that goes to no terminal has colours: {log:?}");
     let (a, _) = logged_in(&world, "game-1").await;
-    arbiter.signal("TERM");
+    global_cache.signal("TERM");
     let ended = tokio::time::timeout(PATIENCE, a.ended).await.unwrap().unwrap();
     assert!(ended.contains("the global cache is shutting down"), "{ended}");
-    assert_eq!(arbiter.end().code(), Some(0), "{:#?}", arbiter.seen);
-    let mut again = world.start(ARBITER);
-    let line = again.wait_for(&ready(ARBITER));
-    directory.signal("TERM");
-    assert!(directory.end().success());
+    assert_eq!(global_cache.end().code(), Some(0), "{:#?}", global_cache.seen);
+    let mut again = world.start(GLOBAL_CACHE);
+    let line = again.wait_for(&ready(GLOBAL_CACHE));
+    service_manager.signal("TERM");
+    assert!(service_manager.end().success());
     // It serves and stops normally without a service manager.
     let addr = addr_after(&line, "providers on ");
     logged_in_at(&world, &addr, "game-1").await;
@@ -234,14 +234,14 @@ async fn global_cache_id_is_exclusive_until_it_stops() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn superseded_global_cache_exits_with_an_error() {
     let mut world = World::new();
-    world.set(DIRECTORY, "service_manager.heartbeat=300ms");
-    world.set(DIRECTORY, "service_manager.ttl=1s");
-    let [_directory, mut frozen] = start(&world);
+    world.set(SERVICE_MANAGER, "service_manager.heartbeat=300ms");
+    world.set(SERVICE_MANAGER, "service_manager.ttl=1s");
+    let [_service_manager, mut frozen] = start(&world);
     frozen.signal("STOP");
     let mut other = loop {
         // Admitted once the lease of the frozen one is over, and refused before.
-        let mut other = Process::spawn_with_log(world.beside(ARBITER));
-        match other.find(&ready(ARBITER), servers::PATIENCE) {
+        let mut other = Process::spawn_with_log(world.beside(GLOBAL_CACHE));
+        match other.find(&ready(GLOBAL_CACHE), servers::PATIENCE) {
             Ok(_) => break other,
             Err(error) => assert_eq!(error, RecvTimeoutError::Disconnected, "{:#?}", other.seen),
         }
@@ -261,11 +261,11 @@ async fn superseded_global_cache_exits_with_an_error() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operators_see_which_records_are_contended() {
     let mut world = World::new();
-    world.set(ARBITER, "global_cache.grace=0s");
+    world.set(GLOBAL_CACHE, "global_cache.grace=0s");
     // No lease is renewed during the queries.
-    world.set(ARBITER, "global_cache.eviction=120s");
+    world.set(GLOBAL_CACHE, "global_cache.eviction=120s");
     let _nodes = start(&world);
-    let ops = world.ops(DIRECTORY);
+    let ops = world.ops(SERVICE_MANAGER);
     let (mut a, _) = logged_in(&world, "game-1").await;
     let (b, _) = logged_in(&world, "game-2").await;
     let held = a.modify(1, KEY).await;
@@ -276,7 +276,7 @@ async fn operators_see_which_records_are_contended() {
     assert_eq!(code, 0, "{err}");
     assert!(out.starts_with("7 role/1  modify at game-1, 1 waiting, reported by global-cache-1"), "{out}");
     assert!(out.contains("game-2               waits for share"), "{out}");
-    let locks = json(&["locks", "top", "--json", "--ops", world.ops(ARBITER)]);
+    let locks = json(&["locks", "top", "--json", "--ops", world.ops(GLOBAL_CACHE)]);
     assert_eq!(
         (&locks[0]["table"], &locks[0]["key"], &locks[0]["mode"]),
         (&7.into(), &"role/1".into(), &"modify".into())
@@ -301,10 +301,10 @@ async fn operators_see_which_records_are_contended() {
 #[tokio::test]
 async fn lock_queries_report_a_missing_global_cache() {
     let world = World::new();
-    let mut directory = world.start(DIRECTORY);
-    directory.wait_for(&ready(DIRECTORY));
+    let mut service_manager = world.start(SERVICE_MANAGER);
+    service_manager.wait_for(&ready(SERVICE_MANAGER));
     for args in [&["locks", "top"][..], &["lookup", "record", "7", "role/1"]] {
-        let (code, _, err) = output(&[args, &["--ops", world.ops(DIRECTORY)]].concat());
+        let (code, _, err) = output(&[args, &["--ops", world.ops(SERVICE_MANAGER)]].concat());
         assert!(code == 3 && err.contains("no global cache"), "{code}: {err}");
     }
 }

@@ -9,9 +9,9 @@ use wire::directory::{from_directory::Kind as From, to_directory::Kind as To};
 
 use super::super::env::Env;
 use super::super::invariants::{Claimed, Seen};
-use super::{DirectoryNode, Said};
+use super::{Said, ServiceManagerNode};
 
-impl DirectoryNode {
+impl ServiceManagerNode {
     /// Returns an open session's request, if a checker observes that kind.
     pub(super) fn asks(&self, session: Generation, event: &Event) -> Option<(Generation, To)> {
         let Event::Said { message, .. } = event else { return None };
@@ -36,7 +36,7 @@ impl DirectoryNode {
             env.see(&Seen::Lost { node: node.as_str(), at: said.at });
         }
         if said.warm {
-            env.see(&Seen::Warm { directory: self.me });
+            env.see(&Seen::Warm { service_manager: self.me });
         }
         self.show_admission(env, said);
         self.show_questions(env, said);
@@ -61,9 +61,17 @@ impl DirectoryNode {
                     let (node, claimed, epoch) = (&known.node, known.claimed, welcome.epoch);
                     let (warming, remembers) = (welcome.warming, self.remembers);
                     self.starts.extend(NodeId::new(node).ok().map(|node| (node, start)));
-                    let (directory, at) = (self.me, said.at);
-                    let welcome =
-                        Seen::Welcome { directory, at, node, start, claimed, epoch, warming, remembers };
+                    let (service_manager, at) = (self.me, said.at);
+                    let welcome = Seen::Welcome {
+                        service_manager,
+                        at,
+                        node,
+                        start,
+                        claimed,
+                        epoch,
+                        warming,
+                        remembers,
+                    };
                     env.see(&welcome);
                     env.see(&Seen::Met { at: self.me, epoch });
                     let other =
@@ -82,7 +90,7 @@ impl DirectoryNode {
     fn show_questions(&self, env: &mut Env, said: &Said) {
         for action in &said.actions {
             if let Action::Send { message: From::Offline(question), .. } = action {
-                env.see(&Seen::HandedOver { directory: self.me, at: said.at, question });
+                env.see(&Seen::HandedOver { service_manager: self.me, at: said.at, question });
             }
         }
     }
@@ -103,10 +111,10 @@ impl DirectoryNode {
                 // A replayed claim gets a response only if it is rejected.
                 if answer.unwrap_or(if claim.replay { 0 } else { -1 }) == 0 {
                     let until = said.at + Span::millis(claim.ttl_ms.into());
-                    let (directory, remembers) = (self.me, self.remembers);
+                    let (service_manager, remembers) = (self.me, self.remembers);
                     let warming = self.core.status().warming;
                     let claimed = Claimed {
-                        directory,
+                        service_manager,
                         remembers,
                         warming,
                         node: &known.node,
@@ -118,12 +126,12 @@ impl DirectoryNode {
                 }
             }
             To::OfflineIds(ids) => {
-                env.see(&Seen::Named { directory: self.me, node: &known.node, ids: &ids.ids });
+                env.see(&Seen::Named { service_manager: self.me, node: &known.node, ids: &ids.ids });
             }
             To::OfflineTaken(answer) => {
                 let counted = |action: &Action| *action == Action::Count(Cause::TakenOver);
                 if said.actions.iter().any(counted) {
-                    env.see(&Seen::TakenOver { directory: self.me, seq: answer.seq });
+                    env.see(&Seen::TakenOver { service_manager: self.me, seq: answer.seq });
                 }
             }
             _ => {}

@@ -54,7 +54,7 @@ pub fn to(bytes: &[u8]) {
         for action in &actions {
             for (session, message) in action.said() {
                 assert!(!closed.contains(&session), "{message:?} to {session:?}, which is closed");
-                told(message);
+                check_response(message);
             }
             if let Action::Close { session } = action {
                 closed.push(*session);
@@ -66,7 +66,7 @@ pub fn to(bytes: &[u8]) {
 }
 
 /// Checks that the service manager's output fits tonic's message size limit.
-fn told(message: &From) {
+fn check_response(message: &From) {
     let message = msg::FromDirectory { kind: Some(message.clone()) };
     assert!(message.encoded_len() < 4 << 20);
 }

@@ -1,7 +1,7 @@
 //! Invalid input to the service manager.
 
+mod fixture;
 mod http2;
-mod place;
 
 use std::time::{Duration, Instant};
 
@@ -10,8 +10,8 @@ use wire::directory::{self as msg, from_directory::Kind as From, to_directory::K
 use super::client::Got;
 use super::table::After::{self, Closed, Open};
 use super::table::{GROWN_KIB_MAX, Table};
+use fixture::{Fixture, Session};
 use http2::Http2;
-use place::{Fixture, Session};
 
 /// Names in one explosion.
 const EXPLOSION: usize = 100_000;
@@ -28,35 +28,35 @@ const PURGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// One row: an input while the neighbours are served.
 async fn row(
     table: &mut Table,
-    place: &mut Fixture,
+    fixture: &mut Fixture,
     (id, input): (&str, &str),
     expected: (&str, After),
     got: impl Future<Output = Got>,
 ) {
-    let before = place.kib();
+    let before = fixture.kib();
     let got = got.await;
-    place.neighbours_are_served().await;
+    fixture.neighbours_are_served().await;
     let deadline = Instant::now() + PURGE_TIMEOUT;
-    while place.kib() - before > GROWN_KIB_MAX && Instant::now() < deadline {
+    while fixture.kib() - before > GROWN_KIB_MAX && Instant::now() < deadline {
         // Sleep: the allocator returns freed pages after a delay, on a later allocation.
         tokio::time::sleep(Duration::from_millis(100)).await;
-        place.neighbours_are_served().await;
+        fixture.neighbours_are_served().await;
     }
-    table.measured(id, input, expected, &got, place.kib() - before);
+    table.measured(id, input, expected, &got, fixture.kib() - before);
 }
 
 pub async fn run(table: &mut Table) {
-    let mut place = Fixture::start(&[]).await;
-    names(table, &mut place).await;
-    explosions(table, &mut place).await;
-    owners(table, &mut place).await;
-    flapping(table, &mut place).await;
+    let mut fixture = Fixture::start(&[]).await;
+    names(table, &mut fixture).await;
+    explosions(table, &mut fixture).await;
+    owners(table, &mut fixture).await;
+    flapping(table, &mut fixture).await;
     unread(table).await;
-    claims(table, &mut place).await;
-    floods(table, &mut place).await;
+    claims(table, &mut fixture).await;
+    floods(table, &mut fixture).await;
 }
 
-async fn names(table: &mut Table, place: &mut Fixture) {
+async fn names(table: &mut Table, fixture: &mut Fixture) {
     let long = "x".repeat(4_096);
     for (input, name, code) in [
         ("a name that leads elsewhere", "../../x", "BAD_MESSAGE"),
@@ -64,20 +64,20 @@ async fn names(table: &mut Table, place: &mut Fixture) {
         ("a name of 4 KiB", &long, "LIMIT"),
         ("a name with a line feed", "a\nb", "BAD_MESSAGE"),
     ] {
-        let addr = place.addr.clone();
+        let addr = fixture.addr.clone();
         let offered = async { Session::open(&addr, "hostile").await.register(&[name]).await };
-        row(table, place, ("BI-090", &format!("offers {input}")), (code, Open), offered).await;
+        row(table, fixture, ("BI-090", &format!("offers {input}")), (code, Open), offered).await;
         let followed = async { Session::open(&addr, "hostile").await.follow(name).await };
-        row(table, place, ("BI-090", &format!("follows {input}")), (code, Open), followed).await;
+        row(table, fixture, ("BI-090", &format!("follows {input}")), (code, Open), followed).await;
     }
     // ToDirectory { subscribe: { name: ff fe } }
-    let (addr, body) = (place.addr.clone(), [0x1a, 4, 0x0a, 2, 0xff, 0xfe]);
+    let (addr, body) = (fixture.addr.clone(), [0x1a, 4, 0x0a, 2, 0xff, 0xfe]);
     let binary = async {
         let mut stranger = Http2::connect(&addr).await;
         stranger.send(&[http2::open(1), http2::message(6, &body)].concat()).await;
         stream_ends(stranger).await
     };
-    row(table, place, ("BI-090", "follows a name that is no text"), ("nothing", Closed), binary).await;
+    row(table, fixture, ("BI-090", "follows a name that is no text"), ("nothing", Closed), binary).await;
 }
 
 /// The stream of a call ends, by trailers or a reset, and soon.
@@ -91,14 +91,14 @@ async fn stream_ends(mut stranger: Http2) -> Got {
     Got { code: "nothing".to_owned(), after: if ended.is_ok() { Closed } else { Open } }
 }
 
-async fn explosions(table: &mut Table, place: &mut Fixture) {
-    let addr = place.addr.clone();
+async fn explosions(table: &mut Table, fixture: &mut Fixture) {
+    let addr = fixture.addr.clone();
     let services = async {
         let names: Vec<String> = (0..EXPLOSION).map(|n| format!("x/{n}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         Session::open(&addr, "hostile").await.register(&names).await
     };
-    row(table, place, ("BI-091", "offers 100,000 services"), ("LIMIT", Open), services).await;
+    row(table, fixture, ("BI-091", "offers 100,000 services"), ("LIMIT", Open), services).await;
     let follows = async {
         let mut session = Session::open(&addr, "hostile").await;
         let (mut followed, mut refused, mut code) = (0, 0, "nothing");
@@ -110,7 +110,7 @@ async fn explosions(table: &mut Table, place: &mut Fixture) {
             }
             let until = followed + refused + at_once.len();
             while followed + refused < until {
-                match session.hear().await {
+                match session.receive().await {
                     Some(From::Snapshot(page)) if page.code == 0 => followed += 1,
                     Some(From::Snapshot(page)) => {
                         refused += 1;
@@ -124,15 +124,15 @@ async fn explosions(table: &mut Table, place: &mut Fixture) {
         assert_eq!((followed, refused), (1_200, EXPLOSION - 1_200));
         Got { code: code.to_owned(), after: session.outcome().await.after }
     };
-    row(table, place, ("BI-091", "follows 100,000 names"), ("LIMIT", Open), follows).await;
+    row(table, fixture, ("BI-091", "follows 100,000 names"), ("LIMIT", Open), follows).await;
 }
 
-async fn owners(table: &mut Table, place: &mut Fixture) {
-    let addr = place.addr.clone();
+async fn owners(table: &mut Table, fixture: &mut Fixture) {
+    let addr = fixture.addr.clone();
     let lists = async |session: &mut Session, name: &str| {
         session.say(To::Subscribe(msg::Subscribe { name: name.to_owned(), loads: false })).await;
         loop {
-            match session.hear().await {
+            match session.receive().await {
                 Some(From::Snapshot(page)) => return page.instances.len(),
                 Some(_) => {}
                 None => panic!("the session ended"),
@@ -148,7 +148,7 @@ async fn owners(table: &mut Table, place: &mut Fixture) {
         assert_eq!(lists(&mut owner, "theirs/1").await, 1, "the owner's is gone, or the other's stayed");
         got
     };
-    row(table, place, ("BI-094", "unregisters another node's service"), ("answered", Open), other).await;
+    row(table, fixture, ("BI-094", "unregisters another node's service"), ("answered", Open), other).await;
     let old = async {
         let mut old = Session::open(&addr, "owner-2").await;
         old.register(&["theirs/2"]).await;
@@ -157,11 +157,11 @@ async fn owners(table: &mut Table, place: &mut Fixture) {
         assert_eq!(lists(&mut new, "theirs/2").await, 1, "an old session took it away");
         got
     };
-    row(table, place, ("BI-094", "the same from a session of before"), ("STALE_EPOCH", Closed), old).await;
+    row(table, fixture, ("BI-094", "the same from a session of before"), ("STALE_EPOCH", Closed), old).await;
 }
 
-async fn flapping(table: &mut Table, place: &mut Fixture) {
-    let addr = place.addr.clone();
+async fn flapping(table: &mut Table, fixture: &mut Fixture) {
+    let addr = fixture.addr.clone();
     let flaps = async {
         let mut follower = Session::open(&addr, "follower").await;
         follower.follow("flaps").await;
@@ -189,7 +189,7 @@ async fn flapping(table: &mut Table, place: &mut Fixture) {
         let mut deltas = 0;
         follower.say(To::Heartbeat(msg::Heartbeat { seq: 1 })).await;
         loop {
-            match follower.hear().await {
+            match follower.receive().await {
                 Some(From::Delta(_)) => deltas += 1,
                 Some(From::Heartbeat(_)) => break,
                 Some(_) => {}
@@ -201,7 +201,7 @@ async fn flapping(table: &mut Table, place: &mut Fixture) {
         let code = if f64::from(deltas) <= bound { "coalesced" } else { "not coalesced" };
         Got { code: code.to_owned(), after: Open }
     };
-    row(table, place, ("BI-093", "offers and takes back 1,000 times a second"), ("coalesced", Open), flaps)
+    row(table, fixture, ("BI-093", "offers and takes back 1,000 times a second"), ("coalesced", Open), flaps)
         .await;
 }
 
@@ -213,8 +213,8 @@ async fn unread(table: &mut Table) {
         // Long enough for a busy machine: the listed node sends no heartbeats meanwhile.
         "service_manager.ttl=120s",
     ];
-    let mut place = Fixture::start(&sets).await;
-    let addr = place.addr.clone();
+    let mut fixture = Fixture::start(&sets).await;
+    let addr = fixture.addr.clone();
     let mut full = Session::open(&addr, "full").await;
     let extra = vec![msg::Extra { key: "k".to_owned(), value: "v".repeat(2_000) }];
     let service = |n| msg::Service { name: format!("big/{n}"), extra: extra.clone(), ..Default::default() };
@@ -238,7 +238,7 @@ async fn unread(table: &mut Table) {
         again.say(everything()).await;
         let mut listed = 0;
         loop {
-            match again.hear().await {
+            match again.receive().await {
                 Some(From::Snapshot(page)) => {
                     listed += page.instances.iter().filter(|one| one.node == "full").count();
                     if !page.more {
@@ -254,7 +254,7 @@ async fn unread(table: &mut Table) {
     };
     row(
         table,
-        &mut place,
+        &mut fixture,
         ("BI-092", "follows everything and reads nothing"),
         ("nothing", Closed),
         reads_nothing,
@@ -262,17 +262,17 @@ async fn unread(table: &mut Table) {
     .await;
 }
 
-async fn claims(table: &mut Table, place: &mut Fixture) {
-    let addr = place.addr.clone();
+async fn claims(table: &mut Table, fixture: &mut Fixture) {
+    let addr = fixture.addr.clone();
     let claims = async {
         let mut stranger = Http2::connect(&addr).await;
         stranger.send(&[http2::open(1), http2::message(u32::MAX, b"hello")].concat()).await;
         stream_ends(stranger).await
     };
-    row(table, place, ("BI-096", "a message that claims 4 GiB"), ("nothing", Closed), claims).await;
+    row(table, fixture, ("BI-096", "a message that claims 4 GiB"), ("nothing", Closed), claims).await;
 }
 
-async fn floods(table: &mut Table, place: &mut Fixture) {
+async fn floods(table: &mut Table, fixture: &mut Fixture) {
     type Next = fn(usize) -> Vec<u8>;
     let resets: Next = |n| {
         let stream = u32::try_from(2 * n + 1).unwrap();
@@ -290,14 +290,14 @@ async fn floods(table: &mut Table, place: &mut Fixture) {
         ("a million SETTINGS", settings),
         ("a million PINGs", pings),
     ] {
-        let (addr, cpu, began) = (place.addr.clone(), place.cpu(), Instant::now());
+        let (addr, cpu, began) = (fixture.addr.clone(), fixture.cpu(), Instant::now());
         let flood = async {
             let (closed, frames) = Http2::connect(&addr).await.flood(FLOOD, next).await;
             println!("        {frames} frames in {:.1?}", began.elapsed());
             Got { code: "nothing".to_owned(), after: if closed { Closed } else { Open } }
         };
-        row(table, place, ("BI-095", input), ("nothing", Closed), flood).await;
-        let (used, lasted) = (place.cpu() - cpu, began.elapsed());
+        row(table, fixture, ("BI-095", input), ("nothing", Closed), flood).await;
+        let (used, lasted) = (fixture.cpu() - cpu, began.elapsed());
         println!("        {used:?} of a core in {lasted:.1?}");
         let most = CPU_TO_NOTICE + lasted.mul_f64(CPU_SHARE_MAX);
         table.demand(used <= most, || format!("BI-095 {input}: {used:?} of a core in {lasted:?}"));

@@ -25,7 +25,7 @@ pub struct Fixture {
     game: node::Directory,
     linkd: node::Directory,
     epochs: [base::Epoch; 2],
-    told: u32,
+    registrations: u32,
     _nodes: [CancellationToken; 2],
 }
 
@@ -48,7 +48,7 @@ impl Fixture {
         let (_, linkd, two) = join(at, "linkd-1", "linkd");
         let epochs = [game.epoch().await.unwrap(), linkd.epoch().await.unwrap()];
         linkd.subscribe("beside/");
-        Self { process, addr, game, linkd, epochs, told: 0, _nodes: [one, two] }
+        Self { process, addr, game, linkd, epochs, registrations: 0, _nodes: [one, two] }
     }
 
     /// The process's resident memory.
@@ -66,8 +66,8 @@ impl Fixture {
 
     /// Checks that one neighbour promptly sees the other's new service and that both keep their epochs.
     pub async fn neighbours_are_served(&mut self) {
-        self.told += 1;
-        let name = format!("beside/{}", self.told);
+        self.registrations += 1;
+        let name = format!("beside/{}", self.registrations);
         let mut seen = self.linkd.subscribe("beside/");
         let began = Instant::now();
         self.game.register(vec![Service { name: name.clone(), ..Service::default() }]);
@@ -101,7 +101,7 @@ impl Session {
         to.send(msg::ToDirectory { kind: Some(To::Hello(hello)) }).await.unwrap();
         let call = DirectoryClient::new(channel).session(ReceiverStream::new(said)).await;
         let mut session = Self { to, from: call.unwrap().into_inner(), epoch: 0 };
-        match session.hear().await {
+        match session.receive().await {
             Some(From::Welcome(welcome)) => session.epoch = welcome.epoch,
             other => panic!("not admitted: {other:?}"),
         }
@@ -113,7 +113,7 @@ impl Session {
         let _ = self.to.send(msg::ToDirectory { kind: Some(kind) }).await;
     }
 
-    pub async fn hear(&mut self) -> Option<From> {
+    pub async fn receive(&mut self) -> Option<From> {
         within(self.from.message()).await.ok()??.kind
     }
 
@@ -149,8 +149,8 @@ impl Session {
             code => Code::find(code).map_or("no code", |code| code.name),
         };
         let mut code = "nothing";
-        while let Some(heard) = self.hear().await {
-            match heard {
+        while let Some(received) = self.receive().await {
+            match received {
                 From::Heartbeat(beat) if beat.seq == 4_711 => {
                     return Got { code: code.to_owned(), after: After::Open };
                 }

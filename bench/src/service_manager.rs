@@ -4,11 +4,11 @@ use anyhow::{Context, Result, bail};
 use serde_json::json;
 use service_manager::config::StoreKind;
 
-use super::directory_load::RunResult;
 use super::parts;
 use super::process::{self, Part};
 use super::report::{self, Row};
 use super::rounds::{self, ROUNDS};
+use super::service_manager_load::RunResult;
 
 const BENCH: &str = "directory";
 /// Target p99 latency of a change notification, in microseconds.
@@ -60,19 +60,21 @@ pub async fn run(options: &Options) -> Result<()> {
     }
     let data = tempfile::tempdir().context("failed to create a directory for the store")?;
     let folder = data.path().join("directory").to_string_lossy().into_owned();
-    let mut args = vec!["bench-part", "directory", "--store", options.store.as_str(), "--ttl-seconds", "60"];
+    let mut args =
+        vec!["bench-part", "service-manager", "--store", options.store.as_str(), "--ttl-seconds", "60"];
     if options.store.on_disk().is_some() {
         args.extend(["--data-dir", &folder]);
     }
-    let directory = process::start(process::ourselves(&args, false)?)?;
+    let service_manager = process::start(process::ourselves(&args, false)?)?;
     for workload in chosen {
-        measure(options, workload, &directory)?;
+        measure(options, workload, &service_manager)?;
     }
     Ok(())
 }
 
-fn measure(options: &Options, workload: Workload, directory: &Part) -> Result<()> {
-    let rounds: Result<Vec<RunResult>> = (0..ROUNDS).map(|_| load(options, workload, directory)).collect();
+fn measure(options: &Options, workload: Workload, service_manager: &Part) -> Result<()> {
+    let rounds: Result<Vec<RunResult>> =
+        (0..ROUNDS).map(|_| load(options, workload, service_manager)).collect();
     let rounds = rounds?;
     let measured = report::median(&rounds.iter().map(|seen| seen.measured).collect::<Vec<_>>());
     let limits =
@@ -113,15 +115,15 @@ fn last(rounds: &[RunResult], workload: Workload, p99_us: f64, as_json: bool) {
 }
 
 /// One round: a load process of its own.
-fn load(options: &Options, workload: Workload, directory: &Part) -> Result<RunResult> {
+fn load(options: &Options, workload: Workload, service_manager: &Part) -> Result<RunResult> {
     let measure_ms = rounds::measure_ms(options.seconds);
     let (sessions, measure_ms) = (workload.sessions.to_string(), measure_ms.to_string());
     let args = [
         "bench-part",
-        "directory-load",
+        "service-manager-load",
         workload.kind,
         "--addr",
-        &directory.addr,
+        &service_manager.addr,
         "--sessions",
         &sessions,
         "--measure-ms",

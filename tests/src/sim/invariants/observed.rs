@@ -13,7 +13,7 @@ use super::super::talk::Ask;
 use super::{RouterId, Seen};
 
 #[derive(Debug, Default)]
-pub struct Told {
+pub struct Observed {
     routers: BTreeMap<RouterId, Router>,
 }
 
@@ -54,7 +54,7 @@ impl Provider {
     }
 }
 
-impl Told {
+impl Observed {
     pub fn router(&self, at: RouterId) -> Option<&Router> {
         self.routers.get(&at)
     }
@@ -72,7 +72,7 @@ impl Told {
             Seen::Router { at, input, actions } => {
                 self.routers.entry(*at).or_default().observe(input, actions)
             }
-            Seen::Ended { place } => self.routers.retain(|at, _| at.place != *place),
+            Seen::Ended { pid } => self.routers.retain(|at, _| at.pid != *pid),
             _ => {}
         }
     }

@@ -33,7 +33,7 @@ const LIMITS: Limits = Limits {
 };
 
 #[derive(Debug)]
-pub struct DirectoryNode {
+pub struct ServiceManagerNode {
     pub me: ProcessId,
     pub core: Directory,
     remembers: bool,
@@ -87,7 +87,7 @@ struct Said {
     warm: bool,
 }
 
-impl DirectoryNode {
+impl ServiceManagerNode {
     /// `wall` stands for the wall clock's microseconds.
     pub fn new(env: &mut Env, me: ProcessId, wall: u64, remembers: bool) -> Self {
         let saved = if remembers { env.disk.read() } else { Vec::new() };

@@ -36,9 +36,9 @@ async fn dial(addr: &str, node: &str, epoch: u64) -> Holder {
 }
 
 impl Fixture {
-    async fn start(directory: std::net::SocketAddr) -> Self {
-        let (directory, held) =
-            (format!("node.directory=[\"{directory}\"]"), format!("global_cache.held_max={HELD}"));
+    async fn start(service_manager: std::net::SocketAddr) -> Self {
+        let (service_manager, held) =
+            (format!("node.directory=[\"{service_manager}\"]"), format!("global_cache.held_max={HELD}"));
         let sets = [
             "global_cache.listen=127.0.0.1:0",
             "node.ops=127.0.0.1:0",
@@ -46,7 +46,7 @@ impl Fixture {
             "node.cluster=test",
             // However long a busy machine takes for a row.
             "global_cache.eviction=120s",
-            &directory,
+            &service_manager,
             &held,
         ];
         let mut args = vec!["global-cache", "--profile", "dev"];
@@ -106,11 +106,11 @@ async fn ignored(mut holder: Holder) -> Got {
     match holder.renew().await {
         // Anything received before the renewal's response was caused by the input.
         Ok(_) => {
-            let heard = match tokio::time::timeout(std::time::Duration::ZERO, holder.try_receive()).await {
+            let received = match tokio::time::timeout(std::time::Duration::ZERO, holder.try_receive()).await {
                 Err(_) => "nothing".to_owned(),
                 Ok(receive) => format!("{receive:?}"),
             };
-            Got { code: heard, after: Open }
+            Got { code: received, after: Open }
         }
         Err(CallError::Broken) => over(holder).await,
         Err(error) => Got { code: error.code().name.to_owned(), after: Open },
@@ -128,51 +128,53 @@ async fn answered(holder: &mut Holder) -> Got {
     Got { code, after }
 }
 
-pub async fn run(table: &mut Table, directory: std::net::SocketAddr) {
-    let mut place = Fixture::start(directory).await;
-    logins(table, &mut place).await;
-    requests(table, &mut place).await;
-    flood(table, &mut place).await;
-    messages(table, &mut place).await;
-    place.neighbour.reduced(b"its own", 1, mode::INVALID);
+pub async fn run(table: &mut Table, service_manager: std::net::SocketAddr) {
+    let mut fixture = Fixture::start(service_manager).await;
+    logins(table, &mut fixture).await;
+    requests(table, &mut fixture).await;
+    flood(table, &mut fixture).await;
+    messages(table, &mut fixture).await;
+    fixture.neighbour.reduced(b"its own", 1, mode::INVALID);
     assert_eq!(
-        place.holder(9).await.modify(1, b"its own").await.mode,
+        fixture.holder(9).await.modify(1, b"its own").await.mode,
         mode::MODIFY,
         "it was held all the time"
     );
 }
 
-async fn logins(table: &mut Table, place: &mut Fixture) {
+async fn logins(table: &mut Table, fixture: &mut Fixture) {
     for (input, kind) in [("Acquire", cache::ACQUIRE), ("Renew", cache::RENEW), ("Reassert", cache::REASSERT)]
     {
-        let early = dial(&place.addr, "hostile", 1).await;
+        let early = dial(&fixture.addr, "hostile", 1).await;
         early.say(kind, &[], &[]);
         let input = format!("{input} before Login");
-        place.row(table, ("BI-081", &input), ("NOT_LOGGED_IN", Closed), over(early)).await;
+        fixture.row(table, ("BI-081", &input), ("NOT_LOGGED_IN", Closed), over(early)).await;
     }
-    let mut newest = place.holder(5).await;
+    let mut newest = fixture.holder(5).await;
     newest.modify(1, b"held").await;
-    let former = dial(&place.addr, "hostile", 4).await;
+    let former = dial(&fixture.addr, "hostile", 4).await;
     let login = async {
         let refused = former.login().await.unwrap_err();
         Got { code: refused.code().name.to_owned(), after: over(former).await.after }
     };
-    place.row(table, ("BI-083", "a login with a stale epoch"), ("STALE_EPOCH", Closed), login).await;
+    fixture.row(table, ("BI-083", "a login with a stale epoch"), ("STALE_EPOCH", Closed), login).await;
     assert!(newest.renew().await.is_ok(), "the living one has its session");
 }
 
-async fn requests(table: &mut Table, place: &mut Fixture) {
+async fn requests(table: &mut Table, fixture: &mut Fixture) {
     for want in [0, 3, 255] {
-        let mut holder = place.holder(5).await;
+        let mut holder = fixture.holder(5).await;
         holder.ask(1, want, b"a record");
         let input = format!("Acquire in mode {want}");
-        place.row(table, ("BI-084", &input), ("BAD_STATE", Open), answered(&mut holder)).await;
+        fixture.row(table, ("BI-084", &input), ("BAD_STATE", Open), answered(&mut holder)).await;
     }
     for (input, bytes) in [("of 0 bytes", 0), ("of 1,025 bytes", 1_025), ("of 64 KiB", u16::MAX)] {
-        let holder = place.holder(5).await;
+        let holder = fixture.holder(5).await;
         let body = [&[0; 17][..], &bytes.to_le_bytes(), &vec![7; bytes.into()]].concat();
         holder.say(cache::ACQUIRE, &[], &body);
-        place.row(table, ("BI-085", &format!("a key {input}")), ("KEY_INVALID", Closed), over(holder)).await;
+        fixture
+            .row(table, ("BI-085", &format!("a key {input}")), ("KEY_INVALID", Closed), over(holder))
+            .await;
     }
     for (input, kind, body) in [
         ("half an Acquire", cache::ACQUIRE, &[1, 2, 3][..]),
@@ -180,22 +182,22 @@ async fn requests(table: &mut Table, place: &mut Fixture) {
         ("a Reduced without its head", cache::REDUCED, &[]),
         ("a message of unknown kind", Kind(99), &[]),
     ] {
-        let holder = place.holder(5).await;
+        let holder = fixture.holder(5).await;
         holder.say(kind, &[], body);
-        place.row(table, ("BI-085", input), ("BAD_MESSAGE", Closed), over(holder)).await;
+        fixture.row(table, ("BI-085", input), ("BAD_MESSAGE", Closed), over(holder)).await;
     }
-    let mut lender = dial(&place.addr, "lender", 1).await;
+    let mut lender = dial(&fixture.addr, "lender", 1).await;
     lender.login().await.unwrap();
     lender.modify(1, b"theirs").await;
-    let mut holder = place.holder(5).await;
+    let mut holder = fixture.holder(5).await;
     holder.ask(1, mode::SHARE, b"theirs");
     holder.ask(1, mode::MODIFY, b"theirs");
     let conflict = ("BI-089", "the same request id for something else");
-    place.row(table, conflict, ("ID_CONFLICT", Open), answered(&mut holder)).await;
+    fixture.row(table, conflict, ("ID_CONFLICT", Open), answered(&mut holder)).await;
 }
 
-async fn flood(table: &mut Table, place: &mut Fixture) {
-    let mut holder = place.holder(6).await;
+async fn flood(table: &mut Table, fixture: &mut Fixture) {
+    let mut holder = fixture.holder(6).await;
     let (mut granted, mut code) = (0, "answered");
     let asks = async {
         for first in (0..FLOOD).step_by(AT_ONCE as usize) {
@@ -213,13 +215,13 @@ async fn flood(table: &mut Table, place: &mut Fixture) {
         let after = if holder.renew().await.is_ok() { Open } else { Closed };
         Got { code: code.to_owned(), after }
     };
-    place.row(table, ("BI-086", "200,000 records for one provider"), ("QUOTA", Open), asks).await;
+    fixture.row(table, ("BI-086", "200,000 records for one provider"), ("QUOTA", Open), asks).await;
     table.demand(granted == HELD, || format!("BI-086: {granted} records were granted of {HELD}"));
 }
 
 /// Messages about grants that are late, duplicated, another provider's or nonexistent.
-async fn messages(table: &mut Table, place: &mut Fixture) {
-    let mut holder = place.holder(7).await;
+async fn messages(table: &mut Table, fixture: &mut Fixture) {
+    let mut holder = fixture.holder(7).await;
     let held = holder.modify(1, b"lent").await;
     drop(holder);
     let own = cache::record(b"lent");
@@ -232,23 +234,23 @@ async fn messages(table: &mut Table, place: &mut Fixture) {
         ("BI-087", "Reduced without a Reduce", reduced(own, held.seq, mode::SHARE)),
         ("BI-087", "Reduced a second time", reduced(own, held.seq, mode::SHARE)),
     ] {
-        let holder = place.holder(7).await;
+        let holder = fixture.holder(7).await;
         holder.say(cache::REDUCED, &head, &[]);
-        place.row(table, (id, input), ("nothing", Open), ignored(holder)).await;
+        fixture.row(table, (id, input), ("nothing", Open), ignored(holder)).await;
     }
-    let holder = place.holder(7).await;
+    let holder = fixture.holder(7).await;
     holder.say(cache::REDUCED, &reduced(own, held.seq, 9), &[]);
-    place
+    fixture
         .row(table, ("BI-087", "Reduced to a mode that is none"), ("BAD_MESSAGE", Closed), over(holder))
         .await;
-    let holder = place.holder(7).await;
+    let holder = fixture.holder(7).await;
     holder.say(cache::REFUSED, &Refused { record: own, seq: held.seq, until_ms: u32::MAX }.encode(), &[]);
-    place.row(table, ("BI-087", "Refused without a Reduce"), ("nothing", Open), ignored(holder)).await;
+    fixture.row(table, ("BI-087", "Refused without a Reduce"), ("nothing", Open), ignored(holder)).await;
     // The neighbour ignores the Reduce, so the waiter times out.
-    let mut holder = place.holder(7).await;
+    let mut holder = fixture.holder(7).await;
     holder.ask(2, mode::MODIFY, b"its own");
     let silent = ("BI-087", "Reduce that is never answered");
-    place.row_for_the_silent(table, silent, answered(&mut holder)).await;
+    fixture.row_for_the_silent(table, silent, answered(&mut holder)).await;
 }
 
 impl Fixture {
