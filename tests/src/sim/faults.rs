@@ -17,9 +17,7 @@ impl Cluster {
         let Some(planned) = self.plan.faults.get(index).cloned() else { return };
         self.env.trace.say(self.env.now, || format!("--- {}", planned.fault));
         match planned.fault {
-            Fault::Disconnect { ends: [a, b], noticed } => {
-                self.disconnect([self.slot(a), self.slot(b)], noticed)
-            }
+            Fault::Disconnect { ends, noticed } => self.disconnect(ends.map(|who| self.slot(who)), noticed),
             Fault::Block { from, to, both, span } => {
                 let (from, to, until) = (self.slot(from), self.slot(to), self.env.now + span);
                 self.env.network.block(from, to, until);
