@@ -1,4 +1,4 @@
-//! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing and error classes.
+//! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing, backoff and error classes.
 //!
 //! Nothing here does I/O, reads a clock or draws a random number; every other crate may use it.
 //!
@@ -10,6 +10,7 @@
 //! | lease | [`lease`] | clock skew yields two owners |
 //! | fencing token | [`fence`] | a paused owner writes late |
 
+pub mod backoff;
 pub mod epoch;
 pub mod fault;
 pub mod fence;

@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
+use base::backoff::Exponential;
 use base::{Span, hash};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -13,9 +14,7 @@ use crate::NetIo;
 /// avoids a thundering herd after a restart. The seed determines every draw.
 #[derive(Debug, Clone)]
 pub struct Backoff {
-    first: Span,
-    max: Span,
-    next: Span,
+    delays: Exponential,
     seed: u64,
     draws: u64,
 }
@@ -23,14 +22,12 @@ pub struct Backoff {
 impl Backoff {
     /// `seed`: anything that differs between peers, such as the hash of the node id.
     pub fn new(first: Duration, max: Duration, seed: u64) -> Self {
-        let first = Span::from(first);
-        Self { first, max: Span::from(max).max(first), next: first, seed, draws: 0 }
+        Self { delays: Exponential::new(first.into(), max.into()), seed, draws: 0 }
     }
 
     /// Returns the delay before the next attempt.
     pub fn wait(&mut self) -> Duration {
-        let whole = self.next;
-        self.next = whole.times(2).min(self.max);
+        let whole = self.delays.next_delay();
         self.draws += 1;
         let half = whole.0 / 2;
         let jitter = hash::mix(self.seed.wrapping_add(self.draws)) % (whole.0 - half + 1);
@@ -39,7 +36,7 @@ impl Backoff {
 
     /// Resets the delay after a stable connection.
     pub fn reset(&mut self) {
-        self.next = self.first;
+        self.delays.reset();
     }
 }
 

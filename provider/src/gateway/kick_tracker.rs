@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
+use base::backoff::Exponential;
 use base::{Epoch, Mono, NodeId, Span};
 
 use super::dial_plan::Linkd;
@@ -19,8 +20,7 @@ pub const KICKS_MAX: usize = 65_536;
 /// one is assumed to be no longer dialled.
 pub const LEASE: Span = Span::secs(15);
 /// Retry backoff, doubled after each attempt.
-const BACKOFF_FIRST: Span = Span::millis(50);
-const BACKOFF_MAX: Span = Span::secs(1);
+const BACKOFF: Exponential = Exponential::new(Span::millis(50), Span::secs(1));
 
 /// An input to the tracker.
 #[derive(Debug)]
@@ -61,7 +61,7 @@ pub enum Action {
 struct Kick {
     /// Time of the next attempt; `None` while one is in flight.
     next: Option<Mono>,
-    wait: Span,
+    backoff: Exponential,
     /// Since when the linkd has been neither listed nor reachable.
     missing: Option<Mono>,
     /// Reported as done because the linkd's lease expired or it was superseded. Retained, because the linkd
@@ -132,7 +132,7 @@ impl Kicks {
             self.kicks.remove(&over);
         }
         let superseded = self.listed.get(&link.linkd).is_some_and(|epoch| *epoch > link.epoch);
-        let kick = Kick { next: None, wait: BACKOFF_FIRST, missing: None, over: superseded, superseded };
+        let kick = Kick { next: None, backoff: BACKOFF, missing: None, over: superseded, superseded };
         self.kicks.insert(link.clone(), kick);
         actions.extend(superseded.then(|| Action::Done(link.clone())));
         actions.push(Action::Ask(link));
@@ -147,8 +147,7 @@ impl Kicks {
     fn failed(&mut self, now: Mono, link: &LinkRef, reached: bool) {
         let listed = self.listed.contains_key(&link.linkd);
         let Some(kick) = self.kicks.get_mut(link) else { return };
-        kick.next = Some(now + kick.wait);
-        kick.wait = kick.wait.times(2).min(BACKOFF_MAX);
+        kick.next = Some(now + kick.backoff.next_delay());
         let there = reached || (listed && !kick.superseded);
         kick.missing = if there { None } else { kick.missing.or(Some(now)) };
     }
@@ -186,7 +185,6 @@ impl Kicks {
             let newer = self.listed.get(&link.linkd).is_some_and(|epoch| *epoch > link.epoch);
             assert!(!newer || kick.superseded, "{link} is not marked superseded although its linkd is");
             assert!(!kick.superseded || kick.over, "{link} waits for a superseded linkd");
-            assert!(kick.wait <= BACKOFF_MAX, "{link} waits too long");
         }
     }
 }

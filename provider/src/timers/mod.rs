@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
+use base::backoff::Exponential;
 use node::trace::{Scope, Span};
 use parking_lot::Mutex;
 use tables::Durability;
@@ -102,7 +103,7 @@ fn now_millis(common: &Common) -> u64 {
 
 /// Returns the delay before the retry of a timer that has failed this often.
 fn backoff(failures: u32) -> Duration {
-    Duration::from_millis(500 << failures.min(7)).min(Duration::from_secs(60))
+    Exponential::new(base::Span::millis(500), base::Span::secs(60)).delay(failures).into()
 }
 
 /// Runs a timer's transaction. It is durable before its pushes leave, so that a crash cannot repeat them. `body`

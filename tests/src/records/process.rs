@@ -1,6 +1,7 @@
 //! Event handling inside a provider process. Mirrors the I/O shell of `tables` and its global cache session
 //! task.
 
+use base::backoff::Exponential;
 use base::lease::Terms;
 use base::{Fence, Mono, Span};
 use tables::arbiter::session::{self, Welcome};
@@ -19,8 +20,7 @@ use super::world::World;
 /// Group commit delay, unless a transaction is waiting for the flush.
 const FLUSH: Span = Span::millis(20);
 const BEAT: Span = Span::millis(50);
-const WRITE_AGAIN: Span = Span::millis(10);
-const WRITE_AGAIN_MAX: Span = Span::secs(1);
+const WRITE_AGAIN: Exponential = Exponential::new(Span::millis(10), Span::secs(1));
 const STALE: Span = Span::millis(5);
 
 impl World {
@@ -332,7 +332,7 @@ impl World {
         let Some(sealed) = process.cache.take() else { return };
         let (pid, batch, commits) = (process.pid, sealed.batch(0), sealed.commits);
         self.watch.ledger.taken(pid, batch.first.0, commits);
-        process.writing = Some(Writing { sealed, batch: batch.clone(), wait: WRITE_AGAIN });
+        process.writing = Some(Writing { sealed, batch: batch.clone(), backoff: WRITE_AGAIN });
         let takes = self.storage.takes(self.now, &mut self.rng);
         self.after(takes, Item::Apply { pid, batch });
     }
@@ -342,8 +342,7 @@ impl World {
         match result {
             Ok(_) => process.cache.applied(writing.sealed.cut),
             Err(BackendError::Busy { .. } | BackendError::Storage(_)) => {
-                let wait = writing.wait;
-                writing.wait = Span(wait.0 * 2).min(WRITE_AGAIN_MAX);
+                let wait = writing.backoff.next_delay();
                 process.writing = Some(writing);
                 return self.later(process.pid, wait, Event::WriteAgain);
             }

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use base::{Mono, Span};
+use base::Mono;
+use base::backoff::Exponential;
 use tables::arbiter::routing::Routing;
 use tables::arbiter::session::Session;
 use tables::backend::Batch;
@@ -49,7 +50,7 @@ impl Clock {
 pub struct Writing {
     pub sealed: SealedBatch,
     pub batch: Batch,
-    pub wait: Span,
+    pub backoff: Exponential,
 }
 
 /// The state that is lost when the process ends.

@@ -1,6 +1,7 @@
 //! A node's session with the service manager: `node::directory::session` without sockets, using the same
 //! `View`. It joins, sends heartbeats, replays its registrations and subscriptions, and always reconnects.
 
+use base::backoff::Exponential;
 use base::{Epoch, Mono, NodeId, Retry, Span};
 use node::directory::view::{self, View};
 use node::directory::{Instance, PROTO, Service};
@@ -20,7 +21,7 @@ const SERVICE_MANAGER: usize = 0;
 const ADMISSION: Span = Span::secs(5);
 /// A session that lasts this long resets the backoff.
 const HELD: Span = Span::secs(1);
-const WAIT_MS_MAX: u64 = 2_000;
+const BACKOFF: Exponential = Exponential::new(Span::millis(100), Span::secs(2));
 
 /// A notification for the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,7 +46,7 @@ pub struct Member {
     seq: u64,
     pub name: &'static str,
     stage: Stage,
-    wait_ms: u64,
+    backoff: Exponential,
     pub wants: Wants,
 }
 
@@ -82,7 +83,7 @@ impl Member {
             seq: 0,
             name,
             stage: Stage::Waiting { until: Mono::ZERO },
-            wait_ms: 100,
+            backoff: BACKOFF,
             wants: Wants::new(me, role == "provider"),
         }
     }
@@ -172,10 +173,10 @@ impl Member {
             env.close(self.me, conn);
         }
         if matches!(self.stage, Stage::Admitted { since, .. } if env.now.since(since) >= HELD) {
-            self.wait_ms = 100;
+            self.backoff.reset();
         }
-        let wait = env.rng.millis(self.wait_ms / 2, self.wait_ms);
-        self.wait_ms = (self.wait_ms * 2).min(WAIT_MS_MAX);
+        let wait_ms = self.backoff.next_delay().as_millis();
+        let wait = env.rng.millis(wait_ms / 2, wait_ms);
         self.stage = Stage::Waiting { until: env.now + wait };
     }
 

@@ -7,6 +7,7 @@ mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base::backoff::Exponential;
 use base::{Mono, NodeId, ServerId, Span};
 use linkstead::LinkRef;
 use linkstead::kicks::{self, Kicks};
@@ -26,8 +27,8 @@ use super::talk::{Ask, Packet, Syn};
 pub use link::{Info, Link, Stage};
 pub use work::Job;
 
-/// Minimum and maximum reconnect backoff.
-const WAIT_MS: (u64, u64) = (100, 2_000);
+/// The reconnect backoff.
+const BACKOFF: Exponential = Exponential::new(Span::millis(100), Span::secs(2));
 
 #[derive(Debug)]
 pub struct ProviderNode {
@@ -52,7 +53,7 @@ struct Dialler {
     slot: usize,
     conn: Option<ConnId>,
     next: Mono,
-    wait_ms: u64,
+    failures: u32,
     forgotten: bool,
 }
 
@@ -184,8 +185,8 @@ impl ProviderNode {
             match action {
                 linkds::Action::Dial { key, address } => {
                     let slot = address.parse().unwrap_or(usize::MAX);
-                    let (conn, next, wait_ms) = (None, env.now, WAIT_MS.0);
-                    self.diallers.insert(key, Dialler { slot, conn, next, wait_ms, forgotten: false });
+                    let dialler = Dialler { slot, conn: None, next: env.now, failures: 0, forgotten: false };
+                    self.diallers.insert(key, dialler);
                 }
                 linkds::Action::Forget { key } => {
                     if let Some(dialler) = self.diallers.get_mut(&key) {
@@ -231,8 +232,9 @@ impl ProviderNode {
     fn lost(&mut self, env: &mut Env, conn: ConnId, held: bool) {
         for dialler in self.diallers.values_mut().filter(|dialler| dialler.conn == Some(conn)) {
             dialler.conn = None;
-            dialler.wait_ms = if held { WAIT_MS.0 } else { (dialler.wait_ms * 2).min(WAIT_MS.1) };
-            let wait: Span = env.rng.millis(dialler.wait_ms / 2, dialler.wait_ms);
+            dialler.failures = if held { 0 } else { dialler.failures + 1 };
+            let wait_ms = BACKOFF.delay(dialler.failures).as_millis();
+            let wait: Span = env.rng.millis(wait_ms / 2, wait_ms);
             dialler.next = env.now + wait;
         }
     }
