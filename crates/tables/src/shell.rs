@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use base::backoff::Exponential;
 use base::{Mono, NodeId, Span};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
@@ -20,8 +21,7 @@ use crate::schema::Registered;
 use crate::schema::registry::{Waiting, register};
 
 /// Retry backoff for failed writes, fence raises and registrations.
-pub(crate) const BACKOFF_FIRST: Duration = Duration::from_millis(10);
-pub(crate) const BACKOFF_MAX: Duration = Duration::from_secs(1);
+pub(crate) const BACKOFF: Exponential = Exponential::new(Span::millis(10), Span::secs(1));
 /// Retry delay after a stale read.
 const STALE: Duration = Duration::from_millis(5);
 /// Interval of the periodic recheck and eviction.
@@ -273,7 +273,7 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
                         *registered = now;
                     }
                 };
-                register(&*backend, waiting, BACKOFF_FIRST, BACKOFF_MAX, on_registered).await;
+                register(&*backend, waiting, BACKOFF, on_registered).await;
             }));
         }
     }
@@ -285,11 +285,10 @@ fn panicked<T>() -> Result<T, BackendError> {
 
 /// Raises a fence, retrying until it succeeds. Loads are blocked until then.
 async fn raise(backend: &dyn Backend, evicted: Evicted) {
-    let mut wait = BACKOFF_FIRST;
+    let mut backoff = BACKOFF;
     while let Err(error) = backend.raise_fence(evicted.node.clone(), evicted.below).await {
         tracing::warn!(%error, "failed to raise a fence in the storage; retrying, and loads are blocked until then");
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(BACKOFF_MAX);
+        tokio::time::sleep(backoff.next_delay().into()).await;
     }
 }
 
@@ -342,7 +341,7 @@ async fn flush(
 /// Writes a batch, retrying until it is durable or permanently rejected.
 async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: SealedBatch) {
     let batch = sealed.batch(node::clock::unix_micros() / 1_000);
-    let mut wait = BACKOFF_FIRST;
+    let mut backoff = BACKOFF;
     loop {
         let error = match backend.apply(batch.clone()).await {
             Ok(_) => {
@@ -365,7 +364,6 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: Se
                 return cache.refused(&sealed, &error);
             }
         }
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(BACKOFF_MAX);
+        tokio::time::sleep(backoff.next_delay().into()).await;
     }
 }

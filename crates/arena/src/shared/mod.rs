@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::NodeId;
+use base::backoff::Exponential;
+use base::{NodeId, Span};
 use node::trace::Scope;
 use parking_lot::Mutex;
 use tables::{Db, GameClock, Tx};
@@ -37,9 +38,8 @@ use membership::Membership;
 /// Matches tick at this many instants per period. Those of one slot share a commit, and the slots spread the load of
 /// the storage and the gateways.
 const TICK_SLOTS: u32 = 4;
-/// Bounds of the backoff between attempts of an operation that must succeed.
-const RETRY_FIRST: Duration = Duration::from_millis(20);
-const RETRY_MAX: Duration = Duration::from_secs(2);
+/// The backoff between attempts of an operation that must succeed.
+const BACKOFF: Exponential = Exponential::new(Span::millis(20), Span::secs(2));
 /// Failed attempts between two log lines.
 const ATTEMPTS_PER_WARNING: u32 = 32;
 
@@ -210,7 +210,8 @@ impl Shared {
     where
         F: Future<Output = Result<T, E>>,
     {
-        let (mut delay, mut failures) = (RETRY_FIRST, 0u32);
+        let mut backoff = BACKOFF;
+        let mut failures = 0u32;
         loop {
             match attempt().await {
                 Ok(done) => return done,
@@ -220,8 +221,7 @@ impl Shared {
                 Err(_) => {}
             }
             failures = failures.wrapping_add(1);
-            tokio::time::sleep(delay).await;
-            delay = RETRY_MAX.min(delay * 2);
+            tokio::time::sleep(backoff.next_delay().into()).await;
         }
     }
 

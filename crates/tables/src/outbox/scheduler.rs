@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use base::backoff::Exponential;
 use base::{Mono, NodeId, Span};
 
 /// Maximum number of entries queued in memory.
@@ -18,8 +19,7 @@ const WATCHED_MAX: usize = 16_384;
 /// Number of scans that must find another sender's entry before it is taken over.
 const LOOKS: u32 = 3;
 /// Retry backoff after a failure.
-const BACKOFF_FIRST: Span = Span::millis(100);
-const BACKOFF_MAX: Span = Span::secs(30);
+const BACKOFF: Exponential = Exponential::new(Span::millis(100), Span::secs(30));
 
 /// An entry's sender and number.
 pub type Name = (NodeId, u64);
@@ -156,7 +156,7 @@ impl Scheduler {
             // The next full scan finds it again.
             return;
         }
-        let wait = BACKOFF_FIRST.times(1 << tries.min(16)).min(BACKOFF_MAX);
+        let wait = BACKOFF.delay(tries);
         self.failing.insert(name, Failing { tries: tries + 1, at: now + wait });
     }
 

@@ -3,8 +3,8 @@
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::time::Duration;
 
+use base::backoff::Exponential;
 use futures_util::FutureExt;
 use storage::{Backend, BackendError, StoreError, UNFINISHED};
 
@@ -45,16 +45,15 @@ enum Outcome {
     Unreadable(String),
 }
 
-/// Registers these together, retrying until each is accepted or rejected. `first` and `most` bound the
-/// backoff after storage errors. `on_registered` receives the schema summary before any waiter resumes.
+/// Registers these together, retrying until each is accepted or rejected. `backoff` applies
+/// after storage errors. `on_registered` receives the schema summary before any waiter resumes.
 pub(crate) async fn register(
     backend: &dyn Backend,
     mut waiting: Vec<Waiting>,
-    first: Duration,
-    most: Duration,
+    mut backoff: Exponential,
     on_registered: impl Fn(Registered),
 ) {
-    let (mut wait, mut warned) = (first, false);
+    let mut warned = false;
     while !waiting.is_empty() {
         let (mut shapes, mut groupings) = (Vec::new(), Vec::new());
         for one in &waiting {
@@ -83,8 +82,7 @@ pub(crate) async fn register(
                     tracing::warn!(%error, "failed to register tables in the storage; retrying, and their records are \
                          unavailable until then");
                 }
-                tokio::time::sleep(wait).await;
-                wait = (wait * 2).min(most);
+                tokio::time::sleep(backoff.next_delay().into()).await;
             }
         }
     }

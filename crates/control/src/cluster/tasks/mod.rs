@@ -7,6 +7,7 @@ mod storage;
 use std::time::Duration;
 
 use agent::protocol::{Caller, Cause, Event, Failure, Kind, Request, Scope, TaskAck, TaskReport};
+use base::backoff::Exponential;
 use control_store::{Error, Update, Write};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -224,7 +225,8 @@ impl Cluster {
         for (row, unchanged) in staleness.scan::<Marker>(&self.0.store, ACTIVE).await? {
             let Marker { scope, id, retry, waiting, lease_ms } = row.value;
             let lease = Duration::from_millis(lease_ms);
-            let backoff = (lease / 20 * (1 << retry.saturating_sub(1).min(10))).min(lease * 3);
+            let delays = Exponential::new((lease / 20).into(), (lease * 3).into());
+            let backoff = Duration::from(delays.delay(retry.saturating_sub(1)));
             if unchanged < if waiting { backoff } else { lease } {
                 continue;
             }
