@@ -1,6 +1,5 @@
 //! Serves a page that connects to the cluster's gateways. Loopback only, like those gateways.
 
-use std::future::IntoFuture;
 use std::net::SocketAddr;
 use std::str::FromStr;
 use std::time::Duration;
@@ -21,8 +20,6 @@ use crate::Error;
 const CONNECTIONS_MAX: usize = 64;
 /// Idle timeout, since browsers keep unused connections open.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long open connections may delay shutdown.
-const SHUTDOWN_GRACE: Duration = Duration::from_millis(200);
 
 /// Where the page is served: `--web ADDR`, `--web off`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,23 +114,7 @@ impl PageListener {
         let stop = CancellationToken::new();
         let page = Page { addr: self.addr, _stops: stop.clone().drop_guard() };
         let listener = Bounded::new(self.listener, CONNECTIONS_MAX, IDLE_TIMEOUT);
-        tokio::spawn(async move {
-            let serving =
-                axum::serve(listener, router).with_graceful_shutdown(stop.clone().cancelled_owned());
-            let last = async {
-                stop.cancelled().await;
-                tokio::time::sleep(SHUTDOWN_GRACE).await;
-            };
-            tokio::select! {
-                biased;
-                served = serving.into_future() => {
-                    if let Err(error) = served {
-                        tracing::warn!(%error, "the web server failed; the page is no longer served");
-                    }
-                }
-                () = last => {}
-            }
-        });
+        tokio::spawn(listener.serve_http(router, stop));
         Ok(page)
     }
 }

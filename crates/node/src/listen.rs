@@ -2,8 +2,8 @@
 //! failed accept. TLS handshakes run in their own tasks, so a slow client delays no other.
 
 mod flood_guard;
+mod http;
 mod open_stream;
-mod ops_listener;
 mod spares;
 
 use std::io;
@@ -29,8 +29,8 @@ use tokio_stream::Stream;
 use tonic::transport::server::Connected;
 
 use flood_guard::FloodGuard;
+pub(crate) use http::HttpListener;
 pub(crate) use open_stream::OpenStream;
-pub(crate) use ops_listener::OpsListener;
 
 /// Delay after a failed accept, for example when file descriptors run out.
 const RETRY: Duration = Duration::from_millis(50);
@@ -82,7 +82,7 @@ fn is_out_of_files(error: &io::Error) -> bool {
 
 /// The resources of one connection, released after its socket is closed.
 #[derive(Debug)]
-struct Slot {
+pub struct Slot {
     _refill: Option<spares::Refill>,
     _permit: Option<OwnedSemaphorePermit>,
 }
@@ -147,6 +147,13 @@ impl<N: NetIo> Bounded<N> {
         }
     }
 
+    /// Returns the next connection without the idle timeout, for a server with timeouts of its own. The
+    /// connection counts against the limit until its slot is dropped.
+    pub async fn accept_raw(&self) -> (N::Stream, SocketAddr, Slot) {
+        let raw = self.next().await;
+        (raw.stream, raw.addr, raw.place)
+    }
+
     /// Returns the next connection, retrying failed accepts.
     async fn next(&self) -> Raw<N::Stream> {
         // The semaphore is never closed; without a permit the connection would only be uncounted.
@@ -179,13 +186,8 @@ impl<N: NetIo> Bounded<N> {
 
     /// Returns the connections for tonic, each authenticated by `security`. The listener closes when the
     /// stream is dropped.
-    pub fn incoming(mut self, security: Security) -> Incoming<N> {
-        if !self.is_ops {
-            self.port = "directory";
-        }
-        let (listener, handshakes) = (Arc::new(self), JoinSet::new());
-        let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
-        Incoming { next: next(listener.clone()), listener, security, limit, handshakes }
+    pub fn incoming(self, security: Security) -> Incoming<N> {
+        Incoming::new(Self { port: "directory", ..self }, security)
     }
 }
 
@@ -236,6 +238,12 @@ fn refused(port: &'static str, cause: &'static str) {
 }
 
 impl<N: NetIo> Incoming<N> {
+    fn new(listener: Bounded<N>, security: Security) -> Self {
+        let listener = Arc::new(listener);
+        let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
+        Self { next: next(listener.clone()), listener, security, limit, handshakes: JoinSet::new() }
+    }
+
     /// Starts a handshake, unless too many are pending.
     fn handshake(&mut self, raw: Raw<N::Stream>) {
         match self.limit.enter(raw.addr.ip()) {

@@ -1,4 +1,5 @@
-//! Accepts connections and drives hyper on them. `axum::serve` has no limits or timeouts, so it is not used.
+//! Drives hyper on the connections of the HTTP port. `axum::serve` has no limits or timeouts for headers and
+//! writes, so it is not used.
 
 use std::convert::Infallible;
 use std::io;
@@ -10,16 +11,15 @@ use std::time::Duration;
 
 use hyper::server::conn::http1;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use node::listen::Bounded;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::time::{Sleep, sleep, timeout};
 
 use super::{App, dispatch};
 
 /// Size of a request line with its headers. hyper allows 100 headers.
 const HEAD_BYTES_MAX: usize = 96 * 1024;
-const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// After the port has closed, the time in which a request that is already on its way is still served.
 const LAST_REQUEST: Duration = Duration::from_millis(200);
 /// How long input is discarded before a close. Unread input would reset the connection and lose the response.
@@ -29,33 +29,21 @@ const HEADER_TIMEOUT: &[u8] =
 
 /// Serves the port until the instance closes it.
 pub(crate) async fn accept(app: Arc<App>, listener: TcpListener) {
-    let slots = Arc::new(Semaphore::new(app.config.connections_max));
+    let listener = Bounded::new(listener, app.config.connections_max, Duration::MAX);
     loop {
-        let next = async { (slots.clone().acquire_owned().await, listener.accept().await) };
         // A connection that is already in the kernel's queue comes before the close.
-        let (slot, accepted) = tokio::select! {
+        let (stream, peer, slot) = tokio::select! {
             biased;
-            next = next => next,
+            accepted = listener.accept_raw() => accepted,
             () = app.closing.cancelled() => return,
         };
-        match accepted {
-            Ok((stream, peer)) => {
-                let serving =
-                    app.aborted.clone().run_until_cancelled_owned(serve(app.clone(), stream, peer.ip()));
-                let serving = Box::pin(serving);
-                app.tasks.spawn(async move { (serving.await, drop(slot)) });
-            }
-            Err(error) => {
-                node::listen::accept_failed("http", &error);
-                sleep(ACCEPT_RETRY).await;
-            }
-        }
+        let serving = app.aborted.clone().run_until_cancelled_owned(serve(app.clone(), stream, peer.ip()));
+        let serving = Box::pin(serving);
+        app.tasks.spawn(async move { (serving.await, drop(slot)) });
     }
 }
 
 async fn serve(app: Arc<App>, mut stream: TcpStream, peer: IpAddr) {
-    // A failure costs only latency.
-    let _ = stream.set_nodelay(true);
     let service = hyper::service::service_fn(|request| {
         let responding = app.requests.track_future(dispatch::respond(app.clone(), peer, request));
         Box::pin(async { Ok::<_, Infallible>(responding.await) })

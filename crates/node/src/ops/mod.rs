@@ -15,7 +15,6 @@ mod health;
 mod readiness;
 mod role_slot;
 
-use std::future::IntoFuture;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -30,7 +29,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admin::{self, Operate};
 use crate::lifecycle;
-use crate::listen::{Caller, OpsListener};
+use crate::listen::HttpListener;
 use crate::shutdown::Shutdown;
 use crate::telemetry::{BUILD, Metrics};
 pub use health::{NodeHealth, health};
@@ -41,8 +40,6 @@ pub use role_slot::RoleSlot;
 const CONNECTIONS_MAX: usize = 256;
 /// Idle timeout, so that probes always find a free connection slot.
 pub(crate) const SILENCE_MAX: std::time::Duration = std::time::Duration::from_secs(10);
-/// How long open connections may delay the shutdown.
-const GOODBYE: std::time::Duration = std::time::Duration::from_millis(200);
 
 /// The state that the ops port shows in addition to [`Operate`].
 #[derive(Debug, Clone)]
@@ -95,13 +92,15 @@ pub async fn serve_secured<O: Operate>(
         .with_state(Arc::new(Page { ops, role }))
         .route_service("/linkstead.admin.Admin/{*call}", admin)
         .merge(probes);
-    run(OpsListener::new("ops", listener, security, CONNECTIONS_MAX, SILENCE_MAX), router, cancel).await
+    HttpListener::ops("ops", listener, security, CONNECTIONS_MAX, SILENCE_MAX).run(router, cancel).await;
+    Ok(())
 }
 
 /// Serves the read-only probe port until `cancel`. It omits the warnings, which name files and settings.
 pub async fn serve_probes(listener: TcpListener, ops: Ops, cancel: CancellationToken) -> std::io::Result<()> {
-    let listener = OpsListener::new("probes", listener, Security::Insecure, CONNECTIONS_MAX, SILENCE_MAX);
-    run(listener, probes(ops, false), cancel).await
+    let listener = HttpListener::ops("probes", listener, Security::Insecure, CONNECTIONS_MAX, SILENCE_MAX);
+    listener.run(probes(ops, false), cancel).await;
+    Ok(())
 }
 
 fn probes(ops: Ops, shows_warnings: bool) -> Router {
@@ -111,23 +110,6 @@ fn probes(ops: Ops, shows_warnings: bool) -> Router {
         .route("/metrics", get(metrics))
         .route_service("/grpc.health.v1.Health/{*call}", health(ops.clone()))
         .with_state(ops)
-}
-
-async fn run(listener: OpsListener, router: Router, cancel: CancellationToken) -> std::io::Result<()> {
-    let service = router.into_make_service_with_connect_info::<Caller>();
-    let serving = axum::serve(listener, service).with_graceful_shutdown(cancel.clone().cancelled_owned());
-    let serving = serving.into_future();
-    tokio::select! {
-        biased;
-        served = serving => served,
-        () = after(cancel) => Ok(()),
-    }
-}
-
-/// Connections that stay open don't hold the process up.
-async fn after(cancel: CancellationToken) {
-    cancel.cancelled().await;
-    tokio::time::sleep(GOODBYE).await;
 }
 
 /// Why the node is not ready; empty when it is.

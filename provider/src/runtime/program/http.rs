@@ -92,12 +92,7 @@ pub(crate) fn serve(running: &Running, config: &HttpConfig) -> Result<Option<Soc
         .layer(DefaultBodyLimit::max(usize::try_from(config.body_max.0).unwrap_or(usize::MAX)))
         .layer(middleware::from_fn_with_state(guard, guarded));
     let listener = Bounded::new(listener, config.connections_max, timeout.saturating_add(IDLE_MARGIN));
-    let serving = axum::serve(listener, routes).with_graceful_shutdown(shutdown.closed().cancelled_owned());
-    tokio::spawn(async move {
-        if let Err(error) = serving.await {
-            tracing::error!(%error, "the server of the game's HTTP routes failed; restart the provider");
-        }
-    });
+    tokio::spawn(listener.serve_http(routes, shutdown.closed()));
     Ok(Some(addr))
 }
 

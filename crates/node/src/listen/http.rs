@@ -1,9 +1,11 @@
-//! The listener of the ops and probe ports. It accepts even when the process is out of file descriptors.
+//! The server of axum routers: the ops and probe ports, a game's routes and the development pages.
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::time::Duration;
 
+use axum::Router;
 use axum::extract::connect_info::Connected;
 use axum::serve::IncomingStream;
 use net::Security;
@@ -11,21 +13,35 @@ use net::admission::HandshakeLimit;
 use net::hello::Proof;
 use tokio::net::TcpListener;
 use tokio_stream::StreamExt;
+use tokio_util::sync::CancellationToken;
 
 use super::{Bounded, Caller, Held, Incoming, refused, spares};
 
 /// Maximum pending handshakes, in total and per address; a fraction of the port's connections.
 const HANDSHAKES_MAX: usize = 64;
 const HANDSHAKES_PER_ADDRESS_MAX: usize = 32;
+/// How long open connections may delay the end of a server.
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(200);
+
+/// A running server. It is boxed, so that only this crate compiles hyper's connection code.
+type Serving = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+impl Bounded {
+    /// Serves `router` in plaintext until `stop`. Requests in flight then finish in their own tasks.
+    pub fn serve_http(self, router: Router, stop: CancellationToken) -> Serving {
+        HttpListener { incoming: Incoming::new(self, Security::Insecure), cluster: None }.run(router, stop)
+    }
+}
 
 /// Serves loopback in plaintext. With [`Security::Tls`], other peers need a certificate of this cluster.
-pub(crate) struct OpsListener {
+pub(crate) struct HttpListener {
     incoming: Incoming,
     cluster: Option<String>,
 }
 
-impl OpsListener {
-    pub fn new(
+impl HttpListener {
+    /// Creates the listener of an ops or probe port, which accepts even when file descriptors run out.
+    pub fn ops(
         port: &'static str,
         listener: TcpListener,
         security: Security,
@@ -39,11 +55,28 @@ impl OpsListener {
         };
         let bounded = Bounded { port, is_ops: true, ..Bounded::new(listener, connections_max, silence_max) };
         let limit = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_PER_ADDRESS_MAX);
-        Self { incoming: Incoming { limit, ..bounded.incoming(security) }, cluster }
+        Self { incoming: Incoming { limit, ..Incoming::new(bounded, security) }, cluster }
+    }
+
+    pub fn run(self, router: Router, stop: CancellationToken) -> Serving {
+        let service = router.into_make_service_with_connect_info::<Caller>();
+        let serving = axum::serve(self, service).with_graceful_shutdown(stop.clone().cancelled_owned());
+        let grace = async move {
+            stop.cancelled().await;
+            tokio::time::sleep(SHUTDOWN_GRACE).await;
+        };
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                // It never fails, because the listener retries failed accepts.
+                _ = serving => {}
+                () = grace => {}
+            }
+        })
     }
 }
 
-impl axum::serve::Listener for OpsListener {
+impl axum::serve::Listener for HttpListener {
     type Io = Held;
     type Addr = SocketAddr;
 
@@ -67,8 +100,8 @@ impl axum::serve::Listener for OpsListener {
     }
 }
 
-impl Connected<IncomingStream<'_, OpsListener>> for Caller {
-    fn connect_info(stream: IncomingStream<'_, OpsListener>) -> Self {
+impl Connected<IncomingStream<'_, HttpListener>> for Caller {
+    fn connect_info(stream: IncomingStream<'_, HttpListener>) -> Self {
         stream.io().caller.clone()
     }
 }
