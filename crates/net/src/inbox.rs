@@ -125,7 +125,7 @@ mod tests {
     use tokio::io::AsyncWriteExt;
 
     /// Cuts words that end with a point.
-    fn cut(bytes: &[u8], words: &mut Vec<String>) -> (usize, Result<(), ()>) {
+    fn split_words(bytes: &[u8], words: &mut Vec<String>) -> (usize, Result<(), ()>) {
         let mut used = 0;
         while let Some(end) = bytes[used..].iter().position(|&b| b == b'.') {
             words.push(String::from_utf8_lossy(&bytes[used..used + end]).into_owned());
@@ -144,9 +144,12 @@ mod tests {
             let text = expected.iter().map(|word| format!("{word}.")).collect::<String>();
             let sender = tokio::spawn(async move { a.write_all(text.as_bytes()).await.unwrap() });
             let (mut inbox, mut scratch, mut words) = (Inbox::default(), vec![0; 64], Vec::new());
-            while inbox.receive(&mut b, &mut scratch, |bytes| cut(bytes, &mut words)).await.unwrap().is_some()
-            {
-            }
+            while inbox
+                .receive(&mut b, &mut scratch, |bytes| split_words(bytes, &mut words))
+                .await
+                .unwrap()
+                .is_some()
+            {}
             sender.await.unwrap();
             assert_eq!(words, expected, "in pieces of {split}");
             assert!(!inbox.is_partial());
@@ -159,15 +162,25 @@ mod tests {
         let (mut a, mut b) = tokio::io::duplex(64);
         let (mut inbox, mut scratch, mut words) = (Inbox::default(), vec![0; 64], Vec::new());
         a.write_all(b"on").await.unwrap();
-        inbox.receive(&mut b, &mut scratch, |bytes| cut(bytes, &mut words)).await.unwrap().unwrap().unwrap();
+        inbox
+            .receive(&mut b, &mut scratch, |bytes| split_words(bytes, &mut words))
+            .await
+            .unwrap()
+            .unwrap()
+            .unwrap();
         {
-            let waiting = inbox.receive(&mut b, &mut scratch, |bytes| cut(bytes, &mut words));
+            let waiting = inbox.receive(&mut b, &mut scratch, |bytes| split_words(bytes, &mut words));
             tokio::pin!(waiting);
             assert!(std::future::poll_fn(|cx| Poll::Ready(waiting.as_mut().poll(cx).is_pending())).await);
         }
         scratch.fill(b'?');
         a.write_all(b"e.").await.unwrap();
-        inbox.receive(&mut b, &mut scratch, |bytes| cut(bytes, &mut words)).await.unwrap().unwrap().unwrap();
+        inbox
+            .receive(&mut b, &mut scratch, |bytes| split_words(bytes, &mut words))
+            .await
+            .unwrap()
+            .unwrap()
+            .unwrap();
         assert_eq!(words, ["one"]);
     }
 }

@@ -90,7 +90,7 @@ async fn nodes_of_one_ca_authenticate_each_other() {
     assert_eq!((game.cluster.as_str(), game.role, game.node.as_str()), ("dev", Role::Provider, "game-1"));
 }
 
-/// Holds: BI-051, D91.
+/// Holds: BI-051.
 #[tokio::test]
 async fn invalid_certificates_fail_with_their_cause() {
     let (authority, stranger) = (Authority::new(), Authority::new());
@@ -112,7 +112,7 @@ async fn invalid_certificates_fail_with_their_cause() {
     assert_eq!(cause(meet(&linkd, &elsewhere).await.0), Cause::UnknownAuthority);
 }
 
-/// Holds: D91, BI-050.
+/// Holds: BI-050.
 #[tokio::test]
 async fn client_without_a_certificate_is_rejected() {
     let authority = Authority::new();
@@ -193,7 +193,7 @@ async fn a_hello_in_single_bytes_meets_the_deadline() {
     dripping.abort();
 }
 
-/// Holds: D93, X-15.
+/// Holds: X-15.
 #[tokio::test]
 async fn reload_affects_new_handshakes_only() {
     let (old, new) = (Authority::new(), Authority::new());
@@ -217,9 +217,9 @@ async fn reload_affects_new_handshakes_only() {
     dial(&new).await.unwrap();
     near.write_all(b"still here").await.unwrap();
     near.flush().await.unwrap();
-    let mut heard = [0; 10];
-    far.read_exact(&mut heard).await.unwrap();
-    assert_eq!(&heard, b"still here");
+    let mut received = [0; 10];
+    far.read_exact(&mut received).await.unwrap();
+    assert_eq!(&received, b"still here");
     let node = NodeTls::new(&old.material(LINKD, |_| {})).unwrap();
     let why = node.replace(&old.material(GAME, |_| {})).unwrap_err().to_string();
     assert!(why.contains(GAME) && why.contains(LINKD), "{why}");
@@ -251,14 +251,14 @@ async fn outbox_flushes_the_tls_buffer() {
     let outbox = crate::Outbox::new(near, 1 << 20, 64);
     let drive = tokio::spawn(crate::outbox::drive(outbox.clone()));
     let reading = async {
-        let mut heard = vec![0; 100_000];
-        far.read_exact(&mut heard).await.unwrap();
-        heard
+        let mut received = vec![0; 100_000];
+        far.read_exact(&mut received).await.unwrap();
+        received
     };
     outbox.push(100_000, |buf| buf.extend_from_slice(&[7; 100_000])).unwrap();
     outbox.flush();
-    let heard = tokio::time::timeout(SOON, reading).await.unwrap();
-    assert!(heard.iter().all(|byte| *byte == 7));
+    let received = tokio::time::timeout(SOON, reading).await.unwrap();
+    assert!(received.iter().all(|byte| *byte == 7));
     outbox.close();
     drive.await.unwrap().unwrap();
 }

@@ -44,7 +44,7 @@ async fn bytes_flow_both_ways_with_any_buffer_size() {
         let (server, mut client) = pair(room).await;
         let (outbox, mut read) = serve(server);
         let sent: Vec<u8> = (0..70_000u32).map(|n| n as u8).collect();
-        let told = sent.clone();
+        let copy = sent.clone();
         let echo = tokio::spawn(async move {
             let mut got = vec![0; 140_000];
             read.read_exact(&mut got).await.unwrap();
@@ -52,8 +52,8 @@ async fn bytes_flow_both_ways_with_any_buffer_size() {
             outbox.close();
             read.read_to_end(&mut got).await.unwrap();
         });
-        let (front, back) = told.split_at(60_000);
-        for part in [front, back, b"", &told] {
+        let (front, back) = copy.split_at(60_000);
+        for part in [front, back, b"", &copy] {
             send(&mut client, Message::Binary(Bytes::copy_from_slice(part))).await;
         }
         let mut back = Vec::new();
