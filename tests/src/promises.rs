@@ -1,8 +1,8 @@
 //! The catalogue of requirements (`tests/promises.txt`) and the tests that cover them.
 //!
-//! A test names its requirements in a comment above it or in its body: `/// Holds: Z-05, BI-003, Q13.` Dashed
-//! IDs count anywhere in such comments; short ones (`Q13`, `D59`) only after `Holds:`. A file that checks one
-//! invariant names it in its module comment: `//! Holds: Z-05.`
+//! A test names its requirements in a comment above it or in its body: `/// Holds: Z-05, BI-003.` Dashed IDs
+//! count anywhere in such comments. In Rust, a short one after `Holds:`, such as `Z5`, is reported as unknown.
+//! A file that checks one invariant names it in its module comment: `//! Holds: Z-05.`
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,8 +28,6 @@ pub struct Promise {
 pub struct Book {
     /// In the order of the file.
     pub promises: Vec<Promise>,
-    /// Numbered lists defined elsewhere: prefix letter, length and description.
-    pub ranges: Vec<(String, u32, String)>,
 }
 
 /// A test that names a requirement.
@@ -41,7 +39,7 @@ pub struct Named {
     pub test: String,
 }
 
-/// An ID that is in no list.
+/// An ID that is not in the catalogue.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Unknown {
     pub path: String,
@@ -63,8 +61,7 @@ impl Book {
         Self::parse(&text)
     }
 
-    /// Lines are `ID class kinds — text`, `range LETTER COUNT — text`, empty,
-    /// or `#` comments.
+    /// Lines are `ID class kinds — text`, empty, or `#` comments.
     pub fn parse(text: &str) -> Result<Self> {
         let mut book = Self::default();
         for (index, line) in text.lines().enumerate() {
@@ -75,10 +72,6 @@ impl Book {
             let (head, text) = line.split_once(" — ").with_context(|| format!("{}: no ` — `", location()))?;
             let words: Vec<&str> = head.split_whitespace().collect();
             match words[..] {
-                ["range", letter, count] => {
-                    let count = count.parse().with_context(location)?;
-                    book.ranges.push((letter.to_owned(), count, text.to_owned()));
-                }
                 [id, class, kinds] => {
                     if book.knows(id) {
                         bail!("{}: `{id}` is listed twice", location());
@@ -97,12 +90,7 @@ impl Book {
     }
 
     pub fn knows(&self, id: &str) -> bool {
-        let in_range = |(letter, count, _): &(String, u32, String)| {
-            let number = id.strip_prefix(letter.as_str()).and_then(|rest| rest.parse::<u32>().ok());
-            // `Q07` would be a second spelling of `Q7`.
-            number.is_some_and(|n| (1..=*count).contains(&n) && id == format!("{letter}{n}"))
-        };
-        self.promises.iter().any(|promise| promise.id == id) || self.ranges.iter().any(in_range)
+        self.promises.iter().any(|promise| promise.id == id)
     }
 }
 
@@ -194,7 +182,8 @@ fn collect_ids(path: &str, test: &str, comments: &[(usize, &str)], book: &Book, 
     for (line, comment) in comments {
         for word in comment.split_whitespace() {
             if word == "Holds:" {
-                holding = true;
+                // The JavaScript tests in `tests/lint/exempt.txt` have short IDs, and get functional changes only.
+                holding = path.ends_with(".rs");
                 continue;
             }
             let id = word.trim_matches(|c: char| !c.is_alphanumeric());
@@ -229,7 +218,7 @@ enum Shape {
     Word,
 }
 
-/// `H-09` and `BI-003` are dashed, `Q13` is short; anything else is prose.
+/// `H-09` and `BI-003` are dashed, `Z5` is short; anything else is prose.
 fn shape(word: &str) -> Shape {
     let letters = word.chars().take_while(char::is_ascii_uppercase).count();
     let rest = &word[letters..];
@@ -254,10 +243,7 @@ pub fn as_json(book: &Book, found: &Found) -> Value {
             "id": p.id, "class": p.class, "kinds": p.kinds, "text": p.text, "tests": of(&p.id),
         })
     };
-    let listed = |id: &str| book.promises.iter().any(|promise| promise.id == id);
-    let others: Vec<Value> =
-        tests.keys().filter(|id| !listed(id)).map(|id| json!({ "id": id, "tests": of(id) })).collect();
-    json!({ "promises": book.promises.iter().map(promise).collect::<Vec<_>>(), "others": others })
+    json!({ "promises": book.promises.iter().map(promise).collect::<Vec<_>>() })
 }
 
 /// Formats the covered requirements with their tests, then their number.
@@ -266,8 +252,7 @@ pub fn as_table(book: &Book, found: &Found) -> String {
     let mut out = String::new();
     for (id, named) in &tests {
         let promise = book.promises.iter().find(|promise| promise.id == *id);
-        let range = || book.ranges.iter().find(|(letter, ..)| id.starts_with(letter.as_str()));
-        let text = promise.map(|p| p.text.as_str()).or_else(|| range().map(|(_, _, text)| text.as_str()));
+        let text = promise.map(|promise| promise.text.as_str());
         out.push_str(&format!("{id:<7} {}\n", text.unwrap_or_default()));
         for test in named {
             out.push_str(&format!("        {}:{} {}\n", test.path, test.line, test.test));
@@ -297,7 +282,7 @@ fn by_id(found: &Found) -> BTreeMap<&str, Vec<&Named>> {
 mod tests {
     use super::*;
 
-    const BOOK: &str = "# list\nZ-05 S UP — one\nZ-06 S P — two\nBI-003 B F — three\nrange Q 77 — faults\n";
+    const BOOK: &str = "# list\nZ-05 S UP — one\nZ-06 S P — two\nBI-003 B F — three\n";
 
     fn named(text: &str) -> (Vec<(String, String)>, Vec<String>) {
         let mut found = Found::default();
@@ -312,10 +297,10 @@ mod tests {
 
     #[test]
     fn reads_the_comment_above_and_the_body() {
-        let text = "/// Binds once.\n/// Holds: Z-05, Z-06 and Q13.\n#[test]\nfn a() {\n    // BI-003 too\n    b();\n}\n\
+        let text = "/// Binds once.\n/// Holds: Z-05 and Z-06.\n#[test]\nfn a() {\n    // BI-003 too\n    b();\n}\n\
                     // Z-05\nfn helper() {}\n";
         let (named, unknown) = named(text);
-        assert_eq!(named, [pair("Z-05", "a"), pair("Z-06", "a"), pair("Q13", "a"), pair("BI-003", "a")]);
+        assert_eq!(named, [pair("Z-05", "a"), pair("Z-06", "a"), pair("BI-003", "a")]);
         assert!(unknown.is_empty());
     }
 
@@ -328,21 +313,20 @@ mod tests {
 
     #[test]
     fn reads_javascript_tests() {
-        let text = "// Holds: Z-05.\ndescribe(\"bytes\", () => {\n  // Holds: Q7.\n  it(\"are read\", () => {});\n\
+        let text = "// Holds: Z-05.\ndescribe(\"bytes\", () => {\n  // Holds: BI-003.\n  it(\"are read\", () => {});\n\
                     // Z-06\n  const it = 5;\n";
         let mut found = Found::default();
         scan_text("clients/js/test/a.test.js", text, &Book::parse(BOOK).unwrap(), &mut found);
         let named: Vec<_> = found.named.into_iter().map(|n| (n.id, n.test)).collect();
-        assert_eq!(named, [pair("Z-05", "bytes"), pair("Q7", "are read")]);
+        assert_eq!(named, [pair("Z-05", "bytes"), pair("BI-003", "are read")]);
     }
 
     #[test]
     fn complains_about_ids_that_do_not_exist() {
-        let text =
-            "/// Holds: Z-99, Q78, Q7, Q07, BI-3. Also D4 and P2P in prose, Z-05\n#[test]\nfn a() {}\n";
+        let text = "/// Holds: Z-99, Q7, BI-3. Also D4 and P2P in prose, Z-05\n#[test]\nfn a() {}\n";
         let (named, unknown) = named(text);
-        assert_eq!(unknown, ["Z-99", "Q78", "Q07", "BI-3"]);
-        assert_eq!(named, [pair("Q7", "a"), pair("Z-05", "a")]);
+        assert_eq!(unknown, ["Z-99", "Q7", "BI-3"]);
+        assert_eq!(named, [pair("Z-05", "a")]);
     }
 
     #[test]

@@ -171,7 +171,7 @@ impl State {
                 permit::Action::Load { seq, version_min } => cell.loading = Some((seq, version_min)),
                 permit::Action::Reduced { seq, to } => {
                     if cell.dirty {
-                        self.broken = Some(format!("I7: p{who} gives {key} up and has not written it"));
+                        self.broken = Some(format!("p{who} gives {key} up and has not written it"));
                     }
                     let less = to == Mode::Share;
                     let to = if less { arbiter::Mode::Share } else { arbiter::Mode::Invalid };
@@ -218,7 +218,7 @@ impl State {
         if cell.permit.is_loading(seq) {
             cell.version = stored;
             if stored < least {
-                self.broken = Some(format!("I8: p{who} reads {stored} of {key}, which was at {least}"));
+                self.broken = Some(format!("p{who} reads {stored} of {key}, which was at {least}"));
             }
         }
         self.permit(who, key, permit::Event::Loaded { seq });
@@ -244,7 +244,7 @@ impl State {
             return;
         }
         if self.latest[key] != version && self.latest[key] != self.stored[key] {
-            self.broken = Some(format!("I9: p{who} writes {version} of {key} late"));
+            self.broken = Some(format!("p{who} writes {version} of {key} late"));
         }
         self.stored[key] = version;
         self.latest[key] = self.latest[key].max(version);
@@ -364,7 +364,7 @@ impl Model for World {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("I1, I2: Modify is exclusive", |_, state: &State| {
+            Property::always("Modify is exclusive", |_, state: &State| {
                 (0..state.stored.len()).all(|key| {
                     let held: Vec<Mode> =
                         state.providers.iter().map(|one| one.cells[key].permit.held()).collect();
@@ -372,7 +372,9 @@ impl Model for World {
                     !held.contains(&Mode::Modify) || holders == 1
                 })
             }),
-            Property::always("I7, I8, I9, and no stale reads", |_, state: &State| state.broken.is_none()),
+            Property::always("no lost or late write, no stale read", |_, state: &State| {
+                state.broken.is_none()
+            }),
             Property::sometimes("a change is handed over", |_, state: &State| {
                 state.stored.iter().any(|version| *version >= 3)
             }),
@@ -386,13 +388,11 @@ fn explore(world: World, at_least: usize) {
     assert!(checker.unique_state_count() >= at_least, "only {} states", checker.unique_state_count());
 }
 
-/// Holds: I1, I2, I5, I7, I8, I9.
 #[test]
 fn model_of_two_providers_and_a_crash_is_safe() {
     explore(World { providers: 2, keys: 1, wants: 2, crashes: 1 }, 30_000);
 }
 
-/// Holds: I1, I2, I5, I7, I8.
 #[test]
 fn model_of_three_providers_is_safe() {
     explore(World { providers: 3, keys: 1, wants: 1, crashes: 0 }, 10_000);

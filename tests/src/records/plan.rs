@@ -17,35 +17,35 @@ pub const HEAL: Mono = Mono(30_000_000);
 /// The kinds of fault in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Setting {
-    /// S1: no faults, but high contention.
+    /// No faults, but high contention.
     Transfers,
-    /// S2: the network is slow.
+    /// The network is slow.
     Delays,
-    /// S3: providers pause for longer than their leases.
+    /// Providers pause for longer than their leases.
     Pauses,
-    /// S4: providers crash and start again.
+    /// Providers crash and start again.
     Crashes,
-    /// S5: providers shut down under load.
+    /// Providers shut down under load.
     Stops,
-    /// S6: the global cache crashes and restarts without state.
+    /// The global cache crashes and restarts without state.
     Restarts,
     /// The leader of a replicated global cache crashes, and its successor continues from the committed state.
     Leads,
     /// Like `Leads`, but the new leader has the holders reassert their records.
     Reclaims,
-    /// S9: one direction of a connection drops messages.
+    /// One direction of a connection drops messages.
     OneWay,
-    /// S10: clocks run at different rates, and leases end.
+    /// Clocks run at different rates, and leases end.
     Clocks,
-    /// S11: connections break, and logins are duplicated and delayed.
+    /// Connections break, and logins are duplicated and delayed.
     Doubles,
-    /// S12: sessions end at arbitrary points.
+    /// Sessions end at arbitrary points.
     Kills,
-    /// S13: the storage fails, is slow, and loses its responses.
+    /// The storage fails, is slow, and loses its responses.
     Disk,
-    /// S15: memory is short.
+    /// Memory is short.
     Memory,
-    /// S18: one provider cannot write, so it cannot release its changed records.
+    /// One provider cannot write, so it cannot release its changed records.
     Stuck,
     /// Any of these.
     All,
@@ -57,7 +57,7 @@ pub enum Setting {
     CallsKilled,
     /// Like `Calls`, with all faults.
     CallsAll,
-    /// S21: slots migrate continuously between two global cache shards, during leader changes and all other
+    /// Slots migrate continuously between two global cache shards, during leader changes and all other
     /// faults.
     Moves,
 }

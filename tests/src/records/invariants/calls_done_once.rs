@@ -1,6 +1,6 @@
 //! A call executes at most once despite retries. A successful call was executed, and a cleanly rejected one
 //! was not.
-//! Holds: Z-39, C-32, D105.
+//! Holds: Z-39, C-32.
 
 use super::super::calls::CallEnd;
 use super::{Invariant, Ledger, Seen, Verdict, hold};

@@ -1,6 +1,5 @@
 //! Coins are conserved: the total is the same in the storage after each batch, and in every transaction that
 //! reads all balances.
-//! Holds: I11.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 

@@ -1,6 +1,6 @@
 //! The storage never rejects a write from a session with a valid lease. A rejection is safe, but loses all
 //! unflushed commits.
-//! Holds: Z-62, I5.
+//! Holds: Z-62.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 

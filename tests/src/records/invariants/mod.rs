@@ -7,19 +7,19 @@ mod calls_end;
 mod calls_one_owner;
 mod calls_views;
 mod coins;
+mod every_wait_ends;
+mod fences;
 mod holders_write;
-mod i01_one_modifier;
-mod i02_modify_excludes;
-mod i03_stops_in_time;
-mod i05_numbers_grow;
-mod i06_reloads;
-mod i07_reduced_is_durable;
-mod i08_reads_the_last;
-mod i09_fences;
-mod i10_every_wait_ends;
-mod i11_prefix;
-mod i12_nothing_left;
+mod modify_excludes;
+mod nothing_left;
+mod numbers_grow;
+mod one_modifier;
+mod prefix;
+mod reads_the_last;
+mod reduced_is_durable;
+mod reloads;
 mod serializable;
+mod stops_in_time;
 #[cfg(test)]
 mod tests;
 
@@ -168,17 +168,17 @@ impl Watch {
             keys.all.iter().enumerate().map(|(at, info)| (info.record, at)).collect();
         let sync: Vec<bool> = keys.all.iter().map(|info| info.sync).collect();
         let invariants: Vec<Box<dyn Invariant>> = vec![
-            Box::<i01_one_modifier::OneModifier>::default(),
-            Box::<i02_modify_excludes::ModifyExcludes>::default(),
-            Box::new(i03_stops_in_time::StopsInTime::new(records.clone())),
-            Box::<EachGroup<i05_numbers_grow::NumbersGrow>>::default(),
-            Box::<i06_reloads::Reloads>::default(),
-            Box::new(i07_reduced_is_durable::ReducedIsDurable::new(records)),
-            Box::<i08_reads_the_last::ReadsTheLast>::default(),
-            Box::<i09_fences::Fences>::default(),
-            Box::<EachGroup<i10_every_wait_ends::EveryWaitEnds>>::default(),
-            Box::<i11_prefix::Prefix>::default(),
-            Box::<i12_nothing_left::NothingLeft>::default(),
+            Box::<one_modifier::OneModifier>::default(),
+            Box::<modify_excludes::ModifyExcludes>::default(),
+            Box::new(stops_in_time::StopsInTime::new(records.clone())),
+            Box::<EachGroup<numbers_grow::NumbersGrow>>::default(),
+            Box::<reloads::Reloads>::default(),
+            Box::new(reduced_is_durable::ReducedIsDurable::new(records)),
+            Box::<reads_the_last::ReadsTheLast>::default(),
+            Box::<fences::Fences>::default(),
+            Box::<EachGroup<every_wait_ends::EveryWaitEnds>>::default(),
+            Box::<prefix::Prefix>::default(),
+            Box::<nothing_left::NothingLeft>::default(),
             Box::<serializable::Serializable>::default(),
             Box::new(acked::Acked::new(sync)),
             Box::<holders_write::HoldersWrite>::default(),

@@ -50,7 +50,7 @@ impl History {
 
 #[test]
 fn two_writers_are_rejected() {
-    check("I1:", "both p0 and p1", [EXPIRED, VALID], |history, until| {
+    check("one modifier", "both p0 and p1", [EXPIRED, VALID], |history, until| {
         history.holds(P0, Modify, until);
         history.holds(P1, Modify, VALID);
     });
@@ -58,15 +58,20 @@ fn two_writers_are_rejected() {
 
 #[test]
 fn reader_alongside_a_writer_is_rejected() {
-    check("I2:", "p1 may change record 0 while p0 may read it", [EXPIRED, VALID], |history, until| {
-        history.holds(P0, Share, until);
-        history.holds(P1, Modify, VALID);
-    });
+    check(
+        "Modify is exclusive",
+        "p1 may change record 0 while p0 may read it",
+        [EXPIRED, VALID],
+        |history, until| {
+            history.holds(P0, Share, until);
+            history.holds(P1, Modify, VALID);
+        },
+    );
 }
 
 #[test]
 fn grant_of_a_record_in_use_is_rejected() {
-    check("I3:", "while p1 uses it", [P0, P1], |history, holder| {
+    check("an evicted provider stops in time", "while p1 uses it", [P0, P1], |history, holder| {
         let (conn, session) = (Generation(1), SESSION);
         let login = Event::Login { conn, node: node(0), epoch: Epoch(1), storages: Vec::new() };
         history.step(
@@ -81,7 +86,7 @@ fn grant_of_a_record_in_use_is_rejected() {
 #[test]
 fn reused_grant_number_is_rejected_in_each_shard() {
     for group in [0, 1] {
-        check("I5:", "is granted as", [2, 1], |history, seq| {
+        check("numbers grow", "is granted as", [2, 1], |history, seq| {
             let other = SessionId { slot: 1, number: 2 };
             let actions = vec![history.grant(SESSION, 1), history.grant(other, seq)];
             history.step_in(
@@ -94,7 +99,7 @@ fn reused_grant_number_is_rejected_in_each_shard() {
 
 #[test]
 fn stale_release_that_takes_effect_is_rejected() {
-    check("I5:", "changes its holders", [Seq(2), Seq(1)], |history, seq| {
+    check("numbers grow", "changes its holders", [Seq(2), Seq(1)], |history, seq| {
         let event =
             Event::Reduced { session: SESSION, key: history.key(), seq, to: Mode::Invalid, flushed: 0 };
         let before = vec![(node(0), Mode::Modify, Seq(2))];
@@ -104,7 +109,7 @@ fn stale_release_that_takes_effect_is_rejected() {
 
 #[test]
 fn stale_release_that_causes_a_grant_is_rejected() {
-    check("I5:", "which has no holder", [Seq(1), Seq(0)], |history, seq| {
+    check("numbers grow", "which has no holder", [Seq(1), Seq(0)], |history, seq| {
         let event =
             Event::Reduced { session: SESSION, key: history.key(), seq, to: Mode::Invalid, flushed: 0 };
         history.step(event, vec![history.grant(SESSION, 2)]);
@@ -113,7 +118,7 @@ fn stale_release_that_causes_a_grant_is_rejected() {
 
 #[test]
 fn stale_copy_without_a_reload_is_rejected() {
-    check("I6:", "need not read again", [Seq(1), Seq(0)], |history, have| {
+    check("a stale copy is reloaded", "need not read again", [Seq(1), Seq(0)], |history, have| {
         history.step(history.acquire(Some(have)), vec![history.grant(SESSION, 2)]);
     });
 }
@@ -121,16 +126,21 @@ fn stale_copy_without_a_reload_is_rejected() {
 #[test]
 fn write_below_the_fencing_token_is_rejected() {
     for node in [Some(&node(0)), None] {
-        check("I9:", "p0 writes under", [FENCE, Fence { session: 2, ..FENCE }], |history, below| {
-            history.event(Seen::Raised { node, below });
-            history.write(0, true);
-        });
+        check(
+            "no write under a raised fence",
+            "p0 writes under",
+            [FENCE, Fence { session: 2, ..FENCE }],
+            |history, below| {
+                history.event(Seen::Raised { node, below });
+                history.write(0, true);
+            },
+        );
     }
 }
 
 #[test]
 fn acquire_without_a_response_is_rejected() {
-    check("I10:", "has no answer", [true, false], |history, granted| {
+    check("every wait ends", "has no answer", [true, false], |history, granted| {
         let actions = granted.then(|| history.grant(SESSION, 2)).into_iter().collect();
         history.step(history.acquire(None), actions);
         history.watch.ledger.now = Mono::ZERO + ACQUIRE + Span::millis(201);
@@ -145,7 +155,7 @@ fn state_left_after_shutdown_is_rejected() {
         ("waited_for: 1", Status { waited_for: 1, ..Status::default() }),
         ("sessions: 1", Status { sessions: 1, ..Status::default() }),
     ] {
-        check("I12:", message, [Status::default(), bad], |history, status| {
+        check("nothing is left", message, [Status::default(), bad], |history, status| {
             history.event(Seen::Left { status })
         });
     }

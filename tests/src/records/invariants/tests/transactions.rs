@@ -12,47 +12,71 @@ const WRITTEN: Record = Some((5, 1));
 
 #[test]
 fn commit_without_a_lease_is_rejected() {
-    check("I3:", "commits without a lease", [true, false], |history, leased| {
-        history.commit(Run { leased, ..transaction(1, &[(0, INITIAL)], &[]) });
-    });
+    check(
+        "an evicted provider stops in time",
+        "commits without a lease",
+        [true, false],
+        |history, leased| {
+            history.commit(Run { leased, ..transaction(1, &[(0, INITIAL)], &[]) });
+        },
+    );
 }
 
 #[test]
 fn commit_after_eviction_is_rejected() {
-    check("I3:", "after others may have its records", [false, true], |history, evicted| {
-        history.watch.ledger.evicted(|fence| evicted && fence == FENCE);
-        history.write(0, false);
-    });
+    check(
+        "an evicted provider stops in time",
+        "after others may have its records",
+        [false, true],
+        |history, evicted| {
+            history.watch.ledger.evicted(|fence| evicted && fence == FENCE);
+            history.write(0, false);
+        },
+    );
 }
 
 #[test]
 fn release_before_the_flush_is_rejected() {
-    check("I7:", "with transaction Some(1) not written", [true, false], |history, flushed| {
-        history.write(0, flushed);
-        let word =
-            ToArbiter::Reduced { record: history.keys.all[0].record, seq: 1, to: Mode::Share, flushed: 1 };
-        history.event(Seen::Said { pid: P0, word: &word });
-    });
+    check(
+        "a reduced record is durable",
+        "with transaction Some(1) not written",
+        [true, false],
+        |history, flushed| {
+            history.write(0, flushed);
+            let word = ToArbiter::Reduced {
+                record: history.keys.all[0].record,
+                seq: 1,
+                to: Mode::Share,
+                flushed: 1,
+            };
+            history.event(Seen::Said { pid: P0, word: &word });
+        },
+    );
 }
 
 #[test]
 fn load_of_an_old_version_is_rejected() {
-    check("I8:", "reads version 1", [2, 1], |history, version| {
+    check("the next holder reads the last version", "reads version 1", [2, 1], |history, version| {
         history.event(Seen::Loaded { pid: P0, key: Some(0), version, version_min: 2 });
     });
 }
 
 #[test]
 fn batch_without_a_transaction_is_rejected() {
-    check("I11:", "which are 0 transactions", [&[(0, Some(5))][..], &[]], |history, writes| {
-        history.commit(transaction(1, &[], writes));
-        history.flush(1, &[(0, WRITTEN)]);
-    });
+    check(
+        "the storage is a prefix",
+        "which are 0 transactions",
+        [&[(0, Some(5))][..], &[]],
+        |history, writes| {
+            history.commit(transaction(1, &[], writes));
+            history.flush(1, &[(0, WRITTEN)]);
+        },
+    );
 }
 
 #[test]
 fn batch_with_other_contents_is_rejected() {
-    check("I11:", "its transactions make", [WRITTEN, Some((6, 1))], |history, record| {
+    check("the storage is a prefix", "its transactions make", [WRITTEN, Some((6, 1))], |history, record| {
         history.write(0, false);
         history.flush(1, &[(0, record)]);
     });
@@ -60,24 +84,34 @@ fn batch_with_other_contents_is_rejected() {
 
 #[test]
 fn lost_update_in_the_storage_is_rejected() {
-    check("I11:", "of record 0, where Some((5, 1)) is", [WRITTEN, INITIAL], |history, read| {
-        history.write(0, true);
-        history.commit(transaction(2, &[(0, read)], &[(0, Some(6))]));
-        history.flush(2, &[(0, Some((6, 2)))]);
-    });
+    check(
+        "the storage is a prefix",
+        "of record 0, where Some((5, 1)) is",
+        [WRITTEN, INITIAL],
+        |history, read| {
+            history.write(0, true);
+            history.commit(transaction(2, &[(0, read)], &[(0, Some(6))]));
+            history.flush(2, &[(0, Some((6, 2)))]);
+        },
+    );
 }
 
 #[test]
 fn flush_before_its_dependency_is_rejected() {
-    check("I11:", "has read from Some(1), which is not", [INITIAL, WRITTEN], |history, read| {
-        history.commit(transaction(2, &[(0, read)], &[(1, Some(6))]));
-        history.flush(1, &[(1, Some((6, 2)))]);
-    });
+    check(
+        "the storage is a prefix",
+        "has read from Some(1), which is not",
+        [INITIAL, WRITTEN],
+        |history, read| {
+            history.commit(transaction(2, &[(0, read)], &[(1, Some(6))]));
+            history.flush(1, &[(1, Some((6, 2)))]);
+        },
+    );
 }
 
 #[test]
 fn commit_that_is_never_flushed_is_rejected() {
-    check("I11:", "still not written", [true, false], |history, flushed| {
+    check("the storage is a prefix", "still not written", [true, false], |history, flushed| {
         history.write(0, flushed);
         history.event(Seen::Rests);
     });

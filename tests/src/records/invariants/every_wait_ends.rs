@@ -1,6 +1,6 @@
 //! The global cache grants or denies every acquire within the timeout, unless the requesting session has
 //! ended.
-//! Holds: I10, Z-55.
+//! Holds: Z-55.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub struct EveryWaitEnds {
 
 impl Invariant for EveryWaitEnds {
     fn name(&self) -> &'static str {
-        "I10: every wait ends"
+        "every wait ends"
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

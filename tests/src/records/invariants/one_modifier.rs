@@ -1,5 +1,5 @@
 //! Among the providers whose lease is valid on their own clock, at most one holds a record in Modify mode.
-//! Holds: I1, Z-48.
+//! Holds: Z-48.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub struct OneModifier;
 
 impl Invariant for OneModifier {
     fn name(&self) -> &'static str {
-        "I1: one modifier"
+        "one modifier"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

@@ -1,6 +1,6 @@
 //! While one provider holds a record in Modify mode, no other provider with a valid lease holds it in Share
 //! mode.
-//! Holds: I2, Z-48.
+//! Holds: Z-48.
 
 use tables::Mode;
 
@@ -11,7 +11,7 @@ pub struct ModifyExcludes;
 
 impl Invariant for ModifyExcludes {
     fn name(&self) -> &'static str {
-        "I2: Modify is exclusive"
+        "Modify is exclusive"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

@@ -1,5 +1,4 @@
 //! The global cache keeps no state for a record without holders or waiters.
-//! Holds: I12.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
@@ -8,7 +7,7 @@ pub struct NothingLeft;
 
 impl Invariant for NothingLeft {
     fn name(&self) -> &'static str {
-        "I12: nothing is left"
+        "nothing is left"
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

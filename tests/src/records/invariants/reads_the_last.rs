@@ -1,5 +1,4 @@
 //! The next holder of a record loads at least the version that the previous holder reported.
-//! Holds: I8.
 
 use super::{Invariant, Ledger, Seen, Verdict, hold};
 
@@ -8,7 +7,7 @@ pub struct ReadsTheLast;
 
 impl Invariant for ReadsTheLast {
     fn name(&self) -> &'static str {
-        "I8: the next holder reads the last version"
+        "the next holder reads the last version"
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

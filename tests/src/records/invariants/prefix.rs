@@ -1,7 +1,6 @@
 //! The storage always holds a prefix of each provider's commits, and no transaction without those it read
 //! from. Each batch contains exactly the next transactions of its provider, and each of them builds on the
 //! stored state.
-//! Holds: I11.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ pub struct Prefix;
 
 impl Invariant for Prefix {
     fn name(&self) -> &'static str {
-        "I11: the storage is a prefix"
+        "the storage is a prefix"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

@@ -1,5 +1,5 @@
 //! A provider may skip reloading a record only if its cached copy belongs to a current grant.
-//! Holds: I6, Z-53.
+//! Holds: Z-53.
 
 use global_cache::arbiter::{Action, Event};
 
@@ -10,7 +10,7 @@ pub struct Reloads;
 
 impl Invariant for Reloads {
     fn name(&self) -> &'static str {
-        "I6: a stale copy is reloaded"
+        "a stale copy is reloaded"
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

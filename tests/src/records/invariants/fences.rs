@@ -1,5 +1,5 @@
 //! The storage applies no batch whose fencing token is below the raised minimum.
-//! Holds: I9, Z-52.
+//! Holds: Z-52.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub struct Fences {
 
 impl Invariant for Fences {
     fn name(&self) -> &'static str {
-        "I9: no write under a raised fence"
+        "no write under a raised fence"
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

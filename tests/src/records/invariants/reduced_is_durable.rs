@@ -1,5 +1,5 @@
 //! A provider flushes its commits to a record before it reduces the record, and reports the stored version.
-//! Holds: I7, Z-50, Z-51.
+//! Holds: Z-50, Z-51.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ impl ReducedIsDurable {
 
 impl Invariant for ReducedIsDurable {
     fn name(&self) -> &'static str {
-        "I7: a reduced record is durable"
+        "a reduced record is durable"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

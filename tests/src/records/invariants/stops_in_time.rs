@@ -1,6 +1,6 @@
 //! An unresponsive provider stops using its records before the global cache grants them to others, despite
 //! clock drift. No provider commits without a lease or after its eviction.
-//! Holds: I3, Z-57, Z-59, Z-60.
+//! Holds: Z-57, Z-59, Z-60.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ impl StopsInTime {
 
 impl Invariant for StopsInTime {
     fn name(&self) -> &'static str {
-        "I3: an evicted provider stops in time"
+        "an evicted provider stops in time"
     }
 
     fn see(&mut self, ledger: &Ledger, seen: &Seen<'_>) -> Verdict {

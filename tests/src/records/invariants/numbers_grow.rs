@@ -1,6 +1,6 @@
 //! A record's grant number increases with each change of holders, and a message about an earlier grant has no
 //! effect.
-//! Holds: I5, Z-52, Z-54.
+//! Holds: Z-52, Z-54.
 
 use std::collections::BTreeMap;
 
@@ -36,7 +36,7 @@ impl NumbersGrow {
 
 impl Invariant for NumbersGrow {
     fn name(&self) -> &'static str {
-        "I5: numbers grow"
+        "numbers grow"
     }
 
     fn see(&mut self, _ledger: &Ledger, seen: &Seen<'_>) -> Verdict {
