@@ -109,8 +109,8 @@ browser() {
 }
 
 docs() {
-    "$target/debug/docs" README.md docs/{start,examples}.md examples/python/README.md \
-        docs/guides/{tls,authentication,limits,deploy,operating,routing,raft}.md
+    "$target/debug/docs" README.md docs/{start,examples}.md examples/{python,skirmish}/README.md \
+        docs/guides/{tls,authentication,limits,deploy,operating,draining,raft}.md
 }
 
 quick_lane() {

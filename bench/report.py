@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the end-to-end benchmarks, and rewrites their tables and charts in docs/benchmarks.md.
+"""Runs the end-to-end benchmarks, and rewrites their figures in docs/benchmarks.md and the READMEs.
 
 A section's output replaces the text between `<!-- report: NAME -->` and `<!-- end -->`.
 """
@@ -12,6 +12,8 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any
+
+import headlines
 
 ROOT = Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/benchmarks.md"
@@ -166,21 +168,27 @@ def measure(program: list[str], arguments: str) -> Run:
     return Run([json.loads(line) for line in output.splitlines()])
 
 
+def replace_section(path: Path, name: str, text: str) -> None:
+    page = path.read_text(encoding="utf-8")
+    found = re.search(f"<!-- report: {name} -->\n(.*?)<!-- end -->", page, re.DOTALL)
+    if not found:
+        sys.exit(f"failed to write the report: {path} has no section `{name}`")
+    path.write_text(f"{page[: found.start(1)]}\n{text}\n\n{page[found.end(1) :]}", encoding="utf-8")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", action="append", choices=SECTIONS, help="a section; may be repeated")
     parser.add_argument("--program", help="a built linkstead-bench; by default cargo builds it")
+    parser.add_argument("--readmes", action="store_true", help="only copy the page's figures to the READMEs")
     arguments = parser.parse_args()
     cargo = ["cargo", "run", "-q", "--release", f"--manifest-path={ROOT / 'Cargo.toml'}", "--", "bench"]
-    for name in arguments.only or SECTIONS:
+    for name in [] if arguments.readmes else arguments.only or SECTIONS:
         command, render = SECTIONS[name]
         run = measure([arguments.program] if arguments.program else cargo, command)
-        page = PAGE.read_text(encoding="utf-8")
-        found = re.search(f"<!-- report: {name} -->\n(.*?)<!-- end -->", page, re.DOTALL)
-        if not found:
-            sys.exit(f"failed to write the report: {PAGE} has no section `{name}`")
-        text = "\n" + "\n\n".join(render(run)) + "\n\n"
-        PAGE.write_text(page[: found.start(1)] + text + page[found.end(1) :], encoding="utf-8")
+        replace_section(PAGE, name, "\n\n".join(render(run)))
+    for readme, text in headlines.render(PAGE.read_text(encoding="utf-8")).items():
+        replace_section(ROOT / readme, "headlines", text)
 
 
 if __name__ == "__main__":

@@ -207,7 +207,7 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
     progress.line(&format!("the cluster is up; clients connect to {}", addrs.join(" or ")));
     // The chat in a terminal has no ticket.
     if let (Some(addr), AuthMode::Open, Served::Tavern) = (addrs.first(), options.auth, options.game) {
-        progress.line(&format!("  play:   cargo run --release -p tavern -- chat NAME --addr {addr}"));
+        progress.line(&format!("  play:   cargo run -p tavern -- chat NAME --addr {addr}"));
     }
     if options.game == Served::None {
         let security = match &options.certs {
