@@ -7,8 +7,9 @@ cd "$(dirname "$0")"
 usage="usage: ./test.sh [all | quick | release | long] [STAGE...]
        ./test.sh PACKAGE [FILTER...]
 
-  all        the default: format, lints, all tests, doctests, the project template, the commands of the docs, the browser test
-  quick      the same without the script lints, the docs and the browser
+  all        the default: format, lints, all tests, doctests, the project template, the commands of the docs, the browser test,
+             the manual and the API reference
+  quick      the same without the script lints, the docs, the site and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
   release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
              the files in deploy/, the C# and Lua clients, the install checks
@@ -113,6 +114,10 @@ docs() {
         docs/guides/{tls,authentication,limits,deploy,operating,draining,raft}.md
 }
 
+site() {
+    finish && npm --prefix clients/js ci --no-progress && node --test docs/site/tests/site.test.mjs
+}
+
 quick_lane() {
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
     stage fmt cargo fmt --all --check
@@ -125,9 +130,11 @@ quick_lane() {
 
 default_lane() {
     quick_lane
+    start site docs/site/build.sh --profile test
     stage lint tests/lint/run.sh
     stage browser browser
     stage docs docs
+    stage site site
 }
 
 package_lane() {

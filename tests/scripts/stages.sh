@@ -12,7 +12,7 @@ trap 'rm -rf "$logs"' EXIT
 stage() {
     local name="$1" start=$SECONDS verdict=ok
     shift
-    [[ ${#selected[@]} -eq 0 || " ${selected[*]} " == *" $name "* ]] || return 0
+    is_selected "$name" || return 0
     printf '\n=== %s: %s\n' "$name" "$*"
     # Not a pipeline, which would wait for any process that a failed stage left running.
     "$@" > >(tee "$logs/$name") 2>&1 || verdict=FAILED
@@ -21,11 +21,30 @@ stage() {
     verdicts+=("$verdict")
 }
 
+# Starts a command at the lowest priority, so that it uses the time in which other stages wait. The stage of the same
+# name collects its output and result with `finish`.
+start() {
+    is_selected "$1" || return 0
+    nice -n 19 "${@:2}" > "$logs/started" 2>&1 &
+    started=$!
+}
+
+finish() {
+    local status=0
+    wait "$started" || status=$?
+    cat "$logs/started"
+    return $status
+}
+
+is_selected() {
+    [[ ${#selected[@]} -eq 0 || " ${selected[*]} " == *" $1 "* ]]
+}
+
 # Runs a lane, or only the named stages after its stages `packages` and `build`.
 run_lane() {
     local lane="$1" known name
     shift
-    known=$(stage() { printf '%s ' "$1"; } && "$lane")
+    known=$(stage() { printf '%s ' "$1"; } && start() { :; } && "$lane")
     for name in "$@"; do
         if [[ " $known" != *" $name "* ]]; then
             echo "this lane has no stage '$name'; its stages are: $known" >&2

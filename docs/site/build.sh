@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# Builds the manual and the API reference into target/site. A warning of mdBook or rustdoc is an error.
+#
+# usage: docs/site/build.sh [CARGO-OPTION...]
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+mkdir -p "${CARGO_TARGET_DIR:-target}"
+target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
+book=$target/site-source
+tools=$target/site-tools
+export PATH="$tools/bin:$PATH"
+
+mdbook=0.5.2
+mermaid=0.17.0
+if [[ $(mdbook --version 2>&1) != *$mdbook || $(mdbook-mermaid --version 2>&1) != *$mermaid ]]; then
+    rm -rf "$tools"
+    # Prebuilt programs save a few minutes of compiling.
+    if command -v micromamba > /dev/null; then
+        micromamba create -qy -p "$tools" -c conda-forge mdbook=$mdbook mdbook-mermaid=$mermaid
+    else
+        cargo install --locked --debug --root "$tools" mdbook@$mdbook mdbook-mermaid@$mermaid
+    fi
+fi
+
+rm -rf "$book"
+docs/site/collect.py "$book/src"
+cp docs/site/{book.toml,site.css} "$book"
+RUST_LOG=warn mdbook-mermaid install "$book"
+mdbook build "$book" --dest-dir "$target/site" 2>&1 | tee "$book/log"
+! grep -qE 'WARN|ERROR' "$book/log" || exit 1
+
+# The libraries that a game links, which are those that `linkstead` can refer to.
+packages=$(cargo tree -p linkstead --all-features --edges normal --prefix none | grep -oE '^linkstead[a-z-]*' | sort -u)
+RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --keep-going $(printf -- '-p %s ' $packages) --features linkstead/dev "$@"
+cp -R "$target/doc" "$target/site/api"
+echo "open $target/site/index.html"
