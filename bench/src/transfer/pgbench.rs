@@ -19,6 +19,9 @@ create procedure transfer(payer int, payee int) language plpgsql as $$ begin
     if payee >= payer then update account set coins = coins + 1 where id = payee; end if;
 end $$;";
 
+/// Allowance for opening one connection. `--time` includes that, although the printed rate does not.
+const CONNECT_SECONDS: f64 = 0.06;
+
 /// Measures for at least `seconds` on a new server, and checks that the coins add up.
 pub fn measure(accounts: u32, sessions: usize, hot: bool, seconds: f64) -> Result<Measured> {
     let (server, dir) = (Server::start(Kind::Postgres)?, tempfile::tempdir()?);
@@ -43,7 +46,8 @@ pub fn measure(accounts: u32, sessions: usize, hot: bool, seconds: f64) -> Resul
         "--log",
         "--log-prefix=latency",
     ]);
-    pgbench.args([format!("--client={sessions}"), format!("--time={}", seconds.ceil().max(1.0)), url]);
+    let seconds = (seconds + CONNECT_SECONDS * sessions as f64).ceil();
+    pgbench.args([format!("--client={sessions}"), format!("--time={seconds}"), url]);
     let output = program::run(pgbench.current_dir(dir.path()))?;
     let rate = output.lines().find_map(|line| line.strip_prefix("tps = ")?.split(' ').next()?.parse().ok());
 
