@@ -154,7 +154,10 @@ impl ServiceManagerConfig {
             (Some(kind), true) => complain("data_dir", format!("store {kind} needs its own data directory")),
             (None, false) => {
                 let (dir, store) = (self.data_dir.display(), self.store.as_str());
-                complain("data_dir", format!("{dir} is not used by store {store}"));
+                complain(
+                    "data_dir",
+                    format!("{dir} is not used by store {store}; set `store = \"redb\"` or remove this key"),
+                );
             }
             (Some(_), false) | (None, true) => {}
         }
@@ -268,7 +271,10 @@ mod tests {
             "service_manager.store: the raft section has no effect with store memory; set store to raft\n"
         );
         let unused = complaints(|config| config.data_dir = "/var/lib/x".into());
-        assert_eq!(unused, "service_manager.data_dir: /var/lib/x is not used by store memory\n");
+        assert_eq!(
+            unused,
+            "service_manager.data_dir: /var/lib/x is not used by store memory; set `store = \"redb\"` or remove this key\n"
+        );
         let both = complaints(|config| {
             config.services_max = 0;
             config.outbox_max = 10;

@@ -38,7 +38,7 @@ pub struct Options {
     /// The example game to serve, or `none` for a cluster that your own providers join.
     #[arg(long, value_enum, default_value_t = Served::Tavern)]
     pub game: Served,
-    /// A directory that persists the game's records across restarts. Without it, they are lost on exit.
+    /// A directory that persists the records of the bazaar, leaderboard or skirmish across restarts. Without it, they are lost on exit.
     #[arg(long)]
     pub data_dir: Option<PathBuf>,
     /// Number of bots to run. The cluster stops when they finish.
@@ -217,7 +217,7 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
         let directory = services.service_manager_addrs().join(",");
         let control = services.control_addr(0).map(|addr| format!(" --set provider.control.address={addr}"));
         let control = control.unwrap_or_default();
-        progress.line(&format!("  join:   GAME {security} --set node.directory={directory}{control}"));
+        progress.line(&format!("  join:   GAME {security} --set node.service_manager={directory}{control}"));
         progress.line(
             "          each further provider needs its own provider.server_id and node.ops, and shares",
         );
