@@ -5,6 +5,8 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
+# The build context has no .git. Pass `--build-arg LINKSTEAD_COMMIT=$(git rev-parse HEAD)` for `--version`.
+ARG LINKSTEAD_COMMIT
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     cargo build --locked --release -p linkstead-cli -p bazaar && \

@@ -59,7 +59,7 @@ const ECHO: TypeId = TypeId::new(ModuleId(900), ProtocolId(hash::hash32("Echo.ec
 
 /// Run a benchmark and its baseline.
 #[derive(Debug, Parser)]
-#[command(name = "linkstead-bench", version)]
+#[command(name = "linkstead-bench", version = node::telemetry::VERSION_TEXT)]
 enum Bench {
     /// Client, linkd, provider echo, linkd, client.
     Forward(Options),

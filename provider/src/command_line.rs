@@ -19,6 +19,7 @@ use crate::shared::error::{Error, Result};
 
 /// A provider of the game's modules.
 #[derive(Debug, Parser)]
+#[command(version = telemetry::VERSION_TEXT)]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -137,7 +138,7 @@ impl Builder {
             ));
         }
         match cli.command.unwrap_or(Command::Run) {
-            Command::Version => print_line(&format!("{} {}", self.name, telemetry::BUILD.version)),
+            Command::Version => print_line(&format!("{} {}", self.name, telemetry::VERSION_TEXT)),
             Command::MatchProcess { module, instance } => {
                 let declared = self.match_types.iter().find(|it| it.game.module == module);
                 let declared =

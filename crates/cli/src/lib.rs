@@ -45,7 +45,7 @@ pub use role::join;
 #[derive(Debug, Parser)]
 #[command(
     name = "linkstead",
-    version,
+    version = node::telemetry::VERSION_TEXT,
     about = "A distributed game server framework: gateways, providers, service manager and global cache."
 )]
 struct Cli {
@@ -253,10 +253,14 @@ fn runtime() -> Result<tokio::runtime::Runtime, Failed> {
 
 fn version(json: bool) {
     let build = node::telemetry::BUILD;
+    let commit = node::telemetry::COMMIT;
     if json {
-        println!("{}", serde_json::json!({ "version": build.version, "profile": build.profile }));
+        println!(
+            "{}",
+            serde_json::json!({ "version": build.version, "profile": build.profile, "commit": commit })
+        );
     } else {
-        println!("linkstead {} ({})", build.version, build.profile);
+        println!("linkstead {} ({}) commit {commit}", build.version, build.profile);
     }
 }
 

@@ -58,6 +58,12 @@ pub const BUILD: Build = Build {
     profile: if cfg!(debug_assertions) { "debug" } else { "release" },
 };
 
+/// The commit of Linkstead that this build is from, or `unknown`.
+pub const COMMIT: &str = env!("BUILT_COMMIT");
+
+/// The text of `--version`.
+pub const VERSION_TEXT: &str = concat!(env!("CARGO_PKG_VERSION"), " commit ", env!("BUILT_COMMIT"));
+
 /// The metrics of this process.
 #[derive(Debug, Clone)]
 pub struct Metrics(PrometheusHandle);

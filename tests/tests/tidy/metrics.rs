@@ -10,8 +10,8 @@ use crate::tree::{Text, parsed, sample, texts};
 
 const PAGE: &str = "docs/reference/metrics.md";
 const PREFIX: &str = "linkstead_";
-/// A field of `/status` that looks like a metric's name.
-const STATUS_FIELD: &str = "linkstead_version";
+/// Fields of `/status` that look like a metric's name.
+const STATUS_FIELDS: [&str; 2] = ["linkstead_version", "linkstead_commit"];
 /// Columns of a row: name, kind, labels, unit, meaning.
 const COLUMNS: usize = 5;
 
@@ -25,7 +25,9 @@ struct Metric {
 
 fn is_name(text: &str) -> bool {
     let rest = text.strip_prefix(PREFIX).unwrap_or_default();
-    text != STATUS_FIELD && !rest.is_empty() && rest.chars().all(|c| c.is_ascii_lowercase() || c == '_')
+    !STATUS_FIELDS.contains(&text)
+        && !rest.is_empty()
+        && rest.chars().all(|c| c.is_ascii_lowercase() || c == '_')
 }
 
 /// The text of a string literal.

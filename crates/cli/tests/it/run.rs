@@ -17,6 +17,14 @@ fn help_and_version_work_and_mistakes_are_exit_code_2() {
 }
 
 #[test]
+fn every_form_of_version_shows_the_commit() {
+    for arguments in [&["--version"][..], &["version"], &["version", "--json"]] {
+        let (_, out, _) = output(arguments);
+        assert!(out.contains(env!("CARGO_PKG_VERSION")) && out.contains(node::telemetry::COMMIT), "{out}");
+    }
+}
+
+#[test]
 fn the_printed_configuration_is_one_that_can_be_read_again() {
     let (code, out, _) = output(&["print-config", "--set", "linkd.region=eu"]);
     assert_eq!(code, 0);

@@ -31,7 +31,7 @@ use crate::admin::{self, Operate};
 use crate::lifecycle;
 use crate::listen::HttpListener;
 use crate::shutdown::Shutdown;
-use crate::telemetry::{BUILD, Metrics};
+use crate::telemetry::{BUILD, COMMIT, Metrics};
 pub use health::{NodeHealth, health};
 pub use readiness::Readiness;
 pub use role_slot::RoleSlot;
@@ -138,7 +138,7 @@ fn readyz(ops: &Ops, shows_warnings: bool) -> Response {
 
 async fn healthz<O: Operate>(State(page): State<Arc<Page<O>>>) -> Json<Value> {
     let reasons = reasons(&page.ops);
-    let build = json!({ "version": BUILD.version, "profile": BUILD.profile });
+    let build = json!({ "version": BUILD.version, "profile": BUILD.profile, "commit": COMMIT });
     let lifecycle = lifecycle_json(page.ops.shutdown.statistics());
     let mut page_json =
         json!({ "ready": reasons.is_empty(), "reasons": reasons, "lifecycle": lifecycle, "build": build });
