@@ -65,7 +65,7 @@ no_warnings() {
 build() {
     mkdir -p "$target"
     export LINKSTEAD_TEST_BUILD="$target/test-build.json"
-    record_warnings cargo_linted build "$@" --message-format=json-render-diagnostics > "$LINKSTEAD_TEST_BUILD"
+    record_warnings cargo_linted build --profile test "$@" --message-format=json-render-diagnostics > "$LINKSTEAD_TEST_BUILD"
 }
 
 # Lists the tests that are skipped without root, each with its reason. In CI a skip is a failure.
@@ -210,12 +210,12 @@ through_pgbouncer() {
 }
 
 deploy_files() {
-    cargo_linted build --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
+    cargo_linted build --profile test --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
 }
 
 # Runs the lints, tests and conformance suite of one SDK. Its script installs the language's tools.
 sdk() {
-    cargo_linted build --workspace --bins --examples && "clients/$1/test.sh" "$target/debug"
+    cargo_linted build --profile test --workspace --bins --examples && "clients/$1/test.sh" "$target/debug"
 }
 
 # A C#, a Lua and a browser client in a rolling restart. It uses the files that the SDKs' scripts leave behind.

@@ -8,7 +8,7 @@ repository=$PWD
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")/install"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0
 
 # Packaged crates have no profile settings. With the repository's, all builds share their dependencies.
 sed -n '/^\[profile\./,$p' Cargo.toml > "$scratch/profiles.toml"
