@@ -80,8 +80,6 @@ mod tests {
     use super::*;
 
     /// Malformed names are skipped and the others still count.
-    ///
-    /// Holds: Q33.
     #[test]
     fn services_that_are_not_modules_are_skipped() {
         let names = ["m/7", "m/", "m/x", "m/8#9", "m/99999999999", "m7", "", "#", "m/-", "m/8"];

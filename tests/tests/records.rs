@@ -31,20 +31,20 @@ fn hold(setting: Setting) -> Tally {
     tally
 }
 
-/// Holds: I1, I2, I6, I10, I11, I12, Z-48, Z-49, Z-55.
+/// Holds: Z-48, Z-49, Z-55.
 #[test]
 fn records_hold_under_high_contention() {
     let tally = hold(Setting::Transfers);
     assert!(tally.reduced > 1_000, "{tally:?}");
 }
 
-/// Holds: I1, I2, I8, I11, Z-50, Z-51.
+/// Holds: Z-50, Z-51.
 #[test]
 fn records_hold_over_a_slow_network() {
     hold(Setting::Delays);
 }
 
-/// Holds: I1, I2, I3, I9, I11, Z-52, Z-59, Z-60.
+/// Holds: Z-52, Z-59, Z-60.
 #[test]
 fn records_hold_when_providers_pause() {
     let tally = hold(Setting::Pauses);
@@ -52,92 +52,85 @@ fn records_hold_when_providers_pause() {
     check_seed(Setting::Pauses, STALE_FLUSH_SEED);
 }
 
-/// Holds: I1, I2, I8, I9, I11, Z-52, Z-54.
+/// Holds: Z-52, Z-54.
 #[test]
 fn records_hold_when_providers_crash() {
     let tally = hold(Setting::Crashes);
     assert!(tally.evicted > 0, "{tally:?}");
 }
 
-/// Holds: I7, I11, I12.
 #[test]
 fn records_hold_when_providers_stop() {
     hold(Setting::Stops);
 }
 
-/// Holds: I1, I2, I4, I5, I11, Z-68, S6, D53.
+/// Holds: Z-68.
 #[test]
 fn records_hold_when_the_global_cache_restarts_empty() {
     let tally = hold(Setting::Restarts);
     assert!(tally.reasserted > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I5, I9, Z-62, Z-64, S7, S8, Z-68, A27, A28, A76, D45.
+/// Holds: Z-62, Z-64, Z-68.
 #[test]
 fn records_hold_across_leader_changes() {
     let tally = hold(Setting::Leads);
     assert!(tally.evicted > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I4, I5, S7, S8, Z-68.
+/// Holds: Z-68.
 #[test]
 fn records_hold_when_a_new_leader_has_holders_reassert() {
     let tally = hold(Setting::Reclaims);
     assert!(tally.reasserted > 0 && tally.stale_leader > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I4, I9, I12, S21, A33, D50, D51.
 #[test]
 fn records_hold_while_slots_migrate_between_shards() {
     let tally = hold(Setting::Moves);
     assert!(tally.moved > 100 && tally.evicted > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I3, Z-57, Z-59, D42.
+/// Holds: Z-57, Z-59.
 #[test]
 fn records_hold_under_one_way_partitions() {
     hold(Setting::OneWay);
 }
 
-/// Holds: I1, I2, I3, Z-57, D43.
+/// Holds: Z-57.
 #[test]
 fn records_hold_with_clocks_at_different_rates() {
     let tally = hold(Setting::Clocks);
     assert!(tally.evicted > 0, "{tally:?}");
 }
 
-/// Holds: I5, Z-53, Z-54, S11.
+/// Holds: Z-53, Z-54.
 #[test]
 fn records_hold_with_duplicate_and_late_logins() {
     hold(Setting::Doubles);
 }
 
-/// Holds: I10, I12, S12.
 #[test]
 fn records_hold_when_sessions_end_at_every_moment() {
     hold(Setting::Kills);
 }
 
-/// Holds: I7, I11.
 #[test]
 fn records_hold_when_the_storage_fails() {
     hold(Setting::Disk);
 }
 
-/// Holds: I7, I11.
 #[test]
 fn records_hold_when_memory_is_short() {
     hold(Setting::Memory);
 }
 
-/// Holds: I10.
 #[test]
 fn records_hold_when_one_provider_cannot_write() {
     let tally = hold(Setting::Stuck);
     assert!(tally.denied > 0, "{tally:?}");
 }
 
-/// Holds: I1, I2, I3, I5, I7, I8, I9, I10, I11, I12.
 #[test]
 fn records_hold_when_anything_goes_wrong() {
     hold(Setting::All);
@@ -150,14 +143,14 @@ fn records_hold_while_providers_call_each_other() {
     assert!(tally.called > 200, "{tally:?}");
 }
 
-/// Holds: Z-39, Z-41, C-05, C-06, C-16, C-30, C-32, C-35, D105.
+/// Holds: Z-39, Z-41, C-05, C-06, C-16, C-30, C-32, C-35.
 #[test]
 fn records_hold_while_calling_providers_are_isolated() {
     let tally = hold(Setting::CallsApart);
     assert!(tally.called > 200 && tally.in_doubt > 0 && tally.ignored > 0, "{tally:?}");
 }
 
-/// Holds: Z-39, Z-41, C-14, C-22, C-32, C-35, C-38, D105.
+/// Holds: Z-39, Z-41, C-14, C-22, C-32, C-35, C-38.
 #[test]
 fn records_hold_while_providers_that_call_die() {
     let tally = hold(Setting::CallsKilled);
@@ -165,7 +158,7 @@ fn records_hold_while_providers_that_call_die() {
     check_seed(Setting::CallsKilled, DUPLICATE_CALL_SEED);
 }
 
-/// Holds: Z-36, Z-39, Z-41, C-35, D105.
+/// Holds: Z-36, Z-39, Z-41, C-35.
 #[test]
 fn records_hold_while_providers_call_and_anything_goes_wrong() {
     hold(Setting::CallsAll);

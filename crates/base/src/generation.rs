@@ -81,7 +81,6 @@ impl<K: Ord, V> Owned<K, V> {
 mod tests {
     use super::*;
 
-    /// Holds: Q7, Q22.
     #[test]
     fn late_close_keeps_the_new_connections_entry() {
         let mut next = Generations::default();

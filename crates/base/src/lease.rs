@@ -173,7 +173,7 @@ mod tests {
         assert_eq!(lease.self_release_at(), Mono(9_000_000));
     }
 
-    /// Holds: Z-57, A15.
+    /// Holds: Z-57.
     #[test]
     fn unsafe_terms_are_rejected_with_their_values() {
         assert!(Terms::DEFAULT.check(Span::millis(250), Span::millis(500)).is_ok());

@@ -373,7 +373,6 @@ mod tests {
         )
     }
 
-    /// Holds: D92.
     #[tokio::test]
     async fn hello_must_match_the_certificate() {
         let identity = |cluster: &str, role, node: &str| {

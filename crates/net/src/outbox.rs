@@ -428,8 +428,6 @@ mod tests {
     }
 
     /// A peer that takes a byte now and then is slow, one that takes none is stuck.
-    ///
-    /// Holds: D66.
     #[tokio::test(start_paused = true)]
     async fn stalled_peer_times_the_driver_out() {
         let (a, mut b) = tokio::io::duplex(4);

@@ -134,8 +134,6 @@ mod tests {
     }
 
     /// Covers ports from 32,768, which Zeze read as negative, both address families, and extensions.
-    ///
-    /// Holds: Q12.
     #[test]
     fn both_versions_give_the_client_address() {
         let v4: SocketAddr = "203.0.113.7:56324".parse().unwrap();

@@ -119,8 +119,6 @@ mod tests {
     use proptest::prelude::*;
 
     /// The example bytes of Zeze's documentation. Zeze's own linkd omits the header here.
-    ///
-    /// Holds: Q1.
     #[test]
     fn busy_response_is_a_whole_frame() {
         let mut out = BytesMut::new();

@@ -49,7 +49,7 @@ async fn reconnecting_provider_loses_nothing() {
     a.link.call::<message::Done>(cache::RENEW, &message::Done {}, TIMEOUT).await.unwrap();
 }
 
-/// Holds: Z-61, I9.
+/// Holds: Z-61.
 #[tokio::test]
 async fn new_incarnation_replaces_and_fences_the_old() {
     let global_cache = global_cache(&config()).await;

@@ -56,7 +56,7 @@ impl RaftGroup {
     }
 }
 
-/// Holds: Z-62, S7.
+/// Holds: Z-62.
 #[tokio::test(flavor = "multi_thread")]
 async fn replicated_grants_survive_failover() {
     let mut raft_group = RaftGroup::start(Grants::Replicated).await;
@@ -75,7 +75,6 @@ async fn replicated_grants_survive_failover() {
     assert!(granted.seq > held.seq && granted.version_min == 40, "{granted:?}");
 }
 
-/// Holds: I4, S7.
 #[tokio::test(flavor = "multi_thread")]
 async fn reclaim_mode_skips_the_grace_period() {
     let mut raft_group = RaftGroup::start(Grants::Reclaim).await;

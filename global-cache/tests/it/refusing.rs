@@ -101,7 +101,7 @@ async fn oversized_login_is_refused() {
     Provider::dial(&global_cache, "game-1", 1).await.login(storages(64, 64)).await.unwrap();
 }
 
-/// Holds: Z-57, A15.
+/// Holds: Z-57.
 #[test]
 fn settings_that_break_the_lease_are_refused() {
     let bad = |config: global_cache::Config| {

@@ -223,7 +223,6 @@ mod tests {
         assert!((950..=1_200).contains(&admitted), "{admitted} in 10 s at 100 per second");
     }
 
-    /// Holds: Q32.
     #[test]
     fn saturated_egress_sheds_by_level_and_recovers() {
         let sheds = |line: &mut EgressLimiter, now| Level::ALL.map(|level| line.sheds(now, 100_000, level));

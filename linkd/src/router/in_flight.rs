@@ -98,7 +98,7 @@ mod tests {
         Request { type_id: TypeId(5), session }
     }
 
-    /// Holds: Z-08, Q60.
+    /// Holds: Z-08.
     #[test]
     fn request_is_settled_once_by_its_provider() {
         let (here, there) = (Generation(1), Generation(2));

@@ -313,7 +313,7 @@ impl Sessions {
 mod tests {
     use super::*;
 
-    /// Holds: Z-10, Q20.
+    /// Holds: Z-10.
     #[test]
     fn a_sid_is_never_given_twice() {
         let mut sessions = Sessions::new(3, 2);
@@ -333,7 +333,7 @@ mod tests {
 
     /// After a mass disconnect the tables shrink, and no sid is reused.
     ///
-    /// Holds: Z-10, Q20.
+    /// Holds: Z-10.
     #[test]
     fn mass_disconnect_frees_memory_and_reuses_no_sid() {
         let mut sessions = Sessions::new(3, 100_000);

@@ -83,7 +83,7 @@ async fn once(world: &World, account: &str, token: &[u8]) -> &'static str {
     if result == 0 { "in" } else { Code::of_result(result).unwrap().name }
 }
 
-/// Holds: BI-021, BI-023, BI-024, Q37.
+/// Holds: BI-021, BI-023, BI-024.
 #[tokio::test]
 async fn ticket_authenticates_exactly_one_session() {
     let world = World::guarded(settings(), gate(tickets(Vec::new(), vec![signer(1).public()])));

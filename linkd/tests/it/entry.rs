@@ -20,8 +20,6 @@ fn layers(change: impl FnOnce(&mut Layers)) -> Settings {
 }
 
 /// The same session on another transport: login, requests in one message and in many, a kick, and the stop.
-///
-/// Holds: Q42.
 #[tokio::test]
 async fn a_websocket_carries_the_same_session() {
     let world = World::start(settings());
@@ -44,8 +42,6 @@ async fn a_websocket_carries_the_same_session() {
 }
 
 /// Pings are answered and keep a silent session alive; a silent one without them is closed, on either transport.
-///
-/// Holds: Q42.
 #[tokio::test]
 async fn ping_resets_the_idle_timeout() {
     let mut settings = settings();
@@ -87,7 +83,7 @@ async fn websocket_violation_closes_with_its_code() {
 
 /// Invalid and missing upgrade requests.
 ///
-/// Holds: Q41, BI-009.
+/// Holds: BI-009.
 #[tokio::test]
 async fn bad_upgrade_is_rejected_in_time() {
     let world = World::start(layers(|layers| {
@@ -117,8 +113,6 @@ async fn bad_upgrade_is_rejected_in_time() {
 }
 
 /// The address in the PROXY header is used for limits and hashing, and is sent to providers.
-///
-/// Holds: Q12.
 #[tokio::test]
 async fn behind_a_balancer_the_real_address_counts() {
     let world = World::start(layers(|layers| layers.proxy = true));
@@ -141,8 +135,6 @@ async fn behind_a_balancer_the_real_address_counts() {
 
 /// Without a load balancer a PROXY header is an invalid frame; with one, a missing header closes the
 /// connection.
-///
-/// Holds: Q12.
 #[tokio::test]
 async fn client_cannot_spoof_its_address() {
     let world = World::start(settings());

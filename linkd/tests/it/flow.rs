@@ -89,8 +89,6 @@ async fn the_end_of_a_provider_and_of_the_worker_reach_the_client() {
 
 /// Providers bind sessions as fast as they can and vanish in the middle of it, again and again: the worker goes on, and
 /// a neighbour is served all the while.
-///
-/// Holds: Q3.
 #[tokio::test]
 async fn bind_storm_with_disconnects_blocks_no_client() {
     let world = World::start(settings());

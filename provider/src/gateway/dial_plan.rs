@@ -152,7 +152,6 @@ mod tests {
         assert_eq!(linkds.wanted().len(), 3);
     }
 
-    /// Holds: Q30.
     #[test]
     fn relisted_linkd_is_not_dialled_twice() {
         let mut linkds = Linkds::default();

@@ -81,7 +81,6 @@ mod tests {
         LinkRef { linkd: NodeId::new("linkd-1").unwrap(), epoch: Epoch(1), sid: LinkSid(n) }
     }
 
-    /// Holds: Q7.
     #[test]
     fn the_end_of_an_older_session_leaves_the_newer_one() {
         let (online, mut next) = (Online::default(), Generations::default());

@@ -70,7 +70,6 @@ impl Drop for Number {
 mod tests {
     use super::*;
 
-    /// Holds: D105.
     #[test]
     fn pending_number_keeps_its_result_slot() {
         let numbers = Numbers::default();

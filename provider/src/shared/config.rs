@@ -254,7 +254,6 @@ impl Config {
 mod tests {
     use super::*;
 
-    /// Holds: Q9.
     #[test]
     fn only_the_six_choices_are_accepted() {
         let choice = |name: &str| serde_json::from_value::<Choice>(name.into());

@@ -152,7 +152,7 @@ mod tests {
 
     /// Checks the boundaries to the millisecond. Each case has its own gauge, because levels drop slowly.
     ///
-    /// Holds: Z-27, A71.
+    /// Holds: Z-27.
     #[test]
     fn delay_and_in_flight_count_raise_the_level() {
         let after = |wait: u64, in_flight| {

@@ -241,8 +241,6 @@ mod tests {
     }
 
     /// An empty file is equivalent to no file.
-    ///
-    /// Holds: A48.
     #[test]
     fn empty_section_gives_the_defaults() {
         assert_eq!(read(""), Ok(RecordsConfig::default()));
@@ -290,7 +288,6 @@ mod tests {
         }
     }
 
-    /// Holds: A33, A47.
     #[test]
     fn invalid_settings_are_rejected_with_a_remedy() {
         let server = "backend = \"postgres\"\nurl = \"postgres://game@db/game\"\n";

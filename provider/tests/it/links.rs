@@ -21,7 +21,6 @@ fn code_of(error: Error) -> i32 {
     }
 }
 
-/// Holds: Q20.
 #[tokio::test]
 async fn session_of_an_old_epoch_is_unreachable() {
     let (builder, _stage) = game();
@@ -117,8 +116,6 @@ async fn a_dynamic_module_is_bound_for_its_sessions() {
 
 /// The service manager drops a linkd whose connection is healthy: no session is disconnected. Once the
 /// connection breaks, it is not redialled.
-///
-/// Holds: Q30.
 #[tokio::test]
 async fn unlisted_linkd_keeps_its_healthy_connection() {
     let gateway = Gateway::new("linkd-1", 3).await;
@@ -209,8 +206,6 @@ async fn connection_with_wrong_epoch_is_not_used() {
 }
 
 /// A session kicked while its linkd was disconnected runs no request after the reconnect, however early.
-///
-/// Holds: Q63.
 #[tokio::test]
 async fn kicked_session_runs_nothing_after_reconnect() {
     let (builder, _stage) = game();
@@ -262,8 +257,6 @@ async fn kicked_session_runs_nothing_after_reconnect() {
 }
 
 /// The old incarnation is superseded but may not know it.
-///
-/// Holds: Q20, Q63.
 #[tokio::test]
 async fn two_linkd_incarnations_are_addressed_separately() {
     let (builder, _stage) = game();
@@ -327,7 +320,7 @@ async fn counted_push_and_check_report_missing_sessions() {
 /// The provider starts disabled if configured. Each change takes effect when a linkd acknowledges it; one
 /// that does not is reported.
 ///
-/// Holds: Z-33, Q62.
+/// Holds: Z-33.
 #[tokio::test]
 async fn disabled_state_changes_are_acknowledged() {
     let (builder, _stage) = game();
@@ -354,8 +347,6 @@ async fn disabled_state_changes_are_acknowledged() {
 }
 
 /// All linkd workers are called concurrently, and their sent, shed and failed results are summed.
-///
-/// Holds: Q31.
 #[tokio::test]
 async fn counted_broadcast_reports_sent_and_failed() {
     let (builder, _stage) = game();

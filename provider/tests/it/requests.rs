@@ -29,7 +29,7 @@ async fn a_request_is_answered_and_a_notify_is_not() {
 
 /// A waiting request blocks later ones of its session, but not of others. The session's end comes last.
 ///
-/// Holds: Q13, Z-11.
+/// Holds: Z-11.
 #[tokio::test]
 async fn one_session_runs_in_order_and_its_end_comes_last() {
     let (builder, stage) = game();

@@ -81,7 +81,6 @@ fn memory() -> Arc<dyn Backend> {
     open(LocalKind::Memory, Path::new("")).expect("it needs a thread")
 }
 
-/// Holds: A58.
 #[tokio::test]
 async fn incompatible_schema_fails_startup_before_dialling() {
     let (gateway, storage) = (Gateway::new("linkd-1", 3).await, memory());

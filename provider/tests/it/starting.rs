@@ -115,8 +115,6 @@ async fn invalid_provider_does_not_start() {
 
 /// Two linkds respond to concurrent calls independently, in reverse order. Only the one that rejects is
 /// retried.
-///
-/// Holds: Q45.
 #[tokio::test]
 async fn registration_is_independent_per_linkd() {
     let gateways = [Gateway::new("linkd-1", 3).await, Gateway::new("linkd-2", 4).await];
@@ -158,8 +156,6 @@ macro_rules! many_modules {
 many_modules!(M1 21, M2 22, M3 23, M4 24, M5 25, M6 26, M7 27, M8 28, M9 29, M10 30, M11 31, M12 32);
 
 /// However many modules there are, registration is one Announce and one Bind.
-///
-/// Holds: Q61.
 #[tokio::test]
 async fn many_modules_register_with_two_calls() {
     let gateway = Gateway::new("linkd-1", 3).await;

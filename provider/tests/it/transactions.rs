@@ -207,7 +207,6 @@ async fn a_panic_undoes_everything_and_answers() {
     assert_eq!(linkd.sent().await.message::<Balance>().coins, 1);
 }
 
-/// Holds: S5.
 #[tokio::test]
 async fn an_orderly_stop_writes_what_was_committed() {
     let dir = tempfile::tempdir().unwrap();

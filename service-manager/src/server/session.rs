@@ -138,8 +138,6 @@ mod tests {
     use super::*;
 
     /// A newer node may send them, and the session continues.
-    ///
-    /// Holds: Q72.
     #[tokio::test]
     async fn unknown_messages_are_ignored() {
         let known = to_directory::Kind::Heartbeat(msg::Heartbeat { seq: 9 });

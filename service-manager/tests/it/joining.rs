@@ -39,7 +39,7 @@ async fn nodes_see_each_other_come_and_go() {
     until(&mut modules, &[]).await;
 }
 
-/// Holds: H-11, Q43.
+/// Holds: H-11.
 #[tokio::test]
 async fn crashed_node_is_removed_when_its_lease_expires() {
     let server = Server::start(config(TTL)).await;
@@ -54,7 +54,7 @@ async fn crashed_node_is_removed_when_its_lease_expires() {
     assert!(died.elapsed() > TTL / 2, "removed after {:?}, within its lease", died.elapsed());
 }
 
-/// Holds: H-10, BI-112, Q43.
+/// Holds: H-10, BI-112.
 #[tokio::test]
 async fn duplicate_is_refused_until_the_first_exits() {
     let server = Server::start(config(Duration::from_secs(15))).await;

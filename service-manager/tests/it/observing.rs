@@ -11,8 +11,6 @@ use tokio::sync::watch;
 use crate::world::{LIMIT, Server, config};
 
 /// Observers also get the loads of later nodes, and after a service manager restart.
-///
-/// Holds: Q25.
 #[tokio::test]
 async fn loads_follow_the_subscription_across_restarts() {
     let server = Server::start(config(Duration::from_secs(1))).await;
@@ -44,8 +42,6 @@ async fn loads_are(loads: &mut watch::Receiver<Arc<Loads>>, expected: &[(&str, u
 }
 
 /// A candidate that declines is skipped.
-///
-/// Holds: Q26.
 #[tokio::test]
 async fn orphaned_work_is_offered_until_taken() {
     let offline_linger = Time(Duration::from_millis(300));

@@ -65,7 +65,7 @@ fn ticket(value: &str) -> Claim {
 
 /// Nodes continue with the next leader, and nothing is issued twice.
 ///
-/// Holds: Z-61, H-09, S7.
+/// Holds: Z-61, H-09.
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_state_survives_failover() {
     let mut raft_group = RaftGroup::start().await;

@@ -11,7 +11,7 @@ use crate::world::{Server, config, until};
 /// After a restart without a store, live nodes stay listed and keep their epochs. Dead ones are removed after
 /// the warm-up.
 ///
-/// Holds: H-15, Z-22, Z-23, Q21, Q30.
+/// Holds: H-15, Z-22, Z-23.
 #[tokio::test]
 async fn restart_loses_no_live_node() {
     let ttl = Duration::from_secs(1);

@@ -59,7 +59,7 @@ impl Drop for Shown<'_> {
     }
 }
 
-/// Holds: BI-045, BI-046, Q71.
+/// Holds: BI-045, BI-046.
 #[test]
 fn the_corpus_and_its_neighbours_hold() {
     for target in TARGETS {

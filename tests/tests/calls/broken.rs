@@ -18,7 +18,6 @@ fn break_once(line: &Proxy) {
     line.set(Way::Open);
 }
 
-/// Holds: D105, Q18.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transaction_with_a_lost_response_runs_once() {
     let (world, line) = World::with_proxy().await;
@@ -34,7 +33,6 @@ async fn transaction_with_a_lost_response_runs_once() {
     world.stop().await;
 }
 
-/// Holds: D105.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn plain_call_with_a_lost_response_runs_once() {
     let (world, line) = World::with_proxy().await;
@@ -50,7 +48,7 @@ async fn plain_call_with_a_lost_response_runs_once() {
     world.stop().await;
 }
 
-/// Holds: D105, Z-41.
+/// Holds: Z-41.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transaction_runs_once_across_an_owner_change() {
     let (world, line) = World::with_proxy().await;
@@ -74,8 +72,6 @@ async fn transaction_runs_once_across_an_owner_change() {
 }
 
 /// A call whose retry cannot be sent must not be reported as not executed.
-///
-/// Holds: D108.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_retry_reports_an_unknown_outcome() {
     let (world, line) = World::with_proxy().await;

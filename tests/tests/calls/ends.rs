@@ -6,7 +6,7 @@ use linkstead::{ServerId, code};
 
 use crate::world::{World, until};
 
-/// Holds: C-29, D108, Z-40.
+/// Holds: C-29, Z-40.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn local_and_remote_errors_reach_the_caller() {
     let world = World::start(2).await;
@@ -23,7 +23,7 @@ async fn local_and_remote_errors_reach_the_caller() {
     world.stop().await;
 }
 
-/// Holds: BI-077, Q17.
+/// Holds: BI-077.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nested_calls_reject_excess_depth_and_reentry() {
     let world = World::start(2).await;
@@ -39,7 +39,7 @@ async fn nested_calls_reject_excess_depth_and_reentry() {
     world.stop().await;
 }
 
-/// Holds: D106, Z-39.
+/// Holds: Z-39.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cancellation_stops_local_and_remote_calls() {
     let world = World::start(2).await;
@@ -58,7 +58,6 @@ async fn cancellation_stops_local_and_remote_calls() {
     world.stop().await;
 }
 
-/// Holds: D107.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nested_call_inherits_the_deadline() {
     let world = World::start(2).await;
@@ -83,7 +82,7 @@ async fn nested_call_inherits_the_deadline() {
     world.stop().await;
 }
 
-/// Holds: Z-41, D26.
+/// Holds: Z-41.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hashes_move_without_loss_when_a_provider_leaves() {
     let mut world = World::start(3).await;

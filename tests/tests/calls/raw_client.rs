@@ -131,7 +131,6 @@ async fn misrouted_or_invalid_calls_do_not_run() {
     world.stop().await;
 }
 
-/// Holds: D105.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn call_number_deduplicates_across_connections() {
     let world = World::start(1).await;

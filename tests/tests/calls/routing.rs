@@ -6,7 +6,7 @@ use linkstead::{ServerId, code};
 
 use crate::world::World;
 
-/// Holds: Z-35, Z-36, Z-40, Q15, Q16, Q19.
+/// Holds: Z-35, Z-36, Z-40.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn hash_has_one_owner_for_all_callers() {
     let world = World::start(3).await;
@@ -29,7 +29,7 @@ async fn hash_has_one_owner_for_all_callers() {
     world.stop().await;
 }
 
-/// Holds: Z-36, Q15.
+/// Holds: Z-36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_are_serial_per_hash_and_parallel_across() {
     let world = World::start(2).await;
@@ -54,7 +54,7 @@ async fn calls_are_serial_per_hash_and_parallel_across() {
     world.stop().await;
 }
 
-/// Holds: Z-37, Q67.
+/// Holds: Z-37.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_partition_returns_one_result_or_error() {
     let world = World::start(3).await;
@@ -75,7 +75,7 @@ async fn each_partition_returns_one_result_or_error() {
     world.stop().await;
 }
 
-/// Holds: Z-38, Q16, Q49, BI-074.
+/// Holds: Z-38, BI-074.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn server_id_reaches_only_that_server() {
     let world = World::start(2).await;

@@ -4,7 +4,6 @@ use linkstead::code;
 
 use crate::world::{WAIT_MAX, World, until};
 
-/// Holds: Q18, Q19.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn call_in_a_transaction_is_sent_only_on_commit() {
     let world = World::start(2).await;
@@ -28,7 +27,6 @@ async fn call_in_a_transaction_is_sent_only_on_commit() {
     world.stop().await;
 }
 
-/// Holds: Q18.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn remote_call_waits_until_its_commit_is_durable() {
     let world = World::start(2).await;

@@ -30,7 +30,6 @@ fn is_away(error: &str) -> bool {
         .any(|code| error.starts_with(code.name))
 }
 
-/// Holds: Q66.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn overlapping_versions_work_and_others_are_rejected() {
     let world = World::empty().await;

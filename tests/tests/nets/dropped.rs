@@ -40,7 +40,7 @@ pub fn new_ones_fail_at_once(world: &mut World, from: &crate::net::Host, at: &cr
     }
 }
 
-/// Holds: C-05, C-06, C-26, C-27, D24, D29.
+/// Holds: C-05, C-06, C-26, C-27.
 #[test]
 fn partitioned_node_goes_offline_and_reconnects_needs_netns() {
     let mut world = World::start(3);

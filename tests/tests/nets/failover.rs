@@ -244,7 +244,7 @@ impl ReplicatedCluster {
     }
 }
 
-/// Holds: Z-61, Z-62, Z-63, S7, S8, A9, A76, D36, D37, D38, D39, D41, D46, D49, D52.
+/// Holds: Z-61, Z-62, Z-63.
 #[test]
 fn counters_stay_linearizable_across_failovers_needs_netns() {
     let mut world = ReplicatedCluster::start();

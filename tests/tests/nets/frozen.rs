@@ -19,7 +19,7 @@ fn tally(world: &mut World) -> BTreeMap<u64, u64> {
     said.split(',').filter(|text| !text.is_empty()).map(pair).collect()
 }
 
-/// Holds: C-27, C-35, D104, D105, D108.
+/// Holds: C-27, C-35.
 #[test]
 fn resumed_provider_runs_no_call_twice_needs_netns() {
     let mut world = World::start(3);

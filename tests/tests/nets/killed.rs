@@ -6,7 +6,7 @@ use crate::world::{A, AT_ONCE, B, C, World};
 
 /// Unsent calls fail at once, and calls in flight fail with an unknown outcome.
 ///
-/// Holds: C-26, C-27, Z-38, D31, D104, D108.
+/// Holds: C-26, C-27, Z-38.
 #[test]
 fn calls_of_a_killed_provider_fail_at_once_needs_netns() {
     let mut world = World::start(3);

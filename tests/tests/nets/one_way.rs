@@ -49,13 +49,13 @@ fn neither_side_stays_online(from: &Host, to: &Host) {
     }
 }
 
-/// Holds: C-05, C-06, C-07, C-27, D24.
+/// Holds: C-05, C-06, C-07, C-27.
 #[test]
 fn outbound_loss_makes_both_sides_offline_needs_netns() {
     neither_side_stays_online(&A, &B);
 }
 
-/// Holds: C-05, C-06, C-07, C-27, D24.
+/// Holds: C-05, C-06, C-07, C-27.
 #[test]
 fn inbound_loss_makes_both_sides_offline_needs_netns() {
     neither_side_stays_online(&B, &A);

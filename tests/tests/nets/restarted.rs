@@ -38,7 +38,7 @@ fn is_another_start(world: &mut World, before: &str, calls: [u32; 2], killed: In
     }
 }
 
-/// Holds: C-14, C-22, D25, D27, D30.
+/// Holds: C-14, C-22.
 #[test]
 fn killed_provider_returns_with_a_new_epoch_needs_netns() {
     let mut world = World::start(3);
@@ -52,7 +52,7 @@ fn killed_provider_returns_with_a_new_epoch_needs_netns() {
 
 /// The machine loses power, so its peers see no connection close.
 ///
-/// Holds: C-14, C-22, D25, D27, D30.
+/// Holds: C-14, C-22.
 #[test]
 fn power_cycled_provider_returns_with_a_new_epoch_needs_netns() {
     let mut world = World::start(3);

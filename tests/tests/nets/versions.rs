@@ -8,8 +8,6 @@ use crate::world::{A, B, World};
 
 /// Methods that both builds support work. The others fail with a code that distinguishes a version mismatch
 /// from a missing method.
-///
-/// Holds: Q66.
 #[test]
 fn an_older_and_a_newer_build_call_each_other_needs_netns() {
     let [older, newer] = [env!("CARGO_BIN_EXE_game_older"), env!("CARGO_BIN_EXE_game_newer")].map(Path::new);

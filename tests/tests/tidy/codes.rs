@@ -1,6 +1,5 @@
 //! Every published error code is named in a test. A code that is not either lacks a test or is never
 //! returned.
-//! Holds: Q52.
 
 use std::collections::BTreeSet;
 

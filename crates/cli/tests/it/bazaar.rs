@@ -37,8 +37,6 @@ fn trades_across_providers_conserve_goods() {
 }
 
 /// Started again it has the same accounts, and nothing is granted to them again.
-///
-/// Holds: S5.
 #[test]
 fn accounts_persist_in_the_data_dir() {
     let dir = tempfile::tempdir().unwrap();

@@ -75,8 +75,6 @@ where
 }
 
 /// Login and a provider request work over WebSocket in TLS; plaintext fails.
-///
-/// Holds: Q42, Q57.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_player_comes_by_websocket_inside_tls() {
     let (service_manager, authority) = (Directory::start(), authority());
@@ -112,8 +110,6 @@ async fn both_ports_accept_tls_1_2_unless_1_3_is_required() {
 }
 
 /// The connection is closed without a response, even with a valid PROXY header.
-///
-/// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_bypassing_the_balancer_is_closed() {
     let service_manager = Directory::start();
@@ -132,7 +128,6 @@ async fn connection_bypassing_the_balancer_is_closed() {
     assert_eq!((&turned["proxy_untrusted"], &turned["proxy_missing"]), (&2.into(), &0.into()), "{turned}");
 }
 
-/// Holds: Q12.
 #[tokio::test(flavor = "multi_thread")]
 async fn connection_limits_send_their_codes() {
     let service_manager = Directory::start();

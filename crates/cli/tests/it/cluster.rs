@@ -177,7 +177,7 @@ async fn plays(client: &Client, room: &str) {
 /// While the service manager is down for longer than every lease, existing and new players are served. When
 /// it returns, all nodes register again and providers discover a new linkd without reconfiguration.
 ///
-/// Holds: Q30, Z-20, Z-23, H-13, H-15, Z-19.
+/// Holds: Z-20, Z-23, H-13, H-15, Z-19.
 #[tokio::test(flavor = "multi_thread")]
 async fn service_manager_outage_disconnects_no_player() {
     let service_manager = Directory::start();
@@ -261,8 +261,6 @@ async fn rooms_are_not_split_across_linkds() {
 }
 
 /// A new client goes to the worker with the fewest sessions, so a linkd uses one core per worker.
-///
-/// Holds: Q54.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_workers_of_a_linkd_share_its_sessions() {
     let service_manager = Directory::start();

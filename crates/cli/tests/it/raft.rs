@@ -114,7 +114,6 @@ async fn epoch_by(members: &[Member]) -> u64 {
 }
 
 /// Transfers leadership, replaces a lost member, and restores a new group from the last survivor.
-/// Holds: A61, A64.
 #[tokio::test(flavor = "multi_thread")]
 async fn raft_commands_maintain_a_service_manager_group() {
     let dir = tempfile::tempdir().unwrap();

@@ -62,7 +62,7 @@ async fn patiently(linkd: &linkd::Linkd, account: &str, token: &str) -> &'static
 
 /// One ticket shown at two gateways at the same moment, again and again: always one winner.
 ///
-/// Holds: BI-022, Q37.
+/// Holds: BI-022.
 #[tokio::test(flavor = "multi_thread")]
 async fn ticket_raced_at_two_gateways_logs_in_once() {
     let service_manager = Directory::start();
@@ -190,7 +190,6 @@ fn the_commands_make_keys_and_tickets() {
     assert!(code == 2 && err.contains("0600") && !err.contains(secret) && out.is_empty(), "{code} {err}");
 }
 
-/// Holds: Q37.
 #[test]
 fn bots_play_with_tickets() {
     let args = ["up", "--base-port", "0", "--bots", "20", "--seconds", "2", "--auth", "ticket", "--json"];

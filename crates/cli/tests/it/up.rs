@@ -104,7 +104,7 @@ fn mesh_state_is_consistent_across_commands() {
     assert!(mesh.iter().all(|addr| out.contains(addr.as_str())), "{mesh:?}: {out}");
 }
 
-/// Holds: Z-33, Q62.
+/// Holds: Z-33.
 #[test]
 fn a_provider_is_closed_and_opened_and_every_linkd_knows() {
     let mut up = Process::spawn(linkstead(&FREE));

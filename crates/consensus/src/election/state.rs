@@ -141,7 +141,6 @@ pub(super) mod tests {
         }
     }
 
-    /// Holds: A65.
     #[test]
     fn election_timeouts_are_staggered() {
         let stands = |member| (0..5_000).find(|ms| follower(member, *ms).next() == Next::Campaign);
@@ -187,7 +186,6 @@ pub(super) mod tests {
         assert!(!founder.is_majority(&[2].into()) && founder.is_majority(&[2, 3].into()));
     }
 
-    /// Holds: A63.
     #[test]
     fn joint_consensus_needs_both_majorities() {
         let is = |configs: &[&[u64]], others: &[u64]| {

@@ -42,7 +42,6 @@ async fn indexes(log: &mut Log) -> Vec<u64> {
     log.try_get_log_entries(..).await.unwrap().iter().map(|entry| entry.log_id.index).collect()
 }
 
-/// Holds: A67.
 #[tokio::test]
 async fn acknowledged_writes_survive_power_loss() {
     let disk = Disk::new(DiskMode::Healthy);
@@ -125,7 +124,6 @@ async fn write_error_fails_the_log_until_reopened() {
     }
 }
 
-/// Holds: D57.
 #[tokio::test]
 async fn corrupt_or_missing_record_fails_open() {
     let disk = Disk::new(DiskMode::Healthy);

@@ -82,7 +82,6 @@ async fn the_newest_snapshot_stays_the_newest() {
     assert_eq!((names(dir.path()).len(), open(dir.path()).unwrap().look(|ledger| ledger.sums["a"])), (1, 2));
 }
 
-/// Holds: D57.
 #[tokio::test]
 async fn damaged_snapshot_fails_start_with_offset() {
     let dir = tempfile::tempdir().unwrap();

@@ -170,7 +170,6 @@ async fn lagging_learner_blocks_no_other_change() {
 }
 
 /// A directory blocks the snapshot's path, which has the effect of a crash before publishing.
-/// Holds: D55.
 #[tokio::test]
 async fn log_is_not_purged_before_snapshot_is_durable() {
     let dir = tempfile::tempdir().unwrap();

@@ -118,7 +118,7 @@ fn show(action: &Action) -> String {
 
 /// A node is never online before it was reached, is suspect after two missed heartbeats and offline after
 /// three, and returns by a handshake.
-/// Holds: C-04, C-05, C-06, D24.
+/// Holds: C-04, C-05, C-06.
 #[test]
 fn missed_heartbeats_make_suspect_then_offline() {
     let mut script = Script::by_addresses(&["h:1"]);
@@ -174,7 +174,7 @@ fn only_an_ack_of_the_adopted_epoch_counts() {
     "#]]);
 }
 
-/// Holds: C-14, C-22, C-38, D25, D27.
+/// Holds: C-14, C-22, C-38.
 #[test]
 fn restart_discards_the_old_epochs_services() {
     let mut script = Script::by_addresses(&["h:1"]);
@@ -272,7 +272,6 @@ fn identity_comes_from_the_outbound_connection() {
 }
 
 /// The newest inbound connection wins, and a late close of the old one leaves it alone.
-/// Holds: Q47.
 #[test]
 fn callers_have_one_connection_each() {
     let mut script = Script::new(rules());
@@ -315,7 +314,6 @@ fn callers_have_one_connection_each() {
 }
 
 /// The old connection's close arrives after the new one is established.
-/// Holds: Q47, D27.
 #[test]
 fn a_late_close_removes_only_itself() {
     let mut script = Script::by_service_manager(&[("b", 5, "h:1")]);

@@ -23,7 +23,7 @@ async fn two(net: &Net) -> (Mesh, Mesh) {
 }
 
 /// A callee's errors come back unchanged, and the mesh's own distinguish a missing node, service and method.
-/// Holds: C-23, C-25, C-28, C-29, BI-070, D104, D108.
+/// Holds: C-23, C-25, C-28, C-29, BI-070.
 #[tokio::test(start_paused = true)]
 async fn each_cause_keeps_its_own_code() {
     here(async {

@@ -84,7 +84,7 @@ impl Session {
 
 /// The service manager lists mesh addresses with their epochs. An unlisted node stays while it is connected,
 /// and is removed afterwards.
-/// Holds: C-26, D104.
+/// Holds: C-26.
 #[tokio::test(start_paused = true)]
 async fn nodes_are_discovered_and_removed_once_offline() {
     here(async {

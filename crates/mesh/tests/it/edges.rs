@@ -77,7 +77,7 @@ async fn operators_reach_a_node_by_its_name() {
     .await;
 }
 
-/// Holds: C-41, D29.
+/// Holds: C-41.
 #[tokio::test(start_paused = true)]
 async fn a_port_that_fails_once_is_listened_to_again() {
     here(async {

@@ -64,7 +64,7 @@ async fn names_come_and_go_within_a_heartbeat() {
 
 /// When a node is cut off, waiting calls fail within three seconds and new ones immediately, and it
 /// reconnects after healing.
-/// Holds: C-06, C-22, C-26, C-27, D24.
+/// Holds: C-06, C-22, C-26, C-27.
 #[tokio::test(start_paused = true)]
 async fn partitioned_node_is_noticed_and_comes_back() {
     here(async {
@@ -98,7 +98,7 @@ async fn partitioned_node_is_noticed_and_comes_back() {
     .await;
 }
 
-/// Holds: C-14, C-38, D25, D27.
+/// Holds: C-14, C-38.
 #[tokio::test(start_paused = true)]
 async fn restart_on_the_same_port_has_a_new_epoch() {
     here(async {

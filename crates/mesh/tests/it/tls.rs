@@ -52,7 +52,7 @@ fn outcome(met: Result<Peer, HelloError>) -> String {
 /// Nodes of one CA call each other. Untrusted peers are rejected with the matching code and counted under it,
 /// without affecting the others.
 ///
-/// Holds: C-10, C-40, D91, D92, BI-050, BI-051.
+/// Holds: C-10, C-40, BI-050, BI-051.
 #[tokio::test(start_paused = true)]
 async fn peer_with_a_false_identity_is_rejected() {
     let recorder = PrometheusBuilder::new().build_recorder();
@@ -110,7 +110,7 @@ async fn peer_with_a_false_identity_is_rejected() {
 
 /// The accepting side must authenticate too.
 ///
-/// Holds: C-05, C-10, D91, D92, BI-051.
+/// Holds: C-05, C-10, BI-051.
 #[tokio::test(start_paused = true)]
 async fn impostor_at_a_dialled_address_is_rejected() {
     let recorder = PrometheusBuilder::new().build_recorder();

@@ -144,7 +144,7 @@ fn a_drain_that_never_ends_is_forced_and_still_saves() {
     );
 }
 
-/// Holds: G-06, D44.
+/// Holds: G-06.
 #[test]
 fn stop_ends_within_its_budgets_if_everything_hangs() {
     check(

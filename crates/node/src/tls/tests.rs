@@ -110,7 +110,7 @@ fn unusable_certificates_are_rejected_at_start_up() {
     assert!(missing.starts_with("node.tls.ca: ") && missing.contains("ca.pem"), "{missing}");
 }
 
-/// Holds: D93, X-15.
+/// Holds: X-15.
 #[test]
 fn reload_uses_valid_files_and_warns_on_bad_ones() {
     let dir = tempfile::tempdir().unwrap();

@@ -79,7 +79,6 @@ mod tests {
     use super::*;
     use crate::global_cache_client::Mode;
 
-    /// Holds: S21, D51.
     #[test]
     fn late_reduce_misroutes_until_shard_reports_move() {
         let (mut routing, mut routes) = (Routing::default(), Routes::default());

@@ -67,7 +67,7 @@ pub async fn applied_batches_survive_reopen(world: &World) {
     assert_eq!(backend.durable(node("game-1")).await.unwrap(), Some((fence(1), Csn(4))));
 }
 
-/// Holds: I9, Z-52, Z-60.
+/// Holds: Z-52, Z-60.
 pub async fn evicted_writer_is_fenced(world: &World) {
     let backend = world.open().await;
     backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "old")])).await.unwrap();
@@ -103,7 +103,7 @@ pub async fn later_session_fences_the_earlier_one(world: &World) {
     assert!(matches!(backend.apply(batch(1, 2, 2, Vec::new())).await, Err(BackendError::Fenced { .. })));
 }
 
-/// Holds: I5, Z-52, A60.
+/// Holds: Z-52.
 pub async fn newer_grant_rejects_the_whole_batch(world: &World) {
     let backend = world.open().await;
     let other = Batch { node: node("game-2"), ..batch(2, 1, 1, vec![put(ROLES, "a", 5, "theirs")]) };
@@ -189,7 +189,6 @@ pub async fn scan_pages_through_one_table_in_order(world: &World) {
     assert!(page(Bound::Included(b"d"), 9).await.is_empty());
 }
 
-/// Holds: A56, A58.
 pub async fn register_is_a_compare_and_swap(world: &World) {
     let backend = world.open().await;
     let schema = |text: &'static str| Bytes::from_static(text.as_bytes());
@@ -210,7 +209,6 @@ pub async fn register_is_a_compare_and_swap(world: &World) {
     assert_eq!(backend.schema().await, Ok((2, Bytes::new())));
 }
 
-/// Holds: A56, A58.
 pub async fn one_concurrent_registration_wins(world: &World) {
     let backend = world.open().await;
     for round in 0..20_u64 {

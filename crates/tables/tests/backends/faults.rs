@@ -45,8 +45,6 @@ impl Store for Failing {
 }
 
 /// A failed write changes neither the records nor the watermark.
-///
-/// Holds: I7.
 #[tokio::test]
 async fn failed_write_is_reported_and_not_applied() {
     let store = Arc::new(Failing::default());

@@ -11,7 +11,6 @@ use tables::{Backend, Error};
 use crate::contract::{ROLES, batch, put, value};
 use crate::game::{Earning, Game, check};
 
-/// Holds: A38, A40, A78, I11.
 async fn killed_mid_flush(kind: Kind) {
     let mut server = Server::start(kind).unwrap();
     let url = server.create("game").unwrap();
@@ -114,8 +113,6 @@ async fn mariadb_stalls() {
 }
 
 /// A server may exit when its disk is full, so the test restarts it as a supervisor would.
-///
-/// Holds: A38, I7.
 async fn disk_full(kind: Kind, mib: u32, while_full: fn(&Server)) {
     let mut server = Server::on_small_disk(kind, mib).unwrap();
     let url = server.create("game").unwrap();

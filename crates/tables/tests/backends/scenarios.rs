@@ -23,8 +23,6 @@ fn settings(node: &str) -> Settings {
 }
 
 /// Far more records than the cache holds are changed repeatedly, and each reads back correctly.
-///
-/// Holds: A35.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn too_little_memory_loses_nothing() {
     const RECORDS: u64 = 400;
@@ -77,8 +75,6 @@ struct Wrong {
 
 /// Providers in two versions come and go over one database, one of them in the middle of its registration; both change the same
 /// records and lose nothing of each other's.
-///
-/// Holds: A56, A58.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_versions_share_a_database() {
     for kind in Kind::ALL {
@@ -128,8 +124,6 @@ async fn two_versions_share_a_database() {
 }
 
 /// A delayed removal happens after a restart and not early, and distant ones stay pending.
-///
-/// Holds: A53.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn removals_wait_over_restarts() {
     const SOON: Duration = Duration::from_millis(1_500);
@@ -179,7 +173,7 @@ struct Pay {
 
 /// Entries committed by a sender that dies are delivered exactly once by its successor.
 ///
-/// Holds: M-23, A41.
+/// Holds: M-23.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn outbox_delivers_once_after_sender_dies() {
     for kind in Kind::ALL {

@@ -39,8 +39,6 @@ async fn mariadb_keeps_the_contract() {
 }
 
 /// One process immediately reads another's writes, regardless of earlier reads.
-///
-/// Holds: A59.
 #[tokio::test]
 async fn writes_are_visible_to_other_processes() {
     for kind in Kind::ALL {

@@ -22,7 +22,6 @@ impl CallLog {
     }
 }
 
-/// Holds: A43.
 #[tokio::test]
 async fn callbacks_run_once_after_the_transaction() {
     let db = alone(&backend(), 1);
@@ -72,8 +71,6 @@ async fn callbacks_run_once_after_the_transaction() {
 }
 
 /// Abort callbacks also run when the transaction's future is dropped.
-///
-/// Holds: A43.
 #[tokio::test]
 async fn dropped_transaction_is_aborted() {
     let backend = backend();

@@ -61,7 +61,6 @@ async fn is_there(db: &Db, purses: &Table<u64, Purse>, key: u64) -> bool {
 }
 
 /// Removals happen in due order, regardless of scheduling order.
-/// Holds: A53, S22.
 #[tokio::test]
 async fn records_are_removed_when_due_and_not_before() {
     let db = alone(&backend(), 1);
@@ -110,7 +109,6 @@ async fn latest_schedule_wins() {
 }
 
 /// Pending removals are done by the provider's next instance, or by another provider that has the table.
-/// Holds: A53.
 #[tokio::test]
 async fn any_provider_with_the_table_removes() {
     let backend = backend();

@@ -10,7 +10,6 @@ use tables::{Backend, Error, Options, Settings};
 use crate::faulty::Faulty;
 use crate::world::{Account, Purse, alone, backend, pair, purse, settings};
 
-/// Holds: A1, A2, Q36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stop_flushes_before_releasing_records() {
     let backend = backend();
@@ -53,8 +52,6 @@ async fn stop_flushes_before_releasing_records() {
 }
 
 /// Values survive being flushed, evicted and reloaded.
-///
-/// Holds: A35, A79.
 #[tokio::test]
 async fn nothing_is_lost_when_memory_is_short() {
     let backend = backend();
@@ -77,8 +74,6 @@ async fn nothing_is_lost_when_memory_is_short() {
 }
 
 /// The stored versions of a record never go backwards.
-///
-/// Holds: A36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_record_is_written_in_the_order_of_its_commits() {
     let faulty = Faulty::new(backend());
@@ -115,8 +110,6 @@ async fn a_record_is_written_in_the_order_of_its_commits() {
 
 /// A storage outage during contention only causes delay: waiters fail, the provider survives, and its commits
 /// are written after recovery.
-///
-/// Holds: A37, A38, A21.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failing_storage_loses_nothing() {
     let faulty = Faulty::new(backend());
@@ -146,8 +139,6 @@ async fn a_failing_storage_loses_nothing() {
 }
 
 /// Calls and listeners run without any lock: they may use the very records that were committed.
-///
-/// Holds: A44, A50.
 #[tokio::test]
 async fn calls_may_use_the_records_themselves() {
     let db = alone(&backend(), 1);
@@ -175,8 +166,6 @@ async fn calls_may_use_the_records_themselves() {
 }
 
 /// A transaction that is larger than what memory is for comes to its end.
-///
-/// Holds: A45.
 #[tokio::test]
 async fn a_transaction_may_be_larger_than_memory() {
     let small = Settings { cache_bytes_max: 2 * 1024, ..settings("game-1") };
@@ -199,8 +188,6 @@ async fn a_transaction_may_be_larger_than_memory() {
 }
 
 /// A savepoint's cost depends only on its own writes, and a value already returned never changes.
-///
-/// Holds: A51, A52.
 #[tokio::test]
 async fn savepoints_are_cheap_and_values_immutable() {
     let db = alone(&backend(), 1);
@@ -229,7 +216,7 @@ async fn savepoints_are_cheap_and_values_immutable() {
 
 /// A remote reader costs the writer one acquire on its next write, and none on reads.
 ///
-/// Holds: A20, Z-65.
+/// Holds: Z-65.
 #[tokio::test]
 async fn writer_keeps_read_access_when_sharing() {
     let backend = backend();

@@ -120,7 +120,6 @@ async fn count(task: u64, (db, counters, _): Provider, sure: Arc<AtomicU64>, sto
     }
 }
 
-/// Holds: S21, I4, I7.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn increments_survive_slot_moves() {
     let dir = tempfile::tempdir().unwrap();

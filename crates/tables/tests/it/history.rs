@@ -98,8 +98,6 @@ fn act(provider: &Provider, tx: &mut Tx, number: u64) -> Result<(), Error> {
 }
 
 /// After many hand-overs between providers, removals and records that come back.
-///
-/// Holds: A77.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replay_matches_the_tables() {
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
@@ -185,8 +183,6 @@ struct Named {
 }
 
 /// Rows of an earlier version include the preserved unknown fields, as the table does.
-///
-/// Holds: A58, A77.
 #[tokio::test]
 async fn rows_include_unknown_fields() {
     let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());

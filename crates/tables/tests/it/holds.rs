@@ -15,7 +15,7 @@ async fn registered(db: &tables::Db) -> Table<u64, Purse> {
     table
 }
 
-/// Holds: Z-41, D28.
+/// Holds: Z-41.
 #[tokio::test]
 async fn held_record_is_exclusive_until_released() {
     let backend = backend();

@@ -159,13 +159,11 @@ async fn killed(name: &str) {
     }
 }
 
-/// Holds: I11, A39.
 #[tokio::test]
 async fn sled_survives_kill_9() {
     killed("sled").await;
 }
 
-/// Holds: I11, A39.
 #[tokio::test]
 async fn redb_survives_kill_9() {
     killed("redb").await;

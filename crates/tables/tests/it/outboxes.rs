@@ -158,7 +158,7 @@ async fn dies_at(at: usize, done: bool) -> bool {
     dies
 }
 
-/// Holds: M-23, A41.
+/// Holds: M-23.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn crash_at_any_step_loses_and_duplicates_nothing() {
     for done in [false, true] {
@@ -232,7 +232,7 @@ async fn failing_entry_does_not_block_others() {
 }
 
 /// Entries of a node that does not return are delivered once by another.
-/// Holds: M-23, A55.
+/// Holds: M-23.
 #[tokio::test]
 async fn orphaned_entries_are_delivered() {
     let storage = backend();

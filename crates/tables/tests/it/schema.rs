@@ -93,8 +93,6 @@ async fn tables_of_two_versions_are_registered_and_those_of_memory_are_not() {
 }
 
 /// All incompatibilities are reported together, and again on use. Other tables are unaffected.
-///
-/// Holds: A58.
 #[tokio::test]
 async fn incompatible_tables_are_rejected_with_reasons() {
     let backend = backend();
@@ -175,8 +173,6 @@ async fn a_stop_ends_the_wait() {
 
 /// Wherever a provider dies while it registers, the storage has the old schema or the new one; then a provider of another version
 /// registers, and the first one again.
-///
-/// Holds: A56, A58.
 #[tokio::test]
 async fn a_crash_leaves_the_old_schema_or_the_new_one() {
     let (read, write) = (0, 1);
@@ -232,8 +228,6 @@ async fn a_lost_answer_registers_nothing_twice() {
 }
 
 /// Many providers of two versions register concurrently, and no table is lost.
-///
-/// Holds: A56, A58.
 #[tokio::test]
 async fn many_register_at_once() {
     for _ in 0..10 {

@@ -13,8 +13,6 @@ use crate::faulty::{grant, provider, say};
 use crate::world::{Purse, backend, pair, purse};
 
 /// A `must_reload` grant reloads even a cached record.
-///
-/// Holds: A19, I6.
 #[tokio::test]
 async fn upgrade_reloads_a_possibly_stale_record() {
     let backend = backend();
@@ -54,8 +52,6 @@ async fn upgrade_reloads_a_possibly_stale_record() {
 }
 
 /// A denied acquire is retried until the deadline and does not block other records.
-///
-/// Holds: A21, A22, A31.
 #[tokio::test]
 async fn denied_acquire_is_retried_independently() {
     let (db, global_cache, listener) = provider(&backend());
@@ -83,8 +79,6 @@ async fn denied_acquire_is_retried_independently() {
 }
 
 /// A reduce for an earlier grant does not affect a later one, and each reduce gets one response.
-///
-/// Holds: A18, A74, A12.
 #[tokio::test]
 async fn late_reduces_are_ignored_or_confirmed_once() {
     let (db, global_cache, listener) = provider(&backend());
@@ -136,7 +130,7 @@ async fn grant_serves_its_hold_before_a_reduce() {
 
 /// Without a lease nothing is committed, and nothing is answered that was only read; with the next one all goes on.
 ///
-/// Holds: A3, A4, Z-59.
+/// Holds: Z-59.
 #[tokio::test]
 async fn without_a_lease_nothing_is_committed() {
     let (db, global_cache, listener) = provider(&backend());
@@ -162,8 +156,6 @@ async fn without_a_lease_nothing_is_committed() {
 }
 
 /// An evicted holder's fence is raised before the next holder loads the record.
-///
-/// Holds: A5, I9.
 #[tokio::test]
 async fn evicted_holder_is_fenced_before_load() {
     let backend = backend();
@@ -195,8 +187,6 @@ async fn evicted_holder_is_fenced_before_load() {
 }
 
 /// A fenced provider drops all records and abandons its session. Its unflushed commits count as lost.
-///
-/// Holds: A5, I9.
 #[tokio::test]
 async fn fenced_provider_drops_all_records() {
     let backend = backend();
@@ -226,8 +216,6 @@ async fn fenced_provider_drops_all_records() {
 }
 
 /// A refusal for longer than a transaction may take ends it at once, also when it takes its records in order.
-///
-/// Holds: A21.
 #[tokio::test]
 async fn long_denial_fails_the_transaction_at_once() {
     let (db, global_cache, listener) = provider(&backend());

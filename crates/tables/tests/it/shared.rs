@@ -6,7 +6,7 @@ use crate::world::{Account, Purse, backend, pair, pair_at, purse};
 
 /// Each provider immediately sees the other's writes.
 ///
-/// Holds: I8, Z-50, A49.
+/// Holds: Z-50.
 #[tokio::test]
 async fn record_moves_between_providers() {
     let backend = backend();
@@ -31,8 +31,6 @@ async fn record_moves_between_providers() {
 }
 
 /// Coins go to and fro between accounts by both providers; none is made and none is lost.
-///
-/// Holds: A24, A45.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn the_sum_of_all_coins_stays() {
     const ACCOUNTS: u64 = 8;
@@ -124,8 +122,6 @@ async fn a_sync_commit_is_durable_before_its_answer() {
 }
 
 /// Two providers give out numbers; none is given twice, also not after a crash that took everything that was not durable.
-///
-/// Holds: A42.
 #[tokio::test]
 async fn a_number_is_given_once() {
     let backend = backend();

@@ -130,8 +130,6 @@ impl World {
 }
 
 /// The providers alternate, and the earlier one also changes the record many times before it is written.
-///
-/// Holds: A58.
 #[tokio::test]
 async fn unknown_fields_survive_an_earlier_version() {
     let world = World::new().await;

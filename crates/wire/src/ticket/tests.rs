@@ -55,7 +55,7 @@ fn valid_ticket_returns_its_claims() {
 
 /// Every bit counts, those of the signature too.
 ///
-/// Holds: BI-023, Q37.
+/// Holds: BI-023.
 #[test]
 fn flipping_any_bit_invalidates_a_ticket() {
     let bytes = bytes_of(ticket().sign(&signer(1)).unwrap().as_bytes()).unwrap();

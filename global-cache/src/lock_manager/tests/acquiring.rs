@@ -4,7 +4,7 @@ use expect_test::expect;
 
 use super::{check, check_with, settings};
 
-/// Holds: Z-49, I6.
+/// Holds: Z-49.
 #[test]
 fn share_is_shared_and_sole_holder_upgrades() {
     check(
@@ -42,7 +42,7 @@ fn share_is_shared_and_sole_holder_upgrades() {
     );
 }
 
-/// Holds: Z-48, Z-50, Z-51, I7, I8.
+/// Holds: Z-48, Z-50, Z-51.
 #[test]
 fn modify_is_granted_after_reduce() {
     check(
@@ -122,7 +122,7 @@ fn concurrent_upgrades_are_served_in_order() {
     );
 }
 
-/// Holds: I5, Z-54, Z-53, BI-087, BI-088.
+/// Holds: Z-54, Z-53, BI-087, BI-088.
 #[test]
 fn late_or_duplicate_messages_are_ignored() {
     check(
@@ -184,7 +184,6 @@ fn late_or_duplicate_messages_are_ignored() {
     );
 }
 
-/// Holds: I10, A22, A23.
 #[test]
 fn unresponsive_holder_delays_only_its_waiters() {
     check(

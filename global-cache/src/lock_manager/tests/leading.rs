@@ -110,7 +110,7 @@ fn failover_keeps_grants_and_reuses_no_seq() {
 
 /// No session is evicted early, and a dead one is at most one eviction time late.
 ///
-/// Holds: Z-64, S8, A7, A8, D40.
+/// Holds: Z-64.
 #[test]
 fn failovers_neither_shorten_nor_restart_leases() {
     for quiet in [0, 2_400, 2_600, 9_900] {
@@ -148,7 +148,6 @@ fn renewal_resets_the_saved_elapsed_lease() {
     assert!(leads.wait(9_900).is_empty());
 }
 
-/// Holds: I4, S7.
 #[test]
 fn reclaim_mode_opens_once_all_have_reasserted() {
     let mut leads = Leaders::new(Saves::Sessions);
@@ -179,7 +178,6 @@ fn reclaim_mode_opens_once_all_have_reasserted() {
     assert_eq!(grant.evicted, [Evicted { node: None, below: Fence::new(leads.settings.epoch, 0) }]);
 }
 
-/// Holds: I4.
 #[test]
 fn absent_session_is_awaited_until_eviction() {
     let mut leads = Leaders::new(Saves::Sessions);
@@ -199,7 +197,7 @@ fn absent_session_is_awaited_until_eviction() {
 
 /// The old incarnation's grants are freed at once and removed from the saved state gradually.
 ///
-/// Holds: S17, A29, A70, Z-61.
+/// Holds: Z-61.
 #[test]
 fn relogin_saves_do_not_grow_with_held_records() {
     let saved_by_login = |held: u64| {
@@ -228,7 +226,7 @@ fn relogin_saves_do_not_grow_with_held_records() {
     assert_eq!([1, 20_000].map(saved_by_login), [4, 4]);
 }
 
-/// Holds: I5, Z-62.
+/// Holds: Z-62.
 #[test]
 fn sessions_share_one_epoch_across_failover() {
     let mut leads = Leaders::new(Saves::Grants);

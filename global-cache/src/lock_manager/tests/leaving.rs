@@ -54,7 +54,7 @@ fn expired_session_is_evicted_and_fenced() {
     );
 }
 
-/// Holds: Z-61, BI-082, BI-083, A32, A69.
+/// Holds: Z-61, BI-082, BI-083.
 #[test]
 fn only_a_newer_incarnation_replaces_a_session() {
     check(
@@ -97,7 +97,6 @@ fn only_a_newer_incarnation_replaces_a_session() {
     );
 }
 
-/// Holds: I12, A17.
 #[test]
 fn bye_frees_all_grants_without_fencing() {
     check(
@@ -151,8 +150,6 @@ fn bye_frees_all_grants_without_fencing() {
 }
 
 /// Both waiters and holders may end their sessions.
-///
-/// Holds: I10, A26, A72.
 #[test]
 fn ended_sessions_leave_no_waiter_blocked() {
     check(
@@ -274,8 +271,6 @@ fn a_second_storage_of_the_same_name_is_refused() {
 }
 
 /// An evicted Modify holder may have removed the record, so the next holder must not wait for an old version.
-///
-/// Holds: I8.
 #[test]
 fn evicted_modify_holder_resets_version_min() {
     check(
@@ -314,7 +309,7 @@ fn evicted_modify_holder_resets_version_min() {
 
 /// The provider's release was lost, and its retransmission must not affect the new grant.
 ///
-/// Holds: I2, I5, Z-53, Z-54.
+/// Holds: Z-53, Z-54.
 #[test]
 fn repeated_grant_gets_a_new_seq() {
     check(
@@ -357,7 +352,6 @@ fn repeated_grant_gets_a_new_seq() {
 }
 
 /// B removes the record and its release is lost, so version 5 no longer exists.
-/// Holds: I8.
 #[test]
 fn modify_holder_gets_no_outdated_version_min() {
     check(

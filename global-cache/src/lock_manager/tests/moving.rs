@@ -80,7 +80,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    /// Holds: Z-62, S21, I4, I5.
+    /// Holds: Z-62.
     #[test]
     fn grants_never_conflict_while_slots_move(steps in steps()) {
         let mut both = TwoShards::new();
@@ -111,7 +111,6 @@ proptest! {
     }
 }
 
-/// Holds: S21, I6.
 #[test]
 fn grants_move_with_their_slot() {
     let mut both = TwoShards::new();
@@ -140,8 +139,6 @@ fn grants_move_with_their_slot() {
 }
 
 /// An eviction before the move is reported, although the second shard never saw that provider.
-///
-/// Holds: I9, S21.
 #[test]
 fn evictions_move_with_the_slot() {
     let mut both = TwoShards::new();

@@ -301,7 +301,7 @@ fn play(saves: Saves, steps: &[Step]) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    /// Holds: Z-48, Z-54, I1, I2, I5, I10, I12, A25, A30.
+    /// Holds: Z-48, Z-54.
     #[test]
     fn grants_never_conflict(steps in steps()) {
         play(Saves::Nothing, &steps)?;

@@ -5,7 +5,6 @@ use expect_test::expect;
 
 use super::{Settings, check_with, settings};
 
-/// Holds: I4.
 #[test]
 fn nothing_is_granted_during_the_grace_period() {
     check_with(

@@ -5,8 +5,6 @@ use expect_test::expect;
 use super::*;
 
 /// A second Auth on a connection that is logged in is refused and changes nothing: not its account, not its binds.
-///
-/// Holds: Q38.
 #[test]
 fn the_account_of_a_session_never_changes() {
     check(
@@ -38,7 +36,7 @@ fn the_account_of_a_session_never_changes() {
 
 /// A session is not logged in until its credentials are verified, whatever arrives meanwhile.
 ///
-/// Holds: BI-016, Q37.
+/// Holds: BI-016.
 #[test]
 fn session_is_not_logged_in_during_verification() {
     check(

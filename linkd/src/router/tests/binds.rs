@@ -29,8 +29,6 @@ fn the_first_request_binds_all_static_modules_of_one_provider() {
 }
 
 /// Bound to game-1 for 7; the first request for 9, which only game-2 has, must not move 7 there.
-///
-/// Holds: Q58.
 #[test]
 fn existing_binds_win_when_another_provider_is_chosen_for_another_module() {
     check(

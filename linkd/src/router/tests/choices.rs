@@ -51,7 +51,7 @@ fn account_maps_to_same_provider_on_every_linkd() {
     }
 }
 
-/// Holds: Z-17, Q8, Q11.
+/// Holds: Z-17.
 #[test]
 fn an_ineligible_owner_fails_over_and_gets_its_accounts_back() {
     let mut world = world("7");
@@ -78,8 +78,6 @@ fn an_ineligible_owner_fails_over_and_gets_its_accounts_back() {
 }
 
 /// Whatever main version the providers have, and however they are chosen.
-///
-/// Holds: Q40.
 #[test]
 fn a_client_that_states_no_version_is_served() {
     for choice in ["hash_account", "hash_source", "feed_full", "load", "request"] {
@@ -95,7 +93,7 @@ fn a_client_that_states_no_version_is_served() {
     }
 }
 
-/// Holds: Z-13, Q56.
+/// Holds: Z-13.
 #[test]
 fn a_source_is_an_address_without_its_port() {
     let mut world = world("7/hash_source");
@@ -256,7 +254,7 @@ fn refusal_code_explains_missing_provider() {
     );
 }
 
-/// Holds: Z-27, Z-28, Q2.
+/// Holds: Z-27, Z-28.
 #[test]
 fn an_overloaded_provider_gets_only_critical_plus_of_bound_sessions() {
     check(

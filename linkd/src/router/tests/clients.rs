@@ -7,8 +7,6 @@ use super::{World, check, rules};
 use crate::router::{Action, Event, Router, Rules};
 
 /// A second handshake message is a violation that closes with LinkBroken; it never resets the session.
-///
-/// Holds: Q4.
 #[test]
 fn second_handshake_closes_and_notifies_providers() {
     check(
@@ -242,8 +240,6 @@ fn stop_closes_sessions_and_refuses_new_ones() {
 
 /// A tick visits only sessions whose deadline has come. Of ten thousand idle sessions none is visited early,
 /// and an active one is visited once per timeout.
-///
-/// Holds: Q75.
 #[test]
 fn tick_visits_only_sessions_that_are_due() {
     let rules = Rules { idle_timeout: Span::secs(60), ..rules() };

@@ -7,7 +7,7 @@ use super::{check, check_with};
 /// A lost provider's in-flight requests fail once each, oldest first; completed requests and other providers'
 /// do not. All its binds are removed, including dynamic ones.
 ///
-/// Holds: Z-08, Q5, Q24, Q60.
+/// Holds: Z-08.
 #[test]
 fn lost_providers_requests_fail_once() {
     check(
@@ -166,7 +166,7 @@ fn a_check_names_the_sessions_that_are_gone() {
 /// Once disabled, a provider gets no new sessions under any choice and keeps its existing ones. Refused
 /// sessions are served when it is enabled again.
 ///
-/// Holds: Z-33, Z-17, Q11, Q62.
+/// Holds: Z-33, Z-17.
 #[test]
 fn disabled_provider_keeps_only_existing_sessions() {
     check(
@@ -256,7 +256,7 @@ fn a_provider_that_announces_itself_closed_stays_so_until_it_opens() {
 /// A request that is refused for overload is answered and the next ones of the stream are, too: nothing of it is lost or
 /// moved to another provider.
 ///
-/// Holds: Z-27, Z-28, Z-31, Q2, Q6.
+/// Holds: Z-27, Z-28, Z-31.
 #[test]
 fn busy_answers_leave_the_stream_whole() {
     check(

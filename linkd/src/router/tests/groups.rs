@@ -129,7 +129,7 @@ fn providers_of_the_same_region_are_preferred_as_long_as_one_is_eligible() {
 
 /// Provider groups register under their own prefixes, and each is routed by its modules in any order.
 ///
-/// Holds: Z-03, Z-04, Q59.
+/// Holds: Z-03, Z-04.
 #[test]
 fn two_provider_groups_coexist() {
     let mut world = World::default();

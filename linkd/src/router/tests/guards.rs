@@ -97,8 +97,6 @@ fn keep_alive_or_unauthed_flood_closes_at_burst() {
 
 /// A session that connects during a broadcast does not get it, a later send delivers the broadcast first, and
 /// other versions get nothing.
-///
-/// Holds: Q31.
 #[test]
 fn broadcast_is_never_overtaken() {
     check(
@@ -224,8 +222,6 @@ fn bad_loads_are_ignored_and_a_flood_of_them_coalesces() {
 }
 
 /// Traffic beyond the egress limit is shed by level. Responses and keep-alives never are.
-///
-/// Holds: Q32.
 #[test]
 fn saturated_egress_sheds_pushes_and_requests() {
     let rules = crate::router::Rules { out_bytes_per_second: 100_000, ..rules() };
@@ -254,8 +250,6 @@ fn saturated_egress_sheds_pushes_and_requests() {
 }
 
 /// Every current session gets it exactly once, whatever happens between the bounded batches.
-///
-/// Holds: Q31, D60.
 #[test]
 fn broadcast_reaches_each_session_once() {
     let mut world = World::default();

@@ -33,7 +33,7 @@ proptest! {
     /// A client frame yields exactly one of: a Dispatch, a refusal or report, a close, a counted drop. A
     /// dispatch follows the session's introduction to that provider, and `check` rejects duplicate binds.
     ///
-    /// Holds: Q5, Z-07, G-13.
+    /// Holds: Z-07, G-13.
     #[test]
     fn every_frame_ends_exactly_once(steps in prop::collection::vec((0..LINES.len(), 0..4u8, 1..4u8), 1..120)) {
         let mut world = World::default();

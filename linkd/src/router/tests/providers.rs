@@ -139,8 +139,6 @@ fn a_server_id_has_one_live_provider_and_a_node_one_epoch() {
 }
 
 /// The old connection's close comes after the new one has bound: the provider stays selectable.
-///
-/// Holds: Q7.
 #[test]
 fn a_late_close_of_the_old_connection_leaves_the_new_one() {
     check(
@@ -199,8 +197,6 @@ fn load_reports_that_are_old_or_absurd_are_ignored() {
 
 /// One call binds all of a provider's modules and completes in the same step, without consulting another
 /// node.
-///
-/// Holds: Q61.
 #[test]
 fn a_hundred_modules_are_taken_in_one_step() {
     let mut world = World::default();

@@ -22,7 +22,7 @@ fn limited() -> Settings {
     settings
 }
 
-/// Holds: BI-048, Q41.
+/// Holds: BI-048.
 #[tokio::test]
 async fn a_flood_of_keep_alives_is_closed() {
     let world = World::start(limited());
@@ -42,7 +42,7 @@ async fn a_flood_of_keep_alives_is_closed() {
 
 /// Pings of a WebSocket count as frames do.
 ///
-/// Holds: BI-048, Q42.
+/// Holds: BI-048.
 #[tokio::test]
 async fn a_flood_of_pings_is_closed() {
     use futures_util::SinkExt;

@@ -8,7 +8,7 @@ use wire::code;
 use super::{closed, header, number, still_served};
 use crate::world::{World, request, settings};
 
-/// Holds: BI-001, BI-002, BI-003, BI-004, BI-005, BI-018, G-13, Q42.
+/// Holds: BI-001, BI-002, BI-003, BI-004, BI-005, BI-018, G-13.
 #[tokio::test]
 async fn frames_that_break_the_wire_close_with_their_code() {
     let world = World::start(settings());

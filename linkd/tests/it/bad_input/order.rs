@@ -36,8 +36,6 @@ async fn business_before_login_is_refused_twice_and_then_closed() {
 }
 
 /// Of a kicked session no frame is dispatched any more, not even one that was sent before the client knew.
-///
-/// Holds: Q28.
 #[tokio::test]
 async fn nothing_of_a_kicked_session_is_dispatched() {
     for by in Transport::ALL {
@@ -62,7 +60,7 @@ async fn nothing_of_a_kicked_session_is_dispatched() {
 
 /// A response to no request is dropped and counted. A sid in a frame's body has no effect on routing.
 ///
-/// Holds: BI-017, Q74.
+/// Holds: BI-017.
 #[tokio::test]
 async fn client_cannot_act_for_another_session() {
     let world = World::start(settings());

@@ -97,7 +97,7 @@ async fn a_send_reaches_each_session_once_and_names_at_most_the_limit() {
 /// A broadcast reaches every session of its version on either transport and returns the count. An oversized
 /// one is refused without closing any connection.
 ///
-/// Holds: BI-060, Q31, D60.
+/// Holds: BI-060.
 #[tokio::test]
 async fn a_broadcast_is_counted_and_one_that_is_too_large_is_refused() {
     let world = World::start(settings());

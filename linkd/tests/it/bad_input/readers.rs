@@ -13,7 +13,7 @@ use crate::world::{SEVEN, World, request, settings};
 
 /// A client that never reads loses its connection, not individual frames. Other clients are unaffected.
 ///
-/// Holds: BI-035, Z-32, D65.
+/// Holds: BI-035, Z-32.
 #[tokio::test]
 async fn slow_reader_is_disconnected_alone() {
     for by in Transport::ALL {
@@ -70,7 +70,7 @@ async fn burst_beyond_the_queue_limit_is_delivered() {
 /// Little is queued, but the client's TCP window stays closed. It is disconnected on time and its provider
 /// gets the cause.
 ///
-/// Holds: BI-035, D66, Q77.
+/// Holds: BI-035.
 #[tokio::test]
 async fn stalled_reader_hits_the_write_timeout() {
     for by in Transport::ALL {

@@ -12,7 +12,7 @@ fn open_files() -> usize {
 
 /// Thousands of connections abort at every stage and leak neither file descriptors nor admission slots.
 ///
-/// Holds: BI-008, BI-011, D96.
+/// Holds: BI-008, BI-011.
 #[tokio::test]
 async fn aborted_connections_leak_nothing() {
     let world = World::start(settings());

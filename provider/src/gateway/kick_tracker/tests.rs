@@ -54,7 +54,6 @@ fn linkd() -> Linkd {
     Linkd { node, epoch: Epoch(5), address: String::new(), workers: 1 }
 }
 
-/// Holds: Q63.
 #[test]
 fn a_kick_is_repeated_until_its_linkd_confirms_it() {
     check(
@@ -88,7 +87,7 @@ fn a_kick_is_repeated_until_its_linkd_confirms_it() {
     );
 }
 
-/// Holds: Q63, Z-08.
+/// Holds: Z-08.
 #[test]
 fn linkd_restart_completes_pending_kicks() {
     check(
@@ -125,8 +124,6 @@ fn linkd_restart_completes_pending_kicks() {
 }
 
 /// The old incarnation may still run, so its kicks are retained until it has been unreachable for a lease.
-///
-/// Holds: Q63.
 #[test]
 fn kick_is_retried_while_superseded_linkd_is_reachable() {
     check(
@@ -166,8 +163,6 @@ fn kick_is_retried_while_superseded_linkd_is_reachable() {
 
 /// The kick waits while the linkd is listed, and then for its lease. A linkd that was only partitioned
 /// receives the kick when it returns.
-///
-/// Holds: Q63.
 #[test]
 fn kick_completes_but_is_retained_after_lease_expiry() {
     check(

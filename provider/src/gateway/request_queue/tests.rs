@@ -56,7 +56,7 @@ fn check(script: &str, expected: Expect) {
 
 /// A login and the disconnect behind it: the login runs first, the end after it.
 ///
-/// Holds: Q13, Z-11.
+/// Holds: Z-11.
 #[test]
 fn the_end_of_a_session_comes_after_its_requests() {
     check(
@@ -263,7 +263,7 @@ impl Model {
 }
 
 proptest! {
-    /// Holds: Q13, Z-11.
+    /// Holds: Z-11.
     #[test]
     fn every_request_ends_once_and_in_order(run in prop::collection::vec(random(), 0..200)) {
         let mut core = Sessions::<(), u64>::new(3);

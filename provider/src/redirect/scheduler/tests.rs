@@ -66,7 +66,7 @@ fn check(script: &'static str, expect: Expect) {
     expect.assert_eq(&out);
 }
 
-/// Holds: Z-36, Q15.
+/// Holds: Z-36.
 #[test]
 fn calls_are_serial_per_hash_only() {
     check(
@@ -94,7 +94,7 @@ fn calls_are_serial_per_hash_only() {
     );
 }
 
-/// Holds: D105, C-35.
+/// Holds: C-35.
 #[test]
 fn duplicate_runs_once_and_replies_on_new_connection() {
     check(
@@ -121,7 +121,6 @@ fn duplicate_runs_once_and_replies_on_new_connection() {
     );
 }
 
-/// Holds: D106.
 #[test]
 fn cancelled_call_stops_and_the_next_runs() {
     check(
@@ -198,7 +197,6 @@ fn restarted_caller_gets_a_new_id() {
     assert!(matches!(run(&mut scheduler, first, 3).as_slice(), [Action::Refuse { .. }]), "it is superseded");
 }
 
-/// Holds: D25.
 #[test]
 fn late_call_of_old_incarnation_is_isolated() {
     let mut scheduler = Plain::default();
@@ -221,7 +219,6 @@ fn late_call_of_old_incarnation_is_isolated() {
     assert!(matches!(own.as_slice(), [Action::Run { .. }]), "its own request 1: {own:?}");
 }
 
-/// Holds: D106.
 #[test]
 fn tickets_are_never_reused() {
     let mut scheduler = Plain::default();

@@ -2,7 +2,6 @@
 
 use super::*;
 
-/// Holds: Q25.
 #[test]
 fn observer_gets_latest_loads_of_new_nodes() {
     check(

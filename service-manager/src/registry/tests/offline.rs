@@ -134,7 +134,6 @@ const BACK_IN_TIME: &str = "s1 open
          s2 beat 7
          +10s";
 
-/// Holds: Q23, Q26.
 #[test]
 fn no_takeover_after_return_or_without_ids() {
     check(

@@ -190,7 +190,6 @@ fn claims_stay_held_and_end_with_their_nodes() {
     .assert_eq(&lives(&CLAIMS));
 }
 
-/// Holds: Q51.
 #[test]
 fn ids_are_unique_across_restarts() {
     expect![[r#"
@@ -237,7 +236,6 @@ fn ids_are_unique_across_restarts() {
     ]));
 }
 
-/// Holds: Q26.
 #[test]
 fn takeover_survives_a_restart() {
     expect![[r#"

@@ -113,7 +113,6 @@ fn duplicate_is_admitted_when_holder_closes() {
     );
 }
 
-/// Holds: Q7, Q22, Q43.
 #[test]
 fn late_close_does_not_affect_the_new_session() {
     check(

@@ -1,7 +1,7 @@
 //! A kicked session starts no further request on the kicking provider, on any connection, and its linkd
 //! eventually closes it.
 //!
-//! Holds: Q63, Z-67.
+//! Holds: Z-67.
 
 use std::collections::BTreeSet;
 

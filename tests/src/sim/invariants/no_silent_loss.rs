@@ -1,7 +1,7 @@
 //! Every request ends in exactly one of: an answer, a refusal, or the end of its client's connection. Nothing runs twice.
 //! A one-way message that went nowhere is counted.
 //!
-//! Holds: Q5, Q60, Z-08.
+//! Holds: Z-08.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! A session's requests to a static module go to one provider, and to another only after the client was
 //! notified that the first has failed. A dynamic bind holds until its owner unbinds it.
 //!
-//! Holds: Z-05, Z-06, Z-07, Z-09, Q58.
+//! Holds: Z-05, Z-06, Z-07, Z-09.
 
 use std::collections::BTreeMap;
 

@@ -2,7 +2,7 @@
 //! order. A provider receives the session's open first and its close last, each once. No request runs after a
 //! close or a kick.
 //!
-//! Holds: Z-11, Q13, Z-67.
+//! Holds: Z-11, Z-67.
 
 use std::collections::{BTreeMap, BTreeSet};
 

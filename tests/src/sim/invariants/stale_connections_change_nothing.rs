@@ -1,6 +1,6 @@
 //! Input from a superseded connection, including its late close, has no effect. Session IDs are never reused.
 //!
-//! Holds: H-33, Q7, Q20, Q22, Z-10.
+//! Holds: H-33, Z-10.
 
 use std::collections::BTreeMap;
 

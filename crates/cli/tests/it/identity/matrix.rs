@@ -214,7 +214,7 @@ async fn at_players_port(world: &World, case: &Case) -> String {
 
 /// Every port against every kind of certificate.
 ///
-/// Holds: BI-043, BI-050, BI-051, BI-052, D91, D92, Q57, Q70.
+/// Holds: BI-043, BI-050, BI-051, BI-052.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_port_accepts_only_valid_identities() {
     let world = World::start().await;

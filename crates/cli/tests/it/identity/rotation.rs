@@ -16,7 +16,7 @@ use crate::process::PATIENCE;
 /// Rotation disconnects no player and new handshakes see the new certificate. An invalid file keeps the old
 /// one and raises a warning.
 ///
-/// Holds: D93, X-15.
+/// Holds: X-15.
 #[tokio::test(flavor = "multi_thread")]
 async fn certificate_rotation_disconnects_no_player() {
     let (authority, dir) = (authority(), tempfile::tempdir().unwrap());

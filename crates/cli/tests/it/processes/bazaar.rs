@@ -221,7 +221,7 @@ fn start(data: &Path) -> (Process, String) {
     (up, addrs.join(","))
 }
 
-/// Holds: S5, BI-036.
+/// Holds: BI-036.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn acknowledged_trades_survive_every_kill() {
     let dir = tempfile::tempdir().unwrap();

@@ -15,7 +15,7 @@ const SERVED: Duration = Duration::from_secs(5);
 /// Players are unaffected by an outage longer than every lease. Afterwards all nodes return under their old
 /// epochs, and new logins succeed.
 ///
-/// Holds: Z-23, H-15, Q30, Q39, Q55.
+/// Holds: Z-23, H-15.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn service_manager_crash_does_not_affect_players() {
     let mut world = World::new();

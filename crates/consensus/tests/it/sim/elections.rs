@@ -29,7 +29,6 @@ pub(super) fn pause(world: &mut World) -> Duration {
 }
 
 /// Also when the first candidate has the shorter log, and regardless of earlier elections.
-/// Holds: D45.
 #[test]
 fn failover_takes_less_than_a_second() {
     let mut world = World::new(1, 3, 3, config());
@@ -50,7 +49,6 @@ fn failover_takes_less_than_a_second() {
     world.settle(&all(3));
 }
 
-/// Holds: A66.
 #[test]
 fn rejoining_member_does_not_depose_leader() {
     let mut world = World::new(2, 3, 3, config());
@@ -64,7 +62,6 @@ fn rejoining_member_does_not_depose_leader() {
 }
 
 /// The one reachable follower would otherwise deny its vote, which the others need.
-/// Holds: A9, D46.
 #[test]
 fn leader_without_quorum_steps_down() {
     let mut world = World::new(3, 5, 5, config());
@@ -78,7 +75,6 @@ fn leader_without_quorum_steps_down() {
     assert_ne!(world.shared.status(&leader).unwrap().part, RaftRole::Leader);
 }
 
-/// Holds: D46, D49.
 #[test]
 fn full_partition_commits_and_loses_nothing() {
     let mut world = World::new(4, 3, 3, config());
@@ -161,7 +157,6 @@ fn wiped_member_does_not_elect_shorter_log() {
 }
 
 /// Its last proposal never completed, and the log that held it is gone.
-/// Holds: S7, A28, A68.
 #[test]
 fn former_leader_can_lead_after_snapshot_install() {
     let mut world = World::new(8, 3, 3, eager(config()));

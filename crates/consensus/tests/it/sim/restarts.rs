@@ -11,7 +11,7 @@ use super::world::World;
 use crate::disk::CrashPoint;
 
 /// In its old term it would reuse the entry's ID, and the followers would treat the two entries as equal.
-/// Holds: Z-62, A67.
+/// Holds: Z-62.
 #[test]
 fn restarted_leader_recovers_entry_sent_ahead() {
     twice(0..3, |seed| {

@@ -87,7 +87,6 @@ fn unresponsive_connection_is_redialled() {
 }
 
 /// Crashes at each of the first durable writes: before it, before its acknowledgement, and after that.
-/// Holds: A67.
 #[test]
 fn crash_at_any_durable_write_loses_nothing() {
     for trap in [CrashPoint::Lost, CrashPoint::Kept, CrashPoint::Acknowledged] {
@@ -127,7 +126,6 @@ fn repeated_crashes_lose_nothing() {
 }
 
 /// The leader crashes while a member is added and snapshots are built.
-/// Holds: D54.
 #[test]
 fn member_change_survives_snapshot_and_crash() {
     twice(40..44, |seed| {
@@ -165,7 +163,6 @@ fn member_change_survives_snapshot_and_crash() {
 }
 
 /// The others have compacted their logs, and continue to do so.
-/// Holds: D55.
 #[test]
 fn a_member_that_was_away_gets_a_snapshot() {
     twice(50..53, |seed| {
@@ -234,7 +231,6 @@ fn leadership_transfer_is_quick() {
     });
 }
 
-/// Holds: D56.
 #[test]
 fn member_restarts_after_every_compaction() {
     let mut world = World::new(80, 1, 1, eager(config()));

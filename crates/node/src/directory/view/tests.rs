@@ -90,7 +90,7 @@ fn check(script: &str, expected: Expect) {
 
 /// Services that vanished while disconnected are reported as removed; unchanged ones are not reported again.
 ///
-/// Holds: Q21, Z-22.
+/// Holds: Z-22.
 #[test]
 fn a_reconnect_compares_old_and_new() {
     check(
@@ -113,7 +113,7 @@ fn a_reconnect_compares_old_and_new() {
 
 /// After the service manager lost its state, unlisted entries are kept until its warm-up ends.
 ///
-/// Holds: Q30, H-15, Z-23.
+/// Holds: H-15, Z-23.
 #[test]
 fn nothing_is_removed_during_warm_up() {
     check(
@@ -176,7 +176,7 @@ fn next_snapshot_replaces_a_missed_warm_notice() {
     );
 }
 
-/// Holds: Z-22, Q69.
+/// Holds: Z-22.
 #[test]
 fn gap_triggers_one_new_subscription() {
     check(
@@ -273,7 +273,7 @@ proptest! {
     /// Despite lost deltas, the view equals the service manager's list once the requested snapshot has
     /// arrived, and the reported changes add up to it.
     ///
-    /// Holds: Z-22, Q21.
+    /// Holds: Z-22.
     #[test]
     fn view_converges_to_the_service_managers_list(happenings in happenings()) {
         let mut view = View::default();

@@ -88,8 +88,6 @@ fn fenced() -> crate::BackendError {
 
 /// The global cache renews a session that the storage has fenced out. Commits in it could be acknowledged as
 /// durable but would never be written.
-///
-/// Holds: I7, I11.
 #[test]
 fn fenced_session_is_not_extended() {
     let cache = cache();

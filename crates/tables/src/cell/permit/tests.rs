@@ -112,7 +112,7 @@ fn show(action: Action) -> String {
 
 /// A deposed leader of the record's former shard may still send the unreduced grant.
 ///
-/// Holds: I2, Z-63, D51.
+/// Holds: Z-63.
 #[test]
 fn reduced_grant_is_not_restored() {
     let mut world = World::default();

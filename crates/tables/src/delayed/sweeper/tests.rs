@@ -126,7 +126,6 @@ proptest! {
 
     /// Under pauses, crashes and takeovers no removal is early or lost, and without faults removals are on
     /// time.
-    /// Holds: A53, S22.
     #[test]
     fn nothing_is_lost_and_nothing_is_early(seed: u64, providers in 1..4usize) {
         let mut world = World::new(seed, providers);
@@ -176,7 +175,6 @@ proptest! {
 }
 
 /// Thirty days in milliseconds exceed 31 bits. The first scheduled removal stays until it is due.
-/// Holds: A53, S22.
 #[test]
 fn thirty_day_delay_does_not_overflow() {
     let mut world = World::new(7, 2);

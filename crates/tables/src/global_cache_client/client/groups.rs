@@ -273,7 +273,6 @@ mod tests {
     use super::*;
     use crate::global_cache_client::Mode;
 
-    /// Holds: S21.
     #[test]
     fn late_reduce_route_is_dropped_with_its_shard() {
         let shards = Shards::default();

@@ -103,7 +103,6 @@ fn schema_grows_and_allows_rollback() {
     assert_eq!(stored::read(&stored::write(&schema)), Ok(schema));
 }
 
-/// Holds: A58.
 #[test]
 fn each_incompatibility_is_reported_with_its_fix() {
     refused(
@@ -149,8 +148,6 @@ fn each_incompatibility_is_reported_with_its_fix() {
 }
 
 /// A field that was removed keeps its tag for ever, also when the version that removed it was registered.
-///
-/// Holds: A58.
 #[test]
 fn removed_tag_cannot_be_reused() {
     let without = table(1, "purse", "u64", &[&["2 silver uint64"]]);

@@ -73,13 +73,13 @@ async fn freeze(world: World) {
     world.check(acknowledged).await;
 }
 
-/// Holds: Z-52, Z-58, Z-59, Z-60, A3, A5.
+/// Holds: Z-52, Z-58, Z-59, Z-60.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_frozen_provider_writes_nothing_late_and_goes_on() {
     freeze(World::new().await).await;
 }
 
-/// Holds: Z-52, Z-60, A3, A57, D47, D48.
+/// Holds: Z-52, Z-60.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_frozen_provider_writes_nothing_late_to_postgres() {
     freeze(World::on(Kind::Postgres)).await;
@@ -105,7 +105,7 @@ async fn a_provider_that_is_killed_mid_trade_comes_back() {
 /// Providers reconnect to a restarted global cache, which grants nothing until earlier holders have
 /// reasserted or their leases have expired.
 ///
-/// Holds: Z-54, A6.
+/// Holds: Z-54.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn providers_reconnect_to_restarted_global_cache() {
     let mut world = World::new().await;
@@ -159,13 +159,11 @@ async fn kill(mut world: World) {
     world.check(acknowledged).await;
 }
 
-/// Holds: A38, A57, A73.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn providers_and_postgres_are_killed() {
     kill(World::on(Kind::Postgres)).await;
 }
 
-/// Holds: A38, A57, A73.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn providers_and_mariadb_are_killed() {
     kill(World::on(Kind::Mariadb)).await;

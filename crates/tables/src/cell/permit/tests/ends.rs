@@ -105,7 +105,7 @@ fn session_loss_keeps_only_the_pending_acquire() {
 
 /// A late load result from a lost grant is not valid for the next grant.
 ///
-/// Holds: I5, I6, Z-54.
+/// Holds: Z-54.
 #[test]
 fn load_of_earlier_grant_is_ignored() {
     check(
@@ -138,8 +138,6 @@ fn load_of_earlier_grant_is_ignored() {
 }
 
 /// Grant numbers start over after a restart; comparing with an old one would block forever.
-///
-/// Holds: I4, I5.
 #[test]
 fn grant_numbers_reset_after_restart() {
     check(

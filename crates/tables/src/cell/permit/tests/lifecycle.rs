@@ -226,7 +226,6 @@ fn reduce_of_lost_grant_is_confirmed() {
     );
 }
 
-/// Holds: I6.
 #[test]
 fn must_reload_grant_reloads() {
     check(

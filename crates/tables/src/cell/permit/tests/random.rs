@@ -188,7 +188,6 @@ impl Model {
 }
 
 proptest! {
-    /// Holds: I5, I7, I10.
     #[test]
     fn reduces_are_confirmed_once_and_waiters_finish(steps in steps()) {
         let mut model = Model::default();

@@ -50,8 +50,6 @@ fn has(all: &Graph, at: usize, mine: &Graph, mine_at: usize, depth: usize) -> bo
 proptest! {
     /// For any sequence of versions, the registered schema only grows, an accepted version stays accepted,
     /// and each finds its own fields.
-    ///
-    /// Holds: A58.
     #[test]
     fn accepted_versions_stay_accepted(versions in prop::collection::vec(version(), 1..8)) {
         let mut schema = Schema::default();

@@ -293,8 +293,6 @@ proptest! {
 
     /// After repeated rewrites by an earlier version, the later version sees those changes and its own fields
     /// intact.
-    ///
-    /// Holds: A58.
     #[test]
     fn unknown_fields_survive_rewrites(seed: u64) {
         let mut dice = Generator(Rng::from_state(seed));
