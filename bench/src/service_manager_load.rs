@@ -214,7 +214,7 @@ struct Session {
 impl Session {
     async fn open(addr: &str, node: &str) -> Result<Self> {
         let channel =
-            node::directory::channel(addr).await.context("failed to connect to the service manager")?;
+            node::discovery::channel(addr).await.context("failed to connect to the service manager")?;
         let (to, said) = mpsc::channel(4);
         let hello = msg::Hello {
             cluster: NodeConfig::default().cluster,
@@ -222,7 +222,7 @@ impl Session {
             node: format!("{node}-{}", std::process::id()),
             role: "provider".to_owned(),
             host: "here".to_owned(),
-            proto: node::directory::PROTO,
+            proto: node::discovery::PROTO,
             ..Default::default()
         };
         to.send(msg::ToDirectory { kind: Some(To::Hello(hello)) }).await?;

@@ -153,9 +153,9 @@ pub async fn providers<N: NetIo>(io: N, listener: N::Listener, greeting: Greetin
     loop {
         let Some((stream, addr)) = accept(&io, &listener).await else { continue };
         match greeting.strangers.enter(addr.ip()) {
-            Ok(place) => {
+            Ok(slot) => {
                 let (io, pool, greeting) = (io.clone(), pool.clone(), greeting.clone());
-                tokio::spawn(hand_over(io, stream, addr, place, greeting, pool));
+                tokio::spawn(hand_over(io, stream, addr, slot, greeting, pool));
             }
             Err(full) => provider_refused(full.label()),
         }
@@ -171,7 +171,7 @@ async fn hand_over<N: NetIo>(
     io: N,
     mut stream: N::Stream,
     addr: SocketAddr,
-    place: HandshakeSlot,
+    slot: HandshakeSlot,
     greeting: Greeting,
     pool: Arc<WorkerPool<N>>,
 ) {
@@ -195,8 +195,17 @@ async fn hand_over<N: NetIo>(
         worker: at as u32,
     };
     let (conn, workers) = (pool.generation(), pool.workers.len());
-    let Greeting { security, directory, .. } = greeting;
-    let guest = Box::new(PendingProvider { addr, wanted, workers, conn, ours, security, directory, place });
+    let Greeting { security, directory: service_manager, .. } = greeting;
+    let guest = Box::new(PendingProvider {
+        addr,
+        wanted,
+        workers,
+        conn,
+        ours,
+        security,
+        directory: service_manager,
+        place: slot,
+    });
     let posted = io.detach(stream).map(|stream| worker.mailbox.post(Command::Provider { stream, guest }));
     if !matches!(posted, Ok(Ok(()))) {
         provider_refused("handover");

@@ -83,7 +83,7 @@ fn add(cell: &AtomicU64, n: u64) {
 }
 
 /// Returns a code's index in the registry. Game-defined codes count as KICKED.
-fn place(code: Option<&'static Code>) -> usize {
+fn index_of(code: Option<&'static Code>) -> usize {
     let number = code.map_or(code::KICKED.number, |code| code.number);
     code::ALL.iter().position(|code| code.number == number).unwrap_or(0)
 }
@@ -122,12 +122,12 @@ impl Counters {
 
     /// Counts a request refused with this RPC result.
     pub fn refused(&self, result: i64) {
-        add(&self.0.refused[place(Code::of_result(result))], 1);
+        add(&self.0.refused[index_of(Code::of_result(result))], 1);
     }
 
     /// Counts a session that linkd closes with this code number.
     pub fn closing(&self, number: i32) {
-        add(&self.0.closed_by[place(Code::find(number))], 1);
+        add(&self.0.closed_by[index_of(Code::find(number))], 1);
     }
 
     pub fn dropped(&self, loss: Loss) {

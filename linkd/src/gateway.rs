@@ -11,7 +11,7 @@ use base::NodeId;
 use net::admission::HandshakeLimit;
 use net::{NetIo, Security, ServerTls, Tcp};
 use node::config::BadSetting;
-use node::directory::JoinError;
+use node::discovery::JoinError;
 use node::{Directory, Placement, Service};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -47,9 +47,9 @@ pub struct Env {
 
 impl Env {
     /// Without certificates: for one machine.
-    pub fn insecure(cluster: &str, node: NodeId, directory: Directory) -> Self {
+    pub fn insecure(cluster: &str, node: NodeId, service_manager: Directory) -> Self {
         let (cluster, security) = (cluster.to_owned(), Security::Insecure);
-        Self { cluster, node, directory, security, tls: None, ticket_keys: Vec::new() }
+        Self { cluster, node, directory: service_manager, security, tls: None, ticket_keys: Vec::new() }
     }
 }
 
@@ -250,7 +250,7 @@ async fn begin<N: NetIo>(
         extra: addresses(&env.directory, pool.workers.len(), client_addr, ws_addr),
     }]);
     tracing::info!(node = %env.node, %epoch, %client_addr, %provider_addr, workers = pool.workers.len(), "linkd runs");
-    let (directory, node) = (env.directory, env.node);
+    let (service_manager, node) = (env.directory, env.node);
     let (accepting, ends) = (Mutex::new(accepting), Mutex::new(ends));
     Ok(Linkd {
         client_addr,
@@ -258,7 +258,7 @@ async fn begin<N: NetIo>(
         provider_addr,
         pool,
         limits,
-        directory,
+        directory: service_manager,
         node,
         accepting,
         watching,
@@ -276,14 +276,14 @@ fn reload_keys<N: NetIo>(net: &N, gate: &Arc<auth::Authenticator>, every: Durati
 
 /// Extra registration data: the worker count and the client addresses.
 fn addresses(
-    directory: &Directory,
+    service_manager: &Directory,
     workers: usize,
     client: SocketAddr,
     ws: Option<SocketAddr>,
 ) -> BTreeMap<String, String> {
-    let client = directory.reachable(client);
+    let client = service_manager.reachable(client);
     let mut extra = BTreeMap::from([("workers".into(), workers.to_string()), ("client".into(), client)]);
-    extra.extend(ws.map(|addr| ("ws".into(), directory.reachable(addr))));
+    extra.extend(ws.map(|addr| ("ws".into(), service_manager.reachable(addr))));
     extra
 }
 

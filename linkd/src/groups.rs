@@ -43,7 +43,7 @@ fn module(prefix: &str, name: &str) -> Option<ModuleId> {
 /// Maintains the registered modules of every configured or ever-connected provider group. No module is
 /// reported as unknown before each group's first list has arrived, or while the service manager is
 /// unreachable or warming up.
-pub async fn watch(directory: Directory, prefixes: Vec<String>, shared: Shared) {
+pub async fn watch(service_manager: Directory, prefixes: Vec<String>, shared: Shared) {
     let mut known: BTreeSet<String> = prefixes.into_iter().collect();
     let mut groups: BTreeMap<String, Group> = BTreeMap::new();
     loop {
@@ -57,13 +57,13 @@ pub async fn watch(directory: Directory, prefixes: Vec<String>, shared: Shared) 
         for prefix in known.iter().take(GROUPS_MAX) {
             let group = groups
                 .entry(prefix.clone())
-                .or_insert_with(|| Group { services: directory.subscribe(prefix), modules: None });
+                .or_insert_with(|| Group { services: service_manager.subscribe(prefix), modules: None });
             if !group.look(prefix) {
                 return;
             }
         }
         let listed: Option<Vec<_>> = groups.values().map(|group| group.modules.as_ref()).collect();
-        let sure = directory.connected() && !directory.warming() && known.len() <= GROUPS_MAX;
+        let sure = service_manager.connected() && !service_manager.warming() && known.len() <= GROUPS_MAX;
         let ids: Option<BTreeSet<ModuleId>> =
             listed.filter(|_| sure).map(|lists| lists.into_iter().flatten().copied().collect());
         if shared.registered.load().as_deref() != ids.as_ref() {
@@ -84,10 +84,10 @@ mod tests {
     fn services_that_are_not_modules_are_skipped() {
         let names = ["m/7", "m/", "m/x", "m/8#9", "m/99999999999", "m7", "", "#", "m/-", "m/8"];
         let game = NodeId::new("game-1").unwrap();
-        let instance = |name: &str| node::directory::Instance {
+        let instance = |name: &str| node::discovery::Instance {
             node: game.clone(),
             epoch: base::Epoch(1),
-            service: node::directory::Service { name: name.to_owned(), ..Default::default() },
+            service: node::discovery::Service { name: name.to_owned(), ..Default::default() },
             unreachable: false,
         };
         let listed: Services =

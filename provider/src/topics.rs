@@ -109,7 +109,7 @@ pub mod embedding {
     pub use net::dial::Backoff;
     pub use net::{NetIo, Security, Tcp};
     pub use node::config::{BadSetting, NodeConfig, Preset, Problem};
-    pub use node::directory::JoinError;
+    pub use node::discovery::JoinError;
     pub use node::lifecycle::{BadBudgets, Budgets};
     pub use node::telemetry::TelemetryError;
     pub use node::{Directory, Shutdown};

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use node::Clock;
 use node::admin::Client;
-use node::directory::Claim;
+use node::discovery::Claim;
 use serde_json::json;
 use servers::Poll;
 use tables::{Db, Settings, Table};

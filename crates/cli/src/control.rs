@@ -79,29 +79,29 @@ pub async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
 pub async fn drain(drain: &Drain, closed: bool) -> Result<(), Failed> {
     let addr = address(&drain.args, &drain.node).await?;
     let mut client = drain.args.credentials.connect(&addr).await.map_err(unreachable)?;
-    let told = client.drain(closed).await.map_err(unreachable)?;
+    let drained = client.drain(closed).await.map_err(unreachable)?;
     if drain.args.json {
         let failed: Vec<_> =
-            told.failed.iter().map(|(node, why)| json!({"linkd": node, "why": why})).collect();
+            drained.failed.iter().map(|(node, why)| json!({"linkd": node, "why": why})).collect();
         println!(
             "{}",
-            json!({"node": drain.node, "closed": closed, "acknowledged": told.acknowledged, "failed": failed})
+            json!({"node": drain.node, "closed": closed, "acknowledged": drained.acknowledged, "failed": failed})
         );
-    } else if !closed && told.acknowledged == 0 {
+    } else if !closed && drained.acknowledged == 0 {
         println!("{} is open", drain.node);
     } else {
         let state = if closed { "closed to new players" } else { "open" };
-        println!("{} is {state}; acknowledged by {} linkd workers", drain.node, told.acknowledged);
+        println!("{} is {state}; acknowledged by {} linkd workers", drain.node, drained.acknowledged);
     }
-    acknowledged(&told)
+    acknowledged(&drained)
 }
 
 /// Fails if a linkd has not acknowledged a drain.
-pub fn acknowledged(told: &Drained) -> Result<(), Failed> {
-    if told.failed.is_empty() {
+pub fn acknowledged(drained: &Drained) -> Result<(), Failed> {
+    if drained.failed.is_empty() {
         return Ok(());
     }
-    let failed: Vec<_> = told.failed.iter().map(|(node, why)| format!("{node}: {why}")).collect();
+    let failed: Vec<_> = drained.failed.iter().map(|(node, why)| format!("{node}: {why}")).collect();
     Err(Failed::Unreachable(format!("not acknowledged by every linkd: {}", failed.join("; "))))
 }
 

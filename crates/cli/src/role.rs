@@ -12,7 +12,7 @@ use linkd::StartError;
 use net::hello::Role;
 use net::{Security, Tcp};
 use node::config::NodeConfig;
-use node::directory::JoinError;
+use node::discovery::JoinError;
 use node::ops::{self, Ops, Readiness, RoleSlot};
 use node::startup::{self, Prepared};
 use node::{Clock, Directory, Join, Shutdown, descriptors, output, signal, telemetry};
@@ -78,12 +78,13 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
     let cancel = CancellationToken::new();
     let security = proven.security.clone();
-    let directory = join(&config.node, &node, Role::Linkd, ops_address, security.clone(), cancel.clone());
+    let service_manager =
+        join(&config.node, &node, Role::Linkd, ops_address, security.clone(), cancel.clone());
 
     let env = linkd::Env {
         security: security.clone(),
         tls: players.as_ref().map(|players| players.tls.clone()),
-        ..linkd::Env::insecure(&config.node.cluster, node.clone(), directory.clone())
+        ..linkd::Env::insecure(&config.node.cluster, node.clone(), service_manager.clone())
     };
     let _keeping = (proven.keep(readiness.clone()), players.map(|players| players.keep(readiness.clone())));
     let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
@@ -101,17 +102,17 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     readiness.met("epoch");
     late.serve(linkd::Operator {
         linkd: linkd.clone(),
-        directory: directory.clone(),
+        directory: service_manager.clone(),
         shutdown: shutdown.clone(),
     });
-    let outlived = SupersededWatch::watch(&directory, &shutdown);
+    let outlived = SupersededWatch::watch(&service_manager, &shutdown);
     let ws = linkd.ws_addr.map_or(String::new(), |addr| format!(", WebSocket on {addr}"));
     let (clients, providers) = (linkd.client_addr, linkd.provider_addr);
     output::print_line(&format!("linkd ready, clients on {clients}{ws}, providers on {providers}"));
     if let Err(error) = linkd.run_until_stopped(&shutdown).await {
         tracing::warn!(%error, "failed to stop gracefully; exiting anyway");
     }
-    directory.leave().await;
+    service_manager.leave().await;
     cancel.cancel();
     // The ops port ends last, so that the stop can be watched.
     let _ = serving.await;
@@ -131,7 +132,8 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
     let cancel = CancellationToken::new();
     let security = proven.security.clone();
-    let directory = join(&config.node, &node, Role::Arbiter, ops_address, security.clone(), cancel.clone());
+    let service_manager =
+        join(&config.node, &node, Role::Arbiter, ops_address, security.clone(), cancel.clone());
     let _keeping = proven.keep(readiness.clone());
     let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
@@ -141,23 +143,23 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
         tokio::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security.clone(), cancel.clone()));
     let epoch = tokio::select! {
         biased;
-        epoch = directory.epoch() => epoch.map_err(not_admitted)?,
+        epoch = service_manager.epoch() => epoch.map_err(not_admitted)?,
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     let env = global_cache::Env { cluster: config.node.cluster.clone(), node: node.clone(), epoch, security };
     let started = global_cache::start(&config.global_cache, env).await;
     let server = Arc::new(started.map_err(global_cache_not_started)?);
-    server.announce(&directory);
+    server.announce(&service_manager);
     server.show_readiness_in(&readiness);
     readiness.met("epoch");
-    let (of_server, of_directory) = (server.clone(), directory.clone());
+    let (of_server, of_service_manager) = (server.clone(), service_manager.clone());
     late.serve(global_cache::Operator {
         node,
         server: of_server,
-        directory: of_directory,
+        directory: of_service_manager,
         shutdown: shutdown.clone(),
     });
-    let outlived = SupersededWatch::watch(&directory, &shutdown);
+    let outlived = SupersededWatch::watch(&service_manager, &shutdown);
     output::print_line(&format!("global-cache ready, providers on {}{}", server.addr, grace(&server)));
     // A Raft member that cannot continue exits, so that its supervisor restarts it.
     let watching = tokio::spawn({
@@ -178,7 +180,7 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let ended_by_itself = watching.is_finished();
     watching.abort();
     server.stop().await;
-    directory.leave().await;
+    service_manager.leave().await;
     cancel.cancel();
     let _ = serving.await;
     if ended_by_itself {
@@ -204,12 +206,13 @@ struct SupersededWatch {
 }
 
 impl SupersededWatch {
-    fn watch(directory: &Directory, shutdown: &Shutdown) -> Self {
+    fn watch(service_manager: &Directory, shutdown: &Shutdown) -> Self {
         let outlived = CancellationToken::new();
         let watching = tokio::spawn({
-            let (directory, shutdown, outlived) = (directory.clone(), shutdown.clone(), outlived.clone());
+            let (service_manager, shutdown, outlived) =
+                (service_manager.clone(), shutdown.clone(), outlived.clone());
             async move {
-                directory.outlived().await;
+                service_manager.outlived().await;
                 outlived.cancel();
                 tracing::error!(
                     "superseded by a newer instance of this node; stopping (restart this process to \
@@ -337,5 +340,5 @@ pub fn join(
     cancel: CancellationToken,
 ) -> Directory {
     let join = Join::new(config, node.clone(), role.as_str(), ops, security);
-    node::directory::join(join, cancel)
+    node::discovery::join(join, cancel)
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::{Account, LinkSid, NodeId};
 use serde_json::Value;
 
-use crate::directory::{self, NodeInfo};
+use crate::discovery::{self, NodeInfo};
 
 pub use client::{AdminError, Client};
 pub use records::{RecordFailure, RecordOperation, RecordRequest};

@@ -18,7 +18,7 @@
 //! | [`files`] | size-limited reads of settings, certificates and keys |
 //! | [`descriptors`] | the open-file limit |
 //! | [`signal`] | SIGTERM, SIGINT and SIGHUP |
-//! | [`directory`] | service discovery: the client of the service manager |
+//! | [`discovery`] | service discovery: the client of the service manager |
 //! | [`admin`] | the operator API, over tonic |
 //! | [`stub`] | generated tonic code |
 
@@ -26,7 +26,7 @@ pub mod admin;
 pub mod clock;
 pub mod config;
 pub mod descriptors;
-pub mod directory;
+pub mod discovery;
 pub mod files;
 pub mod lifecycle;
 pub mod listen;
@@ -43,7 +43,9 @@ pub mod tls;
 pub mod trace;
 
 pub use clock::Clock;
-pub use directory::{Directory, Instance, Join, Service, Services};
+#[doc(hidden)]
+pub use discovery as directory;
+pub use discovery::{Directory, Instance, Join, Service, Services};
 pub use placement::Placement;
 #[deprecated(note = "renamed to `Placement`")]
 #[doc(hidden)]

@@ -115,14 +115,14 @@ pub struct Held<S = TcpStream> {
     /// The idle timeout, so that an idle peer cannot hold a slot.
     idle_at: Pin<Box<Sleep>>,
     flood_guard: FloodGuard,
-    _place: Slot,
+    _slot: Slot,
 }
 
 impl<S> Held<S> {
-    fn new(stream: Secured<S>, caller: Caller, silence_max: Duration, place: Slot) -> Self {
+    fn new(stream: Secured<S>, caller: Caller, silence_max: Duration, connection_slot: Slot) -> Self {
         let idle_at = Box::pin(tokio::time::sleep(silence_max));
         let flood_guard = FloodGuard::new(Instant::now());
-        Self { stream, caller, silence_max, idle_at, flood_guard, _place: place }
+        Self { stream, caller, silence_max, idle_at, flood_guard, _slot: connection_slot }
     }
 }
 
@@ -151,7 +151,7 @@ impl<N: NetIo> Bounded<N> {
     /// connection counts against the limit until its slot is dropped.
     pub async fn accept_raw(&self) -> (N::Stream, SocketAddr, Slot) {
         let raw = self.next().await;
-        (raw.stream, raw.addr, raw.place)
+        (raw.stream, raw.addr, raw.connection_slot)
     }
 
     /// Returns the next connection, retrying failed accepts.
@@ -173,8 +173,9 @@ impl<N: NetIo> Bounded<N> {
             }
             match accepted {
                 Ok((stream, addr)) => {
-                    let place = Slot { _refill: self.is_ops.then(|| spares::Refill), _permit: permit };
-                    return Raw { stream, addr, silence_max: self.silence_max, place };
+                    let connection_slot =
+                        Slot { _refill: self.is_ops.then(|| spares::Refill), _permit: permit };
+                    return Raw { stream, addr, silence_max: self.silence_max, connection_slot };
                 }
                 Err(error) => {
                     accept_failed(self.port, &error);
@@ -197,7 +198,7 @@ struct Raw<S> {
     stream: S,
     addr: SocketAddr,
     silence_max: Duration,
-    place: Slot,
+    connection_slot: Slot,
 }
 
 /// The result of a handshake.
@@ -205,16 +206,16 @@ type HandshakeResult<S> = Result<Held<S>, (SocketAddr, TlsError)>;
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Raw<S> {
     fn plain(self, proof: Proof) -> Held<S> {
-        let Raw { stream, addr, silence_max, place } = self;
-        Held::new(Secured::Plain(stream), Caller { addr, proof }, silence_max, place)
+        let Raw { stream, addr, silence_max, connection_slot } = self;
+        Held::new(Secured::Plain(stream), Caller { addr, proof }, silence_max, connection_slot)
     }
 
     async fn handshake(self, security: Security, slot: HandshakeSlot) -> HandshakeResult<S> {
-        let Raw { stream, addr, silence_max, place } = self;
+        let Raw { stream, addr, silence_max, connection_slot } = self;
         let result = security.for_grpc().accept(stream, addr, HANDSHAKE_TIMEOUT).await;
         drop(slot);
         let (stream, proof) = result.map_err(|error| (addr, error))?;
-        Ok(Held::new(stream, Caller { addr, proof }, silence_max, place))
+        Ok(Held::new(stream, Caller { addr, proof }, silence_max, connection_slot))
     }
 }
 

@@ -250,8 +250,9 @@ mod tests {
     #[test]
     fn one_usable_service_manager_is_enough() {
         let check = |addrs: &[&str]| {
-            let directory = addrs.iter().map(ToString::to_string).collect();
-            service_managers(&NodeConfig { directory, ..NodeConfig::default() }).map_err(|bad| bad.why)
+            let service_manager = addrs.iter().map(ToString::to_string).collect();
+            service_managers(&NodeConfig { directory: service_manager, ..NodeConfig::default() })
+                .map_err(|bad| bad.why)
         };
         for good in ["sm-1.internal:7720", "[::1]:7720", "::1:7720", "10.0.0.1:1"] {
             assert_eq!(check(&["http://a:1", good]), Ok(()));

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use base::LinkSid;
-use node::directory::{Claim, ClaimError};
+use node::discovery::{Claim, ClaimError};
 pub use node::tickets::parse_key_file;
 use node::{Directory, files};
 use parking_lot::Mutex;
@@ -73,10 +73,10 @@ impl Replay {
     pub fn consume(&self, sid: LinkSid, key: String, now_unix: u64, seconds: u64) -> Consumed {
         match self {
             Self::Local(used) => Consumed::Here(used.first(now_unix, key, seconds)),
-            Self::Directory { directory, node } => {
-                let value = format!("{node} {} {sid}", directory.current_epoch().0).into_bytes();
+            Self::Directory { directory: service_manager, node } => {
+                let value = format!("{node} {} {sid}", service_manager.current_epoch().0).into_bytes();
                 let ttl = Duration::from_secs(seconds);
-                Consumed::There(directory.clone(), Claim { key, value, ttl, outlives_node: true })
+                Consumed::There(service_manager.clone(), Claim { key, value, ttl, outlives_node: true })
             }
         }
     }
@@ -94,8 +94,8 @@ impl Consumed {
         match self {
             Self::Here(Ok(())) => AuthStep::Judged(outcome),
             Self::Here(Err(code)) => code.into(),
-            Self::There(directory, claim) => AuthStep::Waits(Box::pin(async move {
-                match directory.claim(claim, CLAIM).await {
+            Self::There(service_manager, claim) => AuthStep::Waits(Box::pin(async move {
+                match service_manager.claim(claim, CLAIM).await {
                     Ok(()) => outcome,
                     Err(ClaimError::Taken) => Err(&code::TICKET_REPLAYED),
                     Err(ClaimError::Refused { name, text }) => {

@@ -78,7 +78,7 @@ impl Router {
 
     pub(super) fn client_beats(&mut self, now: Mono, sid: LinkSid, beats: u32, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get_mut(sid) else { return };
-        session.heard = now;
+        session.last_received = now;
         if session.frames.take(now, self.rules.frames, beats.into()) != Taken::Within {
             self.close(sid, &code::FLOOD, actions);
         }
@@ -95,7 +95,7 @@ impl Router {
             actions.push(Action::Dropped(Loss::SessionGone));
             return;
         };
-        session.heard = now;
+        session.last_received = now;
         let taken = session.frames.take(now, self.rules.frames, 1).max(session.bytes.take(
             now,
             self.rules.bytes,
@@ -448,7 +448,7 @@ impl Router {
         while let Some(&(_, sid)) = self.idle_deadlines.first().filter(|(due, _)| *due <= now) {
             self.idle_deadlines.pop_first();
             let Some(session) = self.sessions.get_mut(sid) else { continue };
-            session.idle_due = session.heard + self.rules.idle_timeout;
+            session.idle_due = session.last_received + self.rules.idle_timeout;
             if session.idle_due > now {
                 self.idle_deadlines.insert((session.idle_due, sid));
             } else {

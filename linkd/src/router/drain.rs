@@ -89,7 +89,8 @@ impl Router {
             (drain.turns, drain.taken) = (drain.waiting.len() as u64, 0);
             return;
         }
-        let mut all: Vec<_> = self.sessions.iter().map(|s| (s.owed.len() > 0, s.heard, s.sid)).collect();
+        let mut all: Vec<_> =
+            self.sessions.iter().map(|s| (s.owed.len() > 0, s.last_received, s.sid)).collect();
         all.sort_unstable();
         self.drain = Some(Drain {
             rules,
@@ -148,7 +149,7 @@ impl Router {
         let DrainRules { has_alternative, jitter, patience, .. } = drain.rules;
         let is_logging_in = session.account.is_none()
             && !self.attachments.queued.contains_key(&sid)
-            && (session.authing.is_some() || now.since(session.heard) < LOGIN_WITHIN);
+            && (session.authing.is_some() || now.since(session.last_received) < LOGIN_WITHIN);
         if is_logging_in && !is_late {
             return drain.logging_in.push(sid);
         }
@@ -198,7 +199,7 @@ impl Router {
             self.attachments.calls.get_mut(&sid).into_iter().flat_map(|call| call.held.take_requests()),
         );
         let Some(session) = self.sessions.get_mut(sid) else { return };
-        let (now, login) = (session.heard, session.authing.map(|authing| authing.session));
+        let (now, login) = (session.last_received, session.authing.map(|authing| authing.session));
         for RequestKey { type_id, session } in session.owed.take_all() {
             // The provider may still run it, so the code must mean an unknown outcome.
             actions.push(Action::Refuse { sid, type_id, session, result: code::TIMEOUT.result() });

@@ -496,9 +496,9 @@ impl Router {
         let watched = if self.rules.idle_timeout == Span::ZERO { 0 } else { self.sessions.len() };
         assert_eq!(self.idle_deadlines.len(), watched, "idle deadlines do not match the sessions");
         for session in self.sessions.iter() {
-            let place = (session.idle_due, session.sid);
+            let deadline = (session.idle_due, session.sid);
             assert!(
-                watched == 0 || self.idle_deadlines.contains(&place),
+                watched == 0 || self.idle_deadlines.contains(&deadline),
                 "{} has no idle deadline",
                 session.sid
             );

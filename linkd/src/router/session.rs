@@ -61,7 +61,7 @@ pub struct Session {
     /// CHandshakeDone came.
     pub handshake_done: bool,
     pub unauthed_frames: u8,
-    pub heard: Mono,
+    pub last_received: Mono,
     /// Time of its next idle check, and its key in the router's deadline set.
     pub idle_due: Mono,
     /// Rate limits on its frames and bytes.
@@ -197,7 +197,7 @@ impl Sessions {
             handshake_asked: false,
             handshake_done: false,
             unauthed_frames: 0,
-            heard: now,
+            last_received: now,
             idle_due: now,
             frames: Bucket::default(),
             bytes: Bucket::default(),

@@ -161,17 +161,17 @@ async fn receive(
     });
     loop {
         let next = inbox.receive(read, &mut scratch, |bytes| decode(worker, sid, bytes));
-        let heard = next_input(next, pulse.as_ref(), pings.as_mut());
-        let heard = match partial_since {
-            None => heard.await,
+        let input = next_input(next, pulse.as_ref(), pings.as_mut());
+        let input = match partial_since {
+            None => input.await,
             Some(since) => {
-                match tokio::time::timeout_at(since + worker.settings.frame_timeout, heard).await {
-                    Ok(heard) => heard,
+                match tokio::time::timeout_at(since + worker.settings.frame_timeout, input).await {
+                    Ok(input) => input,
                     Err(_) => return violate(worker, sid, &code::FRAME_TIMEOUT),
                 }
             }
         };
-        let Batch { frames, congested } = match heard {
+        let Batch { frames, congested } = match input {
             Input::Bytes(Ok(Some(Ok(batch)))) => batch,
             Input::Bytes(Ok(Some(Err(SessionEnded)))) => return End::Ended,
             Input::Bytes(Ok(None)) => return End::Gone,

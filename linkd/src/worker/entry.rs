@@ -71,8 +71,8 @@ async fn handshake<S: Stream>(
         if !forwarded && let Err(why) = arrival.admission.comes_from(arrival.addr.ip()) {
             // No plaintext refusal can be sent on a TLS port.
             if let Some(code) = why.code().filter(|_| worker.settings.tls.is_none()) {
-                let told = acceptor::send_refusal(&mut stream, arrival.transport, code);
-                let _ = tokio::time::timeout(REFUSAL_TIMEOUT, told).await;
+                let sending = acceptor::send_refusal(&mut stream, arrival.transport, code);
+                let _ = tokio::time::timeout(REFUSAL_TIMEOUT, sending).await;
             }
             return Err(why);
         }

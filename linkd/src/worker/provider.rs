@@ -61,7 +61,16 @@ async fn greet<S>(stream: S, guest: PendingProvider) -> Result<(Secured<S>, Peer
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let PendingProvider { addr, wanted, workers, ours, security, directory, place: _place, .. } = guest;
+    let PendingProvider {
+        addr,
+        wanted,
+        workers,
+        ours,
+        security,
+        directory: service_manager,
+        place: _place,
+        ..
+    } = guest;
     let secured = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
     let peer = hello::accept_if(&mut stream, &proof, &ours, &[Role::Provider], |peer| {
@@ -74,7 +83,7 @@ where
         }
     });
     let peer = peer.await?;
-    directory.met(peer.epoch);
+    service_manager.met(peer.epoch);
     Ok((stream, peer))
 }
 

@@ -10,7 +10,7 @@ use net::link::{Closed, Handler, Link};
 use net::{NetIo, Security, Tcp};
 use node::Placement;
 use node::config::NodeConfig;
-use node::directory::{Directory, Join};
+use node::discovery::{Directory, Join};
 use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -52,7 +52,7 @@ impl Gateway {
         let node = NodeId::new("linkd-1").unwrap();
         let node_config =
             NodeConfig { cluster: "dev".into(), directory: Vec::new(), ..NodeConfig::default() };
-        let directory = Directory::alone(Join::new(
+        let service_manager = Directory::alone(Join::new(
             &node_config,
             node.clone(),
             "linkd",
@@ -60,9 +60,14 @@ impl Gateway {
             Security::Insecure,
         ));
         let gate = Authenticator::new(mode, Attempts::new(1, 1), 1);
-        let (env, shared) = (Env::insecure("dev", node, directory.clone()), Shared::new(2, gate));
+        let (env, shared) = (Env::insecure("dev", node, service_manager.clone()), Shared::new(2, gate));
         let (pool, _) = start_workers_with(&Tcp, Placement::Threads, &config, extra, &env, &shared).unwrap();
-        Self { pool, limits: AdmissionControl::new(config.caps()), directory, gate: shared.gate }
+        Self {
+            pool,
+            limits: AdmissionControl::new(config.caps()),
+            directory: service_manager,
+            gate: shared.gate,
+        }
     }
 
     async fn pair() -> (TcpStream, <Tcp as NetIo>::Detached) {

@@ -196,14 +196,14 @@ async fn provider_authenticates_logins() {
     assert_eq!(result, 0);
     client.send(&request(5, b"hi")).await;
     assert_eq!(client.frame().await.unwrap().head, Head::response(5, 0));
-    for (said, heard) in
+    for (said, received) in
         [(&code::AUTH_REFUSED, "AUTH_REFUSED"), (&code::EXCEPTION, "AUTH_REFUSED"), (&code::BUSY, "BUSY")]
     {
         let (result, ()) = tokio::join!(once(&world, "ann", b"word"), async {
             let call = judge.next(AUTHENTICATE).await;
             judge.link.refuse(call.meta.call, said, "the game's own reason").unwrap();
         });
-        assert_eq!(result, heard);
+        assert_eq!(result, received);
     }
 }
 

@@ -16,7 +16,7 @@ use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
 use net::{NetIo, Peer, Security, Tcp, outbox};
 use node::config::NodeConfig;
-use node::directory::{Directory, Join};
+use node::discovery::{Directory, Join};
 use servers::Poll;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -195,7 +195,7 @@ impl World {
         };
         let place = HandshakeLimit::new(1, 1).enter(addr.ip()).unwrap();
         let (security, linkd) = (Security::Insecure, ours("linkd-1", Role::Linkd));
-        let directory = alone(&linkd.node);
+        let service_manager = alone(&linkd.node);
         let guest = Box::new(PendingProvider {
             addr,
             wanted: 0,
@@ -203,7 +203,7 @@ impl World {
             conn,
             ours: linkd,
             security,
-            directory,
+            directory: service_manager,
             place,
         });
         let message = Command::Provider { stream: Tcp.detach(theirs).unwrap(), guest };

@@ -47,10 +47,10 @@ pub struct Report {
 
 impl Config {
     /// Converts a report for the service manager.
-    pub(crate) fn load(&self, report: &Report) -> node::directory::Load {
+    pub(crate) fn load(&self, report: &Report) -> node::discovery::Load {
         let &Report { online, online_new, overload } = report;
         let (propose_max_online, max_online_new) = (self.propose_max_online, self.max_online_new);
-        node::directory::Load { online, online_new, propose_max_online, max_online_new, overload }
+        node::discovery::Load { online, online_new, propose_max_online, max_online_new, overload }
     }
 }
 

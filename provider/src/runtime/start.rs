@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base::{Epoch, NodeId};
 use net::dial::Backoff;
 use net::{NetIo, Security};
-use node::directory::JoinError;
+use node::discovery::JoinError;
 use node::lifecycle::Budgets;
 use node::{Clock, Directory, Placement, Service, Shutdown};
 use tables::Backend;

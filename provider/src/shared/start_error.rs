@@ -1,7 +1,7 @@
 //! Errors that prevent a provider from starting.
 
 use node::config::{BadSetting, Problem};
-use node::directory::JoinError;
+use node::discovery::JoinError;
 use node::lifecycle::BadBudgets;
 use node::telemetry::TelemetryError;
 

@@ -4,7 +4,7 @@
 use base::lease::GrantedLease;
 use base::{Epoch, Generation, Mono, NodeId, Span};
 use net::hello::Role;
-use node::directory::{EXTRA_HOST, EXTRA_ROLE, NODE_SERVICE};
+use node::discovery::{EXTRA_HOST, EXTRA_ROLE, NODE_SERVICE};
 use wire::code;
 use wire::directory::{self as msg, from_directory::Kind as From};
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use base::{Epoch, Generation, Mono, NodeId};
-use node::directory::{Instance, NodeInfo, Service};
+use node::discovery::{Instance, NodeInfo, Service};
 use wire::directory::{self as msg, from_directory::Kind as From};
 
 use super::Action;
@@ -75,7 +75,7 @@ impl Catalog {
                 (instance.key(), instance)
             })
         });
-        node::directory::by_node(&all.collect())
+        node::discovery::by_node(&all.collect())
     }
 
     /// Replaces the services of `node` and notifies the subscribers. An empty set removes the node.

@@ -9,9 +9,9 @@ use wire::directory as msg;
 use super::catalog::{Set, weight};
 
 /// The session protocol version. The previous one is accepted too.
-pub const PROTO: u32 = node::directory::PROTO;
+pub const PROTO: u32 = node::discovery::PROTO;
 /// The largest valid epoch, which leaves headroom for counting on.
-pub const EPOCH_MAX: u64 = node::directory::view::EPOCH_MAX.0;
+pub const EPOCH_MAX: u64 = node::discovery::view::EPOCH_MAX.0;
 
 /// The service manager's timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::generation::Owned;
 use base::lease::GrantedLease;
 use base::{Epoch, Generation, Mono, NodeId, Span};
-use node::directory::{NODE_SERVICE, NodeInfo};
+use node::discovery::{NODE_SERVICE, NodeInfo};
 use wire::code::{self, Code};
 use wire::directory::{self as msg, from_directory::Kind as From, to_directory::Kind as To};
 

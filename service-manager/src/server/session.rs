@@ -3,7 +3,7 @@
 
 use base::{Generation, Generations, NodeId};
 use net::hello::Proof;
-use node::directory::NodeInfo;
+use node::discovery::NodeInfo;
 use node::listen::Caller;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};

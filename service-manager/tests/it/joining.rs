@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use node::admin::Client;
-use node::directory::JoinError;
+use node::discovery::JoinError;
 
 use crate::world::{LIMIT, Server, config, until};
 

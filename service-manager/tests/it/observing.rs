@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use node::config::Time;
-use node::directory::{Load, Loads, Service, Services};
+use node::discovery::{Load, Loads, Service, Services};
 use service_manager::ServiceManagerConfig;
 use tokio::sync::watch;
 

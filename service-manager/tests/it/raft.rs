@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use node::config::RaftConfig;
-use node::directory::{Claim, ClaimError};
+use node::discovery::{Claim, ClaimError};
 use service_manager::ServiceManagerConfig;
 use service_manager::config::StoreKind;
 

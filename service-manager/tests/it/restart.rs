@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use node::directory::{Claim, ClaimError};
+use node::discovery::{Claim, ClaimError};
 use service_manager::ServiceManagerConfig;
 use service_manager::config::StoreKind;
 

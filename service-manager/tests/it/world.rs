@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::NodeId;
 use net::dial::Backoff;
 use node::config::{NodeConfig, Time};
-use node::directory::{Directory, Join, Service, Services, join};
+use node::discovery::{Directory, Join, Service, Services, join};
 use service_manager::server::Parts;
 use service_manager::{ServiceManagerConfig, run};
 use tokio::sync::watch;

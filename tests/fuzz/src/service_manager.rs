@@ -1,8 +1,8 @@
 //! Messages between nodes and the service manager.
 
 use base::{Generation, Mono, NodeId, Span};
-use node::directory::view::{self, View};
-use node::directory::{Instance, Service, by_node};
+use node::discovery::view::{self, View};
+use node::discovery::{Instance, Service, by_node};
 use prost::Message;
 use service_manager::ServiceManagerConfig;
 use service_manager::directory::{Action, Directory, Event};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base::generation::{Generation, Generations};
 use base::{LinkSid, ModuleId, Mono, NodeId, Span};
 use linkd::router::{Action, Judge, Rate, Router, Rules};
-use node::directory::Service;
+use node::discovery::Service;
 use wire::link::UserState;
 
 use super::env::Env;

@@ -1,10 +1,10 @@
-//! A node's session with the service manager: `node::directory::session` without sockets, using the same
+//! A node's session with the service manager: `node::discovery::session` without sockets, using the same
 //! `View`. It joins, sends heartbeats, replays its registrations and subscriptions, and always reconnects.
 
 use base::backoff::Exponential;
 use base::{Epoch, Mono, NodeId, Retry, Span};
-use node::directory::view::{self, View};
-use node::directory::{Instance, PROTO, Service};
+use node::discovery::view::{self, View};
+use node::discovery::{Instance, PROTO, Service};
 use wire::Code;
 use wire::directory::{self as msg, from_directory::Kind as From, to_directory::Kind as To};
 

@@ -1,4 +1,4 @@
-//! A node's other requests to the service manager: claims (replayed as in `node::directory::claims`), ID
+//! A node's other requests to the service manager: claims (replayed as in `node::discovery::claims`), ID
 //! allocation and takeover of orphaned work.
 
 use std::collections::BTreeMap;

@@ -277,5 +277,5 @@ fn join(service_manager: &str, name: &str, role: Role, cancel: &CancellationToke
     let reconnect = Backoff::new(millis(10), millis(100), base::hash::bytes(name.as_bytes()));
     let join =
         Join { reconnect, ..Join::new(&node_config, node, role.as_str(), String::new(), Security::Insecure) };
-    node::directory::join(join, cancel.clone())
+    node::discovery::join(join, cancel.clone())
 }

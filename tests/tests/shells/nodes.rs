@@ -155,5 +155,5 @@ fn join(
         reconnect,
         ..Join::new(&node_config, node.clone(), role.as_str(), String::new(), Security::Simulated)
     };
-    Ok((node, node::directory::join_over(net.clone(), join, cancel.clone()), cancel))
+    Ok((node, node::discovery::join_over(net.clone(), join, cancel.clone()), cancel))
 }

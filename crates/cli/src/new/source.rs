@@ -89,8 +89,8 @@ impl Source {
 
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Self::Git { url: place, .. } | Self::Path(place)) = self;
-        f.write_str(place)
+        let (Self::Git { url: location, .. } | Self::Path(location)) = self;
+        f.write_str(location)
     }
 }
 

@@ -214,10 +214,12 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
             Some(dir) => format!("--set node.tls.dir={} --set node.id=game-1", dir.display()),
             None => "--set node.insecure=true".to_owned(),
         };
-        let directory = services.service_manager_addrs().join(",");
+        let service_manager = services.service_manager_addrs().join(",");
         let control = services.control_addr(0).map(|addr| format!(" --set provider.control.address={addr}"));
         let control = control.unwrap_or_default();
-        progress.line(&format!("  join:   GAME {security} --set node.service_manager={directory}{control}"));
+        progress.line(&format!(
+            "  join:   GAME {security} --set node.service_manager={service_manager}{control}"
+        ));
         progress.line(
             "          each further provider needs its own provider.server_id and node.ops, and shares",
         );

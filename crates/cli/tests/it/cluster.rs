@@ -89,7 +89,7 @@ pub fn join_with_ops(
         reconnect,
         ..node::Join::new(&node_config, node.clone(), role, ops_address, net::Security::Insecure)
     };
-    (node, node::directory::join(join, cancel.clone()), cancel)
+    (node, node::discovery::join(join, cancel.clone()), cancel)
 }
 
 async fn linkd(service_manager: SocketAddr, name: &str) -> Arc<linkd::Linkd> {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use node::directory::{Claim, ClaimError};
+use node::discovery::{Claim, ClaimError};
 
 use crate::cluster::{join, within};
 use crate::process::{Process, addr_after, linkstead};

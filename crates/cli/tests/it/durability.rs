@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base::{Epoch, NodeId};
 use node::config::NodeConfig;
-use node::directory::{Claim, ClaimError, Directory, IdsError};
+use node::discovery::{Claim, ClaimError, Directory, IdsError};
 use tokio_util::sync::CancellationToken;
 
 use crate::process::{Process, free_addr, linkstead};
@@ -50,7 +50,7 @@ impl Node {
             reconnect,
             ..node::Join::new(&node_config, node, "provider", String::new(), net::Security::Insecure)
         };
-        Self { service_manager: node::directory::join(join, cancel.clone()), cancel, name: name.to_owned() }
+        Self { service_manager: node::discovery::join(join, cancel.clone()), cancel, name: name.to_owned() }
     }
 
     async fn claim(&self, key: String) -> Result<(), ClaimError> {

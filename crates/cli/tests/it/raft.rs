@@ -104,7 +104,7 @@ async fn epoch_by(members: &[Member]) -> u64 {
             net::Security::Insecure,
         )
     };
-    let service_manager = node::directory::join(join, cancel);
+    let service_manager = node::discovery::join(join, cancel);
     let epoch = tokio::time::timeout(PATIENCE, service_manager.epoch())
         .await
         .expect("the node was not admitted")

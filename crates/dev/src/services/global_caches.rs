@@ -31,8 +31,9 @@ impl Services {
             raft: raft.cloned().unwrap_or_default(),
             ..Config::default()
         };
-        let (node, directory) = (member.node.clone(), member.directory.clone());
-        let epoch = within(&name, directory.epoch()).await?.map_err(Error::failed_to("join the cluster"))?;
+        let (node, service_manager) = (member.node.clone(), member.directory.clone());
+        let epoch =
+            within(&name, service_manager.epoch()).await?.map_err(Error::failed_to("join the cluster"))?;
         let (cluster, security) = (plan.cluster.clone(), member.security.clone());
         let env = Env { cluster, node: node.clone(), epoch, security };
         let started = within(&name, global_cache::start(&config, env)).await?;
@@ -40,11 +41,14 @@ impl Services {
             StartError::Listen(_) => Error::port_in_use(error),
             error => Error::usage(error),
         })?);
-        server.announce(&directory);
+        server.announce(&service_manager);
         server.show_readiness_in(&member.readiness);
         let stopping = server.clone();
-        let shutdown = stop_on_request(directory.clone(), || async move { stopping.stop().await })?;
-        member.serve_ops(shutdown.clone(), Operator { node, server: server.clone(), directory, shutdown });
+        let shutdown = stop_on_request(service_manager.clone(), || async move { stopping.stop().await })?;
+        member.serve_ops(
+            shutdown.clone(),
+            Operator { node, server: server.clone(), directory: service_manager, shutdown },
+        );
         plan.progress.line(&format!("{name:<17} ready   providers {}  ops {}", server.addr, member.ops_addr));
         self.global_caches.push((member, server));
         Ok(())

@@ -38,11 +38,11 @@ impl Services {
             provider_listen: plan.ports.linkd_providers(instance),
             ..plan.linkd.clone()
         };
-        let directory = member.directory.clone();
+        let service_manager = member.directory.clone();
         let env = linkd::Env {
             security: member.security.clone(),
             ticket_keys: plan.ticket_keys.clone(),
-            ..linkd::Env::insecure(&plan.cluster, member.node.clone(), directory.clone())
+            ..linkd::Env::insecure(&plan.cluster, member.node.clone(), service_manager.clone())
         };
         let started = within(&name, linkd::start_with(&config, &plan.linkd_extra, env)).await?;
         let linkd = Arc::new(started.map_err(|error| match error {
@@ -51,14 +51,17 @@ impl Services {
         })?);
         linkd.show_drain_in(member.readiness.clone());
         let shutdown = Shutdown::new(BUDGETS, Clock::start()).map_err(Error::failed_to("set up a node"))?;
-        let (stopping, requested, leaving) = (linkd.clone(), shutdown.clone(), directory.clone());
+        let (stopping, requested, leaving) = (linkd.clone(), shutdown.clone(), service_manager.clone());
         tokio::spawn(async move {
             if let Err(error) = stopping.run_until_stopped(&requested).await {
                 tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
             }
             leaving.leave().await;
         });
-        member.serve_ops(shutdown.clone(), linkd::Operator { linkd: linkd.clone(), directory, shutdown });
+        member.serve_ops(
+            shutdown.clone(),
+            linkd::Operator { linkd: linkd.clone(), directory: service_manager, shutdown },
+        );
         plan.progress.line(&format!(
             "{name:<17} ready   clients {}{}  providers {}  ops {}",
             linkd.client_addr,

@@ -88,10 +88,20 @@ impl Services {
         let security = self.security(&self.config, role, &node, &readiness)?;
         let join =
             Join::new(&self.config, node.clone(), role.as_str(), ops_addr.to_string(), security.clone());
-        let directory = node::directory::join(join, cancel.clone());
+        let service_manager = node::discovery::join(join, cancel.clone());
         let (metrics, ops_listener) = (self.metrics.clone(), Some(listener));
         let stopped = CancellationToken::new();
-        Ok(Member { node, directory, ops_addr, security, cancel, readiness, metrics, stopped, ops_listener })
+        Ok(Member {
+            node,
+            directory: service_manager,
+            ops_addr,
+            security,
+            cancel,
+            readiness,
+            metrics,
+            stopped,
+            ops_listener,
+        })
     }
 
     fn security(
@@ -196,7 +206,7 @@ fn listen(addr: SocketAddr) -> Result<(TcpListener, SocketAddr), Error> {
 
 /// Returns a node's lifecycle. When an operator stops it, that node alone stops and leaves.
 fn stop_on_request<F: Future<Output = ()> + Send>(
-    directory: Directory,
+    service_manager: Directory,
     stop: impl FnOnce() -> F + Send + 'static,
 ) -> Result<Shutdown, Error> {
     let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).map_err(Error::failed_to("set up a node"))?;
@@ -206,7 +216,7 @@ fn stop_on_request<F: Future<Output = ()> + Send>(
             tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
         }
         stop().await;
-        directory.leave().await;
+        service_manager.leave().await;
     });
     Ok(shutdown)
 }

@@ -18,23 +18,23 @@ impl Services {
         if members.len() == 1 {
             return Ok(Vec::new());
         }
-        let mut places = Vec::new();
+        let mut addresses = Vec::new();
         for (node, at) in members {
             let at = match at.port() {
                 0 => net::port::reserve().map_err(Error::failed_to("reserve a port for a Raft member"))?,
                 // Report a port in use before any member starts.
                 _ => listen(at)?.1,
             };
-            places.push((node, at));
+            addresses.push((node, at));
         }
-        let members: Vec<String> = places.iter().map(|(node, at)| format!("{node}={at}")).collect();
+        let members: Vec<String> = addresses.iter().map(|(node, at)| format!("{node}={at}")).collect();
         let raft_dir = self.raft_dir()?;
         let member = |(node, at): (String, SocketAddr)| RaftConfig {
             listen: Some(at),
             data_dir: raft_dir.join(node),
             members: members.clone(),
         };
-        Ok(places.into_iter().map(member).collect())
+        Ok(addresses.into_iter().map(member).collect())
     }
 
     /// A temporary directory that lives as long as the cluster.

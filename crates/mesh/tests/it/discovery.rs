@@ -7,7 +7,7 @@ use base::Epoch;
 use mesh::{Env, Error, Mesh, State};
 use net::{NetIo, Security};
 use node::config::NodeConfig;
-use node::directory::{End, PROTO, session};
+use node::discovery::{End, PROTO, session};
 use node::{Directory, Join, Placement};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

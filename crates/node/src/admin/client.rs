@@ -11,7 +11,7 @@ use tonic::{Code, Request, Status};
 use wire::admin as msg;
 
 use super::{Call, CallFailure, Change, Drained, Kick, RecordFailure, RecordRequest, Target};
-use crate::directory;
+use crate::discovery;
 use crate::stub::admin::admin_client::AdminClient;
 
 /// Timeout of an operator call.

@@ -37,7 +37,7 @@ fn rewrite(entry: &mut Entry, keys: Keys<'_>, key: &str, warnings: &mut Vec<Prob
         }
         Value::Leaf(leaf) => {
             let mut warn = |why| {
-                warnings.push(Problem::BadValue { place: entry.place.clone(), key: key.to_owned(), why });
+                warnings.push(Problem::BadValue { place: entry.origin.clone(), key: key.to_owned(), why });
             };
             if let Some(plain) = scalar(leaf, keys, &mut warn) {
                 *leaf = plain;
@@ -50,7 +50,7 @@ fn rewrite(entry: &mut Entry, keys: Keys<'_>, key: &str, warnings: &mut Vec<Prob
 fn undiallable(item: &Entry, key: &str) -> Option<Problem> {
     let Value::Leaf(Toml::String(text)) = &item.value else { return None };
     let why = address::why_not_peer(text.split_once('=').map_or(text, |(_, address)| address))?;
-    Some(Problem::BadValue { place: item.place.clone(), key: key.to_owned(), why })
+    Some(Problem::BadValue { place: item.origin.clone(), key: key.to_owned(), why })
 }
 
 /// Turns one value, or a text with commas, into a list. Addresses contain neither commas nor spaces, so
@@ -58,12 +58,12 @@ fn undiallable(item: &Entry, key: &str) -> Option<Problem> {
 fn into_list(entry: &mut Entry, peers: bool) {
     let (items, splits) = match std::mem::replace(&mut entry.value, Value::Array(Vec::new())) {
         Value::Array(items) => (items, peers),
-        value => (vec![Entry { place: entry.place.clone(), value }], true),
+        value => (vec![Entry { origin: entry.origin.clone(), value }], true),
     };
     let pieces = |item: Entry| match &item.value {
         Value::Leaf(Toml::String(text)) if splits => split(text, peers)
             .into_iter()
-            .map(|text| Entry { place: item.place.clone(), value: Value::Leaf(text.into()) })
+            .map(|text| Entry { origin: item.origin.clone(), value: Value::Leaf(text.into()) })
             .collect(),
         _ => vec![item],
     };

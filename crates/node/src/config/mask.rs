@@ -107,9 +107,10 @@ mod tests {
 
     #[test]
     fn problems_mask_the_flag_and_the_quoted_value() {
-        let place = Origin::Flag("provider.records.backend=postgres://game:plum@db/game".to_owned());
+        let origin = Origin::Flag("provider.records.backend=postgres://game:plum@db/game".to_owned());
         let why = "unknown variant `postgres://game:plum@db/game`".to_owned();
-        let text = Problem::BadValue { place, key: "provider.records.backend".to_owned(), why }.to_string();
+        let text =
+            Problem::BadValue { place: origin, key: "provider.records.backend".to_owned(), why }.to_string();
         assert_eq!(text.matches("game:***@db").count(), 2, "{text}");
     }
 }

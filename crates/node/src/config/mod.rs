@@ -89,7 +89,7 @@ impl<T> Loaded<T> {
     /// Returns where the value of a dotted key was set, or [`Origin::Default`].
     pub fn place(&self, key: &str) -> Origin {
         let path: Vec<String> = key.split('.').map(str::to_owned).collect();
-        tree::find(&self.tree, &path).map_or(Origin::Default, |entry| entry.place.clone())
+        tree::find(&self.tree, &path).map_or(Origin::Default, |entry| entry.origin.clone())
     }
 
     /// Creates an error for a key whose value conflicts with others.
@@ -154,8 +154,8 @@ fn typed<T: DeserializeOwned>(tree: &mut tree::Table, problems: &mut Vec<Problem
             }
             (None, _) => why,
         };
-        let place = tree::find(tree, &path).map_or(Origin::Default, |entry| entry.place.clone());
-        problems.push(Problem::BadValue { place, key: path.join("."), why });
+        let origin = tree::find(tree, &path).map_or(Origin::Default, |entry| entry.origin.clone());
+        problems.push(Problem::BadValue { place: origin, key: path.join("."), why });
         if !tree::remove(tree, &path) {
             return None;
         }

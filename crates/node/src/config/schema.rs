@@ -174,7 +174,7 @@ pub(super) fn resolve_aliases(table: &mut Table, keys: Keys<'_>, problems: &mut 
         let Some(entry) = table.remove(&alias) else { continue };
         if table.contains_key(key) {
             let why = format!("this is another name for {key}, which is also set; remove one of them");
-            problems.push(Problem::BadValue { place: entry.place, key: alias, why });
+            problems.push(Problem::BadValue { place: entry.origin, key: alias, why });
         } else {
             table.insert(key.to_owned(), entry);
         }
@@ -201,7 +201,7 @@ pub(super) fn take_unknown(table: &mut Table, keys: Keys<'_>, path: &str, proble
             None => {
                 if let Some(entry) = table.remove(&key) {
                     let nearest = nearest(&key, path, keys);
-                    problems.push(Problem::UnknownKey { place: entry.place, key: full, nearest });
+                    problems.push(Problem::UnknownKey { place: entry.origin, key: full, nearest });
                 }
             }
         }

@@ -63,20 +63,20 @@ pub(super) fn gather(sources: &Sources, keys: Keys<'_>, problems: &mut Vec<Probl
         }
     }
     for flag in &sources.set {
-        let place = Origin::Flag(flag.clone());
+        let origin = Origin::Flag(flag.clone());
         match flag.split_once('=') {
             Some((key, text)) if !key.is_empty() => {
                 let path = keys.resolve(key.trim().split('.').map(str::to_owned).collect());
                 let value = guess(text.trim(), &path, keys);
-                tree::overlay(&mut outside, tree::single(&path, value, &place));
+                tree::overlay(&mut outside, tree::single(&path, value, &origin));
             }
-            _ => problems.push(Problem::Syntax { place, why: "expected key=value".to_owned() }),
+            _ => problems.push(Problem::Syntax { place: origin, why: "expected key=value".to_owned() }),
         }
     }
     if let Some(name) = &sources.profile {
         let path = ["node".to_owned(), "profile".to_owned()];
-        let place = Origin::Flag(format!("node.profile={name}"));
-        tree::overlay(&mut outside, tree::single(&path, name.clone().into(), &place));
+        let origin = Origin::Flag(format!("node.profile={name}"));
+        tree::overlay(&mut outside, tree::single(&path, name.clone().into(), &origin));
     }
     let mut all = under_profile(sources, keys, &files, &outside, profiles, problems);
     tree::overlay(&mut all, outside);
@@ -100,15 +100,15 @@ fn under_profile(
     let mut all = Table::new();
     let mut tables = match profiles {
         Some(Entry { value: Value::Table(tables), .. }) => tables,
-        Some(Entry { place, .. }) => {
+        Some(Entry { origin, .. }) => {
             let why =
                 "define a profile as a table [profile.NAME], and select it with node.profile".to_owned();
-            problems.push(Problem::BadValue { place, key: "profile".to_owned(), why });
+            problems.push(Problem::BadValue { place: origin, key: "profile".to_owned(), why });
             Table::new()
         }
         None => Table::new(),
     };
-    let Some((name, place)) = chosen(outside).or_else(|| chosen(files)) else {
+    let Some((name, origin)) = chosen(outside).or_else(|| chosen(files)) else {
         return files.clone();
     };
     let names = || tables.keys().map(String::as_str).chain(sources.presets.iter().map(|it| it.profile));
@@ -120,7 +120,7 @@ fn under_profile(
     for preset in presets {
         known = true;
         let values: toml::Table = toml::from_str(preset.values).unwrap_or_default();
-        let mut values = tree::placed(values, &Origin::Profile(name.clone()));
+        let mut values = tree::with_origin(values, &Origin::Profile(name.clone()));
         values.retain(|section, _| keys.child(section).is_some());
         tree::overlay(&mut all, values);
     }
@@ -134,7 +134,7 @@ fn under_profile(
         names.sort_unstable();
         names.dedup();
         let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-        problems.push(Problem::UnknownProfile { place, name: name.clone(), known });
+        problems.push(Problem::UnknownProfile { place: origin, name: name.clone(), known });
     }
     if let Some(Entry { value: Value::Table(over), .. }) = tables.remove(&name) {
         tree::overlay(&mut all, over);
@@ -145,8 +145,8 @@ fn under_profile(
 fn chosen(table: &Table) -> Option<(String, Origin)> {
     let Some(Entry { value: Value::Table(node), .. }) = table.get("node") else { return None };
     match node.get("profile") {
-        Some(Entry { place, value: Value::Leaf(toml::Value::String(name)) }) => {
-            Some((name.clone(), place.clone()))
+        Some(Entry { origin, value: Value::Leaf(toml::Value::String(name)) }) => {
+            Some((name.clone(), origin.clone()))
         }
         _ => None,
     }
@@ -177,11 +177,11 @@ fn file(path: &Path, depth: usize, keys: Keys<'_>, problems: &mut Vec<Problem>) 
 
 /// The files that `include` names, relative to the file that names them.
 fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>) -> Vec<PathBuf> {
-    let mut complain = |place: Origin, why: &str| {
-        problems.push(Problem::BadValue { place, key: "include".to_owned(), why: why.to_owned() });
+    let mut complain = |origin: Origin, why: &str| {
+        problems.push(Problem::BadValue { place: origin, key: "include".to_owned(), why: why.to_owned() });
     };
     if depth >= INCLUDE_DEPTH_MAX {
-        complain(include.place, "includes are circular or nested deeper than 8");
+        complain(include.origin, "includes are circular or nested deeper than 8");
         return Vec::new();
     }
     let items = match include.value {
@@ -193,7 +193,7 @@ fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>)
     for item in items {
         match item.value {
             Value::Leaf(toml::Value::String(name)) => found.push(folder.join(name)),
-            _ => complain(item.place, "expected a file name"),
+            _ => complain(item.origin, "expected a file name"),
         }
     }
     found

@@ -13,7 +13,7 @@ pub(super) type Table = BTreeMap<String, Entry>;
 
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
-    pub place: Origin,
+    pub origin: Origin,
     pub value: Value,
 }
 
@@ -55,40 +55,40 @@ fn is_typographic(c: char) -> bool {
 }
 
 /// Converts a table whose values all have one origin.
-pub(super) fn placed(values: toml::Table, place: &Origin) -> Table {
-    table(values, None, &|_| place.clone())
+pub(super) fn with_origin(values: toml::Table, origin: &Origin) -> Table {
+    table(values, None, &|_| origin.clone())
 }
 
 /// One value at a dotted path.
-pub(super) fn single(path: &[String], value: toml::Value, place: &Origin) -> Table {
-    let mut inner = Entry { place: place.clone(), value: entry(value, None, &|_| place.clone()) };
+pub(super) fn single(path: &[String], value: toml::Value, origin: &Origin) -> Table {
+    let mut inner = Entry { origin: origin.clone(), value: entry(value, None, &|_| origin.clone()) };
     for key in path.iter().skip(1).rev() {
-        inner = Entry { place: place.clone(), value: Value::Table(Table::from([(key.clone(), inner)])) };
+        inner = Entry { origin: origin.clone(), value: Value::Table(Table::from([(key.clone(), inner)])) };
     }
     path.first().map(|key| Table::from([(key.clone(), inner)])).unwrap_or_default()
 }
 
-fn table(values: toml::Table, spans: Option<&DeTable<'_>>, place: &dyn Fn(usize) -> Origin) -> Table {
+fn table(values: toml::Table, spans: Option<&DeTable<'_>>, origin: &dyn Fn(usize) -> Origin) -> Table {
     let entry = |(key, value): (String, toml::Value)| {
         let span = spans.and_then(|table| table.get_key_value(key.as_str()));
         let at = span.map_or(0, |(key, _)| key.span().start);
-        let value = entry(value, span.map(|(_, value)| value), place);
-        (key, Entry { place: place(at), value })
+        let value = entry(value, span.map(|(_, value)| value), origin);
+        (key, Entry { origin: origin(at), value })
     };
     values.into_iter().map(entry).collect()
 }
 
-fn entry(value: toml::Value, span: Option<&Spanned<DeValue<'_>>>, place: &dyn Fn(usize) -> Origin) -> Value {
+fn entry(value: toml::Value, span: Option<&Spanned<DeValue<'_>>>, origin: &dyn Fn(usize) -> Origin) -> Value {
     match value {
         toml::Value::Table(values) => {
-            Value::Table(table(values, span.and_then(|value| value.get_ref().as_table()), place))
+            Value::Table(table(values, span.and_then(|value| value.get_ref().as_table()), origin))
         }
         toml::Value::Array(values) => {
             let spans = span.and_then(|value| value.get_ref().as_array());
             let item = |(index, value)| {
                 let span = spans.and_then(|array| array.get::<usize>(index));
                 let at = span.map_or(0, |value| value.span().start);
-                Entry { place: place(at), value: entry(value, span, place) }
+                Entry { origin: origin(at), value: entry(value, span, origin) }
             };
             Value::Array(values.into_iter().enumerate().map(item).collect())
         }

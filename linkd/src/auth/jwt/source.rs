@@ -10,7 +10,7 @@ use hyper_util::rt::TokioIo;
 use net::tls::{ClientTls, is_loopback};
 use net::{NetIo, Secured};
 use node::config::BadSetting;
-use node::directory::chain;
+use node::discovery::chain;
 use node::files;
 
 use crate::config::JwtExtra;

@@ -8,7 +8,7 @@ use super::{World, check};
 use crate::router::Action;
 
 /// Where a fresh login's first request of module 7 goes.
-fn place(world: &mut World, account: &str) -> Option<String> {
+fn route(world: &mut World, account: &str) -> Option<String> {
     world.run(&format!("login {account}"));
     let actions = world.run(&format!("req {account} 7:1"));
     let to = actions.iter().find_map(|a| match a {
@@ -22,7 +22,7 @@ fn spread(world: &mut World, logins: usize) -> BTreeMap<String, usize> {
     let mut counts = BTreeMap::new();
     for i in 0..logins {
         let account = format!("player-{i}");
-        if let Some(node) = place(world, &account) {
+        if let Some(node) = route(world, &account) {
             *counts.entry(node).or_default() += 1;
         }
         world.run(&format!("close {account}"));
@@ -47,7 +47,7 @@ fn account_maps_to_same_provider_on_every_linkd() {
     }
     for i in 0..200 {
         let account = format!("player-{i}");
-        assert_eq!(place(&mut a, &account), place(&mut b, &account));
+        assert_eq!(route(&mut a, &account), route(&mut b, &account));
     }
 }
 
@@ -56,25 +56,25 @@ fn account_maps_to_same_provider_on_every_linkd() {
 fn an_ineligible_owner_fails_over_and_gets_its_accounts_back() {
     let mut world = world("7");
     let account = "ann";
-    let home = place(&mut world, account).unwrap();
+    let home = route(&mut world, account).unwrap();
     for (off, on) in
         [("load HOME overload 2", "load HOME"), ("records HOME unavailable", "records HOME available")]
     {
         let [off, on] = [off, on].map(|line| line.replace("HOME", &home));
         world.run("close ann");
         world.run(&off);
-        let next = place(&mut world, account).unwrap();
+        let next = route(&mut world, account).unwrap();
         assert_ne!(next, home, "{off}");
         world.run("close ann");
         world.run(&on);
-        assert_eq!(place(&mut world, account).unwrap(), home);
+        assert_eq!(route(&mut world, account).unwrap(), home);
     }
     world.run("close ann");
     world.run(&format!("disable {home}"));
-    assert_ne!(place(&mut world, account).unwrap(), home);
+    assert_ne!(route(&mut world, account).unwrap(), home);
     world.run("close ann");
     world.run(&format!("gone {home}"));
-    assert_ne!(place(&mut world, account).unwrap(), home);
+    assert_ne!(route(&mut world, account).unwrap(), home);
 }
 
 /// Whatever main version the providers have, and however they are chosen.
@@ -97,7 +97,7 @@ fn a_client_that_states_no_version_is_served() {
 #[test]
 fn a_source_is_an_address_without_its_port() {
     let mut world = world("7/hash_source");
-    let mut place_from = |addr: &str| {
+    let mut route_from = |addr: &str| {
         world.run(&format!("client x {addr}"));
         world.auth("x", "x", "");
         let actions = world.run("req x 7:1");
@@ -108,9 +108,9 @@ fn a_source_is_an_address_without_its_port() {
         })
     };
     for i in 0..50 {
-        let v4 = place_from(&format!("10.0.0.{i}:1000"));
-        assert_eq!(v4, place_from(&format!("10.0.0.{i}:2000")));
-        assert_eq!(v4, place_from(&format!("[::ffff:10.0.0.{i}]:3000")));
+        let v4 = route_from(&format!("10.0.0.{i}:1000"));
+        assert_eq!(v4, route_from(&format!("10.0.0.{i}:2000")));
+        assert_eq!(v4, route_from(&format!("[::ffff:10.0.0.{i}]:3000")));
     }
 }
 
@@ -128,7 +128,7 @@ fn load_follows_the_weights() {
         world.load("game-2", &["online", "90"]);
         world.load("game-3", &["online", "100"]);
         let account = format!("p{i}");
-        *counts.entry(place(&mut world, &account).unwrap()).or_default() += 1;
+        *counts.entry(route(&mut world, &account).unwrap()).or_default() += 1;
         world.run(&format!("close {account}"));
     }
     assert!((8_500..=9_500).contains(&counts["game-1"]), "{counts:?}");
@@ -149,7 +149,7 @@ fn load_counts_what_it_gave_since_the_last_report() {
 #[test]
 fn feed_full_fills_one_after_the_other_in_server_order() {
     let mut world = world("7/feed_full");
-    let homes: Vec<_> = (0..201).filter_map(|i| place(&mut world, &format!("p{i}"))).collect();
+    let homes: Vec<_> = (0..201).filter_map(|i| route(&mut world, &format!("p{i}"))).collect();
     assert!(homes[..100].iter().all(|n| n == "game-1"));
     assert!(homes[100..200].iter().all(|n| n == "game-2"));
     assert_eq!(homes[200], "game-3");
@@ -171,7 +171,7 @@ fn full_providers_are_avoided_but_reject_no_one() {
 #[test]
 fn request_favours_the_providers_with_fewer_requests() {
     let mut world = world("7/request");
-    let busy = place(&mut world, "ann").unwrap();
+    let busy = route(&mut world, "ann").unwrap();
     (0..1_000).for_each(|_| drop(world.run("say ann 7:1")));
     let counts = spread(&mut world, 150);
     assert!((1..25).contains(&counts[&busy]), "{counts:?}");

@@ -20,17 +20,17 @@ async fn business_before_login_is_refused_twice_and_then_closed() {
         let mut client = world.connect_by(by).await;
         let all: Vec<u8> = (1..=3).flat_map(|n| request(n, b"x").to_vec()).collect();
         client.send(&all).await;
-        let (mut refused, mut told) = (Vec::new(), Vec::new());
+        let (mut refused, mut notified) = (Vec::new(), Vec::new());
         while let Some(got) = client.frame().await {
             if got.type_id == REPORT_ERROR {
-                told.push(ReportError::decode(&got.body).unwrap().code);
+                notified.push(ReportError::decode(&got.body).unwrap().code);
             } else if got.head.session > 0 {
                 refused.push((got.head.session, got.head.code));
             }
         }
         let not_authed = code::NOT_AUTHED.result();
         assert_eq!(refused, [(1, not_authed), (2, not_authed)], "{}", by.as_str());
-        assert_eq!(told.last().copied(), number(&code::NOT_AUTHED));
+        assert_eq!(notified.last().copied(), number(&code::NOT_AUTHED));
     }
     assert_eq!(world.stop().await.dispatched, 0);
 }

@@ -43,7 +43,7 @@ impl Builder {
         signal::take_over(shutdown.clone()).map_err(StartError::from)?;
         let hangups = Reload::trigger();
         let cancel = CancellationToken::new();
-        let service_manager = node::directory::join(
+        let service_manager = node::discovery::join(
             Join::new(&settings, node.clone(), "provider", ops_address, security.clone()),
             cancel.clone(),
         );

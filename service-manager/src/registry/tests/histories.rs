@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use node::directory::Instance;
-use node::directory::view::{self, View};
+use node::discovery::Instance;
+use node::discovery::view::{self, View};
 use proptest::prelude::*;
 
 use super::*;
@@ -198,7 +198,7 @@ proptest! {
             world.play(step);
             // Rate-limited changes are sent at the next tick.
             world.step(Event::Tick);
-            let nodes = node::directory::by_node(&world.watcher.services("/"));
+            let nodes = node::discovery::by_node(&world.watcher.services("/"));
             prop_assert_eq!(nodes, world.core.nodes());
         }
         for _ in 0..3 {

@@ -28,7 +28,7 @@ use base::{LinkSid, Mono};
 use linkd::router::Action;
 use linkstead::linkds::Key;
 use linkstead::{LinkRef, sessions};
-use node::directory::view;
+use node::discovery::view;
 use wire::directory as msg;
 
 use super::cluster::Cluster;

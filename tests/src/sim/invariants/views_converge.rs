@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use base::Epoch;
-use node::directory::view;
+use node::discovery::view;
 
 use super::super::cluster::Cluster;
 use super::super::member::Member;
@@ -53,7 +53,7 @@ impl Invariant for ViewsConverge {
             };
             let expected: BTreeMap<_, _> = listed.iter().filter(|((name, _), _)| falls(name)).collect();
             let seen = member.view.services(member.name);
-            let equal = |((name, node), instance): (&(String, base::NodeId), &node::directory::Instance)| {
+            let equal = |((name, node), instance): (&(String, base::NodeId), &node::discovery::Instance)| {
                 let known = expected.get(&(name.clone(), node.to_string()));
                 known.is_some_and(|(epoch, address)| {
                     (*epoch, address) == (instance.epoch, &instance.service.address)

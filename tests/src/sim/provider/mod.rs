@@ -13,7 +13,7 @@ use linkstead::LinkRef;
 use linkstead::kicks::{self, Kicks};
 use linkstead::linkds::{self, Key, Linkd, Linkds};
 use linkstead::load::{self, Load};
-use node::directory::Service;
+use node::discovery::Service;
 use wire::link::message;
 
 use super::env::Env;
@@ -163,7 +163,7 @@ impl ProviderNode {
     }
 
     fn listed(&mut self, env: &mut Env) {
-        let linkd = |(_, instance): (_, &node::directory::Instance)| {
+        let linkd = |(_, instance): (_, &node::discovery::Instance)| {
             let workers = instance.service.extra.get("workers").and_then(|text| text.parse().ok());
             Linkd {
                 node: instance.node.clone(),

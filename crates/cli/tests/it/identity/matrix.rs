@@ -11,7 +11,7 @@ use net::tls::{ClientTls, Identity, NODE_NAME, Secured, Security};
 use net::{Tcp, preface};
 use node::Placement;
 use node::config::RaftConfig;
-use node::directory::JoinError;
+use node::discovery::JoinError;
 use rcgen::CertificateParams;
 use tavern::Tavern;
 use tavern::messages::Login;

@@ -115,7 +115,7 @@ pub fn join(service_manager: SocketAddr, name: &str, role: Role, security: Secur
         reconnect,
         ..node::Join::new(&node_config, id(name), role.as_str(), String::new(), security)
     };
-    node::directory::join(joining, CancellationToken::new())
+    node::discovery::join(joining, CancellationToken::new())
 }
 
 pub fn ours((role, node): (Role, &str)) -> LocalIdentity {

@@ -32,7 +32,7 @@ impl Client {
         };
         let channel = connecting.await.map_err(|error| AdminError::Unreachable {
             addr: addr.to_owned(),
-            why: crate::directory::chain(&error),
+            why: crate::discovery::chain(&error),
         })?;
         Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel.clone()), channel })
     }

@@ -1,7 +1,7 @@
 //! Bad histories of the service manager: epochs, claims, ID blocks, takeovers and evictions.
 
 use base::{Mono, Span};
-use node::directory::view;
+use node::discovery::view;
 use wire::directory as msg;
 
 use super::super::{Claimed, Listing, Seen};

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use node::directory::Service;
+use node::discovery::Service;
 use node::stub::directory::directory_client::DirectoryClient;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -92,11 +92,11 @@ impl Session {
 
     /// Opens a session under an existing epoch.
     pub async fn again(addr: &str, node: &str, epoch: u64) -> Self {
-        let channel = within(node::directory::channel(addr)).await.unwrap();
+        let channel = within(node::discovery::channel(addr)).await.unwrap();
         let (to, said) = mpsc::channel(64);
         let (cluster, host) = ("test".to_owned(), "here".to_owned());
         let (node, role) = (node.to_owned(), "provider".to_owned());
-        let proto = node::directory::PROTO;
+        let proto = node::discovery::PROTO;
         let hello = msg::Hello { cluster, node, role, host, epoch, proto, ..Default::default() };
         to.send(msg::ToDirectory { kind: Some(To::Hello(hello)) }).await.unwrap();
         let call = DirectoryClient::new(channel).session(ReceiverStream::new(said)).await;

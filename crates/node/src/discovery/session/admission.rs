@@ -9,8 +9,8 @@ use wire::code;
 use wire::directory::{self as msg, from_directory::Kind as From, to_directory::Kind as To};
 
 use super::{ADMISSION_TIMEOUT, End, PROTO};
-use crate::directory::Shared;
-use crate::directory::error::JoinError;
+use crate::discovery::Shared;
+use crate::discovery::error::JoinError;
 
 pub(super) async fn admission<S, E>(
     shared: &Shared,
@@ -35,7 +35,7 @@ where
     let deadline = Instant::now() + ADMISSION_TIMEOUT;
     let hello = msg::ToDirectory { kind: Some(To::Hello(hello)) };
     // A service manager that admits no nodes may reject and close before it reads the hello.
-    let heard = to.send(hello).await.is_ok();
+    let is_sent = to.send(hello).await.is_ok();
     let answer = tokio::time::timeout_at(deadline, from.next()).await;
     match answer.map_err(|_| End::Silent(ADMISSION_TIMEOUT))? {
         Some(Ok(msg::FromDirectory { kind: Some(From::Welcome(welcome)) })) => match welcome.epoch {
@@ -45,7 +45,7 @@ where
         Some(Ok(msg::FromDirectory { kind: Some(From::Refused(refused)) })) => Err(refusal(shared, refused)),
         Some(Ok(_)) => Err(End::OutOfOrder("a message before welcome")),
         Some(Err(error)) => Err(End::Closed(error.to_string())),
-        None if !heard => Err(End::Closed("before hello".to_owned())),
+        None if !is_sent => Err(End::Closed("before hello".to_owned())),
         None => Err(End::Closed("before an answer to hello".to_owned())),
     }
 }

@@ -91,8 +91,8 @@ fn verify_peer(proof: &Proof, cluster: &str, addr: &str) -> Result<(), TlsError>
 }
 
 /// Maintains a session until `cancel`, a leave, or a permanent rejection.
-pub(super) async fn maintain<N: NetIo>(net: N, directory: Directory, cancel: CancellationToken) {
-    let shared = &directory.shared;
+pub(super) async fn maintain<N: NetIo>(net: N, service_manager: Directory, cancel: CancellationToken) {
+    let shared = &service_manager.shared;
     let _ended = shared.ended.clone().drop_guard();
     let mut backoff = shared.join.reconnect.clone();
     let mut limiter = ErrorLogLimiter::default();
@@ -109,7 +109,7 @@ pub(super) async fn maintain<N: NetIo>(net: N, directory: Directory, cancel: Can
         let end = tokio::select! {
             biased;
             () = cancel.cancelled() => return,
-            end = once(&net, &directory, &addr, timeout) => end,
+            end = once(&net, &service_manager, &addr, timeout) => end,
         };
         let was_in = shared.state.borrow().admitted > admitted;
         if was_in {
@@ -124,7 +124,7 @@ pub(super) async fn maintain<N: NetIo>(net: N, directory: Directory, cancel: Can
                 return;
             }
             End::Elsewhere(leader) => {
-                tracing::debug!(node = %shared.join.node, directory = %addr, ?leader, "this service manager is not the leader; redirecting");
+                tracing::debug!(node = %shared.join.node, service_manager = %addr, ?leader, "this service manager is not the leader; redirecting");
                 if round.redirected(leader) { Duration::ZERO } else { round.election(&shared.join.node) }
             }
             end => {
@@ -245,11 +245,11 @@ impl ErrorLogLimiter {
 fn log(shared: &Shared, addr: &str, end: &End, is_starting: bool) {
     let node = &shared.join.node;
     if shared.epoch.borrow().is_given() {
-        tracing::warn!(%node, directory = %addr, %end, "no session with the service manager; keeping the cached service list and retrying");
+        tracing::warn!(%node, service_manager = %addr, %end, "no session with the service manager; keeping the cached service list and retrying");
     } else if is_starting {
-        tracing::info!(%node, directory = %addr, %end, "waiting for the service manager; this node cannot start without it");
+        tracing::info!(%node, service_manager = %addr, %end, "waiting for the service manager; this node cannot start without it");
     } else {
-        tracing::warn!(%node, directory = %addr, %end, "waiting for the service manager; this node cannot start without it");
+        tracing::warn!(%node, service_manager = %addr, %end, "waiting for the service manager; this node cannot start without it");
     }
 }
 
@@ -258,17 +258,17 @@ fn refuse(shared: &Shared, error: JoinError) {
     shared.state.send_modify(|state| state.refused = Some(error));
 }
 
-async fn once<N: NetIo>(net: &N, directory: &Directory, addr: &str, timeout: Duration) -> End {
+async fn once<N: NetIo>(net: &N, service_manager: &Directory, addr: &str, timeout: Duration) -> End {
     let opened = tokio::select! {
         biased;
-        () = directory.shared.leave.cancelled() => return End::Left,
-        opened = tokio::time::timeout(timeout, open(net, &directory.shared.join, addr)) => opened,
+        () = service_manager.shared.leave.cancelled() => return End::Left,
+        opened = tokio::time::timeout(timeout, open(net, &service_manager.shared.join, addr)) => opened,
     };
     match opened {
         Ok(Ok((to, from))) => {
             // Tonic displays a status as a dump of its fields.
             let from = from.map(|item| item.map_err(|status| status.message().to_owned()));
-            session(directory, from, to).await
+            session(service_manager, from, to).await
         }
         Ok(Err(why)) => End::Closed(why),
         Err(_) => End::Silent(timeout),

@@ -159,9 +159,9 @@ pub fn join(join: Join, cancel: CancellationToken) -> Directory {
 
 /// The same over another network than TCP: a simulated one.
 pub fn join_over<N: NetIo>(net: N, join: Join, cancel: CancellationToken) -> Directory {
-    let directory = Directory::alone(join);
-    tokio::spawn(dial::maintain(net, directory.clone(), cancel));
-    directory
+    let service_manager = Directory::alone(join);
+    tokio::spawn(dial::maintain(net, service_manager.clone(), cancel));
+    service_manager
 }
 
 impl Directory {

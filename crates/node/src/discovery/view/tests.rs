@@ -6,7 +6,7 @@ use expect_test::{Expect, expect};
 use proptest::prelude::*;
 
 use super::*;
-use crate::directory::Service;
+use crate::discovery::Service;
 
 /// `game-1:m/7/101` is node, service and epoch.
 fn instance(text: &str) -> Instance {
@@ -280,7 +280,7 @@ proptest! {
         let mut actions = Vec::new();
         view.step(Mono::ZERO, Event::Follow { name: "m".to_owned() }, &mut actions);
         let mut listed: BTreeMap<u8, u64> = BTreeMap::new();
-        let (mut revision, mut told, mut lose) = (0u64, 0u64, false);
+        let (mut revision, mut notified, mut lose) = (0u64, 0u64, false);
         let mut believed: BTreeSet<Key> = BTreeSet::new();
         let make = |node: u8, epoch: u64| instance(&format!("n{node}:m/{epoch}"));
         for happening in happenings.into_iter().chain([StreamEvent::Lose, StreamEvent::Set(0, 99), StreamEvent::Set(1, 99)]) {
@@ -294,8 +294,8 @@ proptest! {
             }
             if !added.is_empty() || !removed.is_empty() {
                 revision += 1;
-                let delta = Event::Delta { name: "m".to_owned(), previous: told, revision, added, removed };
-                told = revision;
+                let delta = Event::Delta { name: "m".to_owned(), previous: notified, revision, added, removed };
+                notified = revision;
                 if !std::mem::take(&mut lose) {
                     view.step(Mono::ZERO, delta, &mut actions);
                 }
@@ -304,7 +304,7 @@ proptest! {
             if pending {
                 let instances = listed.iter().map(|(node, epoch)| make(*node, *epoch)).collect();
                 let list = Event::Snapshot { name: "m".to_owned(), revision, warming: false, instances, more: false };
-                told = revision;
+                notified = revision;
                 view.step(Mono::ZERO, list, &mut actions);
             }
             view.check();

@@ -54,12 +54,16 @@ pub enum End {
 
 /// Runs one session until it ends. `to` is bounded: a service manager that does not read for one lease counts
 /// as unresponsive.
-pub async fn session<S, E>(directory: &Directory, mut from: S, to: mpsc::Sender<msg::ToDirectory>) -> End
+pub async fn session<S, E>(
+    service_manager: &Directory,
+    mut from: S,
+    to: mpsc::Sender<msg::ToDirectory>,
+) -> End
 where
     S: Stream<Item = Result<msg::FromDirectory, E>> + Unpin,
     E: Display,
 {
-    let shared = &directory.shared;
+    let shared = &service_manager.shared;
     let welcome = tokio::select! {
         biased;
         () = shared.leave.cancelled() => return End::Left,
