@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::complaint::{Complaint, demand_none};
 use crate::rust::Rust;
-use crate::tree::{parsed, sample};
+use crate::tree::sample;
 
 /// Where codes are published.
 const REGISTRY: &str = "crates/wire/src/code.rs";
@@ -60,12 +60,10 @@ fn rule(files: &[Rust], unprovoked: &[(&str, &str)]) -> Vec<Complaint> {
     out
 }
 
-#[test]
-fn every_code_is_named_in_a_test() {
-    let files = parsed();
+pub fn every_code_is_named_in_a_test(files: &[Rust]) {
     let registry = files.iter().find(|file| file.path == REGISTRY).expect("the registry is there");
     assert!(published(registry).len() > 50, "the table can't be read any more");
-    demand_none(rule(&files, UNPROVOKED));
+    demand_none(rule(files, UNPROVOKED));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::{Rust, Token};
-use crate::tree::{parsed, sample};
+use crate::tree::sample;
 
 const PROVIDER: &str = "provider/src/";
 
@@ -145,13 +145,11 @@ fn upward_imports(root: &str, layers: Layers, files: &[Rust]) -> Vec<Complaint> 
     complaints
 }
 
-#[test]
-fn layered_crates_import_only_downwards() {
-    let files = parsed();
+pub fn layered_crates_import_only_downwards(files: &[Rust]) {
     for (name, layers) in [("tables", TABLES), ("arena", ARENA), ("control", CONTROL)] {
         let root = format!("crates/{name}/src/");
-        assert!(!edges(&root, &files).is_empty(), "the rule finds no imports in {root}");
-        demand_none(upward_imports(&root, layers, &files));
+        assert!(!edges(&root, files).is_empty(), "the rule finds no imports in {root}");
+        demand_none(upward_imports(&root, layers, files));
     }
 }
 
@@ -166,11 +164,9 @@ fn reports_upward_imports_and_unlisted_modules() {
     assert_eq!(lines(&upward_imports("src/", &[&["a", "b"], &["c"]], &files)), [1, 2, 4]);
 }
 
-#[test]
-fn provider_folders_have_no_import_cycle() {
-    let files = parsed();
-    assert!(edges(PROVIDER, &files).contains_key(&("runtime", "gateway")), "the rule finds no imports");
-    demand_none(cycles(&files));
+pub fn provider_folders_have_no_import_cycle(files: &[Rust]) {
+    assert!(edges(PROVIDER, files).contains_key(&("runtime", "gateway")), "the rule finds no imports");
+    demand_none(cycles(files));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::Rust;
-use crate::tree::{parsed, sample};
+use crate::tree::sample;
 
 fn rule(file: &Rust) -> Vec<Complaint> {
     let mut complaints = Vec::new();
@@ -18,9 +18,7 @@ fn rule(file: &Rust) -> Vec<Complaint> {
     complaints
 }
 
-#[test]
-fn storage_logs_under_the_target_of_tables() {
-    let files = parsed();
+pub fn storage_logs_under_the_target_of_tables(files: &[Rust]) {
     demand_none(
         files.iter().filter(|file| file.path.starts_with("crates/storage/src/")).flat_map(rule).collect(),
     );

@@ -1,5 +1,5 @@
 //! Automated repository rules, one topic per file. A rule maps a path and its text to complaints. Each file
-//! ends with a test over the repository and one that shows the rule firing. Tidy does not build or run the
+//! ends with a check of the repository and a test that shows the rule firing. Tidy does not build or run the
 //! other crates, so it works while they are broken.
 
 mod codes;
@@ -25,3 +25,32 @@ mod text;
 mod tree;
 mod troubleshooting;
 mod words;
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// The checks of Rust files share one test, because parsing the repository takes longer than all of them.
+#[test]
+fn rust_files_follow_the_rules() {
+    let checks = [
+        codes::every_code_is_named_in_a_test,
+        folder_order::layered_crates_import_only_downwards,
+        folder_order::provider_folders_have_no_import_cycle,
+        log_targets::storage_logs_under_the_target_of_tables,
+        metrics::the_page_and_the_code_know_the_same_metrics,
+        purity::the_tree_keeps_cores_pure,
+        purity::the_tree_marks_its_cores,
+        required_crates::production_code_uses_the_required_crates,
+        selects::every_select_is_biased,
+        size::the_tree_keeps_files_short,
+        size::the_tree_keeps_functions_short,
+        size::every_file_has_a_module_comment,
+        sockets::the_tree_opens_sockets_only_in_net,
+        sockets::the_tree_keeps_the_ports_that_it_needs_later,
+        text::the_tree_says_no_forbidden_word,
+        text::the_tree_tests_without_sleeping,
+    ];
+    let files = tree::parsed();
+    // A failed check prints its complaints, and the others still run.
+    let results = checks.map(|check| catch_unwind(AssertUnwindSafe(|| check(&files))));
+    assert!(results.iter().all(Result::is_ok), "see the complaints above");
+}

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::complaint::{Complaint, demand_none};
 use crate::markdown;
 use crate::rust::{Rust, Token};
-use crate::tree::{Text, parsed, sample, texts};
+use crate::tree::{Text, sample, texts};
 
 const PAGE: &str = "docs/reference/metrics.md";
 const PREFIX: &str = "linkstead_";
@@ -137,11 +137,9 @@ fn rule(files: &[Rust], pages: &[Text]) -> Vec<Complaint> {
     out
 }
 
-#[test]
-fn the_page_and_the_code_know_the_same_metrics() {
-    let files = parsed();
-    assert!(registered(&files).len() > 30, "the code can't be read any more");
-    demand_none(rule(&files, &texts()));
+pub fn the_page_and_the_code_know_the_same_metrics(files: &[Rust]) {
+    assert!(registered(files).len() > 30, "the code can't be read any more");
+    demand_none(rule(files, &texts()));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::Rust;
-use crate::tree::{judge, parsed, sample};
+use crate::tree::{check_each, sample};
 
 /// Crates that are pure as a whole (their `build.rs` is not).
 const PURE: &[&str] = &["crates/base/src/", "crates/wire/src/"];
@@ -104,14 +104,12 @@ fn marks(file: &Rust) -> Vec<Complaint> {
     vec![Complaint::new(&file.path, 1, "a core without its mark", todo)]
 }
 
-#[test]
-fn the_tree_keeps_cores_pure() {
-    judge(rule);
+pub fn the_tree_keeps_cores_pure(sources: &[Rust]) {
+    check_each(sources, rule);
 }
 
-#[test]
-fn the_tree_marks_its_cores() {
-    demand_none(parsed().iter().flat_map(marks).collect());
+pub fn the_tree_marks_its_cores(files: &[Rust]) {
+    demand_none(files.iter().flat_map(marks).collect());
 }
 
 #[test]

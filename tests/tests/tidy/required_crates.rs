@@ -2,7 +2,7 @@
 
 use crate::complaint::{Complaint, demand_none};
 use crate::rust::Rust;
-use crate::tree::{parsed, sample};
+use crate::tree::sample;
 
 const REQUIRED: &[&str] = &["tokio", "prost", "tonic", "serde", "tracing", "crossbeam", "sled", "openraft"];
 
@@ -24,9 +24,8 @@ fn rule(files: &[Rust]) -> Vec<Complaint> {
     unused.map(complain).collect()
 }
 
-#[test]
-fn production_code_uses_the_required_crates() {
-    demand_none(rule(&parsed()));
+pub fn production_code_uses_the_required_crates(files: &[Rust]) {
+    demand_none(rule(files));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
-use crate::tree::{judge, sample};
+use crate::tree::{check_each, sample};
 
 fn rule(file: &Rust) -> Vec<Complaint> {
     let lots = |window: &[crate::rust::Token]| {
@@ -16,9 +16,8 @@ fn rule(file: &Rust) -> Vec<Complaint> {
     found.filter(|line| !file.in_test(*line)).map(complain).collect()
 }
 
-#[test]
-fn every_select_is_biased() {
-    judge(rule);
+pub fn every_select_is_biased(sources: &[Rust]) {
+    check_each(sources, rule);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use syn::visit::{self, Visit};
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::{Lines, Rust, range};
-use crate::tree::{judge, sample, unparsed};
+use crate::tree::{check_each, sample, unparsed};
 
 const FILE_LINES_MAX: usize = 400;
 const CORE_LINES_MAX: usize = 600;
@@ -83,19 +83,16 @@ fn the_tree_parses() {
     demand_none(unparsed());
 }
 
-#[test]
-fn the_tree_keeps_files_short() {
-    judge(files);
+pub fn the_tree_keeps_files_short(sources: &[Rust]) {
+    check_each(sources, files);
 }
 
-#[test]
-fn the_tree_keeps_functions_short() {
-    judge(functions);
+pub fn the_tree_keeps_functions_short(sources: &[Rust]) {
+    check_each(sources, functions);
 }
 
-#[test]
-fn every_file_has_a_module_comment() {
-    judge(heads);
+pub fn every_file_has_a_module_comment(sources: &[Rust]) {
+    check_each(sources, heads);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
-use crate::tree::{judge, sample};
+use crate::tree::{check_each, sample};
 
 /// `tests/` plays hostile clients, and the conformance suite a faulty server; the benches dial baselines.
 /// The socket pair to a child process is no network connection.
@@ -45,9 +45,8 @@ fn rule(file: &Rust) -> Vec<Complaint> {
     out
 }
 
-#[test]
-fn the_tree_opens_sockets_only_in_net() {
-    judge(rule);
+pub fn the_tree_opens_sockets_only_in_net(sources: &[Rust]) {
+    check_each(sources, rule);
 }
 
 #[test]
@@ -76,9 +75,8 @@ fn port_let_go(file: &Rust) -> Vec<Complaint> {
         .collect()
 }
 
-#[test]
-fn the_tree_keeps_the_ports_that_it_needs_later() {
-    judge(port_let_go);
+pub fn the_tree_keeps_the_ports_that_it_needs_later(sources: &[Rust]) {
+    check_each(sources, port_let_go);
 }
 
 #[test]

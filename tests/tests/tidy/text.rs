@@ -5,7 +5,7 @@ use syn::visit::{self, Visit};
 
 use crate::complaint::{Complaint, lines};
 use crate::rust::{Lines, Rust, range};
-use crate::tree::{judge, sample};
+use crate::tree::{check_each, sample};
 
 /// Nowhere, tests included.
 const NEVER: &[(&str, &str)] = &[
@@ -89,14 +89,12 @@ impl<'ast> Visit<'ast> for Paused {
     }
 }
 
-#[test]
-fn the_tree_says_no_forbidden_word() {
-    judge(rule);
+pub fn the_tree_says_no_forbidden_word(sources: &[Rust]) {
+    check_each(sources, rule);
 }
 
-#[test]
-fn the_tree_tests_without_sleeping() {
-    judge(sleeps);
+pub fn the_tree_tests_without_sleeping(sources: &[Rust]) {
+    check_each(sources, sleeps);
 }
 
 #[test]

@@ -58,8 +58,8 @@ fn far_tests(file: &Rust) -> Vec<String> {
 
 /// Runs one rule over all Rust files; a file that does not parse is a complaint
 /// of the size rule only (it looks at every file anyway), not of all of them.
-pub fn judge(rule: fn(&Rust) -> Vec<Complaint>) {
-    demand_none(parsed().iter().flat_map(rule).collect());
+pub fn check_each(files: &[Rust], rule: fn(&Rust) -> Vec<Complaint>) {
+    demand_none(files.iter().flat_map(rule).collect());
 }
 
 pub fn unparsed() -> Vec<Complaint> {
