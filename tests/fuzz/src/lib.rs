@@ -4,7 +4,7 @@
 //! | module | parses |
 //! |---|---|
 //! | [`frames`] | client frames, node frames, payload headers, routing keys |
-//! | [`beans`] | Auth, ReportError, handshake, derived beans, varints |
+//! | `beans` | Auth, ReportError, handshake, derived beans, varints |
 //! | [`links`] | messages between linkd and provider |
 //! | [`meshes`] | mesh messages |
 //! | [`redirect`] | headers of calls between providers |
@@ -93,8 +93,9 @@ impl Target {
 
 /// A deliberate bug that only a fuzzer with working instrumentation can find: one input in 2^64 triggers it.
 pub const CANARY: Target = target("canary", |input| {
-    let first = input.first_chunk().copied().map(u64::from_le_bytes);
-    assert_ne!(first, Some(0x5eed_c0de_1234_abcd), "the canary was found");
+    let first = input.first_chunk().copied().map_or(0, u64::from_le_bytes);
+    // Plain integers: a generic comparison may link to the copy in a dependency, which has no instrumentation.
+    assert!(first != 0x5eed_c0de_1234_abcd, "the canary was found");
 });
 
 /// Every target.
