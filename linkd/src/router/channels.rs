@@ -221,3 +221,18 @@ impl Router {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The router's check for leaked sessions reads this list.
+    #[test]
+    fn members_are_listed_until_they_leave() {
+        let mut channels = Channels::default();
+        channels.replace(LinkSid(7), &["world".to_owned()]);
+        assert_eq!(channels.connections().collect::<Vec<_>>(), [&LinkSid(7)]);
+        channels.replace(LinkSid(7), &[]);
+        assert_eq!(channels.connections().count(), 0);
+    }
+}

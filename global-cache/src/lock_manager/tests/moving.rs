@@ -254,3 +254,15 @@ fn a_fence_is_never_lowered() {
     let (_, Action::Grant { grant, .. }) = both.providers[1].inbox.pop().unwrap() else { panic!() };
     assert_eq!(grant.evicted.iter().find(|evicted| evicted.node == node).unwrap().below, below);
 }
+
+/// The leader resends these slots, so a wrong list would leave a slot without a shard.
+#[test]
+fn slot_is_leaving_until_its_transfer_is_acknowledged() {
+    let mut both = TwoShards::new();
+    both.play(&Step::Give { key: 0 });
+    both.play(&Step::Lead { group: 0 });
+    both.play(&Step::Arrive { keep: false });
+    assert_eq!(both.groups[0].core.leaving(), [(slot(0), "b".to_owned())]);
+    both.play(&Step::Acknowledge { keep: false });
+    assert_eq!(both.groups[0].core.leaving(), []);
+}

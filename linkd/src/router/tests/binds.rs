@@ -308,3 +308,16 @@ fn lost_provider_is_reported_to_unbound_sessions() {
         "#]],
     );
 }
+
+#[test]
+fn withdrawing_a_dynamic_module_keeps_the_others() {
+    check(
+        "up game-1 7/dynamic 8/dynamic
+         login ann
+         unserve game-1 7
+         bindto game-1 7 ann
+         bindto game-1 8 ann
+         req ann 8:1",
+        expect![[""]],
+    );
+}
