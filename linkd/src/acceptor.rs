@@ -155,7 +155,7 @@ pub async fn providers<N: NetIo>(io: N, listener: N::Listener, greeting: Greetin
         match greeting.strangers.enter(addr.ip()) {
             Ok(slot) => {
                 let (io, pool, greeting) = (io.clone(), pool.clone(), greeting.clone());
-                tokio::spawn(hand_over(io, stream, addr, slot, greeting, pool));
+                node::task::spawn(hand_over(io, stream, addr, slot, greeting, pool));
             }
             Err(full) => provider_refused(full.label()),
         }
@@ -233,7 +233,7 @@ fn refuse<N: NetIo>(
     code: &'static Code,
 ) {
     let Ok(permit) = refusals.clone().try_acquire_owned() else { return };
-    tokio::spawn(async move {
+    node::task::spawn(async move {
         let _permit = permit;
         // A client that does not read is closed anyway.
         let _ = tokio::time::timeout(REFUSAL_TIMEOUT, send_refusal(&mut stream, transport, code)).await;

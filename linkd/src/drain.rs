@@ -145,7 +145,7 @@ impl<N: NetIo> Linkd<N> {
             self.close_and_drain(budget, false).await;
             if self.connections() > 0 {
                 let (linkd, closed) = (self.clone(), shutdown.closed());
-                tokio::spawn(closed.run_until_cancelled_owned(async move {
+                node::task::spawn(closed.run_until_cancelled_owned(async move {
                     linkd.drained(budget.into()).await;
                     drop(pass);
                 }));
@@ -166,7 +166,7 @@ impl<N: NetIo> Linkd<N> {
         tracing::info!(?wait, ?budget, "drain: readiness off");
         self.pool.drain.announce("an operator has drained this linkd");
         let linkd = self.clone();
-        self.pool.drain.set_waiting(Some(tokio::spawn(async move {
+        self.pool.drain.set_waiting(Some(node::task::spawn(async move {
             tokio::time::sleep(wait).await;
             linkd.close_and_drain(budget.into(), true).await;
         })));

@@ -144,7 +144,7 @@ impl<N: NetIo> Open<N> {
             acceptor::clients_behind(net, listener, port, proxies, limits, pool)
         };
         let is_open = pool.drain.ports_open.subscribe();
-        tokio::spawn(acceptor::while_open(net.clone(), (self.listener, self.addr), is_open, serve))
+        node::task::spawn(acceptor::while_open(net.clone(), (self.listener, self.addr), is_open, serve))
     }
 }
 
@@ -234,12 +234,16 @@ async fn begin<N: NetIo>(
     };
     let mut accepting = vec![
         spawn_acceptor(clients, Transport::Tcp),
-        tokio::spawn(acceptor::providers(net.clone(), providers.listener, greeting, pool.clone())),
+        node::task::spawn(acceptor::providers(net.clone(), providers.listener, greeting, pool.clone())),
     ];
     accepting.extend(websockets.map(|port| spawn_acceptor(port, Transport::WebSocket)));
     let mut watching = vec![
-        tokio::spawn(export::run(pool.clone(), limits.clone())),
-        tokio::spawn(groups::watch(env.directory.clone(), config.module_prefixes.clone(), shared.clone())),
+        node::task::spawn(export::run(pool.clone(), limits.clone())),
+        node::task::spawn(groups::watch(
+            env.directory.clone(),
+            config.module_prefixes.clone(),
+            shared.clone(),
+        )),
     ];
     watching.extend(reload_keys(&net, &shared.gate, config.keys_reload.0));
     env.directory.register(vec![Service {
@@ -269,8 +273,9 @@ async fn begin<N: NetIo>(
 
 /// Starts the tasks that reload the authentication keys.
 fn reload_keys<N: NetIo>(net: &N, gate: &Arc<auth::Authenticator>, every: Duration) -> Vec<JoinHandle<()>> {
-    let files = gate.has_keys().then(|| tokio::spawn(auth::reload_keys_periodically(gate.clone(), every)));
-    let key_set = gate.key_set().map(|key_set| tokio::spawn(key_set.run(net.clone(), every)));
+    let files =
+        gate.has_keys().then(|| node::task::spawn(auth::reload_keys_periodically(gate.clone(), every)));
+    let key_set = gate.key_set().map(|key_set| node::task::spawn(key_set.run(net.clone(), every)));
     files.into_iter().chain(key_set).collect()
 }
 

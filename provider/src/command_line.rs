@@ -129,7 +129,11 @@ pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<(
 impl Builder {
     /// The older form of [`run`]. A builder makes one provider, so it does not support `dev --providers N`.
     #[doc(hidden)]
-    pub async fn run(mut self) -> Result<()> {
+    pub fn run(self) -> node::task::Boxed<'static, Result<()>> {
+        Box::pin(self.run_command())
+    }
+
+    async fn run_command(mut self) -> Result<()> {
         let cli = Cli::read().unwrap_or_else(|error| error.exit());
         let shows_config = matches!(cli.command, Some(Command::CheckConfig | Command::PrintConfig));
         if shows_config && cli.sources.config.is_empty() && Path::new(DEV_FILE).exists() {

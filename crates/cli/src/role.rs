@@ -55,7 +55,7 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
         listener.local_addr().context("failed to read the service manager's listen address")?,
         parts.readiness.clone(),
     );
-    let saying = tokio::spawn(async move {
+    let saying = node::task::spawn(async move {
         // Scripts start the next Raft member after this line, so it must not wait for the group.
         readiness.until_met(service_manager::server::STORE).await;
         output::print_line(&format!("service-manager ready on {addr}"));
@@ -91,7 +91,8 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
     let late = Arc::new(RoleSlot::new(node, Role::Linkd, shutdown.clone()));
     open_probes(probes, &ops, &cancel)?;
-    let serving = tokio::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security, cancel.clone()));
+    let serving =
+        node::task::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security, cancel.clone()));
     let started = tokio::select! {
         biased;
         started = linkd::start_connected(&config.linkd, &extra.linkd, env) => started,
@@ -139,8 +140,13 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
     let late = Arc::new(RoleSlot::new(node.clone(), Role::Arbiter, shutdown.clone()));
     open_probes(probes, &ops, &cancel)?;
-    let serving =
-        tokio::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security.clone(), cancel.clone()));
+    let serving = node::task::spawn(ops::serve_secured(
+        ops_listener,
+        ops,
+        late.clone(),
+        security.clone(),
+        cancel.clone(),
+    ));
     let epoch = tokio::select! {
         biased;
         epoch = service_manager.epoch() => epoch.map_err(not_admitted)?,
@@ -162,7 +168,7 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let outlived = SupersededWatch::watch(&service_manager, &shutdown);
     output::print_line(&format!("global-cache ready, providers on {}{}", server.addr, grace(&server)));
     // A Raft member that cannot continue exits, so that its supervisor restarts it.
-    let watching = tokio::spawn({
+    let watching = node::task::spawn({
         let (server, shutdown) = (server.clone(), shutdown.clone());
         async move {
             server.over().await;
@@ -208,7 +214,7 @@ struct SupersededWatch {
 impl SupersededWatch {
     fn watch(service_manager: &Directory, shutdown: &Shutdown) -> Self {
         let outlived = CancellationToken::new();
-        let watching = tokio::spawn({
+        let watching = node::task::spawn({
             let (service_manager, shutdown, outlived) =
                 (service_manager.clone(), shutdown.clone(), outlived.clone());
             async move {

@@ -34,7 +34,7 @@ impl Member {
         let Some(listener) = self.ops_listener.take() else { return };
         self.stopped = shutdown.closed();
         let ops = Ops { shutdown, readiness: self.readiness.clone(), metrics: self.metrics.clone() };
-        tokio::spawn(ops::serve(listener, ops, Arc::new(operator), self.cancel.clone()));
+        node::task::spawn(ops::serve(listener, ops, Arc::new(operator), self.cancel.clone()));
     }
 
     /// Deregisters from the service manager and closes the ops port.

@@ -114,7 +114,7 @@ impl PageListener {
         let stop = CancellationToken::new();
         let page = Page { addr: self.addr, _stops: stop.clone().drop_guard() };
         let listener = Bounded::new(self.listener, CONNECTIONS_MAX, IDLE_TIMEOUT);
-        tokio::spawn(listener.serve_http(router, stop));
+        node::task::spawn(listener.serve_http(router, stop));
         Ok(page)
     }
 }

@@ -195,7 +195,7 @@ pub trait Operate: Send + Sync + 'static {
 
 /// Formats the nodes as [`Operate::topology`] returns them.
 pub fn topology_json(nodes: &[NodeInfo]) -> Value {
-    let service = |service: &directory::Service| {
+    let service = |service: &discovery::Service| {
         serde_json::json!({
             "name": service.name,
             "version": service.version.to_string(),
@@ -229,7 +229,7 @@ mod tests {
     #[test]
     fn numbers_of_64_bits_are_listed_exactly() {
         for number in [1, (1 << 53) + 1, u64::MAX] {
-            let service = directory::Service { name: "m/7".into(), version: number, ..Default::default() };
+            let service = discovery::Service { name: "m/7".into(), version: number, ..Default::default() };
             let node = NodeInfo {
                 node: NodeId::new("game-1").unwrap(),
                 role: "provider".into(),

@@ -37,6 +37,7 @@ pub mod shutdown;
 pub mod signal;
 pub mod startup;
 pub mod stub;
+pub mod task;
 pub mod telemetry;
 pub mod tickets;
 pub mod tls;

@@ -216,8 +216,8 @@ pub(crate) async fn run_with<N: NetIo>(
     mailbox: Mailbox<Command<N>>,
 ) {
     let worker = Worker::new(settings, options, counters, shared.gate.clone());
-    let relay = tokio::task::spawn_local(relay::receive(worker.clone()));
-    let drain = tokio::task::spawn_local(drain::follow(worker.clone()));
+    let relay = node::task::spawn_local(relay::receive(worker.clone()));
+    let drain = node::task::spawn_local(drain::follow(worker.clone()));
     receive(io, worker, shared, mailbox).await;
     relay.abort();
     drain.abort();

@@ -126,7 +126,7 @@ impl State {
         let trace = self.login_trace(LinkSid(attach.link_sid)).filter(|_| attach.session == 0);
         let meta = Meta { trace: trace.and_then(Context::to_bytes), ..Meta::notice(session::ATTACH) };
         let worker = self.worker.clone();
-        tokio::task::spawn_local(async move {
+        node::task::spawn_local(async move {
             let result = match link {
                 Ok(link) => link
                     .call_with::<Attached>(meta, &[], &attach.encode_to_vec(), ATTACH_TIMEOUT)
@@ -177,7 +177,7 @@ impl State {
             self.send_notice(applicant.sid, notice);
         }
         if !std::mem::replace(&mut self.polls_login_queue, true) {
-            tokio::task::spawn_local(poll_login_queue(self.worker.clone()));
+            node::task::spawn_local(poll_login_queue(self.worker.clone()));
         }
     }
 

@@ -105,7 +105,7 @@ impl Answer {
         let sent = unsent.send(conn, sid, self.type_id);
         if matches!(sent, Err(NotQueued::Full { .. })) {
             let (conn, gateways, type_id) = (conn.clone(), conn.gateways.clone(), self.type_id);
-            gateways.common.spawn(async move {
+            gateways.common.spawn_unboxed(async move {
                 let sent = backpressure::retry(&conn.link.outbox, || unsent.send(&conn, sid, type_id)).await;
                 sent.unwrap_or_else(|_| lost(&conn));
             });

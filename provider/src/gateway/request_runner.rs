@@ -105,7 +105,7 @@ impl Conn {
     pub fn hand_over(self: &Arc<Self>, sid: LinkSid, job: Job, parallel: bool, waited: Span) {
         let (conn, common) = (self.clone(), self.gateways.common.clone());
         let queued = common.clock.now();
-        self.gateways.common.spawn(async move {
+        self.gateways.common.spawn_unboxed(async move {
             let delay = common.clock.now().since(queued);
             common.gauge.note(delay);
             if let Some(next) = conn.run_on_pool(sid, job, parallel, waited + delay).await {
@@ -129,7 +129,7 @@ impl Conn {
         let needs_task = self.commits.push(Parked { sid, job, parallel, parking });
         drop(sessions);
         if needs_task {
-            self.gateways.common.spawn(Resumer { conn: self.clone(), is_finished: false }.run());
+            self.gateways.common.spawn_unboxed(Resumer { conn: self.clone(), is_finished: false }.run());
         }
         next
     }

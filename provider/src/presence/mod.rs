@@ -2,16 +2,16 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`records`] | the stored state |
-//! | [`machine`] | core: the transitions of a session |
-//! | [`queue`] | core: the reliable pushes of a session |
-//! | [`watch`] | core: when a connection counts as lost |
-//! | [`service`] | runs transitions in transactions |
-//! | [`attach`] | logins, resumes and the client's own requests |
-//! | [`monitor`] | ends lost and expired sessions, also those of dead providers |
-//! | [`delivery`] | sends reliable pushes and channel messages to linkds |
-//! | [`hooks`] | the game's hooks |
-//! | [`handle`], [`shortcuts`] | the API that games call |
+//! | `records` | the stored state |
+//! | `machine` | core: the transitions of a session |
+//! | `queue` | core: the reliable pushes of a session |
+//! | `watch` | core: when a connection counts as lost |
+//! | `service` | runs transitions in transactions |
+//! | `attach` | logins, resumes and the client's own requests |
+//! | `monitor` | ends lost and expired sessions, also those of dead providers |
+//! | `delivery` | sends reliable pushes and channel messages to linkds |
+//! | `hooks` | the game's hooks |
+//! | `handle`, `shortcuts` | the API that games call |
 
 pub(crate) mod attach;
 mod delivery;

@@ -128,7 +128,7 @@ impl Queued {
             Ok(outgoing)
         });
         let there = redirects.clone();
-        there.common.spawn(async move {
+        there.common.spawn_unboxed(async move {
             let answer = match begun {
                 Ok(mut outgoing) => std::future::poll_fn(|cx| outgoing.poll_answer(cx)).await,
                 Err(error) => Err(error),

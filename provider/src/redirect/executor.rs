@@ -350,7 +350,7 @@ impl Executor {
         }
         let pooled = Pooled { ticket, method, running, hold, waits, until, stop, log_scope };
         if starts {
-            redirects.common.spawn(pooled.run(redirects.clone()));
+            redirects.common.spawn_unboxed(pooled.run(redirects.clone()));
         } else {
             pooled.enqueue(redirects, class, arrived, now);
         }
@@ -373,7 +373,7 @@ impl Executor {
             Err(NotQueued::Closed) => redirects.common.metrics.results_undelivered.add(1),
             Err(NotQueued::Full { .. }) => {
                 let there = redirects.clone();
-                redirects.common.spawn(async move {
+                redirects.common.spawn_unboxed(async move {
                     let sent = backpressure::retry(&link.outbox, || push(&link, origin.call, &outcome)).await;
                     link.outbox.wake();
                     sent.unwrap_or_else(|_| there.common.metrics.results_undelivered.add(1));

@@ -4,22 +4,22 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`method`] | the table of methods |
-//! | [`calls`] | the API that games call |
-//! | [`outgoing`] | the caller's side of one call |
-//! | [`retry`] | core: when a call is retried, and where |
-//! | [`all`] | a call to every group |
-//! | [`members`] | a module's providers and the groups they own |
-//! | [`numbers`] | sequence numbers of calls |
-//! | [`intake`] | receives calls from other nodes |
-//! | [`admission`] | checks that a call belongs here |
-//! | [`scheduler`] | core: orders and deduplicates incoming calls |
-//! | [`executor`] | runs them |
-//! | [`pooled`] | calls that continue on the pool |
-//! | [`outcome`] | encoded results and errors |
-//! | [`owners`] | mutual exclusion per group |
-//! | [`codec`] | encoding of arguments and results |
-//! | [`state`] | the handle that these share |
+//! | `method` | the table of methods |
+//! | `calls` | the API that games call |
+//! | `outgoing` | the caller's side of one call |
+//! | `retry` | core: when a call is retried, and where |
+//! | `all` | a call to every group |
+//! | `members` | a module's providers and the groups they own |
+//! | `numbers` | sequence numbers of calls |
+//! | `intake` | receives calls from other nodes |
+//! | `admission` | checks that a call belongs here |
+//! | `scheduler` | core: orders and deduplicates incoming calls |
+//! | `executor` | runs them |
+//! | `pooled` | calls that continue on the pool |
+//! | `outcome` | encoded results and errors |
+//! | `owners` | mutual exclusion per group |
+//! | `codec` | encoding of arguments and results |
+//! | `state` | the handle that these share |
 
 mod admission;
 mod all;

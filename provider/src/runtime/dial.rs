@@ -121,7 +121,7 @@ async fn connection<N: NetIo>(
     link.probe_path();
     let conn = Conn::new(link.clone(), *worker, gateways.clone(), table.clone());
     let opened = Instant::now();
-    let introduction = tokio::task::spawn_local(introduce(conn.clone(), table.clone()));
+    let introduction = node::task::spawn_local(introduce(conn.clone(), table.clone()));
     gateways.conns.insert(conn.clone());
     gateways.common.metrics.links.increment(1.0);
     let mut read = ReadThrottle::new(read, link.outbox.clone(), gateways.common.clone());

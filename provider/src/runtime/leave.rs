@@ -79,7 +79,7 @@ pub(super) async fn close(parts: &Arc<Parts>, budgets: Budgets, pass: Pass) {
         }
     }
     let parts = parts.clone();
-    tokio::task::spawn_local(async move {
+    node::task::spawn_local(async move {
         if !has_moved {
             // The other half is for the requests of sessions that have not moved.
             move_all(&parts.gateways, Duration::from(budgets.drain) / 2).await;

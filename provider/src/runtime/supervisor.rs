@@ -68,7 +68,7 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
     let agent = scope.map(|scope| Connection::start(status, scope));
     parts.matches.hosts().iter().for_each(arena::host::Host::start);
     let stop_dialling = CancellationToken::new();
-    let following = tokio::task::spawn_local(follow(
+    let following = node::task::spawn_local(follow(
         parts.gateways.clone(),
         linkds,
         workers,
@@ -76,17 +76,17 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
         wanted,
         stop_dialling.clone(),
     ));
-    let measuring = tokio::task::spawn_local(measure(parts.clone(), service_manager.clone()));
-    let leaving = tokio::task::spawn_local(leave::watch(parts.clone(), services.clone(), shutdown.clone()));
+    let measuring = node::task::spawn_local(measure(parts.clone(), service_manager.clone()));
+    let leaving = node::task::spawn_local(leave::watch(parts.clone(), services.clone(), shutdown.clone()));
     // Ends when the shutdown begins.
-    tokio::task::spawn_local(health::watch(parts.clone(), services, shutdown.clone()));
-    let hurrying = tokio::task::spawn_local(hurry(shutdown.clone(), cancel));
-    let ending = tokio::task::spawn_local(stop_when_superseded(
+    node::task::spawn_local(health::watch(parts.clone(), services, shutdown.clone()));
+    let hurrying = node::task::spawn_local(hurry(shutdown.clone(), cancel));
+    let ending = node::task::spawn_local(stop_when_superseded(
         parts.gateways.clone(),
         service_manager.clone(),
         shutdown.clone(),
     ));
-    let disabling = tokio::task::spawn_local(shut(parts.gateways.clone(), shutdown.stopping()));
+    let disabling = node::task::spawn_local(shut(parts.gateways.clone(), shutdown.stopping()));
     let close = || async {
         // In a short shutdown nothing else waits for the linkds' acknowledgements; in a long one they are
         // already in.

@@ -116,7 +116,15 @@ impl Common {
     }
 
     /// Spawns a task on the pool. A shutdown waits for it within its budget.
-    pub fn spawn<F>(&self, future: F) -> JoinHandle<F::Output>
+    pub fn spawn<T: Send + 'static>(
+        &self,
+        future: impl Future<Output = T> + Send + 'static,
+    ) -> JoinHandle<T> {
+        self.spawn_unboxed(node::task::boxed(future))
+    }
+
+    /// Like [`spawn`](Self::spawn), for a request's path: it saves an allocation and costs compile time.
+    pub fn spawn_unboxed<F>(&self, future: F) -> JoinHandle<F::Output>
     where
         F: Future + Send + 'static,
         F::Output: Send + 'static,

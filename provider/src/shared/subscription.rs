@@ -11,7 +11,7 @@ pub(crate) fn follow<T: PartialEq + Send + Sync + 'static>(
 ) -> watch::Receiver<T> {
     let mut services = service_manager.subscribe(service);
     let (sender, receiver) = watch::channel(read(&services.borrow_and_update()));
-    tokio::spawn(async move {
+    node::task::spawn(async move {
         loop {
             tokio::select! {
                 biased;

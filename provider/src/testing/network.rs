@@ -38,7 +38,7 @@ impl NetIo for Network {
         }
         let mut socket = Tcp::dial(addr).await?;
         let (stream, mut pipe) = tokio::io::duplex(PIPE_BYTES);
-        tokio::spawn(async move {
+        node::task::spawn(async move {
             let outage =
                 async { Some(state.wait_for(|state| state.outages > outages).await.ok()?.is_silent) };
             let is_silent = tokio::select! {

@@ -3,12 +3,12 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`durable`] | timers that a transaction schedules |
-//! | [`agenda`] | which of those to fire next (a core) |
-//! | [`pump`] | the task that finds and fires them |
-//! | [`recurring`] | `#[every]` methods |
-//! | [`schedule`] | intervals, cron expressions and catch-up |
-//! | [`session`] | timers in a session's memory |
+//! | `durable` | timers that a transaction schedules |
+//! | `agenda` | which of those to fire next (a core) |
+//! | `pump` | the task that finds and fires them |
+//! | `recurring` | `#[every]` methods |
+//! | `schedule` | intervals, cron expressions and catch-up |
+//! | `session` | timers in a session's memory |
 
 mod agenda;
 pub(crate) mod durable;

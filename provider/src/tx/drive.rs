@@ -275,7 +275,7 @@ impl Drop for PendingEffects<'_> {
         let (cx, committed) = (self.cx.clone(), self.committed);
         let common = cx.common().clone();
         let Some(db) = common.db.get().cloned() else { return };
-        common.spawn(async move {
+        common.spawn_unboxed(async move {
             match db.durable(committed).await {
                 Ok(()) => effects.dispatch(&cx),
                 Err(error) => {

@@ -2,11 +2,11 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`effects`] | messages and tasks that follow the commit |
-//! | [`calls`] | redirect calls that follow the commit |
-//! | [`presence`] | operations on cluster-wide sessions |
-//! | [`drive`] | runs a handler, with retries |
-//! | [`once`] | request deduplication |
+//! | `effects` | messages and tasks that follow the commit |
+//! | `calls` | redirect calls that follow the commit |
+//! | `presence` | operations on cluster-wide sessions |
+//! | `drive` | runs a handler, with retries |
+//! | `once` | request deduplication |
 
 mod calls;
 pub(crate) mod drive;

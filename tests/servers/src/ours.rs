@@ -70,9 +70,7 @@ fn build(folder: &Path) -> Result<Vec<u8>> {
     // `--examples` makes cargo pick the features of a test build, so nothing is compiled twice.
     build.args(["build", "-q", "--workspace", "--bins", "--examples", "--message-format=json"]);
     build.arg("--target-dir").arg(target);
-    if folder.ends_with("release") {
-        build.arg("--release");
-    }
+    build.args(["--profile", if folder.ends_with("release") { "release" } else { "test" }]);
     // These test-only variables would rerun some build scripts and cause a full rebuild.
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();

@@ -136,7 +136,8 @@ impl Shared {
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         // The tasks of a match log its id too.
         let scope = Scope { match_id: Scope::current().match_id, ..Scope::NONE };
-        self.runtime.spawn(self.cancel.clone().run_until_cancelled_owned(scope.around(Box::pin(task))));
+        self.runtime
+            .spawn(self.cancel.clone().run_until_cancelled_owned(scope.around(node::task::boxed(task))));
     }
 
     pub fn now_ms(&self) -> u64 {

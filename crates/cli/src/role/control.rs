@@ -45,7 +45,7 @@ pub async fn run(Options { given, recover }: &Options) -> Result<(), Failed> {
     let late = Arc::new(RoleSlot::new(node.clone(), Role::Control, shutdown.clone()));
     open_probes(probes, &ops, &cancel)?;
     let serving =
-        tokio::spawn(ops::serve_secured(listener, ops, late.clone(), security.clone(), cancel.clone()));
+        node::task::spawn(ops::serve_secured(listener, ops, late.clone(), security.clone(), cancel.clone()));
 
     let env = Env { cluster: config.node.cluster.clone(), node: Some(node), security };
     let instance = tokio::select! {
@@ -90,7 +90,7 @@ async fn serve(instance: &Arc<Instance>, shutdown: &Shutdown, readiness: &Readin
     instance.set_not_ready();
     let draining = instance.clone();
     let close = || async {
-        tokio::spawn(async move { (draining.drain().await, drop(pass)) });
+        node::task::spawn(async move { (draining.drain().await, drop(pass)) });
     };
     let save = || async { instance.close().await.map_err(|error| error.to_string()) };
     if let Err(error) = shutdown.run(close, save).await {

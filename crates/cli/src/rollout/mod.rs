@@ -2,13 +2,13 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`survey`] | queries the nodes |
-//! | [`capacity`] | the load on the remaining nodes |
-//! | [`matches`] | the capacity for matches, and those that have not left a provider |
-//! | [`plan`] | pools of interchangeable nodes, and their batches |
-//! | [`journal`] | the progress on disk |
-//! | [`shell`] | runs the operator's commands |
-//! | [`run`] | restarts, waits and probes |
+//! | `survey` | queries the nodes |
+//! | `capacity` | the load on the remaining nodes |
+//! | `matches` | the capacity for matches, and those that have not left a provider |
+//! | `plan` | pools of interchangeable nodes, and their batches |
+//! | `journal` | the progress on disk |
+//! | `shell` | runs the operator's commands |
+//! | `run` | restarts, waits and probes |
 
 mod capacity;
 mod journal;

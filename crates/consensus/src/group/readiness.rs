@@ -37,7 +37,7 @@ impl<M: Machine> Group<M> {
         readiness.unmet(CONDITION, "this member is starting");
         // A strong reference would keep the storage open after a stop.
         let member = Arc::downgrade(&self.0);
-        tokio::spawn(self.0.stop.clone().run_until_cancelled_owned(async move {
+        node::task::spawn(self.0.stop.clone().run_until_cancelled_owned(async move {
             while let Some(unready) = member.upgrade().map(|member| Self(member).unready()) {
                 match unready {
                     Some(why) => readiness.unmet(CONDITION, why),

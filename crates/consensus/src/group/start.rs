@@ -54,11 +54,11 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     };
     let (stop, raft) = (group.0.stop.clone(), group.0.raft.clone());
     let mut metrics = raft.metrics();
-    tokio::spawn(stop.clone().run_until_cancelled_owned(health::report(Arc::downgrade(&group.0))));
+    node::task::spawn(stop.clone().run_until_cancelled_owned(health::report(Arc::downgrade(&group.0))));
     if started_tx.send(Ok(group)).is_err() {
         stop.cancel();
     }
-    let serving = tokio::spawn(campaign.server.clone().run(net, listener, stop.clone()));
+    let serving = node::task::spawn(campaign.server.clone().run(net, listener, stop.clone()));
     let (peer_conns, mut campaigning) = (&campaign.peer_conns, Box::pin(campaign.run()));
     loop {
         tokio::select! {
@@ -127,7 +127,7 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let clients = Clients { peer_conns: peer_conns.clone(), view: view.clone() };
     let demoted = early_append::end_former_lead(&mut log, id).await;
     demoted.map_err(|error| StartError::Raft(error.to_string()))?;
-    tokio::spawn(early_append::run(clients.clone(), log.unwritten(id)));
+    node::task::spawn(early_append::run(clients.clone(), log.unwritten(id)));
     let raft = Raft::<Types>::new(id, Arc::new(settings), clients, log.clone(), replica.clone());
     let raft = raft.await.map_err(|error| StartError::Raft(error.to_string()))?;
     view.see(raft.metrics());
@@ -135,7 +135,7 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let room = env.storage.room.clone();
     let server = Server::new(raft.clone(), log, view.clone(), env.security, ours, room.clone(), receiver);
     let (proposals, waiting) = mpsc::channel(config.waiting_max.max(1));
-    tokio::spawn(Proposer::new(raft.clone(), waiting, room.clone(), &config).run());
+    node::task::spawn(Proposer::new(raft.clone(), waiting, room.clone(), &config).run());
     tracing::info!(group = %config.group, node = %env.node, %addr, "Raft member started");
     let (changes, stop) = (tokio::sync::Mutex::new(()), CancellationToken::new());
     let silent = AtomicBool::new(false);

@@ -48,7 +48,7 @@ impl AuditLog {
     pub fn start(store: Store, instance: &str) -> Self {
         let (queue, queued) = mpsc::channel(QUEUE_MAX);
         let write_error = Arc::new(Mutex::new(None));
-        tokio::spawn(write_batches(store, queued, write_error.clone()));
+        node::task::spawn(write_batches(store, queued, write_error.clone()));
         Self { instance: instance.to_owned(), queue, write_error }
     }
 

@@ -64,13 +64,13 @@ impl Services {
         let shutdown =
             Shutdown::new(Budgets::NONE, Clock::start()).map_err(Error::failed_to("set up a node"))?;
         let (cancel, requested, stopping) = (CancellationToken::new(), shutdown.stopping(), instance.clone());
-        tokio::spawn(cancel.clone().run_until_cancelled_owned(Box::pin(async move {
+        node::task::spawn(cancel.clone().run_until_cancelled_owned(Box::pin(async move {
             requested.cancelled().await;
             stopping.stop().await;
         })));
         let operator = Arc::new(Operator::new(instance.clone(), shutdown.clone()));
         let page = Ops { shutdown, readiness, metrics: self.metrics.clone() };
-        tokio::spawn(ops::serve(listener, page, operator, cancel.clone()));
+        node::task::spawn(ops::serve(listener, page, operator, cancel.clone()));
         self.plan.progress.line(&format!(
             "{name:<17} ready   http {}  agents {}{}  ops {ops_addr}",
             instance.http_addr(),

@@ -52,7 +52,7 @@ impl Services {
         linkd.show_drain_in(member.readiness.clone());
         let shutdown = Shutdown::new(BUDGETS, Clock::start()).map_err(Error::failed_to("set up a node"))?;
         let (stopping, requested, leaving) = (linkd.clone(), shutdown.clone(), service_manager.clone());
-        tokio::spawn(async move {
+        node::task::spawn(async move {
             if let Err(error) = stopping.run_until_stopped(&requested).await {
                 tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
             }

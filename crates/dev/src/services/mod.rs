@@ -178,7 +178,7 @@ impl Services {
         self.stop_controls().await;
         let stopped = |node: &NodeId| self.plan.progress.line(&format!("{:<17} stopped", node.as_str()));
         // Concurrently, since each waits for its clients to receive the close code.
-        let stopping = |linkd: Arc<linkd::Linkd>| tokio::spawn(async move { linkd.stop().await });
+        let stopping = |linkd: Arc<linkd::Linkd>| node::task::spawn(async move { linkd.stop().await });
         let stops: Vec<_> = self.linkds.iter().map(|(_, linkd)| stopping(linkd.clone())).collect();
         for ((member, _), stop) in self.linkds.iter().zip(stops) {
             // A stop that panicked has stopped too.
@@ -211,7 +211,7 @@ fn stop_on_request<F: Future<Output = ()> + Send>(
 ) -> Result<Shutdown, Error> {
     let shutdown = Shutdown::new(Budgets::NONE, Clock::start()).map_err(Error::failed_to("set up a node"))?;
     let requested = shutdown.clone();
-    tokio::spawn(async move {
+    node::task::spawn(async move {
         if let Err(error) = requested.run(|| async {}, || async { Ok(()) }).await {
             tracing::warn!(%error, "failed to stop gracefully; stopping anyway");
         }

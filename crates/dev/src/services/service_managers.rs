@@ -72,7 +72,7 @@ impl Services {
         };
         let (cancel, ended) = (CancellationToken::new(), CancellationToken::new());
         let (stop, ends) = (cancel.clone(), ended.clone().drop_guard());
-        tokio::spawn(async move {
+        node::task::spawn(async move {
             let _ends = ends;
             if let Err(error) = service_manager::run(&settings, listener, parts, stop).await {
                 tracing::error!(%error, "the service manager failed; restart the cluster");

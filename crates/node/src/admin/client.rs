@@ -52,7 +52,7 @@ impl Client {
     pub async fn connect(addr: &str) -> Result<Self, AdminError> {
         let unreachable = |why: String| AdminError::Unreachable { addr: addr.to_owned(), why };
         let channel =
-            directory::channel(addr).await.map_err(|error| unreachable(directory::chain(&error)))?;
+            discovery::channel(addr).await.map_err(|error| unreachable(discovery::chain(&error)))?;
         Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel.clone()), channel })
     }
 

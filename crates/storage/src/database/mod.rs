@@ -2,14 +2,14 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`settings`] | connection settings |
+//! | `settings` | connection settings |
 //! | `url`, `tls` | the parts of a URL, and its TLS parameters |
 //! | `hosts` | failover between the hosts of a URL |
-//! | [`driver`] | the interface that each database implements |
-//! | [`transfer`] | export and import |
-//! | [`apply`] | applying a batch, and confirming results that are found in the database |
+//! | `driver` | the interface that each database implements |
+//! | `transfer` | export and import |
+//! | `apply` | applying a batch, and confirming results that are found in the database |
 //! | `risks` | warnings about unsafe servers |
-//! | [`work`] | the connection pool, with reconnects |
+//! | `work` | the connection pool, with reconnects |
 //! | `postgres`, `mysql` | the drivers |
 //!
 //! A dedicated thread drives all connections, so they are independent of their callers. Queued loads are
@@ -87,7 +87,12 @@ impl Database {
     ///
     /// [`Database`](BackendError::Database). [`Setting`](Trouble::Setting) and [`Denied`](Trouble::Denied)
     /// need operator action; other kinds may be transient.
-    pub async fn open(settings: &DatabaseSettings) -> Result<Self, BackendError> {
+    pub fn open(settings: &DatabaseSettings) -> Answer<'_, Self> {
+        // Boxed, so that the drivers are compiled here and not in each crate that opens a database.
+        Box::pin(Self::open_by_kind(settings))
+    }
+
+    async fn open_by_kind(settings: &DatabaseSettings) -> Result<Self, BackendError> {
         match settings.kind()? {
             #[cfg(feature = "postgres")]
             DatabaseKind::Postgres => Self::over(postgres::Postgres::new(settings)?, settings).await,

@@ -4,9 +4,9 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`scheduler`] | the delivery scheduler (a core) |
-//! | [`deliver`] | one delivery |
-//! | [`pump`] | the task of one outbox |
-//! | [`watch`] | scans the storage for orphaned entries |
+//! | `deliver` | one delivery |
+//! | `pump` | the task of one outbox |
+//! | `watch` | scans the storage for orphaned entries |
 
 mod deliver;
 mod pump;

@@ -4,8 +4,8 @@
 //! |---|---|
 //! | [`group`] | the retained members of one group (a core) |
 //! | [`merge`] | merges all groups into one list (a core) |
-//! | [`board`] | the [`Leaderboard`] API |
-//! | [`view`] | the cached list that readers share |
+//! | `board` | the [`Leaderboard`] API |
+//! | `view` | the cached list that readers share |
 //! | [`spread`] | repartitions members into another group count (a core) |
 //! | [`regroup`] | applies that to an offline storage |
 //!

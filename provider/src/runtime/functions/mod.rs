@@ -2,8 +2,8 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`connection`] | the agent, and the load samples that it sends |
-//! | [`local`] | calls without a control plane |
+//! | `connection` | the agent, and the load samples that it sends |
+//! | `local` | calls without a control plane |
 //! | `builtin` | the built-in functions for the provider and its matches |
 //! | `records` | those for records |
 //! | `players` | those for players |

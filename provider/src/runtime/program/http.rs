@@ -92,7 +92,7 @@ pub(crate) fn serve(running: &Running, config: &HttpConfig) -> Result<Option<Soc
         .layer(DefaultBodyLimit::max(usize::try_from(config.body_max.0).unwrap_or(usize::MAX)))
         .layer(middleware::from_fn_with_state(guard, guarded));
     let listener = Bounded::new(listener, config.connections_max, timeout.saturating_add(IDLE_MARGIN));
-    tokio::spawn(listener.serve_http(routes, shutdown.closed()));
+    node::task::spawn(listener.serve_http(routes, shutdown.closed()));
     Ok(Some(addr))
 }
 

@@ -2,13 +2,13 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`load`] | reads and checks the configuration |
-//! | [`reload`] | reloads the overload thresholds |
-//! | [`settings`] | the game's own settings |
-//! | [`serve`] | telemetry, the ops port and signal handling |
-//! | [`traces`] | the export of traces |
-//! | [`http`] | the game's own HTTP routes |
-//! | [`bots`] | the game's bots |
+//! | `load` | reads and checks the configuration |
+//! | `reload` | reloads the overload thresholds |
+//! | `settings` | the game's own settings |
+//! | `serve` | telemetry, the ops port and signal handling |
+//! | `traces` | the export of traces |
+//! | `http` | the game's own HTTP routes |
+//! | `bots` | the game's bots |
 
 pub(crate) mod bots;
 pub(crate) mod http;

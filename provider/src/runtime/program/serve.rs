@@ -60,7 +60,7 @@ impl Builder {
         startup::show_warnings(&warnings, &readiness);
         startup::open_probes(probes, &shown, &cancel).map_err(StartError::from)?;
         let serving =
-            tokio::spawn(ops::serve_secured(listener, shown, late.clone(), security, cancel.clone()));
+            node::task::spawn(ops::serve_secured(listener, shown, late.clone(), security, cancel.clone()));
         let running = tokio::select! {
             biased;
             () = shutdown.stopping().cancelled_owned() => {

@@ -143,7 +143,7 @@ impl Common {
             (result, starts)
         });
         if starts {
-            self.spawn(Runner { common: self.clone(), is_counted: true }.run());
+            self.spawn_unboxed(Runner { common: self.clone(), is_counted: true }.run());
         }
         result
     }

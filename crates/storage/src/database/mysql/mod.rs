@@ -2,12 +2,12 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`options`] | the URL's parameters |
-//! | [`connect`] | connecting and creating tables |
-//! | [`session`] | queries |
-//! | [`apply`] | applying a batch as one transaction |
-//! | [`rows`] | multi-row statements |
-//! | [`errors`] | error classification |
+//! | `options` | the URL's parameters |
+//! | `connect` | connecting and creating tables |
+//! | `session` | queries |
+//! | `apply` | applying a batch as one transaction |
+//! | `rows` | multi-row statements |
+//! | `errors` | error classification |
 
 mod apply;
 mod conditional;

@@ -2,12 +2,12 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`options`] | the URL's parameters and the session settings |
-//! | [`verifier`] | certificate verification |
-//! | [`connect`] | connecting and creating tables |
-//! | [`session`] | queries |
-//! | [`apply`] | applying a batch as one transaction |
-//! | [`errors`] | error classification |
+//! | `options` | the URL's parameters and the session settings |
+//! | `verifier` | certificate verification |
+//! | `connect` | connecting and creating tables |
+//! | `session` | queries |
+//! | `apply` | applying a batch as one transaction |
+//! | `errors` | error classification |
 
 mod apply;
 mod conditional;

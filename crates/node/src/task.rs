@@ -1,0 +1,26 @@
+//! Spawns tasks that are not on a request's path. tokio compiles about a hundred functions for each type of future,
+//! and boxed futures with the same output share them.
+
+use std::pin::Pin;
+
+use tokio::task::JoinHandle;
+
+/// A boxed future. A function that returns one is compiled once, whereas an `async fn` is compiled in the crates that
+/// await it.
+pub type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Erases the type of a future.
+pub fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> Boxed<'a, T> {
+    Box::pin(future)
+}
+
+/// Like [`tokio::spawn`].
+pub fn spawn<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    tokio::spawn(boxed(future))
+}
+
+/// Like [`tokio::task::spawn_local`].
+pub fn spawn_local<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandle<T> {
+    let future: Pin<Box<dyn Future<Output = T>>> = Box::pin(future);
+    tokio::task::spawn_local(future)
+}
