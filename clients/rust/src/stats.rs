@@ -17,7 +17,7 @@ pub(crate) struct Counters {
 pub struct Stats {
     /// Pushes received.
     pub pushes: u64,
-    /// Events dropped because events are disabled: see [`Options::events_max`].
+    /// Events dropped because events are disabled: see `Options::events_max`.
     pub ignored: u64,
     /// Times the connection was not read because the event queue was full.
     pub stalls: u64,

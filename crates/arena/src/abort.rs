@@ -12,7 +12,7 @@ pub enum AbortCause {
     Limit,
     /// Its child process crashed or hung repeatedly.
     Crash,
-    /// It ran for [`Match::DURATION_MAX`].
+    /// It ran for `Match::DURATION_MAX`.
     Timeout,
     /// No player was connected for `abandon_after`.
     Abandoned,

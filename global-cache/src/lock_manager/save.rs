@@ -65,7 +65,7 @@ pub struct SessionInfo {
     pub epoch: Epoch,
     pub fence: Fence,
     pub storages: Vec<Storage>,
-    /// Time since the last renewal in eighths of the eviction time, from [`MARKED`] on, else 0. The next
+    /// Time since the last renewal in eighths of the eviction time, from `MARKED` on, else 0. The next
     /// leader continues from there.
     pub silent: u8,
 }

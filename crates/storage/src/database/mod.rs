@@ -85,7 +85,7 @@ impl Database {
     ///
     /// # Errors
     ///
-    /// [`Database`](BackendError::Database). [`Setting`](Trouble::Setting) and [`Denied`](Trouble::Denied)
+    /// [`Database`](BackendError::Database). `Setting` and `Denied`
     /// need operator action; other kinds may be transient.
     pub fn open(settings: &DatabaseSettings) -> Answer<'_, Self> {
         // Boxed, so that the drivers are compiled here and not in each crate that opens a database.

@@ -5,9 +5,9 @@
 //! the record has been unchanged for a while, and starts by adding zero. Between two moments the clock
 //! therefore grows by at most the elapsed time plus one interval:
 //!
-//! - one tick adds at most three quarters of an interval ([`cap`](Self::cap));
+//! - one tick adds at most three quarters of an interval (`cap`);
 //! - the next tick counts from at most a quarter of an interval before the last one committed, however long
-//!   the commit took ([`slack`](Self::slack)).
+//!   the commit took (`slack`).
 //!
 //! One reading thus gives an upper bound on the clock at any later time. [`due`] lies beyond that bound, so
 //! nothing is removed early.

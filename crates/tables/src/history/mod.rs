@@ -3,7 +3,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`line`] | a transaction's row before it is written |
+//! | [`line`](mod@line) | a transaction's row before it is written |
 //! | [`replay`] | rebuilds table contents from rows in any order |
 //!
 //! Rows are keyed by write time, for lookup only. The changes to a record are ordered by grant, and within a

@@ -140,7 +140,7 @@ pub struct TableShape {
     pub id: TableId,
     /// As those of a [`Field`].
     pub names: Vec<String>,
-    /// How keys are written ([`Key::shape`]).
+    /// How keys are written (`Key::shape`).
     pub key: String,
     pub graph: Graph,
 }
