@@ -318,6 +318,19 @@ fn withdrawing_a_dynamic_module_keeps_the_others() {
          bindto game-1 7 ann
          bindto game-1 8 ann
          req ann 8:1",
-        expect![[""]],
+        expect![[r#"
+            > up game-1 7/dynamic 8/dynamic
+            > login ann
+            authed ann
+            > unserve game-1 7
+            done
+            > bindto game-1 7 ann
+            refused PROTOCOL_ORDER: module 7 was not subscribed as dynamic by this provider
+            > bindto game-1 8 ann
+            opened game-1 ann
+            bound, refused []
+            > req ann 8:1
+            dispatch game-1 ann 8:1
+        "#]],
     );
 }
