@@ -86,6 +86,20 @@ impl Running {
         let _ = self.parts.gateways.records_unavailable.subscribe().wait_for(Option::is_none).await;
     }
 
+    /// Waits until the linkds have read this provider's current report. Before that, a linkd may still take its
+    /// records for unavailable, and move no session here when another provider stops.
+    #[cfg(feature = "dev")]
+    pub(crate) async fn confirm_report(&self) {
+        let gateways = &self.parts.gateways;
+        for conn in gateways.conns.announced() {
+            let report = *gateways.report.borrow();
+            conn.report(&report);
+            // A report has no reply, so a call follows it. A connection that fails reports again when it returns.
+            *conn.acked_disabled.lock().await = None;
+            let _ = crate::gateway::disable::sync_state(&conn, Duration::from_secs(5)).await;
+        }
+    }
+
     /// Returns why handlers cannot currently use records, or `None` if they can.
     pub fn records_unavailable(&self) -> Option<String> {
         self.parts.gateways.records_unavailable.borrow().clone()
