@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::io::{ErrorKind, Write};
 use std::path::Path;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -129,7 +130,8 @@ pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<(
 impl Builder {
     /// The older form of [`run`]. A builder makes one provider, so it does not support `dev --providers N`.
     #[doc(hidden)]
-    pub fn run(self) -> node::task::Boxed<'static, Result<()>> {
+    pub fn run(self) -> Pin<Box<dyn Future<Output = Result<()>> + Send>> {
+        // Boxed, so that a game does not compile the commands again.
         Box::pin(self.run_command())
     }
 

@@ -154,10 +154,8 @@ impl ServiceManagerConfig {
             (Some(kind), true) => complain("data_dir", format!("store {kind} needs its own data directory")),
             (None, false) => {
                 let (dir, store) = (self.data_dir.display(), self.store.as_str());
-                complain(
-                    "data_dir",
-                    format!("{dir} is not used by store {store}; set `store = \"redb\"` or remove this key"),
-                );
+                let remedy = "set `store = \"redb\"` or remove this key";
+                complain("data_dir", format!("{dir} is not used by store {store}; {remedy}"));
             }
             (Some(_), false) | (None, true) => {}
         }

@@ -15,7 +15,7 @@ use node::config::NodeConfig;
 use node::discovery::JoinError;
 use node::ops::{self, Ops, Readiness, RoleSlot};
 use node::startup::{self, Prepared};
-use node::{Clock, Directory, Join, Shutdown, descriptors, output, signal, telemetry};
+use node::{Clock, Directory, Join, Shutdown, descriptors, output, signal, task, telemetry};
 use service_manager::ServeError;
 use store::StoreError;
 use tokio::net::TcpListener;
@@ -55,7 +55,7 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
         listener.local_addr().context("failed to read the service manager's listen address")?,
         parts.readiness.clone(),
     );
-    let saying = node::task::spawn(async move {
+    let saying = task::spawn(async move {
         // Scripts start the next Raft member after this line, so it must not wait for the group.
         readiness.until_met(service_manager::server::STORE).await;
         output::print_line(&format!("service-manager ready on {addr}"));
@@ -91,8 +91,7 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
     let late = Arc::new(RoleSlot::new(node, Role::Linkd, shutdown.clone()));
     open_probes(probes, &ops, &cancel)?;
-    let serving =
-        node::task::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security, cancel.clone()));
+    let serving = task::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security, cancel.clone()));
     let started = tokio::select! {
         biased;
         started = linkd::start_connected(&config.linkd, &extra.linkd, env) => started,
@@ -140,13 +139,8 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
     let late = Arc::new(RoleSlot::new(node.clone(), Role::Arbiter, shutdown.clone()));
     open_probes(probes, &ops, &cancel)?;
-    let serving = node::task::spawn(ops::serve_secured(
-        ops_listener,
-        ops,
-        late.clone(),
-        security.clone(),
-        cancel.clone(),
-    ));
+    let serving =
+        task::spawn(ops::serve_secured(ops_listener, ops, late.clone(), security.clone(), cancel.clone()));
     let epoch = tokio::select! {
         biased;
         epoch = service_manager.epoch() => epoch.map_err(not_admitted)?,
@@ -158,17 +152,16 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     server.announce(&service_manager);
     server.show_readiness_in(&readiness);
     readiness.met("epoch");
-    let (of_server, of_service_manager) = (server.clone(), service_manager.clone());
     late.serve(global_cache::Operator {
         node,
-        server: of_server,
-        directory: of_service_manager,
+        server: server.clone(),
+        directory: service_manager.clone(),
         shutdown: shutdown.clone(),
     });
     let outlived = SupersededWatch::watch(&service_manager, &shutdown);
     output::print_line(&format!("global-cache ready, providers on {}{}", server.addr, grace(&server)));
     // A Raft member that cannot continue exits, so that its supervisor restarts it.
-    let watching = node::task::spawn({
+    let watching = task::spawn({
         let (server, shutdown) = (server.clone(), shutdown.clone());
         async move {
             server.over().await;
@@ -214,7 +207,7 @@ struct SupersededWatch {
 impl SupersededWatch {
     fn watch(service_manager: &Directory, shutdown: &Shutdown) -> Self {
         let outlived = CancellationToken::new();
-        let watching = node::task::spawn({
+        let watching = task::spawn({
             let (service_manager, shutdown, outlived) =
                 (service_manager.clone(), shutdown.clone(), outlived.clone());
             async move {

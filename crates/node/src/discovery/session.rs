@@ -54,16 +54,12 @@ pub enum End {
 
 /// Runs one session until it ends. `to` is bounded: a service manager that does not read for one lease counts
 /// as unresponsive.
-pub async fn session<S, E>(
-    service_manager: &Directory,
-    mut from: S,
-    to: mpsc::Sender<msg::ToDirectory>,
-) -> End
+pub async fn session<S, E>(client: &Directory, mut from: S, to: mpsc::Sender<msg::ToDirectory>) -> End
 where
     S: Stream<Item = Result<msg::FromDirectory, E>> + Unpin,
     E: Display,
 {
-    let shared = &service_manager.shared;
+    let shared = &client.shared;
     let welcome = tokio::select! {
         biased;
         () = shared.leave.cancelled() => return End::Left,
