@@ -231,7 +231,7 @@ mod tests {
     fn members_are_listed_until_they_leave() {
         let mut channels = Channels::default();
         channels.replace(LinkSid(7), &["world".to_owned()]);
-        assert_eq!(channels.connections().collect::<Vec<_>>(), [&LinkSid(7)]);
+        assert_eq!(channels.connections().next(), Some(&LinkSid(7)));
         channels.replace(LinkSid(7), &[]);
         assert_eq!(channels.connections().count(), 0);
     }

@@ -37,8 +37,11 @@ fn it_starts_in_order_and_stops_in_order_on_one_signal() {
 fn it_exits_after_stop_all() {
     for more in [&["--controls", "1"][..], &["--service-managers", "3"]] {
         let mut up = Process::spawn(linkstead(&[&FREE, more].concat()));
-        let ops = addr_after(&up.wait_for("service-manager-1"), "ops ");
         up.wait_for("the cluster is up");
+        // Only the leader has the node list, and any member may have won the election.
+        let members = up.seen.iter().filter(|line| line.starts_with("service-manager-"));
+        let mut addresses = members.map(|line| addr_after(line, "ops "));
+        let ops = addresses.find(|ops| output(&["topology", "--ops", ops]).0 == 0).unwrap();
         let (code, _, err) = output(&["stop", "--all", "--ops", &ops]);
         assert_eq!(code, 0, "{err}");
         assert!(up.end().success(), "{:#?}", up.seen);
