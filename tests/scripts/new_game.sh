@@ -29,7 +29,7 @@ else
     cargo fetch
     SECONDS=0
     cargo build 2>&1 | tee "$scratch/build.log"
-    echo "cold debug build: $SECONDS s on $(nproc) cores (target: 240 s on two)"
+    echo "cold debug build: $SECONDS s on $(nproc) cores (target: 210 s on two)"
     ! grep '^warning' "$scratch/build.log" || fail "the new project builds with warnings"
 fi
 
