@@ -178,8 +178,8 @@ benchmarks() {
 # A provider without the mesh, with and without database backends, and the CLI without the example games.
 feature_sets() {
     record_warnings cargo_linted test -p linkstead --no-default-features --test alone &&
-        record_warnings cargo clippy --profile test -p linkstead --no-default-features --features postgres,mysql &&
-        record_warnings cargo clippy --profile test -p linkstead-cli --no-default-features &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features postgres,mysql &&
+        record_warnings cargo clippy -p linkstead-cli --no-default-features &&
         no_warnings
 }
 
