@@ -59,6 +59,10 @@ pub const BATCH_BYTES_MAX: usize = 256 * 1024 * 1024;
 #[doc(hidden)]
 pub const UNFINISHED: &[u8] = b"\xff an import that has not ended";
 
+/// The end of the schema while it lists commit logs. Earlier releases read it as a format that they do not support.
+#[doc(hidden)]
+pub const HAS_LOGS: &[u8] = b"\x2a\x0bcommit logs\x08\x03";
+
 /// The target of every log line, so that the filter `tables` includes the backends.
 const LOG_TARGET: &str = "tables::backend";
 
@@ -157,6 +161,16 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
     /// After [`Storage`](BackendError::Storage) the batch may have been applied; resend it.
     fn apply(&self, batch: Batch) -> Answer<'_, Applied>;
 
+    /// Like [`apply`](Self::apply), for a large batch that must not delay the batches of other writers.
+    fn apply_in_background(&self, batch: Batch) -> Answer<'_, Applied> {
+        self.apply(batch)
+    }
+
+    /// Whether providers keep a commit log for tables with `write_back`. Existing logs are applied on any backend.
+    fn supports_write_back(&self) -> bool {
+        false
+    }
+
     /// Applies each write whose guard has the expected version, all in one durable commit, and returns for each
     /// whether it was applied. Fences and grants are not checked, so the record cache must not use these tables.
     ///
@@ -192,6 +206,11 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
 
     /// Returns the current schema revision and schema, or 0 and no bytes if none is registered.
     fn schema(&self) -> Answer<'_, (u64, Bytes)>;
+
+    /// Like [`schema`](Self::schema), but writes nothing, so the result may be missing on a standby.
+    fn peek_schema(&self) -> Answer<'_, (u64, Bytes)> {
+        self.schema()
+    }
 
     /// Replaces schema revision `before` with revision `before + 1`. Returns false if another schema was
     /// registered in the meantime.

@@ -31,6 +31,14 @@ pub trait Over: Send + Sync + Debug {
         self.over().apply(batch)
     }
 
+    fn apply_in_background(&self, batch: Batch) -> Answer<'_, Applied> {
+        self.over().apply_in_background(batch)
+    }
+
+    fn supports_write_back(&self) -> bool {
+        self.over().supports_write_back()
+    }
+
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
         self.over().apply_conditional(writes)
     }
@@ -79,6 +87,14 @@ impl<T: Over> Backend for T {
         Over::apply(self, batch)
     }
 
+    fn apply_in_background(&self, batch: Batch) -> Answer<'_, Applied> {
+        Over::apply_in_background(self, batch)
+    }
+
+    fn supports_write_back(&self) -> bool {
+        Over::supports_write_back(self)
+    }
+
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
         Over::apply_conditional(self, writes)
     }
@@ -101,6 +117,10 @@ impl<T: Over> Backend for T {
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
         Over::schema(self)
+    }
+
+    fn peek_schema(&self) -> Answer<'_, (u64, Bytes)> {
+        self.over().peek_schema()
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {

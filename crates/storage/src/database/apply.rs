@@ -7,10 +7,10 @@
 use base::{Fence, NodeId};
 use bytes::Bytes;
 
-use super::driver::{Fault, Session};
+use super::driver::{Fault, Session, switch_format};
 use crate::error::FailureKind;
 use crate::writer_check::check_writer_rows;
-use crate::{Applied, BackendError, Batch, Change, ConditionalWrite};
+use crate::{Applied, BackendError, Batch, Change, ConditionalWrite, HAS_LOGS};
 
 /// Maximum attempts per batch.
 pub(super) const TRIES: usize = 4;
@@ -92,7 +92,12 @@ pub(super) async fn register<S: Session>(
     before: u64,
     schema: &Bytes,
 ) -> Result<bool, Fault> {
-    let registered = session.register(before, schema).await?;
+    let has_logs = schema.ends_with(HAS_LOGS);
+    let registered = if session.schema().await?.1.ends_with(HAS_LOGS) == has_logs {
+        session.register(before, schema).await?
+    } else {
+        session.register_with(before, schema, &switch_format(has_logs)).await?
+    };
     if !registered {
         session.confirm(None).await?;
     }

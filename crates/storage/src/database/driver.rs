@@ -14,6 +14,27 @@ use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, Stored, TableId
 /// Format version of the SQL tables.
 pub(super) const FORMAT: i32 = 1;
 
+/// The format while commit logs exist, which earlier releases refuse when they connect.
+const FORMAT_WITH_LOGS: i32 = 2;
+
+/// Returns the statements that close the database to earlier releases, or open it again.
+///
+/// A provider that was frozen may still have its connections. It confirms the global fence in the row `''` before
+/// its next session loads a record, so that row is named `'*'` while commit logs exist.
+pub(super) fn switch_format(has_logs: bool) -> [String; 2] {
+    let format = if has_logs { FORMAT_WITH_LOGS } else { FORMAT };
+    let [from, to] = if has_logs { ["", "*"] } else { ["*", ""] };
+    [
+        format!("update linkstead_storage set format = {format}"),
+        format!("update linkstead_writer set node = '{to}' where node = '{from}'"),
+    ]
+}
+
+/// Returns the names that the row of a node, or the global row, can have. See [`switch_format`].
+pub(super) fn row_names(node: Option<&NodeId>) -> [&str; 2] {
+    node.map_or(["", "*"], |node| [node.as_str(); 2])
+}
+
 /// A database kind and its connection settings.
 pub(super) trait Driver: Clone + Send + 'static {
     type Session: Session + 'static;
@@ -67,6 +88,14 @@ pub(super) trait Session {
     /// Returns false if another schema was registered concurrently.
     async fn register(&mut self, before: u64, schema: &Bytes) -> Result<bool, Fault>;
 
+    /// Like [`register`](Self::register), and runs `statements` in the same transaction if it succeeds.
+    async fn register_with(
+        &mut self,
+        before: u64,
+        schema: &Bytes,
+        statements: &[String],
+    ) -> Result<bool, Fault>;
+
     /// Tables that hold records.
     async fn tables(&mut self) -> Answers<TableId>;
 
@@ -93,7 +122,7 @@ impl Writer {
         let [below_epoch, below_session, epoch, session, csn] = numbers.map(i64::cast_unsigned);
         let fence = |epoch, session| Fence::new(Epoch(epoch), session);
         let named = |text: &str| NodeId::new(text);
-        let node = Some(node).filter(|node| !node.is_empty()).map(named).transpose();
+        let node = Some(node).filter(|node| !row_names(None).contains(node)).map(named).transpose();
         let node =
             node.map_err(|error| BackendError::Damaged { what: format!("invalid node name: {error}") })?;
         let durable = (csn > 0).then_some((fence(epoch, session), Csn(csn)));
@@ -135,9 +164,10 @@ pub(super) async fn within<T, E: Into<Fault>>(
 
 /// Validates the format version and parses the storage id.
 pub(super) fn identity(id: &[u8], format: i32) -> Result<StoreId, Fault> {
-    if format > FORMAT {
-        let text =
-            format!("its tables were created by a newer release (format {format}, supported: {FORMAT})");
+    if format > FORMAT_WITH_LOGS {
+        let text = format!(
+            "its tables were created by a newer release (format {format}, supported: {FORMAT_WITH_LOGS})"
+        );
         return Err(Fault::new(FailureKind::Setting, text, true));
     }
     let id =

@@ -15,7 +15,8 @@
 //! A dedicated thread drives all connections, so they are independent of their callers. Queued loads are
 //! batched into one query. Write batches go sequentially through one connection, each as one transaction that
 //! checks the writer's fence and each record's grant. The server times out idle transactions, so a client
-//! frozen mid-transaction cannot prevent others from fencing it.
+//! frozen mid-transaction cannot prevent others from fencing it. Background batches have a connection of their
+//! own, which the first of them opens.
 
 mod apply;
 pub(crate) mod driver;
@@ -52,7 +53,7 @@ use super::{
 use crate::LOG_TARGET;
 use driver::{Driver, Writer};
 use settings::{DatabaseKind, DatabaseSettings};
-use work::{Request, Write};
+use work::{BackgroundWrite, Request, Write};
 
 /// Maximum number of queued reads; further ones fail with [`BackendError::Busy`]. Each cache miss queues one
 /// load.
@@ -71,6 +72,7 @@ pub struct Database {
     id: StoreId,
     reads: mpsc::Sender<Request>,
     writes: mpsc::Sender<Write>,
+    background: mpsc::Sender<BackgroundWrite>,
     write_connections: Arc<AtomicU64>,
 }
 
@@ -106,6 +108,7 @@ impl Database {
     async fn over<D: Driver>(driver: D, settings: &DatabaseSettings) -> Result<Self, BackendError> {
         let (reads, asked) = mpsc::channel(READS_MAX);
         let (writes, written) = mpsc::channel(WRITES_MAX);
+        let (background, in_background) = mpsc::channel(WRITES_MAX);
         let (opened, opening) = oneshot::channel();
         let connections = settings.connections.max(1);
         let write_connections = Arc::new(AtomicU64::new(0));
@@ -113,7 +116,7 @@ impl Database {
         let thread = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => {
                 let all = tokio::task::LocalSet::new();
-                all.block_on(&runtime, work::run(driver, connections, asked, written, opened));
+                all.block_on(&runtime, work::run(driver, connections, asked, written, in_background, opened));
             }
             // The caller sees the closed channel.
             Err(error) => {
@@ -124,7 +127,7 @@ impl Database {
             |error: std::io::Error| other(format!("failed to spawn the database thread: {error}"));
         std::thread::Builder::new().name(D::NAME.into()).spawn(thread).map_err(no_thread)?;
         let id = opening.await.unwrap_or_else(|_| Err(ended()))?;
-        let database = Self { name: D::NAME, id, reads, writes, write_connections };
+        let database = Self { name: D::NAME, id, reads, writes, background, write_connections };
         // A server that hides its variables is still usable.
         for warning in database.warnings().await.unwrap_or_default() {
             tracing::warn!(target: LOG_TARGET, "{warning}");
@@ -227,6 +230,19 @@ impl Backend for Database {
         self.write(batch.check(), |reply| Write::Batch(batch, reply))
     }
 
+    fn apply_in_background(&self, batch: Batch) -> Answer<'_, Applied> {
+        Box::pin(async move {
+            batch.check()?;
+            let (reply, answer) = oneshot::channel();
+            sent(self.background.try_send(BackgroundWrite { batch, reply }), WRITES_MAX)?;
+            answer.await.unwrap_or_else(|_| Err(ended()))
+        })
+    }
+
+    fn supports_write_back(&self) -> bool {
+        true
+    }
+
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
         self.write(conditional::check(&writes), |reply| Write::Conditional(writes, reply))
     }
@@ -258,6 +274,10 @@ impl Backend for Database {
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
         self.ask(|reply| Request::Schema { confirmed: true, reply })
+    }
+
+    fn peek_schema(&self) -> Answer<'_, (u64, Bytes)> {
+        self.ask(|reply| Request::Schema { confirmed: false, reply })
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {

@@ -8,7 +8,6 @@ use bytes::Bytes;
 
 use super::Database;
 use super::driver::Writer;
-use super::work::Request;
 use crate::error::FailureKind;
 use crate::{Backend, BackendError, Batch, Change, Csn, TableId, UNFINISHED, layout};
 
@@ -37,7 +36,7 @@ impl Database {
             }
         }
         // An export writes nothing, so it needs neither write privileges nor a standby.
-        let (revision, schema) = self.ask(|reply| Request::Schema { confirmed: false, reply }).await?;
+        let (revision, schema) = self.peek_schema().await?;
         if revision > 0 {
             each(layout::SCHEMA, &layout::write_schema(revision, &schema))?;
         }

@@ -68,12 +68,19 @@ pub(super) enum Write {
     Conditional(Vec<ConditionalWrite>, Reply<Vec<bool>>),
 }
 
+/// A request for the background connection.
+pub(super) struct BackgroundWrite {
+    pub batch: Batch,
+    pub reply: Reply<Applied>,
+}
+
 /// Connects, reports the storage id, and serves requests until all senders are dropped.
 pub(super) async fn run<D: Driver>(
     driver: D,
     connections: usize,
     asked: mpsc::Receiver<Request>,
     (mut written, write_connections): (mpsc::Receiver<Write>, Arc<AtomicU64>),
+    background: mpsc::Receiver<BackgroundWrite>,
     opened: oneshot::Sender<Result<StoreId, BackendError>>,
 ) {
     let first = match driver.connect().await {
@@ -93,6 +100,7 @@ pub(super) async fn run<D: Driver>(
         readers.spawn_local(read(connection(first.take()), idle.clone()));
     }
     readers.spawn_local(dispatch(asked, idle));
+    readers.spawn_local(write_in_background(connection(None), background, write_connections.clone()));
     let mut writer = connection(None);
     while let Some(write) = written.recv().await {
         // A caller that stopped waiting resends its write.
@@ -115,6 +123,24 @@ pub(super) async fn run<D: Driver>(
         }
     }
     while readers.join_next().await.is_some() {}
+}
+
+/// Runs the background connection.
+async fn write_in_background<D: Driver>(
+    mut connection: Connection<D>,
+    mut writes: mpsc::Receiver<BackgroundWrite>,
+    write_connections: Arc<AtomicU64>,
+) {
+    let mut followed = 0;
+    while let Some(BackgroundWrite { batch, reply }) = writes.recv().await {
+        // The write connection may have moved to another server, and this one must not stay on a former primary.
+        let current = write_connections.load(Ordering::Acquire);
+        if std::mem::replace(&mut followed, current) != current {
+            connection.session = None;
+        }
+        // The caller may have stopped waiting.
+        let _ = reply.send(connection.ask(async |session| apply(session, &batch).await).await);
+    }
 }
 
 /// A connection that reconnects on demand.

@@ -39,7 +39,7 @@ const TABLES: [&str; 6] = [
          session bigint not null default 0, csn bigint not null default 0) engine = InnoDB",
     "create table if not exists linkstead_schema
         (one int primary key, revision bigint not null, tables longblob not null) engine = InnoDB",
-    "insert ignore into linkstead_writer (node) values ('')",
+    "insert ignore into linkstead_writer (node) select '' from dual where not exists (select 1 from linkstead_storage)",
     "insert ignore into linkstead_schema values (1, 0, '')",
 ];
 

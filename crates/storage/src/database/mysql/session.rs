@@ -12,10 +12,12 @@ use store::StoreId;
 
 use super::super::IDLE_MAX;
 use super::super::apply::{Outcome, parted};
-use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
+use super::super::driver::{
+    Answers, Fault, Session, Writer, confirmed, row_names, signed, stored, table_of, within,
+};
 use super::conditional;
 use super::rows::{check_fits, keys_per_load, list, padded, typed};
-use crate::{BackendError, Batch, Change, ConditionalWrite, Stored, TableId};
+use crate::{BackendError, Batch, Change, ConditionalWrite, FailureKind, Stored, TableId};
 
 /// Server-side idle timeout outside a transaction, in seconds.
 const QUIET_MAX_S: u32 = 28_800;
@@ -77,7 +79,15 @@ impl MysqlSession {
     ) -> Result<(), Fault> {
         self.begin().await?;
         let done = async {
-            self.execute_batch("select 1 from linkstead_writer where node = '' for update").await?;
+            let lock = "select 1 from linkstead_writer where node in ('', '*') for update";
+            if typed::<i64>(within(self.timeout, self.conn.query(lock)).await?)?.is_empty() {
+                // The row was renamed while this statement waited for it.
+                return Err(Fault::new(
+                    FailureKind::Other,
+                    "the global row of linkstead_writer is missing",
+                    true,
+                ));
+            }
             self.run(statement, params).await
         };
         match done.await {
@@ -151,7 +161,7 @@ impl Session for MysqlSession {
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {
         let insert = "insert ignore into linkstead_writer (node, below_epoch, below_session)
-            select ?, below_epoch, below_session from linkstead_writer where node = ''";
+            select ?, below_epoch, below_session from linkstead_writer where node in ('', '*')";
         self.with_global_lock(insert, (node.as_str(),)).await
     }
 
@@ -168,12 +178,12 @@ impl Session for MysqlSession {
 
     /// An update that changes no value is not written to the binary log, so this changes one and restores it.
     async fn confirm(&mut self, node: Option<&NodeId>) -> Result<(), Fault> {
-        let flip = "update linkstead_writer set csn = -1 - csn where node = ?";
-        let node = node.map_or("", NodeId::as_str);
+        let flip = "update linkstead_writer set csn = -1 - csn where node in (?, ?)";
+        let [name, alias] = row_names(node);
         self.begin().await?;
         let flipped = async {
-            self.run(flip, (node,)).await?;
-            confirmed(self.run(flip, (node,)).await?)
+            self.run(flip, (name, alias)).await?;
+            confirmed(self.run(flip, (name, alias)).await?)
         };
         match flipped.await {
             Ok(()) => self.commit().await,
@@ -183,7 +193,7 @@ impl Session for MysqlSession {
 
     async fn writers(&mut self, only: Option<&NodeId>) -> Answers<Writer> {
         let statement = "select node, below_epoch, below_session, epoch, session, csn from linkstead_writer
-            where ? is null or node = ? or node = '' order by node";
+            where ? is null or node = ? or node in ('', '*') order by node";
         let only = only.map(NodeId::as_str);
         let asked = self.conn.exec(statement, (only, only));
         let rows: Vec<(Vec<u8>, i64, i64, i64, i64, i64)> = typed(within(self.timeout, asked).await?)?;
@@ -225,6 +235,26 @@ impl Session for MysqlSession {
         let before = signed(before)?;
         check_fits(schema.len(), self.packet_bytes_max)?;
         Ok(self.run(register, (before, schema.as_ref(), before)).await? > 0)
+    }
+
+    async fn register_with(
+        &mut self,
+        before: u64,
+        schema: &Bytes,
+        statements: &[String],
+    ) -> Result<bool, Fault> {
+        self.begin().await?;
+        let transaction = async {
+            let registered = self.register(before, schema).await?;
+            for statement in statements.iter().filter(|_| registered) {
+                self.execute_batch(statement).await?;
+            }
+            Ok(registered)
+        };
+        match transaction.await {
+            Ok(true) => self.commit().await.map(|()| true),
+            failed => self.roll_back(failed).await,
+        }
     }
 
     async fn variables(&mut self) -> Answers<(String, String)> {

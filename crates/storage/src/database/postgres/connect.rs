@@ -41,7 +41,7 @@ create table if not exists linkstead_writer
      epoch bigint not null default 0, session bigint not null default 0, csn bigint not null default 0);
 create table if not exists linkstead_schema
     (one int primary key check (one = 1), revision bigint not null, tables bytea not null);
-insert into linkstead_writer (node) values ('') on conflict do nothing;
+insert into linkstead_writer (node) select '' where not exists (select 1 from linkstead_storage) on conflict do nothing;
 insert into linkstead_schema values (1, 0, '') on conflict do nothing;";
 
 /// The PostgreSQL driver and its connection options.

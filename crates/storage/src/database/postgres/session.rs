@@ -12,7 +12,9 @@ use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Row, Statement};
 
 use super::super::apply::Outcome;
-use super::super::driver::{Answers, Fault, Session, Writer, confirmed, signed, stored, table_of, within};
+use super::super::driver::{
+    Answers, Fault, Session, Writer, confirmed, row_names, signed, stored, table_of, within,
+};
 use super::apply::Prepared;
 use super::conditional;
 use crate::error::FailureKind;
@@ -26,7 +28,7 @@ const LOAD_ONE: &str = "select epoch, seq, version, value from linkstead_record 
 const SCAN: &str = "select key, epoch, seq, version, value from linkstead_record
     where tbl = $1 and key >= $2 and ($3 or key <> $2) order by key limit $4";
 const WRITERS: &str = "select node, below_epoch, below_session, epoch, session, csn from linkstead_writer
-    where $1::text is null or node = $1 or node = '' order by node";
+    where $1::text is null or node = $1 or node in ('', '*') order by node";
 /// Lists the tables that have records, with one index lookup per table.
 const TABLES: &str = "with recursive t as (
         (select tbl from linkstead_record order by tbl limit 1)
@@ -39,7 +41,7 @@ const RAISE: &str = "insert into linkstead_writer as w (node, below_epoch, below
     where (w.below_epoch, w.below_session) < ($2, $3)";
 /// Adds a new node at the global fence. Waits for a concurrent raise of that fence.
 const ENSURE: &str = "insert into linkstead_writer (node, below_epoch, below_session)
-    select $1, below_epoch, below_session from linkstead_writer where node = '' for share
+    select $1, below_epoch, below_session from linkstead_writer where node in ('', '*') for share
     on conflict do nothing";
 const PUT: &str = "insert into linkstead_record as r (tbl, key, epoch, seq, version, value)
     select * from unnest($1::bigint[], $2::bytea[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bytea[])
@@ -65,7 +67,7 @@ const GUARD: &str = "update linkstead_writer set epoch = $2, session = $3, csn =
     where node = $1 and (below_epoch, below_session) <= ($2, $3)
     and ((epoch, session) < ($2, $3) or (epoch, session) = ($2, $3) and csn = $4::bigint - 1)";
 /// Writes a new row version even though no value changes, so its commit waits for the standby.
-const CONFIRM: &str = "update linkstead_writer set csn = csn where node = $1";
+const CONFIRM: &str = "update linkstead_writer set csn = csn where node in ($1, $2)";
 
 const VARIABLES: &str =
     "select 'version', version() union all select name, setting from pg_settings where name = 'fsync'";
@@ -190,7 +192,7 @@ impl PostgresSession {
     /// new fence, because it reads the row that is locked first here.
     async fn raise_all(&self, epoch: i64, session: i64) -> Result<(), Fault> {
         let raise = format!(
-            "select 1 from linkstead_writer where node = '' for update;
+            "select 1 from linkstead_writer where node in ('', '*') for update;
              update linkstead_writer set below_epoch = {epoch}, below_session = {session}
              where (below_epoch, below_session) < ({epoch}, {session})"
         );
@@ -255,8 +257,8 @@ impl Session for PostgresSession {
     }
 
     async fn confirm(&mut self, node: Option<&NodeId>) -> Result<(), Fault> {
-        let node = node.map_or("", NodeId::as_str);
-        let written = within(self.timeout, self.client.execute(CONFIRM, &[&node])).await;
+        let [name, alias] = row_names(node);
+        let written = within(self.timeout, self.client.execute(CONFIRM, &[&name, &alias])).await;
         confirmed(self.replicated(written)?)
     }
 
@@ -299,6 +301,24 @@ impl Session for PostgresSession {
     async fn register(&mut self, before: u64, schema: &Bytes) -> Result<bool, Fault> {
         let (before, schema) = (signed(before)?, schema.as_ref());
         Ok(self.run(&self.statements.register, &[&before, &schema]).await? > 0)
+    }
+
+    async fn register_with(
+        &mut self,
+        before: u64,
+        schema: &Bytes,
+        statements: &[String],
+    ) -> Result<bool, Fault> {
+        let transaction = async {
+            self.execute_batch("begin").await?;
+            let registered = self.register(before, schema).await?;
+            if registered {
+                self.execute_batch(&statements.join("; ")).await?;
+            }
+            self.execute_batch("commit").await.map(|()| registered)
+        };
+        // Closing the connection rolls back.
+        transaction.await.map_err(|fault| Fault { broken: true, ..fault })
     }
 
     async fn variables(&mut self) -> Answers<(String, String)> {
