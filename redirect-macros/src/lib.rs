@@ -98,6 +98,7 @@ pub fn module(args: TokenStream, block: TokenStream) -> TokenStream {
 /// | `id = 101` | the table's id in the storage and between nodes, 1 to 2147483647; never change or reuse it | required |
 /// | `key = u64` | the key type: a number, a string, an id, or a tuple of them (`linkstead::transactions::Key`) | required |
 /// | `durability = "…"` | when a commit is durable: `memory`, `grouped`, `sync` (`linkstead::transactions::Durability`) | `grouped` |
+/// | `write_back = true` | on a database server, commits go to a log and the rows are written later | `false` |
 /// | `was = "points"` | the table's former name; repeat it or use commas for several | never renamed |
 ///
 /// On a field, `#[record(was = "…")]` gives its former name. Nested messages derive [`macro@Shape`].

@@ -13,7 +13,7 @@ use crate::shape;
 
 /// The arguments of `#[record(…)]`. `crate` is for the framework's own crates, which cannot depend on
 /// `linkstead`.
-const ARGUMENTS: &[&str] = &["table", "id", "key", "durability", "history", "was"];
+const ARGUMENTS: &[&str] = &["table", "id", "key", "durability", "history", "write_back", "was"];
 const DURABILITIES: &[(&str, &str)] =
     &[("memory", "Memory"), ("grouped", "Grouped"), ("sync", "Sync"), ("outbox", "Outbox")];
 /// Ids from here on are reserved for the framework.
@@ -29,6 +29,7 @@ struct Arguments {
     key: Option<Type>,
     durability: Option<LitStr>,
     history: Option<LitBool>,
+    write_back: Option<LitBool>,
     path: Option<Path>,
     /// The table's former names.
     was: Vec<FormerName>,
@@ -151,7 +152,7 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
     let value = match word.as_str() {
         "id" => "a whole number",
         "key" => "a type",
-        "history" => "true or false",
+        "history" | "write_back" => "true or false",
         _ => "a string literal",
     };
     input
@@ -160,10 +161,8 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
     match word.as_str() {
         "table" => arguments.table = Some(text(input)?),
         "durability" => arguments.durability = Some(text(input)?),
-        "history" => {
-            let wrong = |error: Error| Error::new(error.span(), "write `history = true`, without quotes");
-            arguments.history = Some(input.parse().map_err(wrong)?);
-        }
+        "history" => arguments.history = Some(flag(input, &word)?),
+        "write_back" => arguments.write_back = Some(flag(input, &word)?),
         "was" => arguments.was.extend(former_names::names(&text(input)?)),
         "crate" => arguments.path = Some(text(input)?.parse()?),
         "id" => arguments.id = Some(number(input)?),
@@ -194,6 +193,7 @@ fn example(word: &str) -> &'static str {
         "key" => "key = u64",
         "durability" => "durability = \"sync\"",
         "history" => "history = true",
+        "write_back" => "write_back = true",
         "was" => "was = \"points\"",
         _ => "crate = \"tables\"",
     }
@@ -201,6 +201,12 @@ fn example(word: &str) -> &'static str {
 
 pub(crate) fn text(input: ParseStream<'_>) -> syn::Result<LitStr> {
     input.parse().map_err(|error: Error| Error::new(error.span(), "write a string literal"))
+}
+
+fn flag(input: ParseStream<'_>, word: &str) -> syn::Result<LitBool> {
+    input
+        .parse()
+        .map_err(|error: Error| Error::new(error.span(), format!("write `{word} = true`, without quotes")))
 }
 
 fn number(input: ParseStream<'_>) -> syn::Result<(u32, Span)> {
@@ -245,6 +251,12 @@ fn values(arguments: &Arguments, errors: &mut Errors) {
     {
         errors.add(history.span(), "a memory-only table cannot have a history");
     }
+    if let (Some(write_back), Some(durability)) = (&arguments.write_back, &arguments.durability)
+        && write_back.value
+        && durability.value() == "memory"
+    {
+        errors.add(write_back.span(), "a memory-only table is never written; remove `write_back`");
+    }
     if let Some(durability) = &arguments.durability
         && variant(durability).is_none()
     {
@@ -272,6 +284,7 @@ fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
         None => Ident::new("Grouped", Span::call_site()),
     };
     let history = arguments.history.as_ref().is_some_and(|history| history.value);
+    let write_back = arguments.write_back.as_ref().map(|value| quote!(const WRITE_BACK: bool = #value;));
     let was: Vec<_> = arguments.was.iter().map(|was| &was.name).collect();
     // Spanned at the name, so that missing trait errors point there.
     let header = quote_spanned!(name.span()=> impl #path::Record for #name);
@@ -284,6 +297,7 @@ fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
             const ID: #path::TableId = #path::TableId(#id);
             const DURABILITY: #path::Durability = #path::Durability::#durability;
             const HISTORY: bool = #history;
+            #write_back
             const WAS: &'static [&'static str] = &[#(#was),*];
         }
 

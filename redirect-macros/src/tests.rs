@@ -125,7 +125,7 @@ fn all_errors_of_a_record_are_reported_together() {
         "a record is a struct with named fields; put `Score` into one as a field: `#[prost(oneof = …)]` or \
          `#[prost(enumeration = …)]`",
         "a record has no generic parameters: its table holds one type",
-        "Unknown field: `tabel`. Did you mean `table`? There are `table`, `id`, `key`, `durability`, `history`, `was`",
+        "Unknown field: `tabel`. Did you mean `table`? There are `table`, `id`, `key`, `durability`, `history`, `write_back`, `was`",
         "write each argument with its name, such as `id = 101`",
         "`id` is given twice",
         "write a type, without quotes, such as `key = u64`",
@@ -160,7 +160,8 @@ fn numbers_and_names_of_tables_have_bounds() {
     let found = record_errors("#[record(table = \"a\" id = 1, key = u8 u8, ix = 3)] struct A {}");
     let comma = |word: &str| format!("expected a comma after the value of `{word}`");
     let unknown =
-        "Unknown field: `ix`; there are `table`, `id`, `key`, `durability`, `history`, `was`".to_owned();
+        "Unknown field: `ix`; there are `table`, `id`, `key`, `durability`, `history`, `write_back`, `was`"
+            .to_owned();
     assert_eq!(found, [comma("table"), comma("key"), unknown]);
 }
 
@@ -169,7 +170,7 @@ fn shaped(item: &str) -> String {
 }
 
 #[test]
-fn history_argument_is_parsed_and_validated() {
+fn boolean_arguments_are_parsed_and_validated() {
     let of = |arguments: &str| {
         let text = format!("#[record({arguments})] struct A {{ #[prost(uint64, tag = \"1\")] a: u64 }}");
         crate::record::derived(text.parse().unwrap()).to_string().replace(' ', "")
@@ -181,6 +182,9 @@ fn history_argument_is_parsed_and_validated() {
     assert!(quoted.contains("write`history=true`,withoutquotes"), "{quoted}");
     let memory = of(&format!("{base}, history = true, durability = \"memory\""));
     assert!(memory.contains("amemory-onlytablecannothaveahistory"), "{memory}");
+    assert!(of(&format!("{base}, write_back = true")).contains("constWRITE_BACK:bool=true"));
+    let memory = of(&format!("{base}, write_back = true, durability = \"memory\""));
+    assert!(memory.contains("remove`write_back`"), "{memory}");
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod operator;
 mod outboxes;
 mod release;
 mod status;
+mod write_back;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -101,6 +102,7 @@ struct Shared {
     delayed: Arc<Delayed>,
     outboxes: Arc<Outboxes>,
     partitionings: Partitionings,
+    write_back: write_back::Selection,
     work: Arc<shell::Shared>,
     stop: Arc<Notify>,
     ended: Mutex<Option<oneshot::Receiver<()>>>,
@@ -165,6 +167,7 @@ impl Db {
         let opening =
             Self::open(settings, backend, session.clone(), Box::new(move || clock.now()), embedded)?;
         session.open(&opening.listener());
+        opening.db.allow_commit_log(true);
         Ok(opening.done())
     }
 
@@ -193,6 +196,7 @@ impl Db {
         let Settings { node, cache_bytes_max, flush_interval, background_interval } = settings;
         let (io, work) = shell::pair(global_cache.clone(), &backend);
         let io = Arc::new(io);
+        let write_back = write_back::Selection::new(&*backend);
         let cache =
             Cache::new(node.clone(), backend.name(), cache_bytes_max, clock, global_cache, io.clone());
         let cache = Arc::new(cache);
@@ -237,6 +241,7 @@ impl Db {
             delayed,
             outboxes,
             partitionings: Partitionings::default(),
+            write_back,
             work: shared,
             stop,
             ended,
@@ -257,6 +262,7 @@ impl Db {
             tables.insert(V::ID, other);
             return Err(OpenError::Table { id: V::ID, name: V::TABLE, other });
         }
+        self.select_write_back(V::ID, V::TABLE, V::DURABILITY, V::WRITE_BACK);
         Ok(self.shared.registrar.table().with_removals(self.shared.delayed.clone()))
     }
 

@@ -12,6 +12,7 @@
 //! | engine | [`cell`] | one cached record and its grant |
 //! | | [`history`] | the change history |
 //! | | [`flush`] | group commit to the storage |
+//! | | [`commit_log`] | deferred writing of rows |
 //! | | [`cache`] | the record cache |
 //! | | [`tx`] | transactions |
 //! | | `shell` | the thread that reads and writes the storage |
@@ -26,6 +27,7 @@
 mod auto_key;
 pub mod cache;
 pub mod cell;
+pub mod commit_log;
 mod db;
 pub mod delayed;
 mod error;

@@ -66,6 +66,8 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     const DURABILITY: Durability;
     /// Whether each transaction that changes the table writes a [`history`](crate::history) row.
     const HISTORY: bool = false;
+    /// Whether commits on a database server go to the [commit log](crate::commit_log), and the rows follow later.
+    const WRITE_BACK: bool = false;
     /// The table's former names.
     const WAS: &'static [&'static str] = &[];
 }

@@ -5,6 +5,7 @@
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use storage::{BackendError, KEY_BYTES_MAX, TableId};
 use tokio::sync::oneshot;
 
@@ -125,6 +126,9 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if !(1..=SCAN_RECORDS_MAX).contains(&count) {
             return refused("a scan must request 1 to 10,000 records");
         }
+        if self.cache().log.defers(V::ID) {
+            apply_logs(self.cache()).await?;
+        }
         admitted(self.cache(), self.read(self.cache(), from, count, within)).await
     }
 
@@ -176,6 +180,16 @@ pub(crate) async fn stored_rows(
     count: usize,
 ) -> Result<Rows, Error> {
     admitted(cache, read_page(cache, table, from, count)).await
+}
+
+/// Writes the rows of all durable commits, so that a scan of a deferred table sees them.
+pub(crate) fn apply_logs(cache: &Cache) -> BoxFuture<'_, Result<(), Error>> {
+    // Boxed, so that it is not compiled for each table.
+    Box::pin(admitted(cache, async {
+        let (answer, applied) = oneshot::channel();
+        cache.io.apply_logs(answer);
+        Ok(applied.await.map_err(|_| Error::Stopping)??)
+    }))
 }
 
 /// Runs a scan within the limits on concurrency and time, after this provider's commits are durable.

@@ -1,5 +1,7 @@
 //! The cache's I/O shell: a thread that reads and writes the storage.
 
+mod write_back;
+
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -10,7 +12,7 @@ use base::{Mono, NodeId, Span};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use storage::{Backend, BackendError, StoreError};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use crate::cache::io::Page;
@@ -57,6 +59,8 @@ pub(crate) struct Shared {
     /// Latency from the last batch's first commit until it was durable, in microseconds.
     lag_us: AtomicU64,
     failing: Mutex<Option<String>>,
+    /// Why the last write-back failed.
+    log_failing: Mutex<Option<String>>,
     /// Why the last probe of the storage failed.
     unresponsive: Mutex<Option<String>>,
     /// Tables that are to be registered, at most one for each that the game has.
@@ -75,7 +79,7 @@ impl Shared {
 
     /// The current error, if the storage rejects writes or does not respond.
     pub fn failing(&self) -> Option<String> {
-        self.failing.lock().clone().or_else(|| self.unresponsive.lock().clone())
+        [&self.failing, &self.log_failing, &self.unresponsive].iter().find_map(|why| why.lock().clone())
     }
 
     /// A table is to be registered.
@@ -97,6 +101,7 @@ enum Job {
     /// Registers all tables that are pending by then.
     Register,
     Scan(Page),
+    ApplyLogs(oneshot::Sender<Result<(), BackendError>>),
 }
 
 impl IoHandle {
@@ -137,6 +142,10 @@ impl CacheIo for IoHandle {
 
     fn scan(&self, page: Page) {
         self.job(Job::Scan(page));
+    }
+
+    fn apply_logs(&self, answer: oneshot::Sender<Result<(), BackendError>>) {
+        self.job(Job::ApplyLogs(answer));
     }
 
     fn look_at(&self, at: Mono) {
@@ -187,6 +196,7 @@ impl Work {
     ) {
         let shared = self.shared;
         let flusher = flush(cache.clone(), backend.clone(), shared.clone(), interval, stop);
+        let flusher = write_back::beside(flusher, cache.clone(), backend.clone(), shared.clone());
         tokio::pin!(flusher);
         // Ends with the runtime.
         tokio::spawn(probe(backend.clone(), cache.pipeline.node().clone(), shared.clone()));
@@ -258,10 +268,12 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
             // The caller may have stopped waiting.
             let _ = page.answer.send(reading.unwrap_or_else(|_| panicked()));
         })),
+        Job::ApplyLogs(answer) => drop(tokio::spawn(write_back::apply_all(backend, answer))),
         Job::Raise(evicted) => drop(tokio::spawn(async move {
-            for one in evicted {
-                raise(&*backend, one).await;
+            for one in &evicted {
+                raise(&*backend, one.clone()).await;
             }
+            write_back::recover(&*backend, &evicted).await;
             cache.raised();
         })),
         Job::Register => {
@@ -341,6 +353,7 @@ async fn flush(
 /// Writes a batch, retrying until it is durable or permanently rejected.
 async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: SealedBatch) {
     let batch = sealed.batch(node::clock::unix_micros() / 1_000);
+    let Some(batch) = write_back::admit(cache, &sealed, batch).await else { return };
     let mut backoff = BACKOFF;
     loop {
         let error = match backend.apply(batch.clone()).await {

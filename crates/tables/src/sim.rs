@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use base::Mono;
-use storage::TableId;
+use storage::{Backend, BackendError, Batch, TableId};
 
+pub use crate::cache::write_back::Admission;
 use crate::cache::{Cache, Counts, Load};
 use crate::cell::{CellRef, Waiter};
 use crate::error::Error;
-use crate::global_cache_client::Mode;
+use crate::flush::pipeline::SealedBatch;
+use crate::global_cache_client::{Evicted, Mode};
 use crate::key::Key;
 use crate::record::Record;
 use crate::schema::registration::Registration;
@@ -128,6 +130,39 @@ pub fn unwritten(cache: &Cache) -> usize {
 
 pub fn counts(cache: &Cache) -> &Counts {
     &cache.counts
+}
+
+/// Sends a table's changes to the commit log.
+pub fn defer(cache: &Cache, table: TableId) {
+    cache.log.defer(table);
+    cache.log.with(|log| log.allowed = true);
+}
+
+/// Moves the deferred changes of a batch into log entries, if it can be written now.
+pub fn admit(cache: &Cache, sealed: &SealedBatch, batch: &mut Batch) -> Admission {
+    cache.admit(sealed, batch)
+}
+
+/// Whether [`maintain_log`] has a job.
+pub fn is_log_due(cache: &Cache) -> bool {
+    cache.log.with(|log| log.due()).is_some_and(|due| due <= cache.now())
+}
+
+pub async fn maintain_log(cache: &Cache, backend: &dyn Backend) -> Result<(), BackendError> {
+    cache.maintain_log(backend).await
+}
+
+/// Begins to empty the commit log for a stop, and returns whether that is complete.
+pub fn close_log(cache: &Cache) -> bool {
+    cache.log.with(|log| {
+        log.closing = true;
+        log.is_closed()
+    })
+}
+
+/// Applies the commit logs of fenced sessions.
+pub async fn recover(backend: &dyn Backend, evicted: &[Evicted]) -> Result<(), BackendError> {
+    crate::commit_log::replay::recover(backend, evicted).await
 }
 
 #[deprecated(note = "renamed to `RecordState`")]

@@ -11,15 +11,18 @@ use tables::outbox::OutboxStatus;
 use tables::{Backend, Db, OpenError, Settings};
 use tokio_util::sync::CancellationToken;
 
+use self::log_gate::LogGate;
 use self::metrics::Metrics;
 use crate::shared::common::Common;
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
 
 mod discovery;
+mod log_gate;
 mod metrics;
 mod open;
 
+pub(crate) use log_gate::{EXTRA_COMMIT_LOG, EXTRA_SERVER};
 pub(crate) use open::shared;
 
 /// A provider's database and its global-cache client.
@@ -28,6 +31,7 @@ pub(crate) struct Records {
     /// The database owns it.
     backend: Weak<dyn Backend>,
     client: Option<Arc<Client>>,
+    log_gate: Option<LogGate>,
     metrics: Metrics,
 }
 
@@ -50,7 +54,7 @@ impl Records {
             let weak = Arc::downgrade(&backend);
             let db = Db::embedded(settings, backend, epoch).map_err(no_thread)?;
             db.set_game_clock(common.game.clock.clone());
-            return Ok(Self { db, backend: weak, client: None, metrics: Metrics::new() });
+            return Ok(Self { db, backend: weak, client: None, log_gate: None, metrics: Metrics::new() });
         }
         let Some(service_manager) = &common.service_manager else {
             let why = "this provider has no service manager through which to find the global cache";
@@ -73,7 +77,8 @@ impl Records {
         client.start(opening.listener()).map_err(StartError::from)?;
         let db = opening.done();
         db.set_game_clock(common.game.clock.clone());
-        Ok(Self { db, backend: weak, client: Some(client), metrics: Metrics::new() })
+        let log_gate = Some(LogGate::new(service_manager.clone()));
+        Ok(Self { db, backend: weak, client: Some(client), log_gate, metrics: Metrics::new() })
     }
 
     pub fn db(&self) -> &Db {
@@ -101,6 +106,12 @@ impl Records {
             registered = self.db.registered() => registered,
             () = cancel.cancelled() => Err(tables::Error::Stopping),
         };
+        for table in self.db.unmatched_write_back() {
+            tracing::warn!(
+                table,
+                "provider.records.write_back lists a table that this provider does not store; check its name"
+            );
+        }
         let Err(error) = registered else { return Ok(()) };
         self.end().await;
         Err(match error {
@@ -134,9 +145,12 @@ impl Records {
         }
     }
 
-    /// Updates the metrics. Called periodically, by one caller.
+    /// Updates the metrics, and whether the commit log may be used. Called periodically, by one caller.
     pub fn update(&self) {
         self.metrics.update(&self.db.status());
+        if let Some(gate) = &self.log_gate {
+            gate.update(&self.db);
+        }
     }
 
     /// Returns the status for `/status`.
@@ -162,6 +176,9 @@ impl Records {
             })
         };
         let outboxes: Vec<_> = status.outboxes.iter().map(outbox).collect();
+        let commit_log = self.db.commit_log().map(
+            |log| serde_json::json!({ "active": log.active, "changes": log.changes, "write_backs": log.write_backs }),
+        );
         serde_json::json!({
             "backend": status.storage,
             "arbiter": global_cache,
@@ -169,6 +186,7 @@ impl Records {
             "bytes": status.bytes,
             "leased": status.leased,
             "unwritten": status.unwritten,
+            "commit_log": commit_log,
             "flush_lag_ms": status.flush_lag.as_millis(),
             "write_errors": status.write_errors,
             "failing": status.failing,

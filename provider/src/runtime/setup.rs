@@ -92,6 +92,7 @@ impl Setup {
         }
         let begun = Arc::new(Records::begin(&self.parts.common, self.storage.clone())?);
         let db = begun.db().clone();
+        db.set_write_back(&self.parts.common.game.records.write_back);
         let once = db.table().map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
         // These are only set here, under the lock.
         let _ = (

@@ -53,6 +53,9 @@ pub(crate) struct RecordsExtra {
     /// Memory of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB. If unset, redb uses
     /// 64 MiB and sled up to 384 MiB.
     store_cache_max: Option<Size>,
+    /// Tables whose commits go to a log on `postgres` or `mysql`, and whose rows are written later, in addition to
+    /// those with `write_back = true`. `_once` is the table of stored replies.
+    pub write_back: Vec<String>,
 }
 
 impl RecordsExtra {
@@ -63,6 +66,11 @@ impl RecordsExtra {
     pub fn check(&self) -> Result<(), BadSetting> {
         if self.store_cache_bytes().is_some_and(|bytes| bytes < 1024 * 1024) {
             return Err(BadSetting::new("provider", "records.store_cache_max", "must be at least 1MiB"));
+        }
+        // The framework scans its other tables all the time, or reads them without the record cache.
+        if let Some(name) = self.write_back.iter().find(|name| name.starts_with('_') && *name != "_once") {
+            let why = format!("{name} cannot be deferred; of the framework's tables only _once can");
+            return Err(BadSetting::new("provider", "records.write_back", why));
         }
         Ok(())
     }

@@ -18,7 +18,7 @@ const TABLES: Layers = &[
     &["error", "key", "game_clock", "schema", "record"],
     &["global_cache_client"],
     // The engine.
-    &["cell", "history", "flush", "cache", "tx", "shell"],
+    &["cell", "history", "flush", "commit_log", "cache", "tx", "shell"],
     // Typed tables.
     &["table", "scan", "auto_key", "groups"],
     // Features.

@@ -41,7 +41,8 @@ pub struct Page {
 pub trait CacheIo: Send + Sync {
     /// Loads the record and calls [`Cache::loaded`](super::Cache::loaded). After a stale read it waits first.
     fn load(&self, load: Load);
-    /// Raises these fences, retrying as long as necessary, then calls [`Cache::raised`](super::Cache::raised).
+    /// Raises these fences and applies the commit logs below them, retrying as long as necessary, then calls
+    /// [`Cache::raised`](super::Cache::raised).
     fn raise(&self, evicted: Vec<Evicted>);
     /// Calls [`Cache::look`](super::Cache::look) at the given time.
     fn look_at(&self, at: Mono);
@@ -50,6 +51,10 @@ pub trait CacheIo: Send + Sync {
     /// Reads a page of a table. The default drops the request, which fails the waiting scan.
     fn scan(&self, page: Page) {
         drop(page);
+    }
+    /// Applies the commit logs of all providers. The default drops the request, which fails the waiting scan.
+    fn apply_logs(&self, answer: oneshot::Sender<Result<(), BackendError>>) {
+        drop(answer);
     }
     /// Ends the session and starts a new one, because the storage rejected a write.
     fn abandon(&self);

@@ -14,6 +14,7 @@
 //! | `calls` | commit and abort callbacks |
 //! | `effects` | the effects of commits that are not durable yet |
 //! | `queue` | serializes transactions that conflict repeatedly |
+//! | `write_back` | the commit log of deferred tables |
 
 pub(crate) mod calls;
 mod counts;
@@ -27,6 +28,7 @@ pub mod lease;
 pub(crate) mod queue;
 mod session;
 pub mod waiter;
+pub(crate) mod write_back;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -69,6 +71,7 @@ pub struct Cache {
     clock: Box<dyn Fn() -> Mono + Send + Sync>,
     pub(crate) lease: AtomicLease,
     pub(crate) pipeline: Pipeline,
+    pub(crate) log: write_back::CommitLog,
     pub(crate) counts: Counts,
     index: Index,
     global_cache: Arc<dyn Arbiter>,
@@ -111,6 +114,7 @@ impl Cache {
             clock,
             lease: AtomicLease::default(),
             pipeline: Pipeline::new(node),
+            log: write_back::CommitLog::default(),
             counts: Counts::default(),
             index: Index::default(),
             global_cache,
@@ -212,7 +216,7 @@ impl Cache {
     }
 
     fn facts(&self, cell: &Cell) -> Facts {
-        Facts { now: self.now(), dirty: cell.cut > self.pipeline.durable() }
+        Facts { now: self.now(), dirty: cell.cut > self.pipeline.durable() || self.log.holds(cell) }
     }
 
     fn perform(&self, cell: &CellRef, locked: &mut Cell, action: Action) {
@@ -221,7 +225,7 @@ impl Cache {
                 self.asked.lock().insert(request, cell.clone());
                 self.counts.asked.add(1);
                 let key = arbiter_key(locked.shelf.meta().id, &locked.key).into();
-                self.global_cache.say(&mut vec![ToArbiter::Ask { request, want, have, key }]);
+                self.queue_message(ToArbiter::Ask { request, want, have, key });
             }
             Action::Load { seq, version_min } => {
                 let (table, key) = (locked.shelf.meta().id, Bytes::copy_from_slice(&locked.key));
@@ -233,6 +237,7 @@ impl Cache {
             Action::Fail => {}
             Action::Flush => {
                 self.list(cell, locked);
+                self.hurry_write_back(locked);
                 self.io.flush(true);
             }
             Action::LookAt { at } => {
@@ -242,7 +247,7 @@ impl Cache {
             Action::Reduced { seq, to } => {
                 self.counts.reduced.add(1);
                 let (record, flushed) = (locked.record, locked.version);
-                self.global_cache.say(&mut vec![ToArbiter::Reduced { record, seq, to, flushed }]);
+                self.queue_message(ToArbiter::Reduced { record, seq, to, flushed });
             }
             Action::Forget => locked.gone = true,
         }
@@ -352,6 +357,7 @@ impl Cache {
 
     /// A batch is durable.
     pub fn applied(&self, batch: u64) {
+        self.log.end_batch(true);
         // First, so that the effects precede the replies of the waiting callers.
         self.release_effects(batch);
         self.pipeline.applied(batch);
@@ -360,6 +366,7 @@ impl Cache {
 
     /// Handles a permanently rejected batch: another provider holds this one's records.
     pub fn refused(&self, sealed: &SealedBatch, error: &BackendError) {
+        self.log.end_batch(false);
         if self.pipeline.is_dropped(sealed) {
             // The batch belongs to an ended session and does not affect the current one.
             tracing::info!(%error, "storage rejected a batch of an earlier session; ignoring it");

@@ -10,6 +10,7 @@ use crate::global_cache_client::{ArbiterListener, Evicted, FromArbiter, Mode, To
 impl Cache {
     /// Drops all records. Commits that are not yet in flight to the storage are lost.
     pub(super) fn lose(&self) {
+        self.log.set_orphaned(true);
         // No new commit can start after this. Commits in progress land in the discarded batch, since the
         // cells are visited afterwards.
         self.pipeline.halt(|| {
@@ -68,9 +69,12 @@ impl Cache {
             FromArbiter::Reduce { record, seq, to, within: _ } => {
                 let Some(cell) = self.index.get(record) else {
                     // It was evicted, and the release message was lost with a connection.
-                    let mut messages =
-                        vec![ToArbiter::Reduced { record, seq, to: Mode::Invalid, flushed: 0 }];
-                    return self.global_cache.say(&mut messages);
+                    return self.queue_message(ToArbiter::Reduced {
+                        record,
+                        seq,
+                        to: Mode::Invalid,
+                        flushed: 0,
+                    });
                 };
                 let mut locked = cell.lock();
                 self.step_locked(&cell, &mut locked, Event::Reduce { seq, to });
@@ -102,6 +106,7 @@ impl ArbiterListener for Cache {
     fn opened(&self, epoch: Epoch, fence: Fence, until: Mono) {
         tracing::info!(%epoch, %fence, "global-cache session started");
         self.pipeline.resume(fence);
+        self.log.set_orphaned(false);
         // Fence this node's earlier sessions: their in-flight writes land before this or never.
         self.raise(vec![Evicted { node: Some(self.pipeline.node().clone()), below: fence }]);
         self.ask_again();
@@ -113,6 +118,7 @@ impl ArbiterListener for Cache {
         tracing::info!(%epoch, %fence, "global cache restarted; reasserting held records");
         self.lease.next();
         self.pipeline.resume(fence);
+        self.log.set_orphaned(false);
         let mut messages = Vec::new();
         for cell in self.index.all() {
             let mut locked = cell.lock();

@@ -197,6 +197,12 @@ impl EmbeddedSession {
     fn reopen(&self) {
         let Login::Open(session) = *self.login.lock() else { return };
         let listener = self.global_cache.inner.lock().listeners.get(&session).and_then(Weak::upgrade);
+        {
+            // Unlike a logout, an eviction makes the next holders apply the session's commit log.
+            let Inner { core, actions, .. } = &mut *self.global_cache.inner.lock();
+            let fence = Fence::new(self.global_cache.epoch, session.number);
+            core.abandon((self.global_cache.clock)(), &self.node, fence, actions);
+        }
         self.leave();
         if let Some(listener) = listener {
             // Grants may have arrived since the provider dropped its records.

@@ -94,6 +94,8 @@ pub(super) async fn scan(
         _ if start.is_empty() => Bound::Unbounded,
         _ => Bound::Included(start),
     };
+    // Other providers may defer the table even if this one does not.
+    scan::apply_logs(cache).await?;
     let mut cursor = Cursor::new(cache, table.entry.info.id, from);
     let mut records = Vec::<Value>::new();
     let mut bytes = 0;

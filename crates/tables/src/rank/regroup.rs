@@ -18,7 +18,7 @@ use crate::cache::arbiter_key;
 use crate::delayed::{Due, Scheduled};
 use crate::key::Key;
 use crate::record::Record;
-use crate::schema::{Grouping, stored};
+use crate::schema::{Grouping, logs, stored};
 
 /// The node name under which a regroup writes.
 const NODE: &str = "linkstead-regroup";
@@ -106,7 +106,7 @@ pub async fn regroup(backend: &dyn Backend, name: &str, count: u32) -> Result<Re
         return Ok(done);
     }
     schema.groups.insert(name.to_owned(), count);
-    if !backend.register(revision, stored::write(&schema)).await? {
+    if !backend.register(revision, logs::rewrite(&bytes, &schema)?).await? {
         return Err(RegroupError::InUse);
     }
     remove(backend, &mut writer, &mine).await?;

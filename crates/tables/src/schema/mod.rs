@@ -8,6 +8,7 @@
 //! | [`check`] | checks tables against the registered schema (a core) |
 //! | [`groups`] | checks group counts against the registered schema (a core) |
 //! | [`stored`] | the schema's stored encoding |
+//! | `logs` | the list of commit logs, which is stored with the schema |
 //! | `registry` | registers a provider's tables |
 //! | `registration` | whether a table is usable yet |
 //! | `pieces` | a schemaless protobuf parser |
@@ -16,6 +17,7 @@
 pub mod check;
 pub mod groups;
 pub mod keep;
+pub(crate) mod logs;
 pub(crate) mod pieces;
 pub(crate) mod registration;
 pub(crate) mod registry;

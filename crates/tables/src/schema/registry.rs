@@ -11,7 +11,7 @@ use storage::{Backend, BackendError, StoreError, UNFINISHED};
 use super::groups::{self, GroupMismatch, Grouping};
 use super::registration::Registration;
 use super::shape::TableShape;
-use super::{check, stored};
+use super::{check, logs, stored};
 use crate::error::Error;
 
 /// A pending registration and the handle that receives its result.
@@ -117,7 +117,7 @@ async fn try_register(
     if merged == registered {
         return Ok(Outcome::All(Registered { revision, tables }));
     }
-    Ok(match backend.register(revision, stored::write(&merged)).await? {
+    Ok(match backend.register(revision, logs::rewrite(&bytes, &merged)?).await? {
         true => Outcome::All(Registered { revision: revision + 1, tables }),
         false => Outcome::Overtaken,
     })

@@ -10,7 +10,7 @@ use storage::TableId;
 use super::shape::{Field, Graph, Kind, Scalar, Schema, TableShape, Value};
 
 /// Format 1 is written while there are no groups, so that earlier releases can read it. They would drop the
-/// groups on a rewrite, hence format 2.
+/// groups on a rewrite, hence format 2. Format 3 is either of them followed by a list of commit logs.
 const FORMAT: u32 = 1;
 const FORMAT_WITH_GROUPS: u32 = 2;
 
@@ -109,6 +109,7 @@ pub fn read(bytes: &[u8]) -> Result<Schema, String> {
     if bytes.is_empty() {
         return Ok(Schema::default());
     }
+    let bytes = bytes.strip_suffix(storage::HAS_LOGS).unwrap_or(bytes);
     let stored = StoredSchema::decode(bytes).map_err(|error| format!("it is damaged: {error}"))?;
     if !(FORMAT..=FORMAT_WITH_GROUPS).contains(&stored.format) {
         let format = stored.format;

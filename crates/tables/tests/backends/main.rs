@@ -3,6 +3,7 @@
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]
 
+mod commit_log;
 mod conditional;
 mod connect;
 mod contract;

@@ -119,3 +119,38 @@ fn late_rejection_does_not_end_next_session() {
     cache.refused(&sealed, &fenced());
     assert!(!cache.is_leased());
 }
+
+#[derive(Debug, Default)]
+struct Recorder(parking_lot::Mutex<Vec<ToArbiter>>);
+
+impl Arbiter for Recorder {
+    fn say(&self, messages: &mut Vec<ToArbiter>) {
+        self.0.lock().append(messages);
+    }
+}
+
+/// A confirmation would pass the record on without an eviction, so its next holder would not apply the log.
+#[test]
+fn dropped_session_with_a_log_confirms_no_reduce() {
+    let sent = Arc::new(Recorder::default());
+    let node = NodeId::new("p").unwrap();
+    let cache =
+        Arc::new(Cache::new(node, "none", 1 << 20, Box::new(|| Mono(1)), sent.clone(), Arc::new(Noop)));
+    cache.log.defer(Coin::ID);
+    cache.opened(Epoch(1), fence(1), Mono(1_000));
+    commit(&cache, 1);
+    let record = cache.cells()[0].lock().record;
+    let confirms = || {
+        cache.heard(&mut vec![FromArbiter::Reduce {
+            record,
+            seq: 1,
+            to: Mode::Invalid,
+            within: base::Span::ZERO,
+        }]);
+        matches!(sent.0.lock().pop(), Some(ToArbiter::Reduced { .. }))
+    };
+    assert!(cache.abandon_unacknowledged());
+    assert!(!confirms());
+    cache.opened(Epoch(1), fence(2), Mono(2_000));
+    assert!(confirms());
+}

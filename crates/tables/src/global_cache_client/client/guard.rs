@@ -146,6 +146,17 @@ impl Backend for GuardedBackend {
         })
     }
 
+    fn apply_in_background(&self, batch: Batch) -> Answer<'_, Applied> {
+        Box::pin(async move {
+            self.checked().await?;
+            self.inner.apply_in_background(batch).await
+        })
+    }
+
+    fn supports_write_back(&self) -> bool {
+        self.inner.supports_write_back()
+    }
+
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
         Box::pin(async move {
             self.checked().await?;
@@ -183,6 +194,10 @@ impl Backend for GuardedBackend {
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
         self.inner.schema()
+    }
+
+    fn peek_schema(&self) -> Answer<'_, (u64, Bytes)> {
+        self.inner.peek_schema()
     }
 
     fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {
