@@ -164,6 +164,13 @@ fn records_hold_while_providers_call_and_anything_goes_wrong() {
     hold(Setting::CallsAll);
 }
 
+#[test]
+fn records_hold_with_deferred_tables() {
+    let mut tally = Tally::default();
+    (0..8).for_each(|seed| tally.add(&check_seed(Setting::WriteBack, seed)));
+    assert!(tally.write_backs > 100 && tally.overtaken > 0 && tally.evicted > 0, "{tally:?}");
+}
+
 /// The same seed gives the same run, byte for byte; another seed another one.
 #[test]
 fn a_seed_of_records_is_always_the_same_run() {

@@ -31,6 +31,11 @@ pub enum Item {
         pid: ProcessId,
         batch: Batch,
     },
+    /// A call of a provider's task reaches the storage.
+    Call {
+        pid: ProcessId,
+        call: super::tasks::Call,
+    },
     /// An event for a provider process.
     In {
         pid: ProcessId,
@@ -67,7 +72,9 @@ pub enum Event {
         load: Load,
         result: Result<Option<Stored>, BackendError>,
     },
-    Raised,
+    Raised(Vec<Evicted>),
+    /// The storage has responded to a task's call.
+    Responded,
     Applied {
         result: Result<Applied, BackendError>,
     },

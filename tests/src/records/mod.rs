@@ -10,12 +10,13 @@
 //! Reading order: `plan`, `world` (the loop), `process` (one provider), `work` (its transactions), `ledger`
 //! (the observed history), then `invariants`. `calls` has the mesh and the calls between providers, for the
 //! settings of that name. `shard` is one global cache shard. `moves` and `second_shard` add a second shard,
-//! on the server and the provider side.
+//! on the server and the provider side. `commit_log` runs write-back and recovery, as `tasks`.
 //!
 //! Not simulated: wire encoding, thread interleavings, and the waits of the transaction runner in `tables`.
 
 mod cache_server;
 mod calls;
+mod commit_log;
 mod faults;
 mod invariants;
 mod io;
@@ -35,6 +36,7 @@ mod shard;
 mod stale_leader;
 mod steps;
 mod storage;
+mod tasks;
 mod work;
 mod world;
 

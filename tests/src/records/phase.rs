@@ -73,6 +73,7 @@ impl World {
                     server.core.check();
                     self.watch.see(self.now, &Seen::Left { status });
                 }
+                self.see(&Seen::LogLeft { entries: self.storage.log_entries() });
                 true
             }
             Phase::Rest(_) | Phase::Leaving(_) => false,

@@ -1,12 +1,15 @@
 //! Derives a cluster shape and a fault schedule from a seed. A setting selects the kinds of fault; most are
 //! named after their scenario.
 
+mod fault;
+
 use std::fmt;
 
 use base::{Mono, Span};
 use global_cache::arbiter::Saves;
 use servers::Rng;
 
+pub use self::fault::Fault;
 use super::storage::StorageFault;
 
 /// The latest start of a fault, in milliseconds.
@@ -60,10 +63,12 @@ pub enum Setting {
     /// Slots migrate continuously between two global cache shards, during leader changes and all other
     /// faults.
     Moves,
+    /// One of the other settings, by seed, where each process defers a random set of tables.
+    WriteBack,
 }
 
 impl Setting {
-    pub const EACH: [Self; 21] = [
+    pub const EACH: [Self; 22] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -85,6 +90,18 @@ impl Setting {
         Self::CallsKilled,
         Self::CallsAll,
         Self::Moves,
+        Self::WriteBack,
+    ];
+    /// The settings that `WriteBack` takes turns with.
+    const DEFERRED: [Self; 8] = [
+        Self::Crashes,
+        Self::Disk,
+        Self::Pauses,
+        Self::Restarts,
+        Self::All,
+        Self::Moves,
+        Self::Reclaims,
+        Self::Memory,
     ];
     /// The fault settings without calls.
     const WRONG: [Self; 12] = [
@@ -174,7 +191,7 @@ impl Setting {
             Self::Stuck => {
                 Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 9_000) }
             }
-            Self::All | Self::Moves => {
+            Self::All | Self::Moves | Self::WriteBack => {
                 let kind = rng.pick(&Self::WRONG).unwrap_or(Self::Pauses);
                 kind.fault(rng, providers)
             }
@@ -227,73 +244,6 @@ impl Setting {
     }
 }
 
-/// One injected fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
-    Pause {
-        who: usize,
-        span: Span,
-    },
-    Crash {
-        who: usize,
-        span: Span,
-    },
-    Stop {
-        who: usize,
-    },
-    Disconnect {
-        who: usize,
-    },
-    Silence {
-        who: usize,
-        up: bool,
-        down: bool,
-        span: Span,
-    },
-    Slow {
-        who: usize,
-        span: Span,
-        most: Span,
-    },
-    Ghost {
-        who: usize,
-    },
-    CacheCrash {
-        span: Span,
-    },
-    CachePause {
-        span: Span,
-    },
-    Storage {
-        trouble: StorageFault,
-        span: Span,
-    },
-    StorageCrash,
-    /// The service manager unlists a live provider.
-    Unlist {
-        who: usize,
-        span: Span,
-    },
-    /// The connections between two providers break.
-    Break {
-        who: usize,
-        other: usize,
-    },
-    /// Traffic from one provider to another is blocked.
-    Shut {
-        who: usize,
-        other: usize,
-        both: bool,
-        span: Span,
-    },
-    /// Frames between two providers are duplicated.
-    Double {
-        who: usize,
-        other: usize,
-        span: Span,
-    },
-}
-
 /// The shape and fault schedule of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
@@ -319,6 +269,11 @@ pub struct Plan {
 
 impl Plan {
     pub fn draw(setting: Setting, seed: u64) -> Self {
+        if setting == Setting::WriteBack {
+            let plan = Self::draw(Setting::DEFERRED[seed as usize % Setting::DEFERRED.len()], seed);
+            // With more records, they stay in a log for longer before they move.
+            return Self { setting, keys: 2 * plan.keys, ..plan };
+        }
         let mut rng = Rng::new(base::hash::mix(seed ^ 0x7265_636f_7264) ^ setting as u64);
         let rng = &mut rng;
         let providers = rng.between(2, 3) as usize + usize::from(setting.has_calls());

@@ -6,11 +6,13 @@ use base::lease::Terms;
 use base::{Fence, Mono, Span};
 use tables::arbiter::session::{self, Welcome};
 use tables::backend::{Applied, BackendError};
+use tables::flush::pipeline::SealedBatch;
 use tables::{ArbiterListener, FromArbiter, sim};
 
 use super::calls;
 use super::invariants::Seen;
 use super::item::{Event, Item};
+use super::ledger::Ledger;
 use super::link::Direction;
 use super::messages::{ConnId, Down, ProcessId, Up};
 use super::provider::{Process, Writing};
@@ -31,6 +33,7 @@ impl World {
         let Some(mut process) = provider.process.take() else { return };
         process.set_clock(clock.here(self.now));
         self.perform(&mut process, event);
+        self.run_tasks(&mut process);
         self.settle(&mut process);
         self.plan_ahead(&mut process);
         self.watch.ledger.local_states.insert(pid.who, process.local_state(&self.keys, clock));
@@ -92,7 +95,8 @@ impl World {
                 }
                 process.cache.loaded(load, result);
             }
-            Event::Raised => process.cache.raised(),
+            Event::Raised(evicted) => self.recover(process, evicted),
+            Event::Responded => {}
             Event::Applied { result } => self.applied(process, result),
             Event::WriteAgain => {
                 if let Some(writing) = &process.writing {
@@ -103,12 +107,7 @@ impl World {
             }
             Event::Flush => self.write(process),
             Event::Look => process.cache.look(),
-            Event::Beat => {
-                process.cache.look();
-                process.cache.evict();
-                self.poll_second_shard(process);
-                self.later(pid, BEAT, Event::Beat);
-            }
+            Event::Beat => self.beat(process),
             Event::Tick => {
                 if process.tick.is_some_and(|tick| tick <= process.cache.now()) {
                     process.tick = None;
@@ -125,6 +124,14 @@ impl World {
             }
             Event::Calls(event) => self.calls(process, event),
         }
+    }
+
+    fn beat(&mut self, process: &mut Process) {
+        process.cache.look();
+        process.cache.evict();
+        self.poll_second_shard(process);
+        self.scan_sometimes(process);
+        self.later(process.pid, BEAT, Event::Beat);
     }
 
     fn dial(&mut self, process: &mut Process) {
@@ -255,6 +262,7 @@ impl World {
             for word in said.words {
                 quiet = false;
                 self.see(&Seen::Said { pid, word: &word });
+                self.check_reduced_row(pid, &word);
                 self.route(process, word);
             }
             for load in said.loads {
@@ -310,6 +318,7 @@ impl World {
             && !process.left
             && process.is_written()
             && process.workers.iter().all(|one| one.is_idle())
+            && sim::close_log(&process.cache)
         {
             self.session(process, session::Event::Leave);
         }
@@ -325,16 +334,32 @@ impl World {
         self.later(process.pid, wait, Event::Flush);
     }
 
-    fn write(&mut self, process: &mut Process) {
+    pub fn write(&mut self, process: &mut Process) {
         if process.writing.is_some() {
             return;
         }
-        let Some(sealed) = process.cache.take() else { return };
-        let (pid, batch, commits) = (process.pid, sealed.batch(0), sealed.commits);
-        self.watch.ledger.taken(pid, batch.first.0, commits);
+        let Some(sealed) = process.unadmitted.take().or_else(|| self.seal(process)) else { return };
+        let pid = process.pid;
+        let mut batch = sealed.batch(0);
+        match sim::admit(&process.cache, &sealed, &mut batch) {
+            sim::Admission::Write => {}
+            sim::Admission::Wait => {
+                process.unadmitted = Some(sealed);
+                return;
+            }
+            _ => return self.write_soon(process, true),
+        }
         process.writing = Some(Writing { sealed, batch: batch.clone(), backoff: WRITE_AGAIN });
         let takes = self.storage.takes(self.now, &mut self.rng);
         self.after(takes, Item::Apply { pid, batch });
+    }
+
+    fn seal(&mut self, process: &Process) -> Option<SealedBatch> {
+        let sealed = process.cache.take()?;
+        let batch = sealed.batch(0);
+        self.watch.ledger.taken(process.pid, batch.first.0, sealed.commits);
+        self.contents.insert((process.pid, batch.first.0), Ledger::contents(&self.keys, &batch));
+        Some(sealed)
     }
 
     fn applied(&mut self, process: &mut Process, result: Result<Applied, BackendError>) {

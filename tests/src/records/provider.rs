@@ -22,6 +22,7 @@ use super::keys::{Keys, Tables};
 use super::ledger::{LocalState, Permission};
 use super::messages::{ConnId, ProcessId};
 use super::second_shard::SecondShard;
+use super::tasks::Tasks;
 use super::work::Worker;
 
 /// A clock that runs at its own rate.
@@ -74,6 +75,9 @@ pub struct Process {
     pub workers: Vec<Worker>,
     own: usize,
     pub writing: Option<Writing>,
+    /// A batch that waits for a write-back.
+    pub unadmitted: Option<SealedBatch>,
+    pub tasks: Tasks,
     /// More commits arrived during the current flush.
     pub more: Option<bool>,
     pub scratch: i64,
@@ -112,6 +116,8 @@ impl Process {
             workers: (0..workers).map(|_| Worker::new()).collect(),
             own: workers,
             writing: None,
+            unadmitted: None,
+            tasks: Tasks::default(),
             more: None,
             scratch: 0,
             losses: 0,
@@ -155,7 +161,7 @@ impl Process {
 
     /// Returns whether all commits are flushed.
     pub fn is_written(&self) -> bool {
-        self.writing.is_none() && sim::unwritten(&self.cache) == 0
+        self.writing.is_none() && self.unadmitted.is_none() && sim::unwritten(&self.cache) == 0
     }
 }
 

@@ -2,6 +2,7 @@
 //! it can be slow, fail, or report a failure after applying a batch.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 
 use base::{Fence, Mono, NodeId, Span};
 use bytes::Bytes;
@@ -33,7 +34,8 @@ pub enum StorageFault {
 pub struct Storage {
     records: BTreeMap<(TableId, Bytes), Stored>,
     fences: BTreeMap<Option<NodeId>, Fence>,
-    marks: BTreeMap<NodeId, (Fence, Csn)>,
+    pub schema: (u64, Bytes),
+    pub marks: BTreeMap<NodeId, (Fence, Csn)>,
     trouble: Vec<(StorageFault, Mono)>,
 }
 
@@ -50,6 +52,17 @@ impl Storage {
 
     pub fn get(&self, table: TableId, key: &[u8]) -> Option<&Stored> {
         self.records.get(&(table, Bytes::copy_from_slice(key)))
+    }
+
+    /// Returns the rows of a table from `from` on.
+    pub fn scan(&self, table: TableId, from: Bound<Bytes>) -> impl Iterator<Item = (Bytes, Stored)> {
+        let rows = self.records.range((from.map(|key| (table, key)), Bound::Unbounded));
+        rows.filter(move |((of, _), _)| *of == table).map(|((_, key), row)| (key.clone(), row.clone()))
+    }
+
+    /// Counts the entries of all commit logs.
+    pub fn log_entries(&self) -> usize {
+        self.scan(tables::commit_log::TABLE, Bound::Included(Bytes::new())).count()
     }
 
     /// Returns the node's minimum fencing token.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use base::{Mono, Span};
+use base::{Fence, Mono, Span};
 use global_cache::slots::Routes;
 use servers::Rng;
 use tables::backend::{Applied, BackendError, Batch};
@@ -14,7 +14,7 @@ use crate::sim::trace::Trace;
 use super::calls::{self, HASHES, Wires};
 use super::invariants::{Seen, Watch};
 use super::item::{Event, Item, name};
-use super::keys::Keys;
+use super::keys::{Keys, Seen as Record};
 use super::ledger::Ledger;
 use super::link::{Direction, Links};
 use super::messages::{ConnId, Down, ProcessId, Up};
@@ -33,6 +33,10 @@ pub struct World {
     pub trace: Trace,
     pub links: Links,
     pub storage: Storage,
+    /// The changes of each unapplied batch, including those in log entries, by writer and first commit number.
+    pub contents: BTreeMap<(ProcessId, u64), BTreeMap<usize, Record>>,
+    /// The session that made each record's last durable change.
+    pub last_writers: BTreeMap<usize, Fence>,
     /// The global cache shards. The first owns the sessions.
     pub shards: Vec<Shard>,
     /// The slots of each shard, as the service manager publishes them.
@@ -69,6 +73,8 @@ impl World {
         let mut world = Self {
             storage: Storage::new(&keys),
             shards: (0..plan.groups).map(|_| Shard::new(&plan)).collect(),
+            contents: BTreeMap::new(),
+            last_writers: BTreeMap::new(),
             routes: Routes::default(),
             watch: Watch::new(Ledger::new(&keys), &keys),
             changed: vec![vec![false; plan.keys]; plan.providers],
@@ -137,6 +143,11 @@ impl World {
             }
             Item::Raise { pid, evicted } => self.raise(pid, evicted),
             Item::Apply { pid, batch } => self.apply(pid, &batch),
+            Item::Call { pid, call } => {
+                call(self, pid);
+                self.answer(pid, Event::Responded);
+                self.crash_sometimes(pid);
+            }
             Item::In { pid, event } => self.to(pid, event),
             Item::Fault(at) => self.fault(self.plan.faults[at].1),
             Item::Resume { who, life } => {
@@ -161,17 +172,18 @@ impl World {
             let wait = self.rng.millis(10, 200);
             return self.after(wait, Item::Raise { pid, evicted });
         }
-        for one in evicted {
+        for one in evicted.clone() {
             self.say(|| format!("{pid}: the minimum fencing token of {} is {}", name(&one.node), one.below));
             self.see(&Seen::Raised { node: one.node.as_ref(), below: one.below });
             self.storage.raise(one.node, one.below);
         }
-        self.answer(pid, Event::Raised);
+        self.answer(pid, Event::Raised(evicted));
     }
 
     fn apply(&mut self, pid: ProcessId, batch: &Batch) {
         let result = self.make(pid, batch);
         self.answer(pid, Event::Applied { result });
+        self.crash_sometimes(pid);
     }
 
     fn make(&mut self, pid: ProcessId, batch: &Batch) -> Result<Applied, BackendError> {
@@ -184,10 +196,12 @@ impl World {
             format!("{pid}: batch {first}-{last} under {fence}: {result:?}")
         });
         if result == Ok(Applied::Now) {
-            let contents = Ledger::contents(&self.keys, batch);
+            let contents = self.contents.remove(&(pid, batch.first.0)).unwrap_or_default();
+            self.last_writers.extend(contents.keys().map(|key| (*key, batch.fence)));
             self.see(&Seen::Applied { pid, batch, contents: &contents });
             self.watch.ledger.applied(pid, batch.first.0);
             self.see(&Seen::Stored);
+            self.check_rows();
         }
         if let Err(why) = &result {
             self.see(&Seen::Refused { pid, fence: batch.fence, why });
@@ -245,6 +259,7 @@ impl World {
         let pid = provider.pid();
         provider.process = Some(Process::new(pid, keys, cache_bytes, workers));
         self.say(|| format!("{pid} starts"));
+        self.defer_tables(who);
         let span = self.rng.millis(0, 20);
         self.after(span, Item::In { pid, event: Event::Dial });
         self.after(span, Item::In { pid, event: Event::Beat });

@@ -18,6 +18,7 @@ mod prefix;
 mod reads_the_last;
 mod reduced_is_durable;
 mod reloads;
+mod rows;
 mod serializable;
 mod stops_in_time;
 #[cfg(test)]
@@ -61,6 +62,10 @@ pub enum Seen<'a> {
     Applied { pid: ProcessId, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
     /// The storage has applied the batch, and the ledger includes it.
     Stored,
+    /// The row of a record, at a moment when it must be current.
+    Row { key: usize, row: Record, when: &'static str },
+    /// The number of commit log entries after all providers have stopped.
+    LogLeft { entries: usize },
     /// The storage rejects a batch permanently.
     Refused { pid: ProcessId, fence: Fence, why: &'a BackendError },
     /// A caller received the result of its call.
@@ -128,6 +133,9 @@ pub struct Tally {
     pub stale_leader: u64,
     /// Slots that migrated to another shard.
     pub moved: u64,
+    /// Applied write-backs; `overtaken` counts those that the storage ignored or rejected.
+    pub write_backs: u64,
+    pub overtaken: u64,
 }
 
 impl Tally {
@@ -135,6 +143,8 @@ impl Tally {
         self.commits += other.commits;
         self.stale_leader += other.stale_leader;
         self.moved += other.moved;
+        self.write_backs += other.write_backs;
+        self.overtaken += other.overtaken;
         self.answered += other.answered;
         self.unknown += other.unknown;
         self.denied += other.denied;
@@ -178,6 +188,7 @@ impl Watch {
             Box::<fences::Fences>::default(),
             Box::<EachGroup<every_wait_ends::EveryWaitEnds>>::default(),
             Box::<prefix::Prefix>::default(),
+            Box::<rows::Rows>::default(),
             Box::<nothing_left::NothingLeft>::default(),
             Box::<serializable::Serializable>::default(),
             Box::new(acked::Acked::new(sync)),

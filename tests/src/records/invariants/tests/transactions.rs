@@ -159,3 +159,18 @@ fn read_of_half_a_transfer_is_rejected() {
         history.commit(transaction(2, &[(0, Some((COINS - 1, 1))), (1, credited)], &[]));
     });
 }
+
+#[test]
+fn outdated_row_is_rejected() {
+    check("rows catch up", "has the row None", [Some((5, 1)), None], |history, row| {
+        history.write(0, true);
+        history.event(Seen::Row { key: 0, row, when: "no log is left" });
+    });
+}
+
+#[test]
+fn log_after_a_clean_stop_is_rejected() {
+    check("rows catch up", "2 log entries", [0, 2], |history, entries| {
+        history.event(Seen::LogLeft { entries })
+    });
+}
