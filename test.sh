@@ -213,6 +213,18 @@ deploy_files() {
     cargo_linted build --profile test --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
 }
 
+# A provider of release 0.1.1 beside one with a commit log. LINKSTEAD_TEST_EARLIER names a directory with its `bazaar`.
+earlier_release() {
+    local source="$target/release-0.1.1"
+    local programs="${LINKSTEAD_TEST_EARLIER:-$source/target/debug}"
+    if [[ ! -x $programs/bazaar ]]; then
+        mkdir -p "$source" && git archive 8e0f179 | tar -xC "$source" &&
+            (cd "$source" && cargo build --locked --workspace --bin bazaar --target-dir target) || return
+    fi
+    cargo_linted build --profile test --workspace --bins --examples &&
+        pg_virtualenv -t python3 -B tests/scripts/deploy/earlier_release.py "$target/debug" "$programs"
+}
+
 # Runs the lints, tests and conformance suite of one SDK. Its script installs the language's tools.
 sdk() {
     cargo_linted build --profile test --workspace --bins --examples && "clients/$1/test.sh" "$target/debug"
@@ -236,6 +248,7 @@ release_lane() {
     stage pgbouncer through_pgbouncer
     stage features feature_sets
     stage deploy deploy_files
+    stage earlier earlier_release
     stage csharp sdk csharp
     stage lua sdk lua
     stage chat chat
@@ -263,7 +276,7 @@ long_lane() {
     stage kills rounds 1000 acknowledged_entries_survive_kill_9
     stage power rounds 100 survives_power_loss survive_power_loss
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
-    for setting in leads reclaims moves; do
+    for setting in leads reclaims moves writeback; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
     # Not through nextest, which ends a test after five minutes.

@@ -44,6 +44,19 @@ async fn v1_export_imports_into_sled_and_redb() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn v2_commit_log_is_applied() -> Result<()> {
+    let fixture = Fixture::unpack("v2", "commit-log.export")?;
+    let data_dir = fixture.scratch.path().join("redb");
+    store::dump::import(&fixture.path, &data_dir, store::Kind::Redb, &store::Options::default())?;
+    let backend = tables::backend::open(LocalKind::Redb, &data_dir)?;
+    let accounts = || backend.scan(TableId(201), std::ops::Bound::Unbounded, 10);
+    assert_eq!(accounts().await?[0].1.value[..], [8, 29]);
+    tables::commit_log::apply_all(&*backend).await?;
+    assert_eq!(accounts().await?[0].1.value[..], [8, 30]);
+    Ok(())
+}
+
 async fn check_sql(kind: servers::Kind, name: &str) -> Result<()> {
     let (_server, url) = Fixture::unpack("v1", name)?.restore(kind)?;
     let settings = DatabaseSettings { timeout: TIMEOUT, ..DatabaseSettings::new(&url) };

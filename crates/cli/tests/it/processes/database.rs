@@ -50,6 +50,15 @@ fn check_config_reads_the_database_files() {
 }
 
 #[test]
+fn framework_table_cannot_be_deferred() {
+    for (table, wanted) in [("_once", 0), ("_timers", 2)] {
+        let (code, text) =
+            bazaar("check-config", &["url=postgres://game@db/game", &format!("write_back=[{table:?}]")]);
+        assert_eq!(code, wanted, "{text}");
+    }
+}
+
+#[test]
 fn permanent_database_mistake_exits_with_2() {
     let (server, address) = (Server::start(Kind::Postgres).unwrap(), free_addr());
     let common = ["--profile", "dev", "--set", "node.insecure=true", "--set", "node.ops=127.0.0.1:0"];

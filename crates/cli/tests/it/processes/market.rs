@@ -13,7 +13,7 @@ use bazaar::rules::{START_COINS, START_ITEMS};
 use bazaar::{Bank, Post};
 use client::{Client, Error, Options};
 use prost::Message;
-use servers::{Kind, Server};
+use servers::{Kind, Poll, Server};
 use tables::Backend;
 use tables::backend::{Database, DatabaseSettings};
 use tables::outbox::Entry;
@@ -41,8 +41,8 @@ struct Market {
 
 impl Market {
     /// Starts them on a new database of this server.
-    fn open(server: &Server) -> Self {
-        let (url, cluster) = (server.create("bazaar").unwrap(), Deployment::new());
+    fn open(server: &Server, cluster: Deployment) -> Self {
+        let url = server.create("bazaar").unwrap();
         let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
         let games = (1..=2).map(|number| cluster.provider(number, &url).ready()).collect();
         Self { url, cluster, _services, games }
@@ -74,7 +74,7 @@ impl Market {
 
 async fn bots_trade(kind: Kind) {
     let server = Server::start(kind).unwrap();
-    let market = Market::open(&server);
+    let market = Market::open(&server, Deployment::new());
     let plan = ["--bots", "30", "--seconds", "3", "--json"];
     let (code, out, err) = output(
         &[&["bot", "run", "--game", "bazaar", "--addrs", &market.cluster.players][..], &plan].concat(),
@@ -218,8 +218,21 @@ impl Pair {
 /// Holds: M-23.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn parcels_survive_kills_between_their_steps() {
-    let server = Server::start(Kind::Postgres).unwrap();
-    let mut market = Market::open(&server);
+    parcels_survive_kills(Kind::Postgres, Deployment::new()).await;
+}
+
+/// The same with transactions over deferred and ordinary tables.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deferred_parcels_survive_kills() {
+    let game_environment =
+        &[("LINKSTEAD_PROVIDER__RECORDS__WRITE_BACK", r#"["account", "parcel", "_once"]"#)];
+    parcels_survive_kills(Kind::Mariadb, Deployment { game_environment, ..Deployment::new() }).await;
+}
+
+async fn parcels_survive_kills(kind: Kind, cluster: Deployment) {
+    let server = Server::start(kind).unwrap();
+    let defers = !cluster.game_environment.is_empty();
+    let mut market = Market::open(&server, cluster);
     let progress = Arc::new(Progress::default());
     let mut playing = Vec::new();
     for index in 0..PAIRS {
@@ -237,6 +250,13 @@ async fn parcels_survive_kills_between_their_steps() {
         };
         tokio::time::timeout(PATIENCE, ended).await.expect("parcels end no more");
         let number = 1 + kill % 2;
+        if defers && kill == 0 {
+            let has_log = async || {
+                let both = format!("{}{}", market.games[0].status().await, market.games[1].status().await);
+                both.contains(r#""active":true"#)
+            };
+            Poll::every_ms(20).until("the commit log is active", has_log).await;
+        }
         market.games[number - 1].kill();
         owed += market.owed(number).await;
         market.games[number - 1] = market.cluster.provider(number, &market.url).ready();
