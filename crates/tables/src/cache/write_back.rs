@@ -16,7 +16,7 @@ use crate::flush::pipeline::SealedBatch;
 use crate::global_cache_client::{Evicted, ToArbiter};
 use crate::schema::logs;
 
-/// What the flusher does with a sealed batch.
+/// The flusher's next step for a sealed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Admission {

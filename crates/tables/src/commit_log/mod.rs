@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `entry` | the stored format |
 //! | `replay` | applies any provider's log |
-//! | `scheduler` | decides what this provider logs, and when it writes back (a core) |
+//! | `scheduler` | decides which batches this provider logs, and when it writes back (a core) |
 
 pub(crate) mod entry;
 pub(crate) mod replay;
