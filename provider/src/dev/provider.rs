@@ -105,7 +105,7 @@ impl Provider {
         let ready = async {
             self.running.ready().await;
             self.running.records_available().await;
-            self.running.confirm_report().await;
+            self.running.confirm_report(std::time::Duration::from_secs(5)).await;
         };
         let stopped = async { self.running.stopped().await.err() };
         let name = self.member.node.as_str();

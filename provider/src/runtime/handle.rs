@@ -88,16 +88,19 @@ impl Running {
 
     /// Waits until the linkds have read this provider's current report. Before that, a linkd may still take its
     /// records for unavailable, and move no session here when another provider stops.
-    #[cfg(feature = "dev")]
-    pub(crate) async fn confirm_report(&self) {
+    /// A linkd that does not respond within the timeout is not waited for.
+    pub(crate) async fn confirm_report(&self, timeout: Duration) {
         let gateways = &self.parts.gateways;
-        for conn in gateways.conns.announced() {
-            let report = *gateways.report.borrow();
-            conn.report(&report);
-            // A report has no reply, so a call follows it. A connection that fails reports again when it returns.
-            *conn.acked_disabled.lock().await = None;
-            let _ = crate::gateway::disable::sync_state(&conn, Duration::from_secs(5)).await;
-        }
+        let confirm = async {
+            for conn in gateways.conns.announced() {
+                let report = *gateways.report.borrow();
+                conn.report(&report);
+                // A report has no reply, so a call follows it. A connection that fails reports again when it returns.
+                *conn.acked_disabled.lock().await = None;
+                let _ = crate::gateway::disable::sync_state(&conn, timeout).await;
+            }
+        };
+        let _ = tokio::time::timeout(timeout, confirm).await;
     }
 
     /// Returns why handlers cannot currently use records, or `None` if they can.

@@ -96,8 +96,15 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
     let (mut printed, mut logged) = (false, 0);
     let patience = tokio::time::sleep(LINKDS_EXPECTED);
     tokio::pin!(patience);
+    let mut had_records = true;
     loop {
-        let conditions = [("records", running.records_unavailable()), ("linkds", running.waits_for())];
+        let unavailable = running.records_unavailable();
+        if !std::mem::replace(&mut had_records, unavailable.is_none()) && had_records {
+            // A rolling restart stops the next provider as soon as this one is ready.
+            running.confirm_report(LINKDS_EXPECTED).await;
+            continue;
+        }
+        let conditions = [("records", unavailable), ("linkds", running.waits_for())];
         for (name, unmet) in &conditions {
             match unmet {
                 Some(why) => readiness.unmet(name, why),
