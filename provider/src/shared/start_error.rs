@@ -37,9 +37,9 @@ pub enum StartError {
         other_id: i32,
     },
     /// A module failed to build.
-    #[error("failed to build module {name}: {why}")]
+    #[error("failed to {}: {why}", failed_step(name))]
     Module {
-        /// The module's name.
+        /// The module's name, or "with" and another part of the game, such as "with sessions".
         name: &'static str,
         /// The cause.
         why: String,
@@ -69,8 +69,24 @@ pub enum StartError {
     Mesh(#[from] mesh::StartError),
 }
 
+fn failed_step(name: &str) -> String {
+    name.strip_prefix("with ").map_or_else(|| format!("build module {name}"), |part| format!("set up {part}"))
+}
+
 impl From<std::io::Error> for StartError {
     fn from(error: std::io::Error) -> Self {
         Self::Threads(error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn part_of_the_game_is_not_called_a_module() {
+        let text = |name| StartError::Module { name, why: "no key".to_owned() }.to_string();
+        assert_eq!(text("Bank"), "failed to build module Bank: no key");
+        assert_eq!(text("with an authenticator"), "failed to set up an authenticator: no key");
     }
 }
