@@ -34,7 +34,8 @@ impl GameClock {
     }
 
     /// Completes at the first [`advance`](Self::advance) after this call.
-    pub(crate) fn advanced(&self) -> Notified<'_> {
+    #[doc(hidden)]
+    pub fn advanced(&self) -> Notified<'_> {
         self.advanced.notified()
     }
 

@@ -11,6 +11,12 @@ use super::durable::TimerId;
 
 /// Timers are loaded this long before they are due.
 pub(super) const LOOKAHEAD_MS: u64 = 1_000;
+/// The time between two scans of the storage while a timer is due within `HORIZON_MS`.
+pub(super) const SCAN_INTERVAL_MS: u64 = 250;
+/// The time between two scans otherwise. A timer that another provider schedules meanwhile is found before it is to be
+/// taken over.
+pub(super) const IDLE_SCAN_INTERVAL_MS: u64 = TAKEOVER_MS;
+pub(super) const HORIZON_MS: u64 = LOOKAHEAD_MS + IDLE_SCAN_INTERVAL_MS;
 /// Timers of one kind in memory. The others wait in the storage.
 pub(super) const QUEUED_MAX: usize = 16_384;
 /// Transactions of one kind at a time.

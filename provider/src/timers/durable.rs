@@ -8,11 +8,12 @@ use std::time::{Duration, SystemTime};
 use base::NodeId;
 use parking_lot::Mutex;
 use prost::Message;
+use tables::tx::RUN_TIMEOUT;
 use tables::{AutoKey, Record, Shape, Table};
 use tokio::sync::mpsc;
 use wire::code;
 
-use super::agenda::{LOOKAHEAD_MS, QUEUED_MAX};
+use super::agenda::{HORIZON_MS, QUEUED_MAX};
 use super::{Running, time_of, transact, unix_millis};
 use crate::api::cx::Cx;
 use crate::shared::error::{Error, Result};
@@ -79,7 +80,7 @@ pub(crate) struct Kind {
     pub(super) pending: Table<(String, u64, u64), Pending>,
     numbers: AutoKey,
     handler: Handler,
-    /// Committed timers that are due before the next scan would find them.
+    /// Committed timers that may be due before the next scan would find them.
     soon: mpsc::Sender<TimerId>,
     pub(super) soon_receiver: Mutex<Option<mpsc::Receiver<TimerId>>>,
 }
@@ -150,7 +151,8 @@ impl<T: Message + Default + 'static> Timer<T> {
         let id = TimerId { due_ms, number: kind.numbers.next(tx)? };
         let pending = Pending { message: message.encode_to_vec(), node: kind.node.to_string() };
         kind.pending.put(tx, &kind.key(id), pending)?;
-        if due_ms <= unix_millis(tx.now()) + LOOKAHEAD_MS {
+        // Retries keep the time of the first attempt, so the commit may be that much later.
+        if due_ms <= unix_millis(tx.now() + Duration::from(RUN_TIMEOUT)) + HORIZON_MS {
             let soon = kind.soon.clone();
             // If the channel is full, a scan finds the timer.
             tx.on_commit(move || _ = soon.try_send(id));

@@ -40,8 +40,8 @@ use crate::tx::drive::{Ended, RunOptions, drive};
 use durable::Kind;
 use recurring::Recurring;
 
-/// How often a provider looks for due timers in the storage, and reads the game clock.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The longest sleep between two reads of the wall clock, which may jump.
+const SLEEP_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) type Running<T = ()> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 

@@ -4,16 +4,20 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::agenda::{Agenda, LOOKAHEAD_MS, QUEUED_MAX};
+use super::agenda::{Agenda, HORIZON_MS, IDLE_SCAN_INTERVAL_MS, LOOKAHEAD_MS, QUEUED_MAX, SCAN_INTERVAL_MS};
 use super::durable::{Kind, Pending, TimerId};
-use super::{POLL_INTERVAL, failures, is_stopping, now_millis};
+use super::{SLEEP_MAX, failures, is_stopping, now_millis};
 use crate::api::cx::Cx;
+use crate::shared::common::Common;
 use crate::shared::error::Result;
 
 /// Timers per read of the storage.
 const PAGE: usize = 1_024;
+
+type Found = Vec<(TimerId, Arc<Pending>)>;
 
 /// Runs until the provider drains.
 pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
@@ -21,14 +25,10 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
     let (common, mut agenda) = (cx.common(), Agenda::default());
     let failed_scans = metrics::counter!("linkstead_timer_scan_failures_total", "timer" => kind.name);
     let mut running = JoinSet::new();
-    let scan_after = |delay| {
-        let kind = &kind;
-        Box::pin(async move {
-            tokio::time::sleep(delay).await;
-            scan(kind, now_millis(common) + LOOKAHEAD_MS).await
-        })
-    };
-    let mut scanning = scan_after(Duration::ZERO);
+    let hurry = Notify::new();
+    let scan_after = |delay_ms| Box::pin(scan_after(&kind, common, delay_ms, &hurry));
+    let mut scanning = scan_after(0);
+    let mut advanced = Box::pin(common.game.clock.advanced());
     while !is_stopping(common) {
         let now = now_millis(common);
         while let Some(id) = agenda.take_due(now) {
@@ -37,9 +37,7 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
             let firing = common.spawn(async move { kind.fire(&cx, id).await });
             running.spawn(async move { (id, firing.await.ok().and_then(Result::ok)) });
         }
-        // The game clock may jump, so it is read again at least once per poll.
-        let wait =
-            agenda.wake_at().map_or(POLL_INTERVAL, |at| Duration::from_millis(at - now).min(POLL_INTERVAL));
+        let wait = agenda.wake_at().map_or(SLEEP_MAX, |at| Duration::from_millis(at - now).min(SLEEP_MAX));
         tokio::select! {
             biased;
             Some(Ok((id, fired))) = running.join_next() => match fired {
@@ -53,22 +51,52 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
                     tracing::warn!(timer = kind.name, %error, "failed to scan timers; retrying");
                 });
                 let now = now_millis(common);
-                for (id, pending) in found.unwrap_or_default() {
+                let is_idle = found.as_ref().is_ok_and(Vec::is_empty);
+                for (id, pending) in found.into_iter().flatten().filter(|(id, _)| is_near(*id, now)) {
                     agenda.found(now, id, Some(pending.node.as_str()).filter(|node| *node != kind.node.as_str()));
                 }
-                scanning = scan_after(POLL_INTERVAL);
+                scanning = scan_after(if is_idle { IDLE_SCAN_INTERVAL_MS } else { SCAN_INTERVAL_MS });
             }
-            Some(id) = soon.recv() => agenda.found(now, id, None),
+            () = &mut advanced => {
+                advanced.set(common.game.clock.advanced());
+                hurry.notify_one();
+            }
+            Some(id) = soon.recv() => {
+                let now = now_millis(common);
+                if is_near(id, now) {
+                    agenda.found(now, id, None);
+                }
+                hurry.notify_one();
+            }
             () = tokio::time::sleep(wait) => {}
         }
     }
 }
 
-/// Returns the earliest timers that are due by `until`, at most as many as the agenda holds.
-async fn scan(kind: &Kind, until: u64) -> Result<Vec<(TimerId, Arc<Pending>)>> {
-    let mut found = Vec::new();
+/// Returns whether a timer belongs in the agenda yet.
+fn is_near(id: TimerId, now: u64) -> bool {
+    id.due_ms <= now + LOOKAHEAD_MS
+}
+
+async fn scan_after(kind: &Kind, common: &Common, delay_ms: u64, hurry: &Notify) -> Result<Found> {
+    pause(delay_ms, hurry).await;
+    let now = now_millis(common);
+    scan(kind, now, now + HORIZON_MS).await
+}
+
+/// Waits for a delay, which `hurry` shortens to the usual interval.
+async fn pause(delay_ms: u64, hurry: &Notify) {
+    let earliest = tokio::time::sleep(Duration::from_millis(delay_ms.min(SCAN_INTERVAL_MS)));
+    if tokio::time::timeout(Duration::from_millis(delay_ms), hurry.notified()).await.is_ok() {
+        earliest.await;
+    }
+}
+
+/// Returns the earliest timers that are due by `until`. It stops after a page whose last timer the agenda would not take.
+async fn scan(kind: &Kind, now: u64, until: u64) -> Result<Found> {
+    let mut found = Found::new();
     let mut from = Bound::Included(kind.key(TimerId::default()));
-    while found.len() < QUEUED_MAX {
+    while found.len() < QUEUED_MAX && found.last().is_none_or(|(id, _)| is_near(*id, now)) {
         let to = Bound::Included(kind.key(TimerId { due_ms: until, number: u64::MAX }));
         let page = kind.pending.scan((from, to), PAGE).await?;
         let Some((last, _)) = page.last() else { break };
@@ -83,9 +111,27 @@ async fn scan(kind: &Kind, until: u64) -> Result<Vec<(TimerId, Arc<Pending>)>> {
 /// Fires the timers that are due, in order. Returns whether there were any.
 #[cfg(feature = "dev")]
 pub(super) async fn fire_due(kind: &Arc<Kind>, cx: &Cx) -> Result<bool> {
-    let due = scan(kind, now_millis(cx.common())).await?;
+    let now = now_millis(cx.common());
+    let due = scan(kind, now, now).await?;
     for (id, _) in &due {
         kind.fire(cx, *id).await?;
     }
     Ok(!due.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A commit during a scan notifies before the next pause begins.
+    #[tokio::test(start_paused = true)]
+    async fn new_timer_shortens_one_idle_pause() {
+        let hurry = Notify::new();
+        hurry.notify_one();
+        for expected_ms in [SCAN_INTERVAL_MS, IDLE_SCAN_INTERVAL_MS] {
+            let began = tokio::time::Instant::now();
+            pause(IDLE_SCAN_INTERVAL_MS, &hurry).await;
+            assert_eq!(began.elapsed(), Duration::from_millis(expected_ms));
+        }
+    }
 }

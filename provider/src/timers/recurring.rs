@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tables::{Record, Table};
 
 use super::schedule::{Every, Schedule};
-use super::{POLL_INTERVAL, Running, backoff, is_stopping, now_millis, time_of, transact, unix_millis};
+use super::{Running, SLEEP_MAX, backoff, is_stopping, now_millis, time_of, transact, unix_millis};
 use crate::api::cx::Cx;
 use crate::shared::error::Result;
 use crate::tx::Tx;
@@ -55,6 +55,7 @@ impl Recurring {
     pub(super) async fn run(self: Arc<Self>, cx: Cx) {
         let (common, mut failures) = (cx.common(), 0);
         while !is_stopping(common) {
+            let advanced = common.game.clock.advanced();
             let mut wait = Duration::from_millis(self.next_ms.lock().saturating_sub(now_millis(common)));
             if wait.is_zero() {
                 let (recurring, cx) = (self.clone(), cx.clone());
@@ -66,8 +67,8 @@ impl Recurring {
                 }
                 (wait, failures) = (CATCH_UP_PAUSE, 0);
             }
-            // The game clock may jump, so it is read again at least once per poll.
-            tokio::time::sleep(wait.min(POLL_INTERVAL)).await;
+            // Either way, the clock is read again.
+            let _ = tokio::time::timeout(wait.min(SLEEP_MAX), advanced).await;
         }
     }
 
