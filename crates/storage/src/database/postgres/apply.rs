@@ -1,16 +1,21 @@
 //! Applies a batch as one transaction: check the writer, write the records unless one has a newer grant,
-//! commit.
+//! commit. A small batch without removals is a single statement, and so takes one round trip.
 
 use base::Fence;
+use tokio_postgres::error::SqlState;
 
 use super::super::apply::{Outcome, parted};
-use super::super::driver::{Fault, signed};
+use super::super::driver::{Fault, signed, within};
 use super::session::{Params, PostgresSession};
 use crate::{BackendError, Batch, Change, Granted, TableId};
 
 /// Record count and size at which a statement is full.
 const STATEMENT_RECORDS: usize = 8_192;
 const STATEMENT_BYTES: usize = 8 * 1024 * 1024;
+
+/// Above these sizes, the server's copies of the records cost more than a single statement saves.
+const SMALL_RECORDS_MAX: usize = 256;
+const SMALL_BYTES_MAX: usize = 256 * 1024;
 
 /// The batch's fence and CSN range as SQL integers.
 struct Numbers {
@@ -66,6 +71,10 @@ impl<'a> Columns<'a> {
         self.keys.len() >= STATEMENT_RECORDS || self.bytes >= STATEMENT_BYTES
     }
 
+    fn is_small(&self) -> bool {
+        self.keys.len() <= SMALL_RECORDS_MAX && self.bytes <= SMALL_BYTES_MAX
+    }
+
     fn of(changes: Vec<&'a Change>) -> Result<Vec<Self>, BackendError> {
         let mut all: Vec<Self> = Vec::new();
         for change in changes {
@@ -88,12 +97,41 @@ impl PostgresSession {
         batch: &Batch,
         prepared: &Prepared<'_>,
     ) -> Result<Outcome, Fault> {
+        if let ([columns], []) = (&prepared.puts[..], &prepared.removes[..])
+            && columns.is_small()
+        {
+            return self.commit_small(batch, &prepared.numbers, columns).await;
+        }
         let made = self.written(batch, prepared).await;
         let committed = matches!(made, Ok(Outcome::Committed));
         if !committed && !matches!(&made, Err(fault) if fault.broken) {
             self.execute_batch("rollback").await.map_err(|fault| Fault { broken: true, ..fault })?;
         }
         made
+    }
+
+    async fn commit_small(
+        &self,
+        batch: &Batch,
+        numbers: &Numbers,
+        columns: &Columns<'_>,
+    ) -> Result<Outcome, Fault> {
+        let Numbers { epoch, session, first, last } = numbers;
+        let Columns { tables, keys, epochs, seqs, versions, values, .. } = columns;
+        let node = batch.node.as_str();
+        let params: &Params<'_> =
+            &[&node, epoch, session, first, last, tables, keys, epochs, seqs, versions, values];
+        let executed = async {
+            match self.client.execute(&self.statements.whole_batch, params).await {
+                Err(error) if error.code() == Some(&SqlState::NOT_NULL_VIOLATION) => Ok(None),
+                rows => rows.map(Some),
+            }
+        };
+        Ok(match self.replicated(within(self.timeout, executed).await)? {
+            Some(0) => Outcome::Guarded,
+            Some(_) => Outcome::Committed,
+            None => self.newer(columns).await?.map_or(Outcome::Guarded, Outcome::Superseded),
+        })
     }
 
     async fn written(&self, batch: &Batch, prepared: &Prepared<'_>) -> Result<Outcome, Fault> {

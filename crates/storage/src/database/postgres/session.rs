@@ -66,6 +66,19 @@ const NEWER: &str = "select c.tbl, c.epoch, c.seq, r.epoch, r.seq
 const GUARD: &str = "update linkstead_writer set epoch = $2, session = $3, csn = $5
     where node = $1 and (below_epoch, below_session) <= ($2, $3)
     and ((epoch, session) < ($2, $3) or (epoch, session) = ($2, $3) and csn = $4::bigint - 1)";
+/// Follows `GUARD` in one statement, and returns a row if the guard has passed. A record with a newer grant gets a null
+/// value, so that the column's constraint aborts the whole statement.
+const GUARDED_PUT: &str = "
+    changed as (select * from unnest($6::bigint[], $7::bytea[], $8::bigint[], $9::bigint[], $10::bigint[], $11::bytea[])
+        with ordinality as c (tbl, key, epoch, seq, version, value, n) where exists (select 1 from guard)),
+    updated as (update linkstead_record r set epoch = c.epoch, seq = c.seq, version = c.version, value = c.value
+        from changed c where c.version > 1 and r.tbl = c.tbl and r.key = c.key
+        and (r.epoch, r.seq) <= (c.epoch, c.seq) returning c.n),
+    inserted as (insert into linkstead_record as r (tbl, key, epoch, seq, version, value)
+        select tbl, key, epoch, seq, version, value from changed where n not in (select n from updated)
+        on conflict (tbl, key) do update set epoch = excluded.epoch, seq = excluded.seq, version = excluded.version,
+        value = case when (r.epoch, r.seq) <= (excluded.epoch, excluded.seq) then excluded.value end returning 1)
+    select 1 from guard";
 /// Writes a new row version even though no value changes, so its commit waits for the standby.
 const CONFIRM: &str = "update linkstead_writer set csn = csn where node in ($1, $2)";
 
@@ -91,45 +104,38 @@ pub(super) struct Statements {
     pub remove: Statement,
     pub newer: Statement,
     pub guard: Statement,
+    pub whole_batch: Statement,
     pub conditional: Statement,
 }
 
 impl Statements {
     /// Prepares all statements in one pipeline.
     pub async fn prepare(client: &Client) -> Result<Self, tokio_postgres::Error> {
-        let (
-            load,
-            load_one,
-            scan,
-            writers,
-            tables,
-            schema,
-            register,
-            raise,
-            ensure,
-            put,
-            update,
-            remove,
-            newer,
-            guard,
-            conditional,
-        ) = tokio::try_join!(
-            client.prepare(LOAD),
-            client.prepare(LOAD_ONE),
-            client.prepare(SCAN),
-            client.prepare(WRITERS),
-            client.prepare(TABLES),
-            client.prepare(SCHEMA),
+        let whole_batch = format!("with guard as ({GUARD} returning 1), {GUARDED_PUT}");
+        let reads = async {
+            tokio::try_join!(
+                client.prepare(LOAD),
+                client.prepare(LOAD_ONE),
+                client.prepare(SCAN),
+                client.prepare(WRITERS),
+                client.prepare(TABLES),
+                client.prepare(SCHEMA),
+                client.prepare(NEWER),
+            )
+        };
+        let (reads, register, raise, ensure, put, update, remove, guard, whole_batch, conditional) = tokio::try_join!(
+            reads,
             client.prepare(REGISTER),
             client.prepare(RAISE),
             client.prepare(ENSURE),
             client.prepare(PUT),
             client.prepare(UPDATE),
             client.prepare(REMOVE),
-            client.prepare(NEWER),
             client.prepare(GUARD),
+            client.prepare(&whole_batch),
             client.prepare(conditional::STATEMENT),
         )?;
+        let (load, load_one, scan, writers, tables, schema, newer) = reads;
         Ok(Self {
             load,
             load_one,
@@ -145,6 +151,7 @@ impl Statements {
             remove,
             newer,
             guard,
+            whole_batch,
             conditional,
         })
     }
