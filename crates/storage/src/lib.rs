@@ -204,6 +204,12 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
         0
     }
 
+    /// Returns the runtime that drives the backend's connections. A task that runs there needs no thread wake-up to
+    /// call the backend, and must not block.
+    fn runtime(&self) -> Option<tokio::runtime::Handle> {
+        None
+    }
+
     /// Returns the current schema revision and schema, or 0 and no bytes if none is registered.
     fn schema(&self) -> Answer<'_, (u64, Bytes)>;
 

@@ -12,6 +12,7 @@ use base::{Mono, NodeId, Span};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use storage::{Backend, BackendError, StoreError};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
@@ -155,8 +156,9 @@ impl CacheIo for IoHandle {
     }
 
     fn flush(&self, soon: bool) {
-        if soon {
-            self.shared.soon.store(true, Ordering::Release);
+        if soon && self.shared.soon.swap(true, Ordering::AcqRel) {
+            // An earlier caller has notified the flusher, which has yet to seal the batch.
+            return;
         }
         self.shared.flush.notify_one();
     }
@@ -196,6 +198,7 @@ impl Work {
     ) {
         let shared = self.shared;
         let flusher = flush(cache.clone(), backend.clone(), shared.clone(), interval, stop);
+        let flusher = run_on(backend.runtime(), flusher);
         let flusher = write_back::beside(flusher, cache.clone(), backend.clone(), shared.clone());
         tokio::pin!(flusher);
         // Ends with the runtime.
@@ -220,6 +223,14 @@ impl Work {
                 }
             }
         }
+    }
+}
+
+/// Runs the flusher on the backend's thread, if it has one, which saves two thread wake-ups per batch.
+async fn run_on(runtime: Option<Handle>, flusher: impl Future<Output = ()> + Send + 'static) {
+    let Some(runtime) = runtime else { return flusher.await };
+    if let Err(error) = runtime.spawn(node::task::boxed(flusher)).await {
+        tracing::error!(%error, "failed to flush commits: the storage's thread has failed; restart the provider");
     }
 }
 

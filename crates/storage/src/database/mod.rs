@@ -43,6 +43,7 @@ use std::time::Duration;
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
+use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 
@@ -74,6 +75,7 @@ pub struct Database {
     writes: mpsc::Sender<Write>,
     background: mpsc::Sender<BackgroundWrite>,
     write_connections: Arc<AtomicU64>,
+    runtime: Handle,
 }
 
 impl std::fmt::Debug for Database {
@@ -126,8 +128,8 @@ impl Database {
         let no_thread =
             |error: std::io::Error| other(format!("failed to spawn the database thread: {error}"));
         std::thread::Builder::new().name(D::NAME.into()).spawn(thread).map_err(no_thread)?;
-        let id = opening.await.unwrap_or_else(|_| Err(ended()))?;
-        let database = Self { name: D::NAME, id, reads, writes, background, write_connections };
+        let (id, runtime) = opening.await.unwrap_or_else(|_| Err(ended()))?;
+        let database = Self { name: D::NAME, id, reads, writes, background, write_connections, runtime };
         // A server that hides its variables is still usable.
         for warning in database.warnings().await.unwrap_or_default() {
             tracing::warn!(target: LOG_TARGET, "{warning}");
@@ -270,6 +272,10 @@ impl Backend for Database {
 
     fn write_connections(&self) -> u64 {
         self.write_connections.load(Ordering::Acquire)
+    }
+
+    fn runtime(&self) -> Option<Handle> {
+        Some(self.runtime.clone())
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {

@@ -12,6 +12,7 @@ use std::time::Duration;
 use base::{Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 
@@ -74,14 +75,14 @@ pub(super) struct BackgroundWrite {
     pub reply: Reply<Applied>,
 }
 
-/// Connects, reports the storage id, and serves requests until all senders are dropped.
+/// Connects, reports the storage id and this runtime, and serves requests until all senders are dropped.
 pub(super) async fn run<D: Driver>(
     driver: D,
     connections: usize,
     asked: mpsc::Receiver<Request>,
     (mut written, write_connections): (mpsc::Receiver<Write>, Arc<AtomicU64>),
     background: mpsc::Receiver<BackgroundWrite>,
-    opened: oneshot::Sender<Result<StoreId, BackendError>>,
+    opened: Reply<(StoreId, Handle)>,
 ) {
     let first = match driver.connect().await {
         Ok(first) => first,
@@ -89,7 +90,7 @@ pub(super) async fn run<D: Driver>(
         Err(fault) => return drop(opened.send(Err(fault.error))),
     };
     let id = first.id();
-    if opened.send(Ok(id)).is_err() {
+    if opened.send(Ok((id, Handle::current()))).is_err() {
         return;
     }
     let connection = |session| Connection { driver: driver.clone(), id, session, failed: None, opened: 0 };

@@ -192,6 +192,10 @@ impl Backend for GuardedBackend {
         self.inner.write_connections()
     }
 
+    fn runtime(&self) -> Option<tokio::runtime::Handle> {
+        self.inner.runtime()
+    }
+
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
         self.inner.schema()
     }
