@@ -1,6 +1,6 @@
 //! A volatile store that can simulate power loss in tests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Bound;
 
 use bytes::Bytes;
@@ -14,7 +14,7 @@ pub struct Memory(RwLock<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    now: BTreeMap<Vec<u8>, Bytes>,
+    now: Entries,
     /// The values that writes have replaced since the last durable batch, in order.
     undo: Vec<(Vec<u8>, Option<Bytes>)>,
 }
@@ -24,31 +24,45 @@ impl Memory {
     pub fn crash(&self) {
         let mut inner = self.0.write();
         while let Some((key, value)) = inner.undo.pop() {
-            replace(&mut inner.now, &key, value);
+            inner.now.replace(&key, value);
         }
     }
 }
 
-/// Sets or removes a key, and returns its previous value.
-fn replace(map: &mut BTreeMap<Vec<u8>, Bytes>, key: &[u8], value: Option<Bytes>) -> Option<Bytes> {
-    let Some(value) = value else { return map.remove(key) };
-    match map.get_mut(key) {
-        Some(stored) => Some(std::mem::replace(stored, value)),
-        None => map.insert(key.to_vec(), value),
+/// Most operations name an existing key, and a hash table finds it with far fewer CPU cache misses than a tree.
+#[derive(Debug, Default)]
+struct Entries {
+    values: HashMap<Box<[u8]>, Bytes>,
+    order: BTreeSet<Box<[u8]>>,
+}
+
+impl Entries {
+    /// Sets or removes a key, and returns its previous value.
+    fn replace(&mut self, key: &[u8], value: Option<Bytes>) -> Option<Bytes> {
+        let Some(value) = value else {
+            self.order.remove(key);
+            return self.values.remove(key);
+        };
+        if let Some(stored) = self.values.get_mut(key) {
+            return Some(std::mem::replace(stored, value));
+        }
+        self.order.insert(key.into());
+        self.values.insert(key.into(), value)
     }
 }
 
 impl Store for Memory {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        Ok(self.0.read().now.get(key).cloned())
+        Ok(self.0.read().now.values.get(key).cloned())
     }
 
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError> {
         if is_empty(from, to) {
             return Ok(());
         }
-        for (key, value) in self.0.read().now.range::<[u8], _>((from, to)) {
-            if each(key, value).is_break() {
+        let Entries { values, order } = &self.0.read().now;
+        for key in order.range::<[u8], _>((from, to)) {
+            if each(key, &values[key]).is_break() {
                 break;
             }
         }
@@ -67,7 +81,7 @@ impl Store for Memory {
                 Change::Put { value, .. } => Some(Bytes::copy_from_slice(value)),
                 Change::Remove { .. } => None,
             };
-            let before = replace(now, change.key(), value);
+            let before = now.replace(change.key(), value);
             if durability == Durability::Buffered {
                 undo.push((change.key().to_vec(), before));
             }
@@ -77,6 +91,6 @@ impl Store for Memory {
 
     fn size_bytes(&self) -> Result<u64, StoreError> {
         let inner = self.0.read();
-        Ok(inner.now.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum())
+        Ok(inner.now.values.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum())
     }
 }
