@@ -3,6 +3,7 @@
 mod groups;
 mod operator;
 mod outboxes;
+mod outcome;
 mod release;
 mod status;
 mod write_back;

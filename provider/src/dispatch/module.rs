@@ -178,7 +178,7 @@ impl<M: Module> Handlers<M> {
                         request.map_err(|error| Error::framework(&code::DECODE_ERROR, error.to_string()))?;
                     Ok(handler(module.clone(), tx, request))
                 };
-                let order = ReplyOrder::new(protocol.parallel, interceptors.is_some());
+                let order = ReplyOrder::new(answer, protocol.parallel, interceptors.is_some());
                 let ended = match once::of(protocol.name, field, &cx, &body) {
                     Ok(once) => {
                         let options = RunOptions {
@@ -193,6 +193,9 @@ impl<M: Module> Handlers<M> {
                     }
                     Err(error) => Ended::Ran(Err(error)),
                 };
+                if order.is_encoded() {
+                    return;
+                }
                 if let Some(session) = cx.session() {
                     order.wait(session).await;
                 }

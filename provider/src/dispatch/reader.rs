@@ -29,6 +29,8 @@ use crate::shared::overload::level;
 const INLINE_BUDGET: Span = Span::micros(200);
 /// A batch of requests that are this cheap may run longer, up to the second limit. The run queue would cost more.
 const CHEAP_REQUEST: Span = Span::micros(2);
+/// The same for a commit, which costs far more on the pool, because its records move between the cores' caches.
+const CHEAP_COMMIT: Span = Span::micros(6);
 const INLINE_BUDGET_MAX: Span = Span::millis(2);
 /// The requests that a batch must have finished before it counts as cheap.
 const CHEAP_REQUESTS_MIN: u64 = 8;
@@ -60,6 +62,8 @@ pub(crate) struct RequestReader {
     unchecked: u32,
     /// Requests that this batch has finished inline.
     finished: u64,
+    /// The time that they may have taken, if the batch is to count as cheap.
+    allowance: Span,
     /// The time of this batch's early flushes, and its longest request. A cheap batch is not charged for them,
     /// because they include the time for which the kernel ran another thread.
     flushing: Span,
@@ -78,11 +82,14 @@ impl Handler for RequestReader {
         batch(whole)
     }
 
+    /// Not inlined, so that profilers attribute its cost.
+    #[inline(never)]
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         if self.batch.is_none() {
             self.now = self.conn.gateways.common.clock.now();
             (self.batch, self.latest, self.finished) = (Some(self.now), self.now, 0);
             (self.flushing, self.longest) = (Span::ZERO, Span::ZERO);
+            self.allowance = Span::ZERO;
             self.conn.batch_begin();
         }
         match frame.meta.kind {
@@ -106,6 +113,7 @@ impl Handler for RequestReader {
     fn batch_end(&mut self) {
         let Some(began) = self.batch.take() else { return };
         self.count();
+        self.conn.reply_between_batches();
         self.conn.batch_end();
         self.conn.report_in_flight();
         // Inline work delayed everything behind it.
@@ -130,6 +138,7 @@ impl RequestReader {
             latest: Mono::ZERO,
             unchecked: 0,
             finished: 0,
+            allowance: Span::ZERO,
             flushing: Span::ZERO,
             longest: Span::ZERO,
             requests: 0,
@@ -210,7 +219,7 @@ impl RequestReader {
     fn has_budget(&self) -> bool {
         let used = self.batch.map_or(Span::ZERO, |began| self.latest.since(began));
         let charged = Span(used.0.saturating_sub((self.flushing + self.longest).0));
-        let cheap = Span(CHEAP_REQUEST.0 * self.finished).min(INLINE_BUDGET_MAX);
+        let cheap = self.allowance.min(INLINE_BUDGET_MAX);
         used < INLINE_BUDGET || self.finished >= CHEAP_REQUESTS_MIN && charged < cheap
     }
 
@@ -258,18 +267,23 @@ impl RequestReader {
             Poll::Pending => return self.conn.hand_over(sid, job, parallel, waited),
             Poll::Ready(Progress::Ended(Ok(()))) => {}
             Poll::Ready(Progress::Ended(Err(text))) => self.conn.broke(sid, job.answer, &text),
-            Poll::Ready(Progress::Parked(parking)) => {
-                (self.inline, self.finished) = (self.inline + 1, self.finished + 1);
-                let next = self.conn.park(self.latest, sid, job, parallel, parking);
+            Poll::Ready(Progress::Parked(parking, reply)) => {
+                self.count_inline(CHEAP_COMMIT);
+                let next = self.conn.park(self.latest, sid, job, parallel, parking, reply);
                 return self.conn.enqueue(self.latest, next);
             }
         }
-        self.inline += 1;
-        self.finished += 1;
+        self.count_inline(CHEAP_REQUEST);
         let mut actions = Vec::new();
         let next = self.conn.finish(self.latest, sid, job.answer, parallel, &mut actions);
         self.perform(&mut actions);
         self.conn.enqueue(self.latest, next);
+    }
+
+    fn count_inline(&mut self, allowance: Span) {
+        self.inline += 1;
+        self.finished += 1;
+        self.allowance = self.allowance + allowance;
     }
 
     fn opened(&mut self, body: &[u8]) -> Result<(), Closed> {

@@ -88,7 +88,7 @@ pub(super) fn fenced(service: Arc<Service>, entry: Entry) -> Entry {
 
 pub(super) async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, result: Result<()>) {
     if let Some(session) = cx.session() {
-        ReplyOrder::new(protocol.parallel, false).wait(session).await;
+        ReplyOrder::new(answer, protocol.parallel, false).wait(session).await;
     }
     if let Err(unsent) = answer.finish(cx.session(), protocol, &[], result) {
         Box::pin(answer.wait(cx.session(), unsent)).await;

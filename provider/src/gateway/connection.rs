@@ -203,11 +203,15 @@ impl Conn {
         }
     }
 
+    pub fn protocol_name(&self, answer: Answer) -> &'static str {
+        self.hooks.protocol_name(answer.type_id)
+    }
+
     /// Reports a handler panic. The request still gets one reply.
     pub fn broke(self: &Arc<Self>, sid: LinkSid, answer: Answer, text: &str) {
         self.gateways.common.metrics.panics.add(1);
         self.gateways.common.metrics.handled(answer.handler, true);
-        let protocol = self.hooks.protocol_name(answer.type_id);
+        let protocol = self.protocol_name(answer);
         let _scope = self.scope(sid).enter();
         tracing::error!(protocol, "handler panicked: {text}; replying EXCEPTION");
         answer.fail(self, sid, &code::EXCEPTION);

@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 use base::fault::panic_text;
 use node::trace::Scope;
 
-use super::commit_queue::{self, Parking};
+use super::commit_queue::{self, EncodedReply, Parking};
 use super::reply::Answer;
 
 /// Runs one request and sends its reply. Only this future holds the session; everything else uses the sid.
@@ -35,18 +35,17 @@ pub(crate) fn poll<F: Future + ?Sized>(
 pub(crate) enum Progress {
     /// It has replied, or panicked with this text.
     Ended(Result<(), String>),
-    /// It continues in the commit queue.
-    Parked(Parking),
+    /// It continues in the commit queue, as its future or as only this reply.
+    Parked(Parking, Option<EncodedReply>),
 }
 
 /// Polls a client's request once, in its session's scope.
 pub(crate) fn advance(work: &mut Work, scope: Scope, cx: &mut Context<'_>) -> Poll<Progress> {
     let _scope = scope.enter();
-    match poll(work, cx) {
-        Poll::Ready(ended) => Poll::Ready(Progress::Ended(ended)),
-        Poll::Pending => {
-            commit_queue::requested().map_or(Poll::Pending, |how| Poll::Ready(Progress::Parked(how)))
-        }
+    let polled = poll(work, cx);
+    match commit_queue::requested() {
+        Some((parking, reply)) => Poll::Ready(Progress::Parked(parking, reply)),
+        None => polled.map(Progress::Ended),
     }
 }
 

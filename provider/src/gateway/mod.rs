@@ -5,6 +5,7 @@ pub(crate) mod backpressure;
 pub(crate) mod bind;
 pub(crate) mod broadcast;
 pub(crate) mod commit_queue;
+mod commit_replies;
 pub(crate) mod connection;
 pub(crate) mod delivery;
 pub mod dial_plan;

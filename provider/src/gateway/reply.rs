@@ -13,6 +13,7 @@ use wire::payload::{Family, Head};
 
 use super::backpressure;
 use super::connection::Conn;
+use super::job::Work;
 use super::send::{self, Body, HEAD_BYTES_MAX};
 use super::session::Session;
 use crate::shared::descriptor::Protocol;
@@ -77,6 +78,45 @@ impl Answer {
                 Ok(())
             }
         }
+    }
+
+    /// Sends a reply from the commit queue. If the send buffer is full, returns the future that sends it later.
+    pub fn finish_encoded(
+        self,
+        conn: &Arc<Conn>,
+        sid: LinkSid,
+        body: Result<Vec<u8>, tables::Error>,
+    ) -> Result<(), Work> {
+        conn.gateways.common.metrics.handled(self.handler, body.is_err());
+        let Some(request) = self.request else { return Ok(()) };
+        let body = body.map_err(|error| {
+            let _scope = conn.scope(sid).enter();
+            // The client is referred to this log.
+            tracing::warn!(
+                protocol = conn.protocol_name(self),
+                "handler failed: {error}; replying EXCEPTION"
+            );
+            code::EXCEPTION.result()
+        });
+        let send = move |conn: &Conn| {
+            let (result, body) = match &body {
+                Ok(body) => (0, Body::<()>::Encoded(body)),
+                Err(result) => (*result, Body::Refusal),
+            };
+            send::to_one(conn, sid, self.type_id, Head::response(request, result), Level::Normal, body)
+        };
+        match send(conn) {
+            Ok(()) => {}
+            Err(NotQueued::Closed) => lost(conn),
+            Err(NotQueued::Full { .. }) => {
+                let conn = conn.clone();
+                return Err(Box::pin(async move {
+                    let sent = backpressure::retry(&conn.link.outbox, || send(&conn)).await;
+                    sent.unwrap_or_else(|_| lost(&conn));
+                }));
+            }
+        }
+        Ok(())
     }
 
     /// Sends a reply once the send buffer of a slow linkd has space.
@@ -147,7 +187,7 @@ impl<A: Message> Unsent<A> {
         }
         let (result, body) = match &self.reply {
             Ok(reply) => (0, Body::Message(reply)),
-            Err(result) => (*result, named.as_deref().map_or(Body::Refusal, Body::Named)),
+            Err(result) => (*result, named.as_deref().map_or(Body::Refusal, Body::Encoded)),
         };
         let head = Head::response(self.request, result);
         send::to_one(conn, sid, type_id, head, Level::Normal, body)

@@ -6,16 +6,12 @@ use std::sync::Arc;
 use base::{LinkSid, Mono, Span};
 use wire::Level;
 
-use super::commit_queue::{Parked, Parking};
 use super::connection::{Conn, ConnAction};
 use super::job::{self, Job, Progress};
 use super::reply::Answer;
 use super::request_queue::{Action, Ticket};
 use crate::shared::overload::policy::Policy;
 use crate::shared::overload::scheduler::{Queued, Started, Turn};
-
-/// The task of a commit queue lets the pool's other tasks run after this many replies.
-const REPLIES_PER_SLICE: u64 = 128;
 
 struct SessionTurn {
     conn: Arc<Conn>,
@@ -44,51 +40,6 @@ impl Turn for SessionTurn {
     }
 }
 
-/// The task that resumes a connection's parked requests.
-struct Resumer {
-    conn: Arc<Conn>,
-    is_finished: bool,
-}
-
-impl Resumer {
-    async fn run(mut self) {
-        let (conn, mut actions, mut replies) = (&self.conn, Vec::new(), 0_u64);
-        let common = &conn.gateways.common;
-        while let Some(Parked { sid, job: Job { work, answer }, parallel, parking }) = conn.commits.pop() {
-            if let Err(text) = job::run(work, conn.scope(sid)).await {
-                conn.broke(sid, answer, &text);
-            }
-            let (now, urgent) = (common.clock.now(), answer.level == Level::CriticalPlus);
-            common.metrics.replied(answer.handler, answer.arrived, now);
-            let next = {
-                let mut sessions = conn.sessions();
-                let next = match parking {
-                    Parking::Blocking => sessions.finish(now, sid, (parallel, urgent), &mut actions),
-                    Parking::Pipelined => sessions.finish_committing(now, sid, urgent, &mut actions),
-                };
-                common.scheduler.report_in_flight(sessions.report());
-                next
-            };
-            actions.drain(..).for_each(|action| conn.perform(action));
-            conn.enqueue(now, next);
-            replies += 1;
-            if replies.is_multiple_of(REPLIES_PER_SLICE) {
-                tokio::task::yield_now().await;
-            }
-        }
-        self.is_finished = true;
-    }
-}
-
-impl Drop for Resumer {
-    /// After the pool has shut down, parked requests would keep the provider and its storage open.
-    fn drop(&mut self) {
-        if !self.is_finished {
-            self.conn.commits.cancel();
-        }
-    }
-}
-
 impl Conn {
     /// Queues a session's turn, if it needs one.
     pub fn enqueue(self: &Arc<Self>, now: Mono, ticket: Option<Ticket>) {
@@ -114,26 +65,6 @@ impl Conn {
         });
     }
 
-    /// Leaves the rest of a request to the commit queue, and returns the session's next turn.
-    pub fn park(
-        self: &Arc<Self>,
-        now: Mono,
-        sid: LinkSid,
-        job: Job,
-        parallel: bool,
-        parking: Parking,
-    ) -> Option<Ticket> {
-        // Under one lock, so that the session's next request cannot enter the commit queue first.
-        let mut sessions = self.sessions();
-        let next = if parking == Parking::Pipelined { sessions.begin_committing(now, sid) } else { None };
-        let needs_task = self.commits.push(Parked { sid, job, parallel, parking });
-        drop(sessions);
-        if needs_task {
-            self.gateways.common.spawn_unboxed(Resumer { conn: self.clone(), is_finished: false }.run());
-        }
-        next
-    }
-
     /// Runs one request until it ends or parks, and returns its session's next turn.
     async fn run_on_pool(
         self: Arc<Self>,
@@ -148,8 +79,8 @@ impl Conn {
         match poll_fn(|task| job::advance(&mut job.work, self.scope(sid), task)).await {
             Progress::Ended(Ok(())) => {}
             Progress::Ended(Err(text)) => self.broke(sid, answer, &text),
-            Progress::Parked(parking) => {
-                let next = self.park(common.clock.now(), sid, job, parallel, parking);
+            Progress::Parked(parking, reply) => {
+                let next = self.park(common.clock.now(), sid, job, parallel, parking, reply);
                 return next.map(|ticket| self.queued(ticket));
             }
         }

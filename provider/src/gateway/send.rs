@@ -21,8 +21,8 @@ pub(crate) enum Body<'a, M> {
     Message(&'a M),
     /// The empty bean, which every client can decode.
     Refusal,
-    /// A refusal that names its code.
-    Named(&'a [u8]),
+    /// An encoded message, or a refusal that names its code.
+    Encoded(&'a [u8]),
 }
 
 impl<M> Clone for Body<'_, M> {
@@ -38,7 +38,7 @@ impl<M: Message> Body<'_, M> {
         match self {
             Body::Message(message) => message.encoded_len(),
             Body::Refusal => 1,
-            Body::Named(body) => body.len(),
+            Body::Encoded(body) => body.len(),
         }
     }
 
@@ -47,7 +47,7 @@ impl<M: Message> Body<'_, M> {
             // `BytesMut` grows as needed, so encoding cannot fail.
             Body::Message(message) => message.encode_raw(out),
             Body::Refusal => out.put_u8(0),
-            Body::Named(body) => out.put_slice(body),
+            Body::Encoded(body) => out.put_slice(body),
         }
     }
 }

@@ -122,6 +122,7 @@ async fn connection<N: NetIo>(
     let conn = Conn::new(link.clone(), *worker, gateways.clone(), table.clone());
     let opened = Instant::now();
     let introduction = node::task::spawn_local(introduce(conn.clone(), table.clone()));
+    let replies = node::task::spawn_local(conn.clone().serve_commits());
     gateways.conns.insert(conn.clone());
     gateways.common.metrics.links.increment(1.0);
     let mut read = ReadThrottle::new(read, link.outbox.clone(), gateways.common.clone());
@@ -133,6 +134,7 @@ async fn connection<N: NetIo>(
         closed = until_goodbye(&conn) => closed,
     };
     introduction.abort();
+    replies.abort();
     gateways.conns.remove(&conn);
     link.calls.close();
     conn.close();

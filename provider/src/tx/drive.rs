@@ -15,7 +15,7 @@ use super::effects::Effects;
 use super::once::{self, Once};
 use super::{Inner, Slot, Tx};
 use crate::api::cx::Cx;
-use crate::gateway::commit_queue::{Parking, ReplyOrder};
+use crate::gateway::commit_queue::{EncodedReply, Parking, ReplyOrder};
 use crate::presence::service::Service;
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
@@ -29,7 +29,7 @@ pub(crate) struct RunOptions<'a, A> {
     pub once: Option<Once>,
     /// The minimum durability before the reply.
     pub durability: Durability,
-    /// Encodes the result that is stored for duplicate requests.
+    /// Encodes the result that is stored for duplicate requests, or that waits in the commit queue.
     pub encode: fn(&A) -> Result<Vec<u8>>,
     /// Set for a client's request, whose effects follow the replies to its session's earlier requests.
     pub order: Option<&'a ReplyOrder>,
@@ -75,6 +75,7 @@ where
                 metrics.tx_retries.add(1);
                 metrics.handler(options.handler).inspect(|handler| handler.retries.increment(1));
             }
+            Run::Encoded(reply) => return Ended::Ran(Ok(reply)),
             Run::Over(ended) => {
                 metrics.commits.add(u64::from(matches!(ended, Ended::Ran(Ok(_)))));
                 return ended;
@@ -86,6 +87,8 @@ where
 /// The outcome of one attempt.
 enum Run<A> {
     Again,
+    /// It has committed, and the commit queue has the reply.
+    Encoded(A),
     Over(Ended<A>),
 }
 
@@ -111,7 +114,7 @@ where
         Begun::Undecodable(error) => Ok(Err(error)),
         Begun::Before(prior) => return end_before(cx, attempt, prior).await,
     };
-    let Some((tx, effects)) = prepare_commit(cx, options, &slot, &mut ran) else {
+    let Some((tx, mut effects)) = prepare_commit(cx, options, &slot, &mut ran) else {
         let error = tables::Error::Panicked("the handler retained its Tx".into());
         return Run::Over(Ended::Ran(Err(error.into())));
     };
@@ -128,6 +131,11 @@ where
         }
         (Some(End::Over(_)), Ok(Err(error))) => Run::Over(Ended::Ran(Err(error))),
         (Some(End::Over(committed)), Ok(Ok(reply))) => {
+            if let Some(order) = options.order
+                && park_encoded(cx, order, committed, &mut effects, &|| (options.encode)(&reply))
+            {
+                return Run::Encoded(reply);
+            }
             match acknowledge(cx, options, attempt, committed, effects).await {
                 Ok(()) => Run::Over(Ended::Ran(Ok(reply))),
                 Err(error) => given_up(cx, error),
@@ -193,6 +201,28 @@ fn prepare_commit<A>(
     }
     tx.on_behalf_of(|| actor(cx, options.protocol));
     Some((tx, effects))
+}
+
+/// Leaves the reply and the effects to the commit queue, unless the request's future must wait itself.
+fn park_encoded(
+    cx: &Cx,
+    order: &ReplyOrder,
+    committed: Committed,
+    effects: &mut Effects,
+    encode: &dyn Fn() -> Result<Vec<u8>>,
+) -> bool {
+    let has_effects = !effects.is_empty();
+    if !committed.waits || has_effects && effects.changes_provider() || !order.may_encode() {
+        return false;
+    }
+    let Some(body) = encode().ok().filter(|body| body.len() <= EncodedReply::BYTES_MAX) else { return false };
+    let pushes = has_effects.then(|| {
+        let effects = std::mem::take(effects);
+        let cx = cx.clone();
+        Box::new(move || effects.dispatch(&cx)) as Box<dyn FnOnce() + Send>
+    });
+    order.park_encoded(EncodedReply { committed, body, pushes });
+    true
 }
 
 /// Waits until a commit may be acknowledged, and sends its effects.

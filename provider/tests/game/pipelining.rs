@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use linkstead::testing::{self, Cluster, Player, eventually};
-use linkstead::{Builder, Cx, Error, Interceptor, Result, Role, Table, Tx, module};
+use linkstead::{Audience, Builder, Cx, Error, Interceptor, Result, Role, Table, Tx, code, module};
 
 use crate::guild::Vault;
 
@@ -31,6 +31,12 @@ impl Steps {
     #[handler]
     async fn enter(&self, tx: &mut Tx, step: Step) -> Result<Vault> {
         tx.set_role(Some(Role(7)));
+        self.deposit(tx, &step)
+    }
+
+    #[handler]
+    async fn boast(&self, tx: &mut Tx, step: Step) -> Result<Vault> {
+        tx.broadcast(Audience::Everybody, &step);
         self.deposit(tx, &step)
     }
 
@@ -97,11 +103,13 @@ impl Game {
     async fn start(configure: fn(Builder) -> Builder) -> testing::Result<Self> {
         let latest = Arc::new(AtomicU64::new(0));
         let shared = latest.clone();
-        let cluster = Cluster::start(move || {
+        let cluster = Cluster::builder(move || {
             let latest = shared.clone();
             configure(linkstead::provider("steps"))
                 .module(|setup| Ok(Steps { vaults: setup.table()?, latest }))
         })
+        .linkds(2)
+        .start()
         .await?;
         let ann = cluster.player("ann").await?;
         ann.request(Steps::SAVE, step(0)).await?;
@@ -182,5 +190,48 @@ async fn interceptors_see_one_request_at_a_time() -> testing::Result {
         game.resume_after(1, 2),
     );
     assert_eq!([first?.gold, second?.gold], [2, 3]);
+    Ok(())
+}
+
+/// The queue passes from the I/O worker to the pool, and starts on the I/O worker again.
+#[tokio::test]
+async fn encoded_and_resumed_replies_keep_their_order() -> testing::Result {
+    let game = Game::start(|game| game).await?;
+    let (first, entered, last, ()) = tokio::join!(
+        game.ann.request(Steps::SAVE, step(1)),
+        game.ann.request(Steps::ENTER, step(2)),
+        game.ann.request(Steps::SAVE, step(3)),
+        game.resume_after(2, 3),
+    );
+    assert_eq!([first?.gold, entered?.gold, last?.gold], [2, 3, 4]);
+    game.expect_steps(&[1, 2, 3]).await
+}
+
+#[tokio::test]
+async fn unwritten_commit_times_out_without_its_pushes() -> testing::Result {
+    let game = Game::start(|game| game).await?;
+    let error = game.ann.request(Steps::SAVE, step(1)).await.unwrap_err();
+    assert_eq!(error.code(), Some(&code::EXCEPTION));
+    game.cluster.resume_database();
+    assert_eq!(game.ann.request(Steps::SAVE, step(2)).await?.gold, 3);
+    game.expect_steps(&[2]).await
+}
+
+#[tokio::test]
+async fn commit_sends_its_pushes_after_its_linkd_is_gone() -> testing::Result {
+    let Game { cluster, ann, latest } = Game::start(|game| game).await?;
+    let mut options = cluster.options("bob");
+    options.addrs.retain(|addr| Some(addr) != ann.addr().as_ref());
+    let bob = cluster.player_with(options).await?;
+    let stop_linkd = async {
+        eventually("the handler has run", async || Ok(latest.load(Ordering::SeqCst) == 1)).await?;
+        cluster.stop_linkd_of(&ann).await
+    };
+    let (reply, stopped) = tokio::join!(ann.request(Steps::BOAST, step(1)), stop_linkd);
+    stopped?;
+    assert!(reply.is_err());
+    bob.expect_no_push::<Step>().await?;
+    cluster.resume_database();
+    assert_eq!(bob.expect_push::<Step>().await?.number, 1);
     Ok(())
 }

@@ -230,6 +230,20 @@ impl Pipeline {
         if now.losses == losses {
             return Ok(());
         }
+        self.outcome_after_loss(batch, losses)
+    }
+
+    /// Returns the result of [`wait`](Self::wait), if it is known.
+    pub(crate) fn outcome(&self, batch: u64, losses: u64) -> Option<Result<(), Error>> {
+        // In this order: a later batch may belong to a later session.
+        let is_written = self.durable() >= batch;
+        if self.losses() != losses {
+            return Some(self.outcome_after_loss(batch, losses));
+        }
+        is_written.then_some(Ok(()))
+    }
+
+    fn outcome_after_loss(&self, batch: u64, losses: u64) -> Result<(), Error> {
         let floor = usize::try_from(losses).ok().and_then(|at| self.state.lock().floors.get(at).copied());
         if floor.is_some_and(|floor| batch <= floor) { Ok(()) } else { Err(Error::Unknown) }
     }

@@ -152,6 +152,12 @@ impl Tx {
             let mut locked = cell.lock();
             return self.commit(&mut [&mut *locked], &[0]);
         }
+        if let [one, other] = self.set.entries.as_slice() {
+            // Nearly as common as one record, so it allocates nothing either.
+            let order = if address(&one.cell) < address(&other.cell) { [0, 1] } else { [1, 0] };
+            let [mut first, mut second] = order.map(|at| self.set.entries[at].cell.lock_arc());
+            return self.commit(&mut [&mut *first, &mut *second], &order);
+        }
         self.commit_many()
     }
 

@@ -86,15 +86,17 @@ impl Cache {
         }
         let (mut span, deadline) = (Span::child("flush", Kind::Client), Instant::now() + RUN_TIMEOUT.into());
         first.await;
-        // In this order: a later batch may belong to a later session.
-        if self.pipeline.durable() >= committed.cut && self.pipeline.losses() == committed.losses {
-            return Ok(());
+        self.durable_by(committed, deadline).await.inspect_err(|error| span.fail(error))
+    }
+
+    /// A storage outage may be long, so this reports an unknown outcome at the deadline.
+    pub(crate) async fn durable_by(&self, committed: Committed, deadline: Instant) -> Result<(), Error> {
+        if let Some(outcome) = self.pipeline.outcome(committed.cut, committed.losses) {
+            return outcome;
         }
         self.flush(true);
         let waited = self.pipeline.wait(committed.cut, committed.losses);
-        // A storage outage may be long, so report an unknown outcome after a timeout. Boxed to keep callers small.
-        let written =
-            Box::pin(tokio::time::timeout_at(deadline, waited)).await.unwrap_or(Err(Error::Unknown));
-        written.inspect_err(|error| span.fail(error))
+        // Boxed to keep callers small.
+        Box::pin(tokio::time::timeout_at(deadline, waited)).await.unwrap_or(Err(Error::Unknown))
     }
 }

@@ -167,6 +167,15 @@ impl Common {
         pressure
     }
 
+    /// Counts a wait towards the storage limit, until [`end_storage_wait`](Self::end_storage_wait).
+    pub fn begin_storage_wait(&self, now: Mono) {
+        self.scheduler.state.lock().storage.begin(now);
+    }
+
+    pub fn end_storage_wait(self: &Arc<Self>, now: Mono, wait: Wait, began: Mono) {
+        self.schedule(|state| state.storage.end(now, wait, began, state.queue.thresholds.threshold));
+    }
+
     /// Awaits a step of a transaction. While it is pending, it counts towards the storage limit.
     pub fn storage_wait<F: Future>(
         self: &Arc<Self>,
@@ -195,17 +204,14 @@ struct StorageWait<'a> {
 impl<'a> StorageWait<'a> {
     fn begin(common: &'a Arc<Common>, wait: Wait) -> Self {
         let began = common.clock.now();
-        common.scheduler.state.lock().storage.begin(began);
+        common.begin_storage_wait(began);
         Self { common, wait, began }
     }
 }
 
 impl Drop for StorageWait<'_> {
     fn drop(&mut self) {
-        let now = self.common.clock.now();
-        self.common.schedule(|state| {
-            state.storage.end(now, self.wait, self.began, state.queue.thresholds.threshold)
-        });
+        self.common.end_storage_wait(self.common.clock.now(), self.wait, self.began);
     }
 }
 
