@@ -31,9 +31,14 @@ pub fn start() -> Result<(Part, TempDir)> {
         fs::write(dir.path().join(name), text).with_context(|| format!("failed to write {name}"))?;
     }
     let mut npm = Command::new("npm");
-    npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]).current_dir(&dir).stdout(Stdio::null());
-    let status = npm.status().context("failed to run npm; install Node.js 20 or later")?;
-    ensure!(status.success(), "failed to install Colyseus: npm ended with {status}");
+    npm.args(["ci", "--ignore-scripts", "--engine-strict", "--no-audit", "--no-fund"])
+        .current_dir(&dir)
+        .stdout(Stdio::null());
+    let status = npm.status().context("failed to run npm; install Node.js 22 or later")?;
+    ensure!(
+        status.success(),
+        "failed to install Colyseus: npm ended with {status}; it needs Node.js 22 or later"
+    );
     let mut node = Command::new("node");
     node.args(["server.js", &process::free_port()?.to_string()])
         .env("NODE_ENV", "production")
@@ -55,5 +60,5 @@ pub async fn reserve_seat(addr: &str) -> Result<String> {
     let text = |at| {
         seat.pointer(at).and_then(Value::as_str).with_context(|| format!("Colyseus reserved no seat: {seat}"))
     };
-    Ok(format!("{}/{}?sessionId={}", text("/room/processId")?, text("/room/roomId")?, text("/sessionId")?))
+    Ok(format!("{}/{}?sessionId={}", text("/processId")?, text("/roomId")?, text("/sessionId")?))
 }
