@@ -96,9 +96,14 @@ run_tests() {
     return $status
 }
 
+# Succeeds if Node.js has at least this major version.
+has_node() {
+    node -e "process.exit(parseInt(process.versions.node) >= $1 ? 0 : 1)"
+}
+
 # The JavaScript client in Node and as a package, and the pages in Chromium against real processes.
 browser() {
-    if ! node -e 'process.exit(process.versions.node.split(".")[0] >= 20 ? 0 : 1)'; then
+    if ! has_node 20; then
         echo "node $(node --version) is too old: install node 20 or later" >&2
         return 1
     fi
@@ -156,10 +161,16 @@ package_lane() {
 
 # A short run of every benchmark, started the way a user starts it.
 benchmarks() {
-    local benchmark status=0
+    local benchmark status=0 PATH="$PATH" prefix="${TMPDIR:-/tmp}/linkstead-node-22-$UID"
+    # Colyseus needs a newer Node.js than Debian has, so it comes from conda-forge.
+    if ! has_node 22; then
+        [[ -x $prefix/bin/node ]] || micromamba create -qy -p "$prefix" -c conda-forge nodejs=22 ||
+            echo "Node.js 22 is missing: install it, or micromamba" >&2
+        PATH="$prefix/bin:$PATH"
+    fi
     for benchmark in "forward --baseline haproxy" txn "txn --backend postgres" "acquire --baseline redis" \
         "acquire --mode raft" "redirect --baseline nats" rank "flush --backend "{sled,redb,postgres,mysql} \
-        "raft --baseline etcd" directory; do
+        "raft --baseline etcd" discovery; do
         "$target/release/linkstead" bench $benchmark --seconds 0.2 --json || status=1
     done
     for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2" \
@@ -169,7 +180,7 @@ benchmarks() {
         "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1" \
         "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1" \
         "memory --accounts 10000 --seconds 1" "capacity --workload 2x1000 --seconds 1" \
-        "fanout --baseline colyseus --seconds 0.5"; do
+        "scale --sessions 20000 --seconds 0.5" "fanout --baseline colyseus --seconds 0.5"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status

@@ -26,9 +26,10 @@ struct Workload {
 const WORKLOADS: [Workload; 4] = [
     Workload { name: "1x1", sessions: 1, window: 1 },
     Workload { name: "64x1", sessions: 64, window: 1 },
-    Workload { name: "64x16", sessions: 64, window: 16 },
+    PIPELINED,
     THOUSAND,
 ];
+const PIPELINED: Workload = Workload { name: "64x16", sessions: 64, window: 16 };
 const THOUSAND: Workload = Workload { name: "1000x1", sessions: 1_000, window: 1 };
 /// Runs only when named, together with `1000x1`, to show the cost of more sessions.
 const CROWD: Workload = Workload { name: "10000x1", sessions: 10_000, window: 1 };
@@ -89,6 +90,13 @@ pub async fn run(options: &Options) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Measures Linkstead at `64x16`, as the baseline of another benchmark.
+pub fn pipelined(seconds: f64) -> Result<Measured> {
+    let subject = linkstead(false, false)?;
+    let rounds: Result<Vec<_>> = (0..ROUNDS).map(|_| load(seconds, &PIPELINED, &subject)).collect();
+    Ok(report::median(&rounds?))
 }
 
 async fn subjects(options: &Options, pinned: bool) -> Result<Vec<Subject>> {
@@ -158,7 +166,7 @@ async fn measure(options: &Options, workload: &Workload, subjects: &[Subject]) -
     let mut rounds = vec![Vec::new(); subjects.len()];
     for _ in 0..ROUNDS {
         for (subject, rounds) in subjects.iter().zip(&mut rounds) {
-            rounds.push(load(options, workload, subject)?);
+            rounds.push(load(options.seconds, workload, subject)?);
         }
     }
     let medians: Vec<_> = rounds.iter().map(|rounds| report::median(rounds)).collect();
@@ -181,8 +189,8 @@ async fn measure(options: &Options, workload: &Workload, subjects: &[Subject]) -
 }
 
 /// One round: a load process of its own.
-fn load(options: &Options, workload: &Workload, subject: &Subject) -> Result<Measured> {
-    let measure_ms = rounds::measure_ms(options.seconds);
+fn load(seconds: f64, workload: &Workload, subject: &Subject) -> Result<Measured> {
+    let measure_ms = rounds::measure_ms(seconds);
     let warm_ms = (workload.sessions as u64 / 4).max(300);
     let numbers =
         [workload.sessions as u64, workload.window as u64, measure_ms, warm_ms].map(|n| n.to_string());

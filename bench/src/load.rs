@@ -4,13 +4,15 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use base::TypeId;
 use bytes::{Buf, BytesMut};
 use hdrhistogram::Histogram;
 use net::tls::{ClientTls, HANDSHAKE_TIMEOUT, NODE_NAME};
 use net::{Secured, Tcp};
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use wire::auth::{AUTH, Auth};
 use wire::frame::{self, Decoded, PAYLOAD_BYTES_CEILING};
@@ -105,28 +107,81 @@ pub(super) async fn connect(
         None => Secured::Plain(stream),
     };
     if let Some(number) = account {
-        let (mut out, account) = (BytesMut::new(), format!("load-{number}"));
-        handshake::client_done(&mut out);
-        let auth = Auth { account: account.as_bytes(), ..Auth::default() };
-        payload::encode_frame(&mut out, AUTH, Head::request(1), |out| auth.encode(out));
-        stream.write_all(&out).await?;
-        stream.flush().await?;
-        // linkd's hello, then the answer to Auth.
-        let mut buf = BytesMut::new();
-        let mut authed = false;
-        while !authed {
-            if stream.read_buf(&mut buf).await? == 0 {
-                anyhow::bail!("closed during login");
-            }
-            while let Decoded::Frame(frame) = frame::decode(&buf, PAYLOAD_BYTES_CEILING)? {
-                let (head, _) = payload::decode(frame.payload)?;
-                authed |= frame.type_id == AUTH && head.code == 0;
-                let used = frame.whole.len();
-                buf.advance(used);
-            }
-        }
+        log_in(&mut stream, number).await?;
     }
     Ok(stream)
+}
+
+/// Logs in as the account of this number.
+pub(super) async fn log_in(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    number: usize,
+) -> anyhow::Result<()> {
+    let mut out = BytesMut::new();
+    let account = format!("load-{number}");
+    handshake::client_done(&mut out);
+    let auth = Auth { account: account.as_bytes(), ..Auth::default() };
+    payload::encode_frame(&mut out, AUTH, Head::request(1), |out| auth.encode(out));
+    exchange(stream, &out, AUTH, 1).await
+}
+
+/// Sends `count` requests in one write, and waits until all have succeeded.
+pub(super) async fn round_trip(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    protocol: TypeId,
+    body: &[u8],
+    count: u64,
+) -> anyhow::Result<()> {
+    let mut out = BytesMut::new();
+    for request in 1..=count {
+        payload::encode_frame(&mut out, protocol, Head::request(request as i64), |out| {
+            out.extend_from_slice(body)
+        });
+    }
+    exchange(stream, &out, protocol, count).await
+}
+
+/// Writes `out`, and reads until this many successful replies of `protocol` have arrived.
+async fn exchange(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    out: &[u8],
+    protocol: TypeId,
+    mut replies: u64,
+) -> anyhow::Result<()> {
+    stream.write_all(out).await?;
+    stream.flush().await?;
+    let mut input = BytesMut::with_capacity(1_024);
+    while replies > 0 {
+        anyhow::ensure!(stream.read_buf(&mut input).await? > 0, "the linkd has closed a connection");
+        while let Decoded::Frame(frame) = frame::decode(&input, PAYLOAD_BYTES_CEILING)? {
+            if frame.type_id == protocol {
+                let (head, _) = payload::decode(frame.payload)?;
+                anyhow::ensure!(head.code == 0, "a request failed with the result {}", head.code);
+                replies = replies.saturating_sub(1);
+            }
+            input.advance(frame.whole.len());
+        }
+    }
+    Ok(())
+}
+
+/// Starts `count` requests, at least one, on a fixed schedule. `request` gets a number and returns whether it succeeded.
+pub(super) async fn on_schedule<F>(rate: u32, count: u32, request: impl Fn(u64) -> F) -> Measured
+where
+    F: Future<Output = bool> + Send + 'static,
+{
+    let began = Instant::now();
+    let mut requests = JoinSet::new();
+    for number in 0..u64::from(count.max(1)) {
+        let due = began + Duration::from_secs(number) / rate;
+        tokio::time::sleep_until(due).await;
+        let request = request(number);
+        requests.spawn(async move { (request.await, due.elapsed()) });
+    }
+    let (succeeded, latencies): (Vec<bool>, Vec<Duration>) = requests.join_all().await.into_iter().unzip();
+    let errors = succeeded.iter().filter(|succeeded| !**succeeded).count() as u64;
+    let ops_per_s = succeeded.len() as f64 / began.elapsed().as_secs_f64();
+    Measured { ops_per_s, errors, ..super::report::percentiles(latencies) }
 }
 
 /// Keeps `window` requests in flight until `end`. Returns the latencies after `start` in nanoseconds, and the

@@ -35,6 +35,7 @@ mod report;
 mod restart;
 mod rounds;
 mod runtime;
+mod scale;
 mod service_manager;
 mod service_manager_load;
 mod sessions;
@@ -45,6 +46,8 @@ mod transfer;
 mod txn;
 mod txn_load;
 
+use std::ffi::OsStr;
+use std::path::Path;
 use std::process::ExitCode;
 
 use base::{ModuleId, ProtocolId, TypeId, hash};
@@ -67,7 +70,9 @@ enum Bench {
     Connections(connections::Options),
     /// Measure the service manager's registration rate, and its notification latency with a thousand
     /// subscribers.
-    Directory(service_manager::Options),
+    // The argument `service-manager` starts that node.
+    #[command(alias = "directory")]
+    Discovery(service_manager::Options),
     /// Measure the throughput of transactions on cached records.
     Txn(txn::Options),
     /// Measure the throughput of acquires from a global cache in another process.
@@ -106,6 +111,8 @@ enum Bench {
     Memory(transfer::memory::Options),
     /// Measure each role's CPU time and memory with 1 to 8 providers and linkds, and with ten times the sessions.
     Capacity(transfer::capacity::Options),
+    /// Measure one linkd's costs with 200,000 sessions on simulated sockets, and with a tenth of them.
+    Scale(scale::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -143,7 +150,7 @@ fn main() -> ExitCode {
     let mut arguments = std::env::args_os();
     let (program, first) = (arguments.next().unwrap_or_default(), arguments.next().unwrap_or_default());
     let provide = |game: linkstead::Builder| block_on(async { Ok(game.run().await?) });
-    let ran = match (program.to_str(), first.to_str()) {
+    let ran = match (Path::new(&program).file_name().and_then(OsStr::to_str), first.to_str()) {
         (Some(cluster::CONTROL), _) | (_, Some("service-manager" | "global-cache" | "linkd")) => {
             return cli::main();
         }
@@ -168,7 +175,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
     match bench {
         Bench::Forward(options) => block_on(forward::run(&options)),
         Bench::Connections(options) => block_on(connections::run(&options)),
-        Bench::Directory(options) => block_on(service_manager::run(&options)),
+        Bench::Discovery(options) => block_on(service_manager::run(&options)),
         Bench::Txn(options) => txn::run(&options),
         Bench::Acquire(options) => block_on(acquire::run(&options)),
         Bench::Redirect(options) => block_on(redirect::run(&options)),
@@ -188,6 +195,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Transfer(options) => block_on(transfer::run(&options)),
         Bench::Memory(options) => block_on(transfer::memory::run(&options)),
         Bench::Capacity(options) => block_on(transfer::capacity::run(&options)),
+        Bench::Scale(options) => scale::run(&options),
         Bench::Part(part) => parts::run(part),
     }
 }

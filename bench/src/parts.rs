@@ -67,6 +67,8 @@ pub enum Part {
     ColdLoad(cold_load::Plan),
     /// The provider of `overload`.
     Overloaded(super::overload::game::Plan),
+    /// A linkd with its in-memory clients; prints its result as JSON.
+    Scale(super::scale::gateway::Plan),
     /// A linkd.
     Linkd {
         #[arg(long)]
@@ -183,6 +185,7 @@ pub fn run(part: Part) -> anyhow::Result<()> {
                 return serves(provider(&service_manager, &proof).await);
             }
             Part::Overloaded(plan) => return serves(super::overload::game::serve(plan).await),
+            Part::Scale(plan) => json!(super::scale::gateway::run(&plan).await?),
             Part::Load(plan) => json!(load::run(&plan).await?),
             Part::ServiceManagerLoad(plan) => json!(service_manager_load::run(&plan).await?),
             Part::AcquireLoad(plan) => json!(acquire_load::run(&plan).await?),

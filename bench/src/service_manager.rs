@@ -1,4 +1,4 @@
-//! `bench directory`: one service manager's registration throughput and notification latency.
+//! `bench discovery`: one service manager's registration throughput and notification latency.
 
 use anyhow::{Context, Result, bail};
 use serde_json::json;

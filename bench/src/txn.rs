@@ -22,7 +22,7 @@ pub struct Options {
     /// The storage backend. `postgres` measures cache misses instead, compared with a plain client.
     #[arg(long, value_enum, default_value = "sled")]
     pub backend: Storage,
-    /// Count a transaction's instructions under valgrind instead, and fail on a regression.
+    /// Count the instructions of a transaction, a request and a forwarded frame under valgrind instead, and fail on a regression.
     #[arg(long)]
     pub callgrind: bool,
     /// One JSON object a line.
@@ -40,11 +40,13 @@ const FORMS: [(&str, Option<&str>); 2] = [("closure", None), ("handler", Some("-
 /// Measures and prints; fails when something could not be measured.
 pub fn run(options: &Options) -> Result<()> {
     if options.callgrind {
-        return callgrind::run(options.json);
+        return super::block_on(callgrind::run(options.json));
     }
     match options.backend {
         Storage::Postgres => return cold::run(options.seconds, options.json),
-        Storage::Mysql => bail!("cold reads are measured on postgres"),
+        Storage::Mysql => bail!(
+            "cache misses have no baseline on MySQL; use --backend postgres, or `bench flush --backend mysql`"
+        ),
         Storage::Memory | Storage::Sled | Storage::Redb => {}
     }
     let chosen: Vec<_> = WORKLOADS

@@ -42,3 +42,13 @@ fn match_reports_ticks_deltas_and_an_audit() {
     assert!(rows[0]["tick_p99_us"].is_u64(), "{}", rows[0]);
     assert!(rows[2]["delta_ratio"].as_f64().is_some_and(|ratio| ratio > 0.0 && ratio < 1.0), "{}", rows[2]);
 }
+
+#[test]
+fn scale_serves_sessions_without_sockets() {
+    let rows = run("scale --sessions 500 --seconds 0.05 --json");
+    assert_eq!(rows.iter().map(|row| &row["workload"]).collect::<Vec<_>>(), ["50", "500"]);
+    assert!(
+        rows.iter().all(|row| row["errors"] == 0 && row["login_cpu_us"].as_f64() > Some(0.0)),
+        "{rows:?}"
+    );
+}

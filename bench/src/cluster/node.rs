@@ -1,6 +1,7 @@
 //! One node of a benchmark's cluster: this binary in another role, which can be stopped and started again.
 
 use std::os::unix::process::CommandExt;
+use std::process::Command;
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
@@ -61,6 +62,26 @@ impl Node {
             CONTROL => command.arg0(CONTROL).arg(CONTROL),
             program => command.arg0(program),
         };
+        self.launch(command)
+    }
+
+    /// Restarts the node as the last argument of a command, such as a profiler.
+    pub async fn restart_under(&mut self, wrapper: Vec<String>) -> Result<()> {
+        self.settings.push("node.stop.propagation=0s".into());
+        self.terminate()?;
+        self.exited().await?;
+        // A wrapper passes no program name on, so a link supplies it.
+        let dir = tempfile::tempdir()?;
+        let link = dir.path().join(self.role);
+        std::os::unix::fs::symlink(std::env::current_exe()?, &link)?;
+        let (program, arguments) = wrapper.split_first().context("the wrapper is empty")?;
+        let mut command = Command::new(program);
+        command.args(arguments).arg(link).args((self.role == LINKD).then_some(LINKD));
+        self.launch(command)?;
+        self.ready().await
+    }
+
+    fn launch(&mut self, mut command: Command) -> Result<()> {
         command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
         command.envs(self.environment.iter().copied());
         let started = Launcher::new(Capture::Stdout).start(&mut command);

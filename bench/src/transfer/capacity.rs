@@ -2,22 +2,21 @@
 //! baseline is the smallest cluster.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use base::hash;
 use client::Client;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
-use tokio::task::JoinSet;
 
 use super::bank::{Bank, Layout, pids};
 use super::game::{Ledger, Transfer};
 use crate::acquire::resident;
-use crate::load::Measured;
+use crate::load::on_schedule;
 use crate::process::{self, cpu_time};
 use crate::records::Storage;
-use crate::report::{self, Row};
+use crate::report::{self, Row, Target};
 
 const BENCH: &str = "capacity";
 /// Each workload with its providers, which is also its linkds, and its sessions.
@@ -92,7 +91,7 @@ async fn measure(workload: &str, nodes: u32, sessions: u32, options: &Options) -
     tokio::time::sleep(IDLE).await;
     let idle = cpu()?;
     let count = ((f64::from(options.rate) * options.seconds) as u32).max(1);
-    let measured = play(&players, count, options.rate).await?;
+    let measured = on_schedule(options.rate, count, |number| play(players.clone(), number)).await;
     let after = cpu()?;
     let mut figures = json!({ "nodes": nodes, "sessions": sessions });
     for (at, role) in ROLES.into_iter().enumerate() {
@@ -110,6 +109,12 @@ async fn measure(workload: &str, nodes: u32, sessions: u32, options: &Options) -
         format!("{} durable requests a second, 1 in {TRADE_INTERVAL} between two players", options.rate);
     let row = Row { bench: BENCH, subject: "linkstead", workload, measured, pinned: false, limits: &limits };
     report::row_with(&row, &figures, options.json);
+    let cpu_us = |role| figures[format!("{role}_cpu_us")].as_f64().unwrap_or(f64::NAN);
+    for (figure, measured, target) in
+        [("provider_cpu_us", cpu_us("provider"), 200.0), ("cpu_us", ROLES.map(cpu_us).iter().sum(), 700.0)]
+    {
+        report::target(BENCH, workload, &Target { figure, least: false, measured, target }, options.json);
+    }
     Ok(())
 }
 
@@ -124,24 +129,10 @@ async fn log_in(bank: &Bank, sessions: u32) -> Result<Vec<Client>> {
     stream::iter(0..sessions).map(log_in).buffered(LOGINS_MAX).try_collect().await.context("failed to log in")
 }
 
-/// Sends `count` requests on a fixed schedule, from random players.
-async fn play(players: &Arc<Vec<Client>>, count: u32, rate: u32) -> Result<Measured> {
-    let (began, mut requests) = (Instant::now(), JoinSet::new());
-    for number in 0..count {
-        let due = began + Duration::from_secs(number.into()) / rate;
-        tokio::time::sleep_until(due.into()).await;
-        let (players, number) = (players.clone(), u64::from(number));
-        requests.spawn(async move {
-            let pick = |seed: u64| (hash::mix(seed) % players.len() as u64) as u32;
-            let from = pick(2 * number);
-            let to = if number.is_multiple_of(TRADE_INTERVAL) { pick(2 * number + 1) } else { from };
-            let reply =
-                players[from as usize].request(Ledger::TRANSFER, Transfer { from, to, request: 0 }).await;
-            (reply.is_ok(), due.elapsed())
-        });
-    }
-    let (succeeded, latencies): (Vec<bool>, Vec<Duration>) = requests.join_all().await.into_iter().unzip();
-    let errors = succeeded.iter().filter(|succeeded| !**succeeded).count() as u64;
-    let ops_per_s = f64::from(count) / began.elapsed().as_secs_f64();
-    Ok(Measured { ops_per_s, errors, ..report::percentiles(latencies) })
+/// Sends the request of this number from a random player. Returns whether it succeeded.
+async fn play(players: Arc<Vec<Client>>, number: u64) -> bool {
+    let pick = |seed: u64| (hash::mix(seed) % players.len() as u64) as u32;
+    let from = pick(2 * number);
+    let to = if number.is_multiple_of(TRADE_INTERVAL) { pick(2 * number + 1) } else { from };
+    players[from as usize].request(Ledger::TRANSFER, Transfer { from, to, request: 0 }).await.is_ok()
 }

@@ -67,6 +67,11 @@ impl Ledger {
     }
 
     #[handler]
+    async fn ping(&self, _cx: &Cx, _request: ()) -> Result<()> {
+        Ok(())
+    }
+
+    #[handler]
     async fn open(&self, tx: &mut Tx, accounts: Accounts) -> Result<()> {
         let keys: Vec<u32> = (accounts.first..accounts.end).collect();
         self.0.prefetch_mut(tx, &keys)?;

@@ -1,8 +1,9 @@
 //! `bench transfer`: durable transfers between accounts, from clients over TCP through a linkd. The baseline is
-//! `pgbench` with a stored procedure.
+//! `pgbench` with a stored procedure, or `bench forward` for a storage in memory.
 
 mod bank;
 pub mod capacity;
+pub mod counted;
 mod game;
 mod load;
 pub mod memory;
@@ -14,6 +15,7 @@ use serde_json::json;
 use super::records::Storage;
 use super::report::{self, Row, Target};
 use super::tally::Pace;
+use crate::forward;
 use crate::process::cpu_time;
 use bank::{Bank, LINKD_SETTINGS, Layout, pids};
 use game::Ledger;
@@ -60,7 +62,7 @@ struct Workload {
     /// Outstanding requests per session.
     window: usize,
     hot: bool,
-    /// The target, as a multiple of pgbench's rate.
+    /// The target, as a multiple of the baseline's rate.
     ratio_min: f64,
 }
 
@@ -71,17 +73,22 @@ const UNIFORM: Workload = Workload {
     handler: Handler::Ordinary,
     window: 1,
     hot: false,
-    ratio_min: 2.5,
+    ratio_min: 3.0,
 };
 const PARALLEL: Workload =
-    Workload { name: "parallel", handler: Handler::Parallel, window: 40, ratio_min: 7.0, ..UNIFORM };
+    Workload { name: "parallel", handler: Handler::Parallel, window: 40, ratio_min: 8.0, ..UNIFORM };
 const SHARED: Workload = Workload { name: "shared-hot", providers: 2, hot: true, ratio_min: 4.0, ..UNIFORM };
-const WORKLOADS: [Workload; 7] = [
-    UNIFORM,
-    Workload { name: "uniform-once", handler: Handler::Once, ratio_min: 2.0, ..UNIFORM },
+const WORKLOADS: [Workload; 12] = [
+    Workload { name: "embedded", storage: Storage::Redb, ..UNIFORM },
+    Workload { name: "embedded-parallel", storage: Storage::Redb, ratio_min: 10.0, ..PARALLEL },
     Workload { name: "pipelined-redb", storage: Storage::Redb, window: 40, ratio_min: 6.0, ..UNIFORM },
+    Workload { name: "memory", storage: Storage::Memory, ratio_min: 0.35, ..PARALLEL },
+    UNIFORM,
+    Workload { name: "uniform-once", handler: Handler::Once, ratio_min: 2.2, ..UNIFORM },
     PARALLEL,
-    Workload { name: "parallel-hot", hot: true, ratio_min: 80.0, ..PARALLEL },
+    Workload { name: "parallel-hot", hot: true, ratio_min: 120.0, ..PARALLEL },
+    Workload { name: "shared", providers: 2, ratio_min: 1.6, ..UNIFORM },
+    Workload { name: "shared-parallel", providers: 2, ratio_min: 3.0, ..PARALLEL },
     SHARED,
     Workload { name: "shared-hot-once", handler: Handler::Once, ratio_min: 3.0, ..SHARED },
 ];
@@ -92,60 +99,59 @@ pub async fn run(options: &Options) -> Result<()> {
         options.workload.is_empty() || options.workload.iter().any(|name| name == workload.name)
     };
     for workload in WORKLOADS.iter().filter(selected) {
-        let Workload { name, storage, providers, window, hot, ratio_min, .. } = *workload;
-        let (&Options { accounts, sessions, seconds, json, .. }, pinned) = (options, false);
-        let baseline = pgbench::measure(accounts, sessions.into(), hot, seconds)?;
-        let limits = format!("{accounts} accounts, {sessions} sessions");
-        report::row(
-            &Row {
-                bench: BENCH,
-                subject: "pgbench",
-                workload: name,
-                measured: baseline,
-                pinned,
-                limits: &limits,
-            },
-            json,
-        );
+        compare(workload, options).await.with_context(|| format!("workload {}", workload.name))?;
+    }
+    Ok(())
+}
 
-        let (measured, figures) =
-            measure(workload, options).await.with_context(|| format!("workload {name}"))?;
-        let limits = format!(
-            "{limits}, {window} outstanding, {providers} providers on {}, {LINKD_SETTINGS} {}",
-            storage.as_str(),
-            options.set.join(" ")
-        );
-        let row = Row {
-            bench: BENCH,
-            subject: "linkstead",
-            workload: name,
-            measured,
-            pinned,
-            limits: limits.trim_end(),
-        };
-        report::row_with(&row, &figures, json);
-        report::ratio(BENCH, name, "pgbench", &measured, &baseline, json);
-        let ratio = measured.ops_per_s / baseline.ops_per_s;
-        report::target(
-            BENCH,
-            name,
-            &Target { figure: "ratio_ops", least: true, measured: ratio, target: ratio_min },
-            json,
-        );
-        if providers > 1 {
-            let p99 =
-                Target { figure: "p99_ms", least: false, measured: measured.p99_us / 1e3, target: 100.0 };
-            report::target(BENCH, name, &p99, json);
-        }
+async fn compare(workload: &Workload, options: &Options) -> Result<()> {
+    let &Workload { name, storage, providers, window, hot, ratio_min, .. } = workload;
+    let &Options { accounts, sessions, seconds, json, .. } = options;
+    let (baseline_name, baseline) = match storage {
+        Storage::Memory => ("forward", forward::pipelined(seconds)?),
+        _ => ("pgbench", pgbench::measure(accounts, sessions.into(), hot, seconds)?),
+    };
+    let limits = &format!("{accounts} accounts, {sessions} sessions");
+    let row = Row {
+        bench: BENCH,
+        subject: baseline_name,
+        workload: name,
+        measured: baseline,
+        pinned: false,
+        limits,
+    };
+    report::row(&row, json);
+
+    let settings = options.set.join(" ");
+    let (measured, figures) = measure(workload, &settings, options).await?;
+    let limits = format!(
+        "{limits}, {window} outstanding, {providers} providers on {}, {LINKD_SETTINGS} {settings}",
+        storage.as_str()
+    );
+    report::row_with(
+        &Row { subject: "linkstead", measured, limits: limits.trim_end(), ..row },
+        &figures,
+        json,
+    );
+    report::ratio(BENCH, name, baseline_name, &measured, &baseline, json);
+    let target = |figure, least, measured, target| {
+        report::target(BENCH, name, &Target { figure, least, measured, target }, json);
+    };
+    target("ratio_ops", true, measured.ops_per_s / baseline.ops_per_s, ratio_min);
+    if hot && providers > 1 {
+        target("p99_ms", false, measured.p99_us / 1e3, 100.0);
+    } else if hot {
+        target("provider_cpu_us", false, figures["provider_cpu_us"].as_f64().unwrap_or(f64::NAN), 3.0);
     }
     Ok(())
 }
 
 async fn measure(
     workload: &Workload,
+    settings: &str,
     options: &Options,
 ) -> Result<(crate::load::Measured, serde_json::Value)> {
-    let (&Workload { storage, providers, .. }, settings) = (workload, &options.set.join(" "));
+    let &Workload { storage, providers, .. } = workload;
     let bank =
         Bank::start(&Layout { storage, providers, linkds: 1, accounts: options.accounts, settings }).await?;
     bank.open_accounts().await?;
@@ -168,8 +174,8 @@ async fn measure(
     let figures = json!({
         "transfers": transfers,
         "failures": outcome.failures,
-        "provider_cpu_us": cpu_us(0).round(),
-        "linkd_cpu_us": cpu_us(1).round(),
+        "provider_cpu_us": (cpu_us(0) * 10.0).round() / 10.0,
+        "linkd_cpu_us": (cpu_us(1) * 10.0).round() / 10.0,
     });
     Ok((outcome.measured, figures))
 }
