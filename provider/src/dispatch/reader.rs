@@ -31,7 +31,7 @@ const INLINE_BUDGET: Span = Span::micros(200);
 const CHEAP_REQUEST: Span = Span::micros(2);
 /// The same for a commit, which costs far more on the pool, because its records move between the cores' caches.
 const CHEAP_COMMIT: Span = Span::micros(6);
-const INLINE_BUDGET_MAX: Span = Span::millis(2);
+const INLINE_BUDGET_MAX: Span = Span::millis(5);
 /// The requests that a batch must have finished before it counts as cheap.
 const CHEAP_REQUESTS_MIN: u64 = 8;
 
