@@ -93,10 +93,11 @@ def transfer(run: Run) -> list[str]:
     rows, ratios = [], []
     for name in run.workloads():
         ours, target = run.ours(name), run.find(name, figure="ratio_ops")
-        costs = [f"{ours['provider_cpu_us']:.0f} µs", ours["errors"], rate(run.find(name, subject="pgbench"))]
+        baseline = run.find(name, subject=run.find(name, kind="ratio")["baseline"])
+        costs = [f"{ours['provider_cpu_us']:.1f} µs", ours["errors"], rate(baseline)]
         rows.append([f"`{name}`", rate(ours), p99(ours), *costs, result(target), f"{target['target']:g}"])
         ratios.append(target["measured"] / target["target"])
-    heads = ["workload", "per second", "p99", "provider CPU", "failed", "pgbench", "ratio", "target"]
+    heads = ["workload", "per second", "p99", "provider CPU", "failed", "baseline", "ratio", "target"]
     return [table(heads, rows), chart("Throughput as a share of the target", run.workloads(), ratios)]
 
 
@@ -139,19 +140,37 @@ def capacity(run: Run) -> list[str]:
         costs = [ours[f"{role}_cpu_us"] for role in roles]
         idle = sum(ours[f"{role}_idle_percent"] for role in roles)
         sizes = [f"{ours[f'{role}_mib']} MiB" for role in roles[:2]]
-        rows.append([f"`{name}`", *(f"{cost} µs" for cost in costs), f"{idle:.0f} %", *sizes, p99(ours)])
+        cells = [f"{cost} µs" for cost in [*costs, sum(costs)]]
+        for at, figure in ((1, "provider_cpu_us"), (-1, "cpu_us")):
+            if not run.find(name, figure=figure)["met"]:
+                cells[at] = f"**{cells[at]}**"
+        p50 = f"{ours['p50_us'] / 1e3:.1f} ms"
+        rows.append([f"`{name}`", *cells, f"{idle:.0f} %", *sizes, p50, p99(ours)])
         totals.append(sum(costs))
-    heads = ["workload", "linkds", "providers", "services", "database", "idle CPU"]
-    heads += ["linkds' memory", "providers' memory", "p99"]
+    heads = ["workload", "linkds", "providers", "services", "database", "all", "idle CPU"]
+    heads += ["linkds' memory", "providers' memory", "p50", "p99"]
     return [
         table(heads, rows),
         chart("CPU of all servers per request in microseconds", run.workloads(), totals),
     ]
 
 
+def scale(run: Run) -> list[str]:
+    rows = []
+    for name in filter(str.isdigit, run.workloads()):
+        ours = run.ours(name)
+        sizes = [f"{ours[f'{role}_bytes']:,.0f} bytes" for role in ("linkd", "provider")]
+        costs = [f"{ours[f'{step}_cpu_us']:.0f} µs" for step in ("login", "close")]
+        idle = f"{ours['idle_percent']:.1f} %"
+        rows.append([f"{int(name):,}", *sizes, *costs, idle, f"{ours['p99_us'] / 1e3:.1f} ms"])
+    heads = ["sessions", "linkd's memory each", "provider's", "CPU per login", "per close", "idle CPU", "p99"]
+    return [table(heads, rows)]
+
+
 SECTIONS: dict[str, tuple[str, Callable[[Run], list[str]]]] = {
     "forward": ("forward --baseline haproxy", forward),
-    "transfer": ("transfer --seconds 3", transfer),
+    "scale": ("scale", scale),
+    "transfer": ("transfer --seconds 6", transfer),
     "memory": ("memory", memory),
     "room": ("fanout --baseline colyseus --seconds 3", room),
     "capacity": ("capacity", capacity),

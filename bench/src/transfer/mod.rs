@@ -23,6 +23,7 @@ pub use game::{PROVIDER, provider};
 use load::Choice;
 
 const BENCH: &str = "transfer";
+const WRITE_BACK: &str = r#"provider.records.write_back=["account","_once"]"#;
 
 /// How to measure.
 #[derive(Debug, Clone, clap::Args)]
@@ -104,9 +105,10 @@ pub async fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
+/// Measures the baseline and then a workload, on PostgreSQL also with write-back.
 async fn compare(workload: &Workload, options: &Options) -> Result<()> {
-    let &Workload { name, storage, providers, window, hot, ratio_min, .. } = workload;
-    let &Options { accounts, sessions, seconds, json, .. } = options;
+    let &Workload { name, storage, providers, hot, .. } = workload;
+    let &Options { accounts, sessions, seconds, .. } = options;
     let (baseline_name, baseline) = match storage {
         Storage::Memory => ("forward", forward::pipelined(seconds)?),
         _ => ("pgbench", pgbench::measure(accounts, sessions.into(), hot, seconds)?),
@@ -120,16 +122,29 @@ async fn compare(workload: &Workload, options: &Options) -> Result<()> {
         pinned: false,
         limits,
     };
-    report::row(&row, json);
-
     let settings = options.set.join(" ");
-    let (measured, figures) = measure(workload, &settings, options).await?;
+    report_against(&row, workload, &settings, options).await?;
+    // Hot records move between providers all the time, and so bypass the log.
+    if storage == Storage::Postgres && !(hot && providers > 1) {
+        let row = Row { workload: &format!("{name}+write-back"), ..row };
+        report_against(&row, workload, &format!("{WRITE_BACK} {settings}"), options).await?;
+    }
+    Ok(())
+}
+
+/// Prints the baseline's row, and measures and prints Linkstead's.
+async fn report_against(row: &Row<'_>, workload: &Workload, settings: &str, options: &Options) -> Result<()> {
+    let &Workload { storage, providers, window, hot, ratio_min, .. } = workload;
+    let &Row { subject: baseline_name, workload: name, measured: baseline, limits, .. } = row;
+    let json = options.json;
+    report::row(row, json);
+    let (measured, figures) = measure(workload, settings, options).await?;
     let limits = format!(
         "{limits}, {window} outstanding, {providers} providers on {}, {LINKD_SETTINGS} {settings}",
         storage.as_str()
     );
     report::row_with(
-        &Row { subject: "linkstead", measured, limits: limits.trim_end(), ..row },
+        &Row { subject: "linkstead", measured, limits: limits.trim_end(), ..*row },
         &figures,
         json,
     );
