@@ -2,8 +2,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
+use std::task::{Context, Waker};
 
 use base::{Generation, LinkSid, Mono};
 use bytes::Bytes;
@@ -12,6 +14,7 @@ use net::inbox::SharedScratch;
 use net::link::Link;
 use node::trace::Sampler;
 use tokio::sync::Notify;
+use tokio::task::coop;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use wire::code;
@@ -317,7 +320,7 @@ impl State {
         while let Some(sid) = self.touched_clients.pop() {
             if let Some(client) = self.client(sid) {
                 client.touched = false;
-                client.outbox.flush();
+                flush_now(&client.outbox);
             }
         }
         while let Some(slot) = self.touched_providers.pop() {
@@ -326,5 +329,32 @@ impl State {
                 provider.link.outbox.flush_or_wake();
             }
         }
+    }
+}
+
+/// Writes even if this task has used up tokio's budget of 128 operations. The socket would appear full, and each
+/// further client of the batch would need two turns of its own task, while the provider's link is not read.
+fn flush_now(outbox: &Outbox) {
+    if coop::has_budget_remaining() {
+        return outbox.flush();
+    }
+    let flush = pin!(coop::unconstrained(async { outbox.flush() }));
+    // It has no await, so one poll completes it.
+    let _ = flush.poll(&mut Context::from_waker(Waker::noop()));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn large_batch_is_written_without_other_tasks() {
+        let (near, _far) = tokio::io::duplex(1_000);
+        let outbox = Outbox::new(near, 1_000, 0);
+        for _ in 0..1_000 {
+            outbox.push(1, |out| out.extend_from_slice(b"x")).unwrap();
+            flush_now(&outbox);
+        }
+        assert_eq!(outbox.written(), 1_000);
     }
 }

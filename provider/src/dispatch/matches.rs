@@ -9,7 +9,8 @@ use client::arena::message::{self, Protocols};
 use client::{ErrorCode, GameCode};
 use wire::{Level, code};
 
-use super::module::{Handlers, Module};
+use super::eager::eager;
+use super::module::{Entry, Handlers, Module, Start};
 use crate::api::cx::Cx;
 use crate::gateway::link_ref::LinkRef;
 use crate::shared::descriptor::{Descriptor, Protocol};
@@ -83,6 +84,10 @@ impl<M: Match> Module for MatchModule<M> {
             let applied = module.host.input(&connection(&cx), input);
             reply(cx, applied.await)
         });
+        if handlers.interceptors.is_none() {
+            let input = handlers.entries.pop().map(reply_from_match);
+            handlers.entries.extend(input);
+        }
         handlers.request(&ACK, protocols.ack, |module: Arc<Self>, cx: Cx, ack| async move {
             module.host.acknowledge(&connection(&cx), &ack);
             (cx, Ok(()))
@@ -102,6 +107,12 @@ impl<M: Match> Module for MatchModule<M> {
             }
         });
     }
+}
+
+fn reply_from_match(entry: Entry) -> Entry {
+    let handler = entry.start;
+    let start: Start = Box::new(move |cx, answer, body| handler(cx, answer, body).map(eager));
+    Entry { start, ..entry }
 }
 
 fn reply<T>(cx: Cx, result: Result<T, arena::Error>) -> (Cx, Result<T>) {

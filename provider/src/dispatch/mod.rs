@@ -2,6 +2,7 @@
 
 mod bans;
 pub(crate) mod dynamic;
+mod eager;
 mod functions;
 pub(crate) mod interceptor;
 pub(crate) mod matches;

@@ -95,7 +95,7 @@ pub struct Handlers<M> {
     pub(crate) deduplicated: Vec<i32>,
     /// The ids of the protocols that are transactions.
     pub(crate) transactions: Vec<i32>,
-    interceptors: Option<Arc<Interceptors>>,
+    pub(super) interceptors: Option<Arc<Interceptors>>,
     /// Some handlers are transactions.
     pub(crate) transactional: bool,
 }
