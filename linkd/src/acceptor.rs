@@ -22,7 +22,7 @@ use crate::config;
 use crate::pool::WorkerPool;
 use crate::worker::{Command, PendingProvider, Transport};
 
-/// Pause after a failed accept, such as when file descriptors run out.
+/// Pause after a failed accept, such as when file descriptors run out, and for a full mailbox.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 const REOPEN_BACKOFF: Duration = Duration::from_secs(1);
 /// Maximum refusals being written at once. Further rejected connections are closed without one.
@@ -102,7 +102,12 @@ pub(crate) async fn clients_behind<N: NetIo>(
             }
         };
         let transport = port.transport;
-        if worker.mailbox.post(Command::Client { stream, addr, admission, transport }).is_err() {
+        let Err(command) = worker.mailbox.post(Command::Client { stream, addr, admission, transport }) else {
+            continue;
+        };
+        // The worker serves its sessions first. Further clients wait in the kernel's queue.
+        tokio::time::sleep(ACCEPT_BACKOFF).await;
+        if worker.mailbox.post(command).is_err() {
             // The returned command drops the stream; the client sees a reset and reconnects.
             limits.count_rejection(Rejection::Handover);
         }

@@ -16,6 +16,8 @@ use super::{Action, Router, Verifier};
 /// The publishes that one login holds until its reply. Further ones are dropped and counted.
 const PUBLISHES_MAX: usize = 64;
 const PUBLISHES_BYTES_MAX: usize = 64 * 1024;
+/// A provider is behind once this many of one worker's logins and resumes wait for it.
+const BACKLOG_MAX: usize = 128;
 
 /// A verified login, or a resume, that has no reply yet.
 #[derive(Debug, Clone)]
@@ -47,6 +49,19 @@ impl Router {
 
     pub(crate) fn has_queued_logins(&self) -> bool {
         !self.attachments.queued.is_empty()
+    }
+
+    /// Returns whether every provider that takes sessions is behind, as when its queue delay makes it pace them. One
+    /// frozen provider thus holds up no client of the others, and logins hold up no resume.
+    pub(crate) fn homes_are_behind(&self, kind: LoginKind) -> bool {
+        let is_ahead = |login: &Login| kind == LoginKind::Login || login.options.resume.is_some();
+        let backlog = |home| {
+            let calls = self.attachments.calls.values().filter(|call| call.to == home);
+            calls.filter(|call| call.login.as_ref().is_some_and(is_ahead)).count()
+        };
+        let mut homes =
+            self.providers.iter().filter(|it| !it.disabled && it.static_modules.contains(&MODULE)).peekable();
+        homes.peek().is_some() && homes.all(|home| backlog(home.reference()) >= BACKLOG_MAX)
     }
 
     /// Returns whether the client whose credentials are being verified understands queue notices.

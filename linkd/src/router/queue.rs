@@ -8,6 +8,9 @@ use wire::session::message::Queued;
 
 /// While clients wait, tokens accumulate for this long beyond the burst, so that a late poll loses none.
 const CATCH_UP_NS: u64 = 250_000_000;
+/// The notices of a whole queue are spread over this many calls, but a call may always return the second number.
+const NOTICE_CALLS: usize = 80;
+const NOTICES_MIN: usize = 64;
 
 /// Selects a bucket and its queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,14 +72,23 @@ pub(crate) struct QueueCounts {
 }
 
 #[derive(Debug)]
+struct Waiter {
+    applicant: Applicant,
+    /// When it last got its position.
+    notified: Mono,
+}
+
+#[derive(Debug)]
 struct KindQueue {
     limits: QueueLimits,
     /// When all admissions so far would have happened at the steady rate.
     paid_until_ns: u64,
     /// By order of arrival.
-    waiting: BTreeMap<u64, Applicant>,
+    waiting: BTreeMap<u64, Waiter>,
     admitted: u64,
     abandoned: u64,
+    /// The providers are behind, so no waiting client is admitted.
+    is_held: bool,
 }
 
 impl KindQueue {
@@ -131,6 +143,7 @@ impl LoginQueue {
             waiting: BTreeMap::new(),
             admitted: 0,
             abandoned: 0,
+            is_held: false,
         };
         Self {
             kinds: [new(logins), new(resumes)],
@@ -159,7 +172,7 @@ impl LoginQueue {
             return Entry::Admitted;
         }
         self.arrivals += 1;
-        queue.waiting.insert(self.arrivals, applicant);
+        queue.waiting.insert(self.arrivals, Waiter { applicant, notified: now });
         self.numbers.insert(applicant.sid, (applicant.kind, self.arrivals));
         Entry::Waiting(queue.notice(nanos(now), queue.waiting.len()))
     }
@@ -173,11 +186,17 @@ impl LoginQueue {
         }
     }
 
+    /// Stops or continues the admission of waiting clients.
+    pub fn hold(&mut self, kind: LoginKind, is_held: bool) {
+        self.kinds[kind as usize].is_held = is_held;
+    }
+
     /// Admits as many clients as there are tokens, and returns those of this worker in order.
     pub fn admit(&mut self, now: Mono, worker: u8) -> Vec<LinkSid> {
         for queue in &mut self.kinds {
-            while !queue.waiting.is_empty() && queue.take_token(nanos(now)) {
-                if let Some((_, Applicant { sid, .. })) = queue.waiting.pop_first() {
+            while !queue.is_held && !queue.waiting.is_empty() && queue.take_token(nanos(now)) {
+                if let Some((_, Waiter { applicant: Applicant { sid, .. }, .. })) = queue.waiting.pop_first()
+                {
                     self.numbers.remove(&sid);
                     self.admitted.entry(sid.worker()).or_default().push(sid);
                 }
@@ -186,15 +205,22 @@ impl LoginQueue {
         self.admitted.remove(&worker).unwrap_or_default()
     }
 
-    /// Returns the current notice for each waiting client of this worker that understands it.
-    pub fn notices(&self, now: Mono, worker: u8) -> Vec<(LinkSid, Queued)> {
+    /// Returns the notices for this worker's clients whose last one is `every` old. Clients that arrived together are
+    /// spread over several calls, because thousands of writes at once would stall the worker's sessions.
+    pub fn notices(&mut self, now: Mono, worker: u8, every: Span) -> Vec<(LinkSid, Queued)> {
         let mut notices = Vec::new();
-        for queue in &self.kinds {
-            let waiting =
-                queue.waiting.values().zip(1..).filter(|(a, _)| a.notices && a.sid.worker() == worker);
-            notices.extend(
-                waiting.map(|(applicant, position)| (applicant.sid, queue.notice(nanos(now), position))),
-            );
+        for queue in &mut self.kinds {
+            let mut due = Vec::new();
+            let count_max = NOTICES_MIN.max(queue.waiting.len() / NOTICE_CALLS);
+            for (Waiter { applicant, notified }, position) in queue.waiting.values_mut().zip(1..) {
+                // The limit must not starve the end of the queue.
+                let age_min = if due.len() < count_max { every } else { every.times(2) };
+                if applicant.notices && applicant.sid.worker() == worker && now.since(*notified) >= age_min {
+                    *notified = now;
+                    due.push((applicant.sid, position));
+                }
+            }
+            notices.extend(due.into_iter().map(|(sid, position)| (sid, queue.notice(nanos(now), position))));
         }
         notices
     }

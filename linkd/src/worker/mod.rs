@@ -45,6 +45,8 @@ use state::Worker;
 
 /// How often deadlines are checked.
 const TICK: Duration = Duration::from_millis(250);
+/// In a burst of new connections, the established ones get a turn after this many.
+const ARRIVALS_PER_TURN: u64 = 8;
 
 /// A command from another thread to a worker.
 pub enum Command<N: NetIo> {
@@ -230,17 +232,18 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
     let fan = worker.with(|state| state.fan.clone());
     let mut registered: Option<Arc<BTreeSet<ModuleId>>> = None;
     let mut stopping = Vec::new();
+    let mut arrivals = 0_u64;
     loop {
         tokio::select! {
             biased;
             message = mailbox.next() => match message {
-                Command::Client { stream, addr, admission, transport } => match io.attach(stream) {
-                    Ok(stream) => entry::enter(&worker, stream, addr, admission, transport),
-                    Err(error) => {
-                        tracing::warn!(%addr, %error, "failed to attach a client connection to its worker; closing it");
-                        admission.limits().count_rejection(Rejection::Handover);
+                Command::Client { stream, addr, admission, transport } => {
+                    arrive(&worker, io.attach(stream), addr, admission, transport);
+                    arrivals += 1;
+                    if arrivals.is_multiple_of(ARRIVALS_PER_TURN) {
+                        tokio::task::yield_now().await;
                     }
-                },
+                }
                 Command::Provider { stream, guest } => match io.attach(stream) {
                     Ok(stream) => provider::open(&worker, stream, *guest),
                     Err(error) => tracing::warn!(addr = %guest.addr, %error, "failed to attach a provider connection to its worker; closing it"),
@@ -289,6 +292,22 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                 let _ = done.send(());
             }
             return;
+        }
+    }
+}
+
+fn arrive(
+    worker: &Rc<Worker>,
+    attached: std::io::Result<impl entry::Stream>,
+    addr: SocketAddr,
+    admission: Admission,
+    transport: Transport,
+) {
+    match attached {
+        Ok(stream) => entry::enter(worker, stream, addr, admission, transport),
+        Err(error) => {
+            tracing::warn!(%addr, %error, "failed to attach a client connection to its worker; closing it");
+            admission.limits().count_rejection(Rejection::Handover);
         }
     }
 }

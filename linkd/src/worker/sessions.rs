@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::rc::Weak;
 use std::time::Duration;
 
-use base::{LinkSid, Mono};
+use base::{LinkSid, Mono, Span};
 use net::calls::CallError;
 use node::trace::Context;
 use prost::Message;
@@ -27,7 +27,7 @@ const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
 /// How often a worker with waiting clients polls the login queue.
 const QUEUE_POLL: Duration = Duration::from_millis(20);
 /// How often a waiting client gets its position.
-const NOTICE_EVERY: Duration = Duration::from_secs(2);
+const NOTICE_EVERY: Span = Span::secs(2);
 
 impl State {
     /// Runs one event through the router and performs its actions.
@@ -189,17 +189,19 @@ impl State {
     }
 
     /// Continues the admitted logins. Returns whether clients of this worker still wait.
-    fn poll_login_queue(&mut self, now: Mono, worker: u8, notify: bool) -> bool {
+    fn poll_login_queue(&mut self, now: Mono, worker: u8) -> bool {
         let Some(queue) = self.login_queue.clone() else { return false };
+        for kind in LoginKind::ALL {
+            let is_held = self.router.homes_are_behind(kind);
+            queue.with(|queue, _| queue.hold(kind, is_held));
+        }
         for sid in queue.with(|queue, now| queue.admit(now, worker)) {
             self.step_session(now, SessionEvent::Admitted { sid, result: Ok(()) });
         }
-        if notify {
-            for (sid, notice) in queue.with(|queue, now| queue.notices(now, worker)) {
-                self.send_notice(sid, notice);
-            }
-            self.perform_session_actions(now);
+        for (sid, notice) in queue.with(|queue, now| queue.notices(now, worker, NOTICE_EVERY)) {
+            self.send_notice(sid, notice);
         }
+        self.perform_session_actions(now);
         self.flush();
         self.polls_login_queue = self.router.has_queued_logins();
         self.polls_login_queue
@@ -208,15 +210,11 @@ impl State {
 
 /// Runs while clients of this worker wait in the login queue.
 async fn poll_login_queue(worker: Weak<Worker>) {
-    let mut notified = tokio::time::Instant::now();
     loop {
         tokio::time::sleep(QUEUE_POLL).await;
         let Some(worker) = worker.upgrade() else { return };
-        let (now, notify) = (worker.now(), notified.elapsed() >= NOTICE_EVERY);
-        if notify {
-            notified = tokio::time::Instant::now();
-        }
-        if !worker.with(|state| state.poll_login_queue(now, worker.settings.rules.worker, notify)) {
+        let now = worker.now();
+        if !worker.with(|state| state.poll_login_queue(now, worker.settings.rules.worker)) {
             return;
         }
     }

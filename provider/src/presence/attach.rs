@@ -16,6 +16,7 @@ use wire::session::{DEVICE_BYTES_MAX, SECRET_BYTES, SECRETS_MAX};
 
 use super::hooks::LogoutReason;
 use super::machine::{Attachment, Digest, Loss, Machine};
+use super::pacer::Change;
 use super::records::Bind;
 use super::service::{Service, TxStore, count, kick};
 use super::watch::Cause;
@@ -76,7 +77,13 @@ impl Service {
         });
     }
 
-    async fn serve(&self, to: &Attachment, request: &Request) -> Result<Attached> {
+    async fn serve(self: &Arc<Self>, to: &Attachment, request: &Request) -> Result<Attached> {
+        match request {
+            Request::Login { .. } => self.pace(Change::Login).await,
+            Request::Resume { .. } => self.pace(Change::Resume).await,
+            // The linkd holds the requests of this established session meanwhile.
+            Request::Reattach { .. } => {}
+        }
         let mut older = Vec::new();
         for _ in 0..CONFIRMATIONS_MAX {
             let mut ban = None;
@@ -147,7 +154,7 @@ impl Service {
 
     /// Applies the request, or returns the result of [`Machine::possibly_newer`] for a login.
     fn apply(
-        &self,
+        self: &Arc<Self>,
         machine: &mut Machine<TxStore<'_>>,
         to: &Attachment,
         request: &Request,
@@ -174,7 +181,14 @@ impl Service {
                 result.secret = secret.map(Vec::from).unwrap_or_default().into();
             }
             Request::Resume { id, offered, next, .. } => {
+                let previous = machine.find(&to.account, *id)?.and_then(|session| session.link());
                 machine.resume(to, *id, offered, next)?;
+                if let Some(link) = previous.filter(|link| *link != to.link) {
+                    // The watch of the lost connection would run a transaction that finds nothing to do.
+                    let lost = self.here(to.account.clone(), link);
+                    let service = self.clone();
+                    machine.store.tx.add_effect(move || service.watches.lock().remove(&lost));
+                }
                 result.resumed = true;
             }
             Request::Reattach { id } => machine.reattach(to, *id)?,

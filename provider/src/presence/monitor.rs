@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::machine::{Attachment, Home};
+use super::pacer::Change;
 use super::service::Service;
 use super::watch::{Due, LinkState, Verdict};
 use crate::gateway::delivery;
@@ -79,6 +80,11 @@ impl Service {
         let checked = delivery::check(&self.gateways, &links).await;
         let (gone, unknown) = (BTreeSet::from_iter(checked.gone), BTreeSet::from_iter(checked.unknown));
         for due in batch {
+            // The sessions of a lost linkd are due together, and must not hold up a worker.
+            tokio::task::coop::consume_budget().await;
+            if self.is_superseded(&due) {
+                continue;
+            }
             let Attachment { account, link, home } = &due.of;
             let state = if *home == self.home && self.account_on(link).as_ref() == Some(account) {
                 LinkState::OpenHere
@@ -98,6 +104,12 @@ impl Service {
             };
             let service = self.clone();
             let settle = async move {
+                if due.needs_check() && loss.is_some() {
+                    service.pace(Change::Loss).await;
+                }
+                if service.is_superseded(&due) {
+                    return;
+                }
                 let settled = service.transition(|machine| machine.settle(&due.of, loss)).await;
                 if let Err(error) = &settled {
                     tracing::debug!(account = %due.of.account, %error, "failed to update a disconnected session; retrying");
@@ -106,6 +118,11 @@ impl Service {
             };
             self.spawn_bounded(settle).await;
         }
+    }
+
+    /// Returns whether a doubt was resolved while its check waited. A known end, such as a kick, is always applied.
+    fn is_superseded(&self, due: &Due) -> bool {
+        due.needs_check() && !self.watches.lock().is_current(due)
     }
 
     /// The first provider of the list scans. If two do so for a while, the transactions make the second one harmless.

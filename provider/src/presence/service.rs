@@ -11,12 +11,13 @@ use metrics::counter;
 use node::config::Time;
 use parking_lot::Mutex;
 use tables::{AutoKey, Db, Durability, OpenError, Options, Table, Tx};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use wire::code;
 
 use super::delivery::Unconfirmed;
 use super::hooks::{SessionHooks, SessionInfo};
 use super::machine::{self, Attachment, Closing, Event, Home, Machine, Rules, Store};
+use super::pacer::Pacer;
 use super::queue::Limits;
 use super::records::{AccountSessions, Membership, Queue, RoleOwner, Session};
 use super::watch::Watches;
@@ -50,6 +51,7 @@ pub(crate) struct Service {
     pub(super) grace_ms: u64,
     pub(super) watches: Mutex<Watches>,
     pub(super) unconfirmed: Mutex<Unconfirmed>,
+    pub(super) pacer: Mutex<Pacer<oneshot::Sender<()>>>,
     pub(super) attaching: Arc<Semaphore>,
     pub(super) background: Arc<Semaphore>,
 }
@@ -99,6 +101,7 @@ impl Service {
             grace_ms: millis(&config.link_grace),
             watches: Mutex::default(),
             unconfirmed: Mutex::default(),
+            pacer: Mutex::new(Pacer::new()),
             attaching: Arc::new(Semaphore::new(ATTACHING_MAX)),
             background: Arc::new(Semaphore::new(BACKGROUND_MAX)),
             db,

@@ -101,6 +101,16 @@ impl Watches {
         self.entries.remove(of)?.replay
     }
 
+    /// Ends the watch of a connection whose session has durably moved to another.
+    pub fn remove(&mut self, of: &Attachment) {
+        self.entries.remove(of);
+    }
+
+    /// Returns whether the watch has neither ended nor been replaced since it was due.
+    pub fn is_current(&self, due: &Due) -> bool {
+        self.entries.get(&due.of).is_some_and(|watch| watch.serial == due.serial)
+    }
+
     /// Returns the watches to check. Each is returned once, until it is passed to [`finish`](Self::finish).
     pub fn take_due(&mut self, now: u64, game_now: u64) -> Vec<Due> {
         let mut all = Vec::new();

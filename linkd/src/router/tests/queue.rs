@@ -55,7 +55,7 @@ fn full_queue_refuses_until_a_client_leaves() {
     let mut queue = queue_of(4);
     assert_eq!(queue.enter(at(0), login(6)), Entry::Full);
     queue.leave(sid(2));
-    assert_eq!(queue.notices(at(0), 1), [(sid(3), notice(1, 100)), (sid(5), notice(3, 300))]);
+    assert_eq!(queue.notices(at(0), 1, Span::ZERO), [(sid(3), notice(1, 100)), (sid(5), notice(3, 300))]);
     assert_eq!(queue.enter(at(0), login(6)), Entry::Waiting(notice(4, 400)));
     let verified = Applicant { prechecked: true, ..login(7) };
     assert_eq!(queue.enter(at(0), verified), Entry::Waiting(notice(5, 500)));
@@ -79,7 +79,7 @@ fn client_without_notices_waits_only_briefly() {
     let silent = |n| Applicant { notices: false, ..login(n) };
     assert!(matches!(queue.enter(at(0), silent(3)), Entry::Waiting(_)));
     assert_eq!(queue.enter(at(0), silent(5)), Entry::Full);
-    assert_eq!(queue.notices(at(0), 1), []);
+    assert_eq!(queue.notices(at(0), 1, Span::ZERO), []);
 }
 
 /// Polls that are far apart compared with the burst lose no tokens, and a rate of 0 is unlimited.
@@ -92,4 +92,24 @@ fn rate_holds_with_a_small_burst() {
         assert_eq!(queue.enter(at(0), Applicant { kind: LoginKind::Resume, ..login(1) }), Entry::Admitted);
     }
     assert_eq!((1..=100).map(|poll| queue.admit(at(poll * 20), 0).len()).sum::<usize>(), 2_000);
+}
+
+#[test]
+fn held_queue_admits_no_waiting_client() {
+    let mut queue = queue_of(1);
+    queue.hold(LoginKind::Login, true);
+    assert_eq!(queue.admit(at(500), 0), []);
+    queue.hold(LoginKind::Login, false);
+    assert_eq!(queue.admit(at(500), 0), [sid(2)]);
+}
+
+#[test]
+fn notices_of_a_crowd_are_spread_over_polls() {
+    let mut queue = LoginQueue::new(QueueLimits { waiting_max: 1_000, ..LIMITS }, LIMITS);
+    for n in 0..152 {
+        queue.enter(at(0), login(n * 2));
+    }
+    let sent =
+        [1_980, 2_000, 2_020, 2_040, 2_060, 9_000].map(|ms| queue.notices(at(ms), 0, Span::secs(2)).len());
+    assert_eq!(sent, [0, 64, 64, 22, 0, 150]);
 }

@@ -99,6 +99,11 @@ impl Scheduler {
         self.state.lock().queue.thresholds
     }
 
+    /// Returns how long the oldest queued request has waited.
+    pub fn queue_delay(&self, now: Mono) -> Span {
+        self.state.lock().queue.delay(now)
+    }
+
     pub fn set_thresholds(&self, thresholds: Thresholds) {
         self.change(|state| state.queue.thresholds = thresholds);
     }

@@ -1,6 +1,7 @@
 //! Logins whose hash owner is at its login rate.
 
 use super::*;
+use crate::router::queue::LoginKind;
 
 /// Returns the providers that get the first requests of 40 accounts, while each admits `rate` per report.
 fn first_providers(rate: u32) -> Vec<String> {
@@ -53,4 +54,17 @@ fn delayed_request_ends_with_the_wait_or_its_owner() {
     for end in ["gone game-1", "disable game-1"] {
         assert!(delayed().script(&format!("{end}\nwait 250")).contains("dispatch game-2 a 7:1"), "{end}");
     }
+}
+
+#[test]
+fn backlog_at_every_home_holds_logins_but_no_resumes() {
+    let mut game = Game::after(ONE_HOME);
+    let behind = |game: &Game| LoginKind::ALL.map(|kind| game.world.router.homes_are_behind(kind));
+    for n in 0..128 {
+        assert_eq!(behind(&game), [false, false]);
+        game.run(&format!("login c{n}"));
+    }
+    assert_eq!(behind(&game), [true, false]);
+    game.script(&ONE_HOME.replace("game-1", "game-2"));
+    assert_eq!(behind(&game), [false, false]);
 }
