@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail};
 use base::{Epoch, NodeId};
 use servers::{Kind, Server};
-use tables::backend::{self, Database, DatabaseSettings, LocalKind};
+use tables::backend::{self, Database, DatabaseSettings, LocalKind, LocalOptions};
 use tables::{Backend, Db, Record, Settings, Table, Tx};
 use tempfile::TempDir;
 
@@ -25,6 +25,8 @@ pub enum Storage {
     Memory,
     Sled,
     Redb,
+    /// redb with its write-ahead journal, the default of `dev`.
+    Journal,
     /// A private server of Debian's package.
     Postgres,
     /// The same, MariaDB.
@@ -37,15 +39,24 @@ impl Storage {
             Self::Memory => "memory",
             Self::Sled => "sled",
             Self::Redb => "redb",
+            Self::Journal => "journal",
             Self::Postgres => "postgres",
             Self::Mysql => "mysql",
+        }
+    }
+
+    /// Returns the provider settings that select this storage.
+    pub fn settings(self) -> String {
+        match self {
+            Self::Journal => "provider.records.backend=redb provider.records.journal=true".to_owned(),
+            _ => format!("provider.records.backend={}", self.as_str()),
         }
     }
 
     /// Starts the database server, if this storage needs one.
     pub fn server(self) -> Result<Option<Server>> {
         Ok(match self {
-            Self::Memory | Self::Sled | Self::Redb => None,
+            Self::Memory | Self::Sled | Self::Redb | Self::Journal => None,
             Self::Postgres => Some(Server::start(Kind::Postgres)?),
             Self::Mysql => Some(Server::start(Kind::Mariadb)?),
         })
@@ -57,10 +68,12 @@ impl Storage {
         let kind = match self {
             Self::Memory => LocalKind::Memory,
             Self::Sled => LocalKind::Sled,
-            Self::Redb => LocalKind::Redb,
+            Self::Redb | Self::Journal => LocalKind::Redb,
             Self::Postgres | Self::Mysql => bail!("{} is a server", self.as_str()),
         };
-        Ok((backend::open(kind, &folder.path().join("records"))?, folder))
+        let mut options = LocalOptions::default();
+        options.journal = Some(self == Self::Journal);
+        Ok((backend::open_with(kind, &folder.path().join("records"), &options)?, folder))
     }
 
     /// A new, empty storage; of a server at this URL of an empty database. The folder goes away with it.

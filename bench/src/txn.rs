@@ -47,7 +47,7 @@ pub fn run(options: &Options) -> Result<()> {
         Storage::Mysql => bail!(
             "cache misses have no baseline on MySQL; use --backend postgres, or `bench flush --backend mysql`"
         ),
-        Storage::Memory | Storage::Sled | Storage::Redb => {}
+        Storage::Memory | Storage::Sled | Storage::Redb | Storage::Journal => {}
     }
     let chosen: Vec<_> = WORKLOADS
         .into_iter()

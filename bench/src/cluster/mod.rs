@@ -62,8 +62,8 @@ impl Cluster {
         for id in 1..=plan.providers {
             let settings = format!(
                 "provider.server_id={id} provider.max_online_new=1000000 provider.mesh.listen={ANY} \
-                 provider.records.backend={} {records} {}",
-                plan.storage.as_str(),
+                 {} {records} {}",
+                plan.storage.settings(),
                 plan.provider_settings
             );
             let mut provider = describe(plan.program, &format!("game-{id}"), [&common, &settings])?;

@@ -68,7 +68,7 @@ pub async fn run(options: &Options) -> Result<()> {
             );
             peaks.push(samples);
         }
-        let has_store = matches!(storage, Storage::Redb | Storage::Sled);
+        let has_store = matches!(storage, Storage::Redb | Storage::Journal | Storage::Sled);
         let allowed =
             f64::from(options.cache_mib) + if has_store { options.store_cache_mib.into() } else { 0.0 };
         let (samples, third) = (&peaks[1], SAMPLES as usize / 3);

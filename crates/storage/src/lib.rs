@@ -37,7 +37,9 @@ pub use database::settings::{DatabaseKind, DatabaseSettings};
 pub use database::transfer::Import;
 pub use error::{BackendError, FailureKind};
 pub use local::Local;
-pub use open::{LocalError, LocalKind, check_local, open, open_with_cache};
+pub use open::{
+    LocalError, LocalKind, LocalOptions, check_local, is_new_local, open, open_with, open_with_cache,
+};
 #[doc(hidden)]
 pub use over::Over;
 // Needed to implement a backend.

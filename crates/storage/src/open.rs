@@ -19,6 +19,16 @@ pub enum LocalKind {
     Redb,
 }
 
+/// How a local storage is opened.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LocalOptions {
+    /// The memory of an on-disk kind's caches; `None` keeps the store's default.
+    pub cache_bytes: Option<u64>,
+    /// Adds or removes redb's write-ahead journal; `None` keeps the directory as it is. Other kinds ignore it.
+    pub journal: Option<bool>,
+}
+
 /// A storage could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum LocalError {
@@ -42,6 +52,11 @@ pub fn check_local(kind: LocalKind, dir: &Path) -> Result<(), LocalError> {
     }
 }
 
+/// Returns whether `dir` has no store yet.
+pub fn is_new_local(dir: &Path) -> bool {
+    store::data_dir::kind(dir) == Ok(None)
+}
+
 /// Opens a local storage. On-disk kinds are stored in `dir`, which one process can open at a time.
 ///
 /// # Errors
@@ -61,14 +76,27 @@ pub fn open_with_cache(
     dir: &Path,
     cache_bytes: Option<u64>,
 ) -> Result<Arc<dyn Backend>, LocalError> {
+    open_with(kind, dir, &LocalOptions { cache_bytes, journal: None })
+}
+
+/// As [`open`], with options.
+///
+/// # Errors
+///
+/// See [`LocalError`].
+pub fn open_with(kind: LocalKind, dir: &Path, local: &LocalOptions) -> Result<Arc<dyn Backend>, LocalError> {
     let kind = match kind {
         LocalKind::Memory => return Ok(Arc::new(Local::memory(StoreId::fresh()?)?)),
         LocalKind::Sled => store::Kind::Sled,
         LocalKind::Redb => store::Kind::Redb,
     };
     let mut options = Options::default();
-    if let Some(bytes) = cache_bytes {
+    if let Some(bytes) = local.cache_bytes {
         options.cache_bytes = if kind == store::Kind::Sled { bytes / SLED_OVERHEAD } else { bytes };
     }
-    Ok(Arc::new(Local::new(&store::open(dir, kind, &options)?)?))
+    let opened = match (kind, local.journal) {
+        (store::Kind::Redb, Some(journal)) => store::open_redb(dir, journal, &options)?,
+        _ => store::open(dir, kind, &options)?,
+    };
+    Ok(Arc::new(Local::new(&opened)?))
 }

@@ -63,6 +63,14 @@ impl Batch {
         self.bytes
     }
 
+    /// Returns each change as its key and its value, which is `None` for a removal.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
+        self.changes.iter().map(|change| match change {
+            Change::Put { key, value } => (&key[..], Some(&value[..])),
+            Change::Remove { key } => (&key[..], None),
+        })
+    }
+
     /// Validates key and value lengths.
     pub(crate) fn check(&self) -> Result<(), StoreError> {
         for change in &self.changes {

@@ -11,10 +11,13 @@ use std::time::{Duration, Instant};
 use base::fault::panic_text;
 use crossbeam::channel::RecvTimeoutError;
 
+use crate::journaled::{self, Journaled, Limits};
 use crate::{Store, StoreError, redb, sled};
 
 /// Format version of a data directory.
 const FORMAT: u32 = 1;
+/// Format version of redb with a journal. Releases that would ignore the journal reject it.
+const FORMAT_JOURNAL: u32 = 2;
 const LABEL: &str = "STORE";
 const LOCK: &str = "LOCK";
 /// Interval of the log lines while a store is opening.
@@ -122,6 +125,20 @@ pub struct Opened {
 /// [`Damaged`](StoreError::Damaged), [`Slow`](StoreError::Slow), or an I/O error. Nothing is changed on
 /// error.
 pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Opened, StoreError> {
+    open_as(dir, kind, None, options)
+}
+
+/// Opens a redb store, and adds or removes its write-ahead journal, which makes durable writes cheaper. [`open`]
+/// keeps a directory's journal, and creates none.
+///
+/// # Errors
+///
+/// As [`open`].
+pub fn open_redb(dir: &Path, journal: bool, options: &Options) -> Result<Opened, StoreError> {
+    open_as(dir, Kind::Redb, Some(journal), options)
+}
+
+fn open_as(dir: &Path, kind: Kind, journal: Option<bool>, options: &Options) -> Result<Opened, StoreError> {
     fs::create_dir_all(dir).map_err(|error| StoreError::io(dir, &error))?;
     let lock = lock(dir)?;
     let label = Label::read(dir)?;
@@ -131,35 +148,74 @@ pub fn open(dir: &Path, kind: Kind, options: &Options) -> Result<Opened, StoreEr
         let (found, wanted) = (label.kind.clone(), kind.to_string());
         return Err(StoreError::OtherKind { path: dir.to_owned(), found, wanted });
     }
-    check_files(dir, kind, label.is_some())?;
-    let (path, options) = (dir.to_owned(), *options);
-    let store = with_timeout(
-        dir,
-        options.open_timeout,
-        PROGRESS_INTERVAL,
-        move || -> Result<Arc<dyn Store>, StoreError> {
-            Ok(match kind {
-                Kind::Sled => Arc::new(sled::Sled::open(&path, lock, &options)?),
-                Kind::Redb => Arc::new(redb::Redb::open(&path, lock, &options)?),
-            })
-        },
-    )?;
+    check_files(dir, kind, label.as_ref())?;
+    let path = dir.to_owned();
+    let options = *options;
+    with_timeout(dir, options.open_timeout, PROGRESS_INTERVAL, move || match kind {
+        Kind::Sled => {
+            identify(&path, Arc::new(sled::Sled::open(&path, lock, &options)?), kind, label.as_ref())
+        }
+        Kind::Redb => open_tree(&path, lock, label.as_ref(), journal, options.cache_bytes),
+    })
+}
+
+/// Opens redb and its journal. The label gains the journal before its first batch, and loses it only after the
+/// last one is applied.
+fn open_tree(
+    dir: &Path,
+    lock: File,
+    label: Option<&Label>,
+    journal: Option<bool>,
+    cache_bytes: u64,
+) -> Result<Opened, StoreError> {
+    let had_journal = label.is_some_and(|label| label.has_journal);
+    let has_journal = journal.unwrap_or(had_journal);
+    let limits = Limits::new(cache_bytes);
+    let page_cache_bytes = if has_journal { limits.page_cache_bytes } else { cache_bytes };
+    let tree = Arc::new(redb::Redb::open(dir, lock, page_cache_bytes)?);
+    let plain = identify(dir, tree.clone(), Kind::Redb, label)?;
+    if !had_journal && !has_journal {
+        return Ok(plain);
+    }
+    let store = Journaled::open(dir, tree, limits)?;
+    if has_journal != had_journal {
+        Label { kind: Kind::Redb.to_string(), id: plain.id, has_journal }.write(dir)?;
+    }
+    if has_journal {
+        return Ok(Opened { store: Arc::new(store), ..plain });
+    }
+    drop(store);
+    for path in journaled::FILES.map(|name| dir.join(name)) {
+        fs::remove_file(&path).map_err(|error| StoreError::io(&path, &error))?;
+    }
+    Ok(plain)
+}
+
+/// Adds the identity to a store, and labels a new one.
+fn identify(
+    dir: &Path,
+    store: Arc<dyn Store>,
+    kind: Kind,
+    label: Option<&Label>,
+) -> Result<Opened, StoreError> {
     let fresh = label.is_none();
     if fresh && !is_empty(&*store)? {
         return Err(StoreError::damaged(&dir.join(LABEL), "the file is missing, but the store has records"));
     }
     let id = match label {
         Some(label) => label.id,
-        None => Label::write(dir, kind)?,
+        None => Label::create(dir, kind)?,
     };
     Ok(Opened { store, id, kind, fresh })
 }
 
 /// Checks that a labelled directory has all files of its kind, and that an unlabelled one has none of another
 /// kind. An engine whose files are missing would open as empty and lose acknowledged writes.
-fn check_files(dir: &Path, kind: Kind, labelled: bool) -> Result<(), StoreError> {
+fn check_files(dir: &Path, kind: Kind, label: Option<&Label>) -> Result<(), StoreError> {
     let there = |file: &&&str| dir.join(file).exists();
-    if labelled && let Some(gone) = kind.files().iter().find(|file| !there(file)) {
+    let labelled = label.is_some();
+    let journal: &[&str] = if label.is_some_and(|label| label.has_journal) { &journaled::FILES } else { &[] };
+    if labelled && let Some(gone) = kind.files().iter().chain(journal).find(|file| !there(file)) {
         return Err(StoreError::damaged(&dir.join(gone), "the file is missing"));
     }
     let others = Kind::ALL.into_iter().filter(|other| *other != kind).flat_map(Kind::files);
@@ -192,7 +248,7 @@ pub fn check(dir: &Path, wanted: Kind) -> Result<(), StoreError> {
             found: found.to_string(),
             wanted: wanted.to_string(),
         }),
-        found => check_files(dir, wanted, found.is_some()),
+        _ => check_files(dir, wanted, Label::read(dir)?.as_ref()),
     }
 }
 
@@ -257,6 +313,7 @@ fn with_timeout<T: Send + 'static>(
 struct Label {
     kind: String,
     id: StoreId,
+    has_journal: bool,
 }
 
 impl Label {
@@ -279,19 +336,24 @@ impl Label {
             line.ok_or_else(|| StoreError::damaged(path, format!("missing field {name}")))
         };
         let format: u32 = field("linkstead-store")?.parse().map_err(|e| StoreError::damaged(path, e))?;
-        if format > FORMAT {
-            return Err(StoreError::Newer { path: path.to_owned(), found: format, known: FORMAT });
+        if format > FORMAT_JOURNAL {
+            return Err(StoreError::Newer { path: path.to_owned(), found: format, known: FORMAT_JOURNAL });
         }
         let id = u128::from_str_radix(field("id")?, 16).map_err(|e| StoreError::damaged(path, e))?;
-        Ok(Self { kind: field("kind")?.to_owned(), id: StoreId(id) })
+        Ok(Self { kind: field("kind")?.to_owned(), id: StoreId(id), has_journal: format == FORMAT_JOURNAL })
     }
 
     /// Labels a new store. No write is acknowledged before this, so an earlier crash loses nothing.
-    fn write(dir: &Path, kind: Kind) -> Result<StoreId, StoreError> {
+    fn create(dir: &Path, kind: Kind) -> Result<StoreId, StoreError> {
         let id = StoreId::fresh().map_err(|error| StoreError::io(dir, &error))?;
-        let text = format!("linkstead-store {FORMAT}\nkind {kind}\nid {id}\n");
-        replace(&dir.join(LABEL), |file| file.write_all(text.as_bytes()))?;
+        Self { kind: kind.to_string(), id, has_journal: false }.write(dir)?;
         Ok(id)
+    }
+
+    fn write(&self, dir: &Path) -> Result<(), StoreError> {
+        let format = if self.has_journal { FORMAT_JOURNAL } else { FORMAT };
+        let text = format!("linkstead-store {format}\nkind {}\nid {}\n", self.kind, self.id);
+        replace(&dir.join(LABEL), |file| file.write_all(text.as_bytes()))
     }
 }
 
@@ -335,12 +397,15 @@ mod tests {
     fn label_round_trips_and_newer_format_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(Label::read(dir.path()).unwrap(), None);
-        let id = Label::write(dir.path(), Kind::Redb).unwrap();
-        assert_eq!(Label::read(dir.path()).unwrap(), Some(Label { kind: "redb".into(), id }));
+        let id = Label::create(dir.path(), Kind::Redb).unwrap();
+        assert_eq!(
+            Label::read(dir.path()).unwrap(),
+            Some(Label { kind: "redb".into(), id, has_journal: false })
+        );
         assert_eq!(kind(dir.path()).unwrap(), Some(Kind::Redb));
         let write = |text: &str| fs::write(dir.path().join(LABEL), text).unwrap();
         write(&format!("linkstead-store 9\nkind redb\nid {id}\n"));
-        assert!(matches!(Label::read(dir.path()), Err(StoreError::Newer { found: 9, known: 1, .. })));
+        assert!(matches!(Label::read(dir.path()), Err(StoreError::Newer { found: 9, known: 2, .. })));
         for bad in [
             "",
             "linkstead-store 1\n",

@@ -5,6 +5,7 @@
 //! | [`Store`] | the interface: get, range, atomic ordered writes |
 //! | [`data_dir`] | a data directory: store kind, id and lock |
 //! | [`sled`], [`redb`], [`memory`] | the engines; `sled` is guarded, since it is unmaintained and panics on corruption |
+//! | `journal`, `journaled` | the write-ahead journal, and redb behind it; see [`open_redb`] |
 //! | [`seal`] | per-record checksums |
 //! | [`writer`] | a group-commit writer thread |
 //! | [`dump`] | a whole store as one checksummed file: export, import, verify |
@@ -13,7 +14,10 @@ mod batch;
 pub mod data_dir;
 pub mod dump;
 mod error;
+mod flushed;
 mod guard;
+mod journal;
+mod journaled;
 pub mod memory;
 pub mod redb;
 pub mod seal;
@@ -25,7 +29,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 pub use batch::{Batch, Change};
-pub use data_dir::{Kind, Opened, Options, StoreId, open};
+pub use data_dir::{Kind, Opened, Options, StoreId, open, open_redb};
 pub use error::StoreError;
 pub use memory::Memory;
 pub use writer::Writer;

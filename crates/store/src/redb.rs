@@ -8,15 +8,18 @@ use std::path::Path;
 use ::redb::{Database, Durability as Committed, ReadableDatabase, TableDefinition, TableError};
 use bytes::Bytes;
 
-use crate::data_dir::Options;
+use crate::flushed::{NUMBER, read_number};
 use crate::guard::{Failure, Guard};
 use crate::is_empty;
 use crate::seal::seal;
-use crate::{Batch, Change, Durability, Each, Store, StoreError};
+use crate::{Batch, Durability, Each, Store, StoreError};
 
-/// The only table. Callers separate their keys by prefix.
-const TABLE: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("records");
+/// The table of all records. Callers separate their keys by prefix.
+const TABLE: Definition = TableDefinition::new("records");
+/// The table with the number of the journal's last checkpointed batch.
+const CHECKPOINT: Definition = TableDefinition::new("checkpoint");
 
+type Definition = TableDefinition<'static, &'static [u8], &'static [u8]>;
 type Records = ::redb::ReadOnlyTable<&'static [u8], &'static [u8]>;
 
 /// A [`Store`] backed by redb.
@@ -28,9 +31,9 @@ pub struct Redb {
 }
 
 impl Redb {
-    pub(crate) fn open(dir: &Path, lock: File, options: &Options) -> Result<Self, StoreError> {
+    pub(crate) fn open(dir: &Path, lock: File, cache_bytes: u64) -> Result<Self, StoreError> {
         let path = dir.join("records.redb");
-        let cache_bytes = usize::try_from(options.cache_bytes).unwrap_or(usize::MAX);
+        let cache_bytes = usize::try_from(cache_bytes).unwrap_or(usize::MAX);
         let mut builder = Database::builder();
         builder.set_cache_size(cache_bytes);
         // redb also runs its repair on a new file, which is not worth a log line.
@@ -46,14 +49,65 @@ impl Redb {
         Ok(Self { db, guard: Guard::new(path), _lock: lock })
     }
 
+    pub(crate) fn guard(&self) -> &Guard {
+        &self.guard
+    }
+
+    /// Returns the number of the journal's last checkpointed batch, or 0.
+    pub(crate) fn checkpointed(&self) -> Result<u64, StoreError> {
+        let stored = self.guard.run(|| self.value(self.table(CHECKPOINT)?.as_ref(), NUMBER))?;
+        Ok(stored.map_or(0, |bytes| read_number(&bytes)))
+    }
+
+    /// Reads all keys in one transaction, which costs more than a lookup.
+    pub(crate) fn values(
+        &self,
+        keys: &mut dyn Iterator<Item = &[u8]>,
+    ) -> Result<Vec<Option<Bytes>>, StoreError> {
+        self.guard.run(|| {
+            let table = self.table(TABLE)?;
+            keys.map(|key| self.value(table.as_ref(), key)).collect()
+        })
+    }
+
+    /// Writes the entries and the number of a checkpoint atomically. An entry without a value is a removal.
+    pub(crate) fn commit(
+        &self,
+        entries: &mut dyn Iterator<Item = (&[u8], Option<&[u8]>)>,
+        checkpointed: Option<u64>,
+        durability: Durability,
+    ) -> Result<(), StoreError> {
+        let committed = match durability {
+            Durability::Buffered => Committed::None,
+            Durability::Durable => Committed::Immediate,
+        };
+        self.guard.run(|| {
+            let mut writing = self.at(self.db.begin_write())?;
+            self.at(writing.set_durability(committed))?;
+            let mut table = self.at(writing.open_table(TABLE))?;
+            for (key, value) in entries {
+                self.at(match value {
+                    Some(value) => table.insert(key, &seal(key, value)[..]),
+                    None => table.remove(key),
+                })?;
+            }
+            drop(table);
+            if let Some(number) = checkpointed {
+                let mut table = self.at(writing.open_table(CHECKPOINT))?;
+                self.at(table.insert(NUMBER, &seal(NUMBER, &number.to_le_bytes())[..]))?;
+            }
+            self.at(writing.commit())
+        })
+    }
+
     fn at<T, E: Into<::redb::Error>>(&self, done: Result<T, E>) -> Result<T, Failure> {
         done.map_err(|error| Failure::Store(map_error(self.guard.path(), error)))
     }
 
     /// `None`: nothing was ever written.
-    fn records(&self) -> Result<Option<Records>, Failure> {
+    fn table(&self, definition: Definition) -> Result<Option<Records>, Failure> {
         let reading = self.at(self.db.begin_read())?;
-        match reading.open_table(TABLE) {
+        match reading.open_table(definition) {
             Ok(table) => Ok(Some(table)),
             Err(TableError::TableDoesNotExist(_)) => Ok(None),
             Err(error) => self.at(Err(error)),
@@ -78,15 +132,11 @@ fn map_error(path: &Path, error: impl Into<::redb::Error>) -> StoreError {
 
 impl Store for Redb {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.guard.run(|| self.value(self.records()?.as_ref(), key))
+        self.guard.run(|| self.value(self.table(TABLE)?.as_ref(), key))
     }
 
-    /// Uses one read transaction, which costs more than a lookup.
     fn get_many(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, StoreError> {
-        self.guard.run(|| {
-            let table = self.records()?;
-            keys.iter().map(|key| self.value(table.as_ref(), key)).collect()
-        })
+        self.values(&mut keys.iter().map(Vec::as_slice))
     }
 
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError> {
@@ -94,7 +144,7 @@ impl Store for Redb {
             return Ok(());
         }
         self.guard.run(|| {
-            let Some(table) = self.records()? else { return Ok(()) };
+            let Some(table) = self.table(TABLE)? else { return Ok(()) };
             for entry in self.at(table.range::<&[u8]>((from, to)))? {
                 let (key, sealed) = self.at(entry)?;
                 let value = self.guard.unsealed(key.value(), sealed.value())?;
@@ -108,28 +158,7 @@ impl Store for Redb {
 
     fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError> {
         batch.check()?;
-        let committed = match durability {
-            Durability::Buffered => Committed::None,
-            Durability::Durable => Committed::Immediate,
-        };
-        self.guard.run(|| {
-            let mut writing = self.at(self.db.begin_write())?;
-            self.at(writing.set_durability(committed))?;
-            {
-                let mut table = self.at(writing.open_table(TABLE))?;
-                for change in batch.changes() {
-                    match change {
-                        Change::Put { key, value } => {
-                            self.at(table.insert(&key[..], &seal(key, value)[..]))?;
-                        }
-                        Change::Remove { key } => {
-                            self.at(table.remove(&key[..]))?;
-                        }
-                    }
-                }
-            }
-            self.at(writing.commit())
-        })
+        self.commit(&mut batch.entries(), None, durability)
     }
 
     fn size_bytes(&self) -> Result<u64, StoreError> {

@@ -187,7 +187,11 @@ fn open_storage(
     let dir = args.data_dir.clone().or(configured).unwrap_or_else(|| DATA_DIR.into());
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
-    plan.storage = Some(backend::open_with_cache(kind, &dir, config.store_cache_bytes).map_err(failed)?);
+    let mut options = config.local_options;
+    if !is_chosen && backend::is_new_local(&dir) {
+        options.journal.get_or_insert(true);
+    }
+    plan.storage = Some(backend::open_with(kind, &dir, &options).map_err(failed)?);
     Ok(match kind {
         LocalKind::Memory => (plan, "in memory, until the cluster stops".to_owned(), None),
         LocalKind::Sled | LocalKind::Redb => (plan, dir.display().to_string(), Some(dir)),

@@ -3,6 +3,7 @@
 
 use dev::{LinkdConfig, Plan, Ports, Progress};
 use node::config::{Loaded, Problem, Sources, schema_of};
+use tables::backend::LocalOptions;
 
 use super::ProviderPlan;
 use crate::runtime::program::Root;
@@ -19,8 +20,8 @@ pub(crate) struct ClusterConfig {
     pub services: Plan,
     /// It has no storage yet.
     pub providers: ProviderPlan,
-    /// The page cache of a storage on disk, in bytes.
-    pub store_cache_bytes: Option<u64>,
+    /// The options of a storage on disk.
+    pub local_options: LocalOptions,
 }
 
 impl ClusterConfig {
@@ -63,6 +64,6 @@ impl ClusterConfig {
         let http_listen = is_set("provider.http.listen").then_some(http.listen);
         let config = loaded.config.provider.clone();
         let providers = ProviderPlan { config, http, http_listen, storage: None };
-        Ok(Self { providers, services, loaded, store_cache_bytes: game.game.records.store_cache_bytes() })
+        Ok(Self { providers, services, loaded, local_options: game.game.records.local_options() })
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dy
             return Err(bad("backend", "a database server can only be opened during provider startup").into());
         }
     };
-    let opened = backend::open_with_cache(kind, &config.data_dir, extra.store_cache_bytes());
+    let opened = backend::open_with(kind, &config.data_dir, &extra.local_options());
     Ok(opened.map_err(|error| bad("data_dir", error))?)
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use node::config::{BadSetting, Size, Time, mask_passwords};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
-use tables::backend::{BackendError, DatabaseKind, DatabaseSettings};
+use tables::backend::{BackendError, DatabaseKind, DatabaseSettings, LocalOptions};
 
 /// Maximum size of the password file and of the CA file.
 const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -50,6 +50,10 @@ pub struct RecordsConfig {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct RecordsExtra {
+    /// Whether `redb` has a write-ahead journal, which makes commits faster. Setting it converts the
+    /// directory at the next start. If unset, a directory stays as it is, and a new one has a journal only
+    /// under `dev` without a `backend`. Other backends ignore it.
+    journal: Option<bool>,
     /// Memory of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB. If unset, redb uses
     /// 64 MiB and sled up to 384 MiB.
     store_cache_max: Option<Size>,
@@ -59,12 +63,15 @@ pub(crate) struct RecordsExtra {
 }
 
 impl RecordsExtra {
-    pub fn store_cache_bytes(&self) -> Option<u64> {
-        self.store_cache_max.map(|size| size.0)
+    pub fn local_options(&self) -> LocalOptions {
+        let mut options = LocalOptions::default();
+        options.cache_bytes = self.store_cache_max.map(|size| size.0);
+        options.journal = self.journal;
+        options
     }
 
     pub fn check(&self) -> Result<(), BadSetting> {
-        if self.store_cache_bytes().is_some_and(|bytes| bytes < 1024 * 1024) {
+        if self.store_cache_max.is_some_and(|size| size.0 < 1024 * 1024) {
             return Err(BadSetting::new("provider", "records.store_cache_max", "must be at least 1MiB"));
         }
         // The framework scans its other tables all the time, or reads them without the record cache.

@@ -11,8 +11,6 @@
 //! files.
 
 mod files;
-mod flushed;
-mod journal;
 
 use std::fs::File;
 use std::ops::{Bound, ControlFlow};
@@ -24,16 +22,16 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use crate::data_dir::Options;
+use crate::flushed::{Flushed, NUMBER, read_number};
 use crate::guard::{Failure, Guard};
 use crate::is_empty;
+use crate::journal::Journal;
 use crate::seal::seal;
 use crate::{Batch, Change, Durability, Each, Store, StoreError};
 use files::Files;
-use flushed::Flushed;
-use journal::Journal;
 
-/// Key of the last checkpointed batch number. Callers cannot use the empty key.
-const NUMBER: &[u8] = b"";
+/// Size at which a lap of the journal ends. Recovery replays at most this much plus one batch.
+const LAP_BYTES: u64 = 1 << 20;
 /// The file with the number that was flushed last.
 const FLUSHED: &str = "FLUSHED";
 const JOURNAL: &str = "JOURNAL";
@@ -176,10 +174,6 @@ fn open_when_unlocked(config: &::sled::Config, timeout: Duration) -> ::sled::Res
     }
 }
 
-fn read_number(value: &[u8]) -> u64 {
-    value.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
-}
-
 fn map_error(path: &Path, error: ::sled::Error) -> StoreError {
     match error {
         ::sled::Error::Io(error) => StoreError::io(path, &error),
@@ -220,7 +214,7 @@ impl Store for Sled {
         // Lock before entering the guard, so that a waiter sees a failure of the previous holder.
         let writing = &mut *self.writing.lock();
         self.guard.run(|| {
-            if writing.journal.is_full() {
+            if writing.journal.used_bytes() >= LAP_BYTES {
                 self.checkpoint(writing)?;
             }
             writing.number += 1;

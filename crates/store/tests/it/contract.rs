@@ -8,9 +8,9 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use store::{Batch, Durability, KEY_BYTES_MAX, Kind, Memory, Options, Store, StoreError, VALUE_BYTES_MAX};
 
-type Records = BTreeMap<Vec<u8>, Vec<u8>>;
+pub type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 
-fn all(store: &dyn Store, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Records {
+pub fn all(store: &dyn Store, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Records {
     let mut records = Records::new();
     let mut last: Option<Vec<u8>> = None;
     store
@@ -24,7 +24,7 @@ fn all(store: &dyn Store, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Records {
     records
 }
 
-fn everything(store: &dyn Store) -> Records {
+pub fn everything(store: &dyn Store) -> Records {
     all(store, Bound::Unbounded, Bound::Unbounded)
 }
 
@@ -35,6 +35,11 @@ fn open(dir: &Path, kind: Kind) -> Arc<dyn Store> {
 /// Runs a test over each store. `again` closes and opens it.
 fn each(test: impl Fn(&str, Arc<dyn Store>, &mut dyn FnMut(Arc<dyn Store>) -> Arc<dyn Store>)) {
     test("memory", Arc::new(Memory::default()), &mut |store| store);
+    let dir = tempfile::tempdir().unwrap();
+    test("journal", store::open_redb(dir.path(), true, &Options::default()).unwrap().store, &mut |store| {
+        drop(store);
+        open(dir.path(), Kind::Redb)
+    });
     for kind in Kind::ALL {
         let dir = tempfile::tempdir().unwrap();
         test(kind.as_str(), open(dir.path(), kind), &mut |store| {
@@ -225,7 +230,7 @@ fn missing_file_is_detected() {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+pub fn copy(from: &Path, to: &Path) {
     for entry in from.read_dir().unwrap() {
         let (from, to) = (entry.as_ref().unwrap().path(), to.join(entry.unwrap().file_name()));
         if from.is_dir() {

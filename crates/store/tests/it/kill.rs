@@ -1,4 +1,4 @@
-//! After `kill -9` or power loss during writes, acknowledged batches survive and no batch is partial.
+//! After `kill -9`, power loss or a full disk, acknowledged batches survive and no batch is partial.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -6,11 +6,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use servers::process::{Process, own_test};
-use store::{Batch, Durability, Kind, Options};
+use store::{Batch, Durability, Options};
 
 /// The directory that the child process writes to. Without it, `child` does nothing.
 const DIR: &str = "LINKSTEAD_STORE_TEST_DIR";
 const KIND: &str = "LINKSTEAD_STORE_TEST_KIND";
+const JOURNAL: &str = "redb-journal";
 /// Overrides the default of 8 rounds, for the long test run.
 const ROUNDS: &str = "LINKSTEAD_KILL_ROUNDS";
 /// Records of one batch, all with the batch's number.
@@ -20,25 +21,38 @@ const WIDTH: u8 = 16;
 #[test]
 fn child() {
     let (Ok(dir), Ok(kind)) = (std::env::var(DIR), std::env::var(KIND)) else { return };
-    let opened = store::open(dir.as_ref(), kind.parse().unwrap(), &Options::default()).unwrap();
+    let opened = open(dir.as_ref(), &kind);
     let mut number = last(&*opened.store) + 1;
     let mut out = std::io::stdout();
     loop {
-        let mut batch = Batch::default();
-        for key in 0..WIDTH {
-            batch.put([key], number.to_be_bytes());
-        }
-        batch.put([&[255][..], &number.to_be_bytes()].concat(), vec![0; 100]);
-        // Large enough to wrap the journal, reuse space, and make sled store some values in separate files.
-        let times = if number.is_multiple_of(9) { 20_000 } else { 2_500 };
-        batch.put([254, number as u8 % 32], number.to_be_bytes().repeat(times));
-        opened.store.write(&batch, Durability::Durable).unwrap();
+        opened.store.write(&numbered(number), Durability::Durable).unwrap();
         // Its parent may be gone.
         if writeln!(out, "acknowledged {number}").and_then(|()| out.flush()).is_err() {
             return;
         }
         number += 1;
     }
+}
+
+/// Opens a store by the name of its kind. With the journal, a checkpoint starts about every ten batches.
+fn open(dir: &Path, kind: &str) -> store::Opened {
+    match kind {
+        JOURNAL => store::open_redb(dir, true, &Options { cache_bytes: 1 << 20, ..Options::default() }),
+        _ => store::open(dir, kind.parse().unwrap(), &Options::default()),
+    }
+    .unwrap()
+}
+
+fn numbered(number: u64) -> Batch {
+    let mut batch = Batch::default();
+    for key in 0..WIDTH {
+        batch.put([key], number.to_be_bytes());
+    }
+    batch.put([&[255][..], &number.to_be_bytes()].concat(), vec![0; 100]);
+    // Large enough to wrap the journal, reuse space, and make sled store some values in separate files.
+    let times = if number.is_multiple_of(9) { 20_000 } else { 2_500 };
+    batch.put([254, number as u8 % 32], number.to_be_bytes().repeat(times));
+    batch
 }
 
 /// Returns the number of the last batch. Panics if it is partial.
@@ -64,12 +78,16 @@ fn last(store: &dyn store::Store) -> u64 {
     values[0]
 }
 
+fn rounds() -> usize {
+    std::env::var(ROUNDS).map_or(8, |rounds| rounds.parse().unwrap())
+}
+
 /// `after` runs each time the writer has been killed.
-fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
+fn killed(kind: &str, dir: &Path, after: impl Fn()) {
     let mut total = 0;
-    for round in 0..std::env::var(ROUNDS).map_or(8, |rounds| rounds.parse().unwrap()) {
+    for round in 0..rounds() {
         let mut command = own_test("kill::child");
-        command.env(DIR, dir).env(KIND, kind.as_str());
+        command.env(DIR, dir).env(KIND, kind);
         let mut child = Process::spawn(command);
         let number =
             |line: String| line.rsplit_once("acknowledged ").and_then(|(_, n)| n.parse::<u64>().ok());
@@ -79,7 +97,7 @@ fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
         child.kill();
         acknowledged = child.lines(Duration::MAX).filter_map(number).last().unwrap_or(acknowledged);
         after();
-        let opened = store::open(dir, kind, &Options::default()).unwrap();
+        let opened = open(dir, kind);
         let found = last(&*opened.store);
         assert!(found >= acknowledged, "round {round}: batch {acknowledged} was acknowledged, found {found}");
         assert!(found > total, "round {round} wrote nothing");
@@ -87,7 +105,7 @@ fn killed(kind: Kind, dir: &Path, after: impl Fn()) {
     }
 }
 
-/// A loop-mounted ext4 file system. Needs root.
+/// A loop-mounted ext4 file system, or a tmpfs. Needs root.
 struct Disk(tempfile::TempDir);
 
 impl Disk {
@@ -100,6 +118,12 @@ impl Disk {
         let disk = Self(tempfile::tempdir().unwrap());
         disk.run("truncate -s 2G image && /sbin/mkfs.ext4 -q -E lazy_journal_init image && mkdir mounted");
         disk.run(Self::MOUNT);
+        disk
+    }
+
+    fn in_memory() -> Self {
+        let disk = Self(tempfile::tempdir().unwrap());
+        disk.run("mkdir mounted && mount -t tmpfs -o size=32m tmpfs mounted");
         disk
     }
 
@@ -129,22 +153,53 @@ impl Drop for Disk {
 
 #[test]
 fn sled_survives_kill_9() {
-    killed(Kind::Sled, tempfile::tempdir().unwrap().path(), || {});
+    killed("sled", tempfile::tempdir().unwrap().path(), || {});
 }
 
 #[test]
 fn sled_survives_power_loss_needs_mount() {
     let disk = Disk::new();
-    killed(Kind::Sled, &disk.path(), || disk.lose_power());
+    killed("sled", &disk.path(), || disk.lose_power());
 }
 
 #[test]
 fn redb_survives_kill_9() {
-    killed(Kind::Redb, tempfile::tempdir().unwrap().path(), || {});
+    killed("redb", tempfile::tempdir().unwrap().path(), || {});
 }
 
 #[test]
 fn redb_survives_power_loss_needs_mount() {
     let disk = Disk::new();
-    killed(Kind::Redb, &disk.path(), || disk.lose_power());
+    killed("redb", &disk.path(), || disk.lose_power());
+}
+
+#[test]
+fn journal_survives_kill_9() {
+    killed(JOURNAL, tempfile::tempdir().unwrap().path(), || {});
+}
+
+#[test]
+fn journal_survives_power_loss_needs_mount() {
+    let disk = Disk::new();
+    killed(JOURNAL, &disk.path(), || disk.lose_power());
+}
+
+/// With little free space an append fails, and with more a checkpoint does.
+#[test]
+fn journal_survives_a_disk_that_fills_up_needs_mount() {
+    for round in 0..rounds() {
+        let disk = Disk::in_memory();
+        let store = open(&disk.path(), JOURNAL).store;
+        let free_kib = round * 277 % 2_000;
+        disk.run(&format!("cat /dev/zero > mounted/filler; truncate -s -{free_kib}K mounted/filler"));
+        let write =
+            |number| store.write(&numbered(number), Durability::Durable).err().map(|error| (number, error));
+        let (failed, error) = (1..100_000).find_map(write).unwrap();
+        assert!(error.to_string().contains("is full"), "round {round}: {error}");
+        disk.run("rm mounted/filler");
+        assert!(write(failed).is_some() && store.get(&[0]).is_err(), "a failed store stays failed");
+        drop(store);
+        let found = last(&*open(&disk.path(), JOURNAL).store);
+        assert!(found >= failed - 1, "round {round}: batch {failed} failed, found {found}");
+    }
 }

@@ -12,7 +12,7 @@ use base::{Epoch, Fence, NodeId};
 use node::admin::Change;
 use servers::program::{find, run};
 use service_manager::config::StoreKind;
-use tables::backend::{Database, DatabaseSettings, LocalKind};
+use tables::backend::{Database, DatabaseSettings, LocalKind, LocalOptions};
 use tables::{Backend, Error};
 use wire::cache::mode::{MODIFY, SHARE};
 
@@ -32,6 +32,7 @@ pub async fn all(linkstead: &Path, output: &Path) -> Result<()> {
 
     records(tables::backend::open(LocalKind::Sled, &path("records-sled"))?).await?;
     records(tables::backend::open(LocalKind::Redb, &path("records-redb"))?).await?;
+    unapplied_journal(&path("records-redb-journal")).await?;
     sql_dump(servers::Kind::Postgres, &path("records-postgres.sql")).await?;
     sql_dump(servers::Kind::Mariadb, &path("records-mariadb.sql")).await?;
     let source = tempfile::tempdir()?;
@@ -91,6 +92,16 @@ async fn records(backend: Arc<dyn Backend>) -> Result<()> {
     .await?;
     db.stop().await;
     Ok(backend.raise_fence(Some(NodeId::new("evicted-1")?), Fence::new(Epoch(50), 3)).await?)
+}
+
+/// Copies a store while it is open, so that its records are only in the journal.
+async fn unapplied_journal(data_dir: &Path) -> Result<()> {
+    let source = tempfile::tempdir()?;
+    let mut options = LocalOptions::default();
+    options.journal = Some(true);
+    let backend = tables::backend::open_with(LocalKind::Redb, source.path(), &options)?;
+    records(backend.clone()).await?;
+    run(Command::new("cp").arg("-r").arg(source.path()).arg(data_dir)).map(drop)
 }
 
 async fn sql_dump(kind: servers::Kind, file: &Path) -> Result<()> {

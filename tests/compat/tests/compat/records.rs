@@ -24,6 +24,12 @@ async fn v1_redb_records_are_readable_and_writable() -> Result<()> {
 }
 
 #[tokio::test]
+async fn v2_redb_journal_is_applied() -> Result<()> {
+    let fixture = Fixture::unpack("v2", "records-redb-journal")?;
+    check(tables::backend::open(LocalKind::Redb, &fixture.path)?).await
+}
+
+#[tokio::test]
 async fn v1_postgres_records_are_readable_and_writable() -> Result<()> {
     check_sql(servers::Kind::Postgres, "records-postgres.sql").await
 }

@@ -43,7 +43,23 @@ async fn records_persist_and_the_first_request_succeeds() {
         dev.signal(signal);
         assert_eq!(dev.end().success(), signal != "KILL", "{:#?}", dev.seen);
     }
-    assert!(dir.path().join("data").is_dir());
+    assert!(dir.path().join("data/JOURNAL-0").exists());
+}
+
+#[test]
+fn plain_redb_gains_a_journal_only_on_request() {
+    let dir = tempfile::tempdir().unwrap();
+    for (args, has_journal) in [
+        (&["--set", "provider.records.backend=redb"][..], false),
+        (&[], false),
+        (&["--set", "provider.records.journal=true"], true),
+    ] {
+        let mut dev = Process::spawn(game("bazaar", dir.path(), &[&DEV[..], args].concat()));
+        dev.wait_for("the cluster is up");
+        assert_eq!(dir.path().join("data/JOURNAL-0").exists(), has_journal, "{args:?}");
+        dev.signal("TERM");
+        assert!(dev.end().success(), "{:#?}", dev.seen);
+    }
 }
 
 #[test]

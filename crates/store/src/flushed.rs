@@ -5,13 +5,15 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use super::{NUMBER, read_number};
 use crate::StoreError;
 use crate::seal::{seal, unseal};
 
+/// The key under which a batch number is sealed. Callers cannot use the empty key.
+pub(crate) const NUMBER: &[u8] = b"";
+
 /// A lower bound on the number of durable batches.
 #[derive(Debug)]
-pub(super) struct Flushed(File);
+pub(crate) struct Flushed(File);
 
 impl Flushed {
     /// Opens the file and returns the recorded number.
@@ -37,4 +39,8 @@ impl Flushed {
     pub fn raise(&self, number: u64) -> std::io::Result<()> {
         self.0.write_all_at(&seal(NUMBER, &number.to_le_bytes()), 0)
     }
+}
+
+pub(crate) fn read_number(value: &[u8]) -> u64 {
+    value.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
 }

@@ -1,5 +1,5 @@
-//! Write-ahead log of batches that sled may not have on disk yet. One write and one `fdatasync` make a batch
-//! durable. The file is overwritten in place, lap after lap, to avoid file system metadata updates.
+//! Write-ahead log of batches that the engine may not have on disk yet. One write and one `fdatasync` make a
+//! batch durable. The file is overwritten in place, lap after lap, to avoid file system metadata updates.
 //!
 //! | part | layout, little endian |
 //! |---|---|
@@ -17,8 +17,6 @@ use std::path::Path;
 
 use crate::{Batch, Change};
 
-/// Size at which a lap ends. Recovery replays at most this much plus one batch.
-const LAP_BYTES: u64 = 1 << 20;
 /// Increment by which the file grows.
 const GROWTH_BYTES: u64 = 64 << 10;
 
@@ -27,7 +25,7 @@ const REMOVE: u8 = 0;
 
 /// The write-ahead log file.
 #[derive(Debug)]
-pub(super) struct Journal {
+pub(crate) struct Journal {
     file: File,
     file_bytes: u64,
     /// Bytes written in the current lap.
@@ -40,8 +38,8 @@ impl Journal {
     /// next append starts a new lap.
     pub fn open(path: &Path) -> io::Result<(Self, Vec<(u64, Batch)>)> {
         let mut file = File::options().create(true).truncate(false).read(true).write(true).open(path)?;
-        // A killed process may have left a batch in the page cache only, and sled must receive only durable
-        // batches.
+        // A killed process may have left a batch in the page cache only, and the engine must receive only
+        // durable batches.
         file.sync_all()?;
         crate::data_dir::sync_dir(path)?;
         let mut bytes = Vec::new();
@@ -67,11 +65,15 @@ impl Journal {
         self.file.sync_data()
     }
 
-    pub fn is_full(&self) -> bool {
-        self.used_bytes >= LAP_BYTES
+    pub fn used_bytes(&self) -> u64 {
+        self.used_bytes
     }
 
-    /// Starts a new lap. All logged batches must be durable in sled.
+    pub fn file_bytes(&self) -> u64 {
+        self.file_bytes
+    }
+
+    /// Starts a new lap. All logged batches must be durable in the engine.
     pub fn rewind(&mut self) {
         self.used_bytes = 0;
     }
