@@ -138,7 +138,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} ticks late or cannot commit, and takes no new {{ $labels.type }} matches. Find the slow phase in linkstead_match_tick_seconds; add hosts or check the database."
+          summary: "{{ $labels.instance }} replies late or cannot commit, and takes no new {{ $labels.type }} matches. Find the slow phase in linkstead_match_tick_seconds; add hosts or check the database. If the ticks are on time, add linkds."
       - alert: LinksteadMatchOrphaned
         expr: linkstead_match_orphans > 0
         for: 1m

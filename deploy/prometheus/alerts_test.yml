@@ -235,7 +235,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
-            exp_annotations: { summary: "bad ticks late or cannot commit, and takes no new t matches. Find the slow phase in linkstead_match_tick_seconds; add hosts or check the database." }
+            exp_annotations: { summary: "bad replies late or cannot commit, and takes no new t matches. Find the slow phase in linkstead_match_tick_seconds; add hosts or check the database. If the ticks are on time, add linkds." }
   - interval: 1m
     input_series:
       - { series: 'linkstead_match_orphans{type="t",job="linkstead",instance="bad"}', values: 2x30 }

@@ -33,8 +33,10 @@ pub struct Config {
     pub abandon_after: Time,
     /// A match that no host of its region and build takes over for this long is aborted.
     pub orphan_timeout: Time,
-    /// A host takes no new matches while a quarter of its matches tick later than this.
+    /// A host takes no new matches while a quarter of its replies are later than this, from when their tick is due.
     pub tick_delay_max: Time,
+    /// The longest time between two states while a host with late replies skips some, at most 500 ms. With 0 it skips none.
+    pub state_gap_max: Time,
     /// Spectators of one match, at most 1,000.
     pub spectators_max: u32,
     /// Do not truncate the log at snapshots, so that `match replay` starts at the first tick.
@@ -85,6 +87,7 @@ impl Default for Config {
             abandon_after: Time::secs(60),
             orphan_timeout: Time::secs(300),
             tick_delay_max: Time::millis(250),
+            state_gap_max: Time::millis(200),
             spectators_max: 64,
             keep_log: false,
             replay_retention: Time::secs(3_600),
@@ -110,6 +113,9 @@ impl Config {
         let lease = Duration::from_millis(500)..=Duration::from_secs(300);
         require(lease.contains(&duration(self.lease)), "lease", "it must be 500 ms to 5 min")?;
         require(self.spectators_max <= 1_000, "spectators_max", "it must be at most 1,000")?;
+        // A client joins again after a second without a state.
+        let is_short = duration(self.state_gap_max) <= Duration::from_millis(500);
+        require(is_short, "state_gap_max", "it must be at most 500 ms")?;
         let program = self.command.first();
         require(program.is_none_or(|it| !it.is_empty()), "command", "its first item must name a program")?;
         let periods = [

@@ -31,6 +31,7 @@ pub(crate) struct Stats {
     recent: Mutex<Vec<Histogram<u64>>>,
     pub running: Gauge,
     pub slow: Gauge,
+    pub reply_delay: Gauge,
     pub orphans: Gauge,
     pub takeovers: Counter,
     pub handovers: Counter,
@@ -40,6 +41,7 @@ pub(crate) struct Stats {
     pub failed_deliveries: Counter,
     pub full_queues: Counter,
     pub state_bytes: Counter,
+    pub skipped_states: Counter,
 }
 
 impl Stats {
@@ -52,6 +54,7 @@ impl Stats {
             recent: Mutex::new(recent),
             running: gauge!("linkstead_match_running", "type" => name),
             slow: gauge!("linkstead_match_host_slow", "type" => name),
+            reply_delay: gauge!("linkstead_match_reply_delay_seconds", "type" => name),
             orphans: gauge!("linkstead_match_orphans", "type" => name),
             takeovers: counter!("linkstead_match_takeovers_total", "type" => name),
             handovers: counter!("linkstead_match_handovers_total", "type" => name),
@@ -60,6 +63,7 @@ impl Stats {
             failed_snapshots: counter!("linkstead_match_failed_snapshots_total", "type" => name),
             failed_deliveries: counter!("linkstead_match_failed_deliveries_total", "type" => name),
             full_queues: counter!("linkstead_match_inputs_refused_total", "type" => name),
+            skipped_states: counter!("linkstead_match_states_skipped_total", "type" => name),
             state_bytes: counter!("linkstead_match_state_bytes_total", "type" => name),
         };
         // An alert on an increase needs the series before its first event.

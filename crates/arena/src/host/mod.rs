@@ -1,6 +1,7 @@
 //! One provider's part in one match type. Not for games: `linkstead` connects it to gateways and other providers.
 
 mod absence;
+pub(crate) mod congestion;
 mod handover;
 mod operator;
 mod requests;
@@ -57,6 +58,7 @@ impl Host {
     pub fn start(&self) {
         let shared = &self.0;
         shared.spawn(membership::heartbeats(shared.clone()));
+        shared.spawn(congestion::watch(shared.clone()));
         shared.spawn(takeover::watch(shared.clone()));
         shared.spawn(handover::drain(shared.clone()));
         shared.spawn(unreachable::watch(shared.clone()));

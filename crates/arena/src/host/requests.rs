@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use prost::Message;
 use tables::Tx;
+use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Ack, Applied, Input, Join, Joined, Leave, MatchResult, Ticket};
 
@@ -57,13 +58,17 @@ impl Host {
 
     /// Notes the state that a client has decoded. A client that has not joined gets no states, and joins again.
     pub fn acknowledge(&self, connection: &Connection, ack: &Ack) {
-        drop(self.0.inbox(ack.match_id).map(|inbox| inbox.member(connection, (ack.epoch, ack.tick))));
+        if let Some(inbox) = self.0.inbox(ack.match_id)
+            && let Ok(member) = inbox.member(connection)
+        {
+            inbox.acknowledge(Instant::now(), &member, ack);
+        }
     }
 
     /// Removes a connection from a match, and frees its player for another.
     pub async fn leave(&self, connection: &Connection, leave: &Leave) -> Result<(), Error> {
         let inbox = self.0.inbox(leave.match_id).ok_or(Refusal::NotJoined)?;
-        let member = inbox.member(connection, (0, 0))?;
+        let member = inbox.member(connection)?;
         if member.session != leave.session {
             return Err(Refusal::SessionClosed.into());
         }
@@ -74,7 +79,7 @@ impl Host {
     pub fn disconnected(&self, connection: &Connection) {
         for inbox in self.0.matches.lock().values() {
             inbox
-                .member(connection, (0, 0))
+                .member(connection)
                 .iter()
                 .for_each(|member| member.is_closed.store(true, Ordering::Relaxed));
         }

@@ -206,6 +206,7 @@ impl Selector {
             Refusal::NotJoined
         } else if input.sequence == next && has_space {
             *taken += 1;
+            self.viewers.applied_input(seat);
             selection.oldest.get_or_insert(input.arrived);
             selection.entries.push(Entry {
                 sequence: next,

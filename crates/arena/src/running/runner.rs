@@ -18,7 +18,8 @@ use crate::abort::{Abort, AbortCause};
 use crate::config::duration;
 use crate::environment::Push;
 use crate::shared::Shared;
-use crate::shared::inbox::{Handover, Inbox};
+use crate::shared::inbox::{Handover, Inbox, Member};
+use crate::shared::load::ALL_STATES;
 use crate::simulation::{Call, Output};
 use crate::state::MatchState;
 use crate::stats::TickTimes;
@@ -188,6 +189,10 @@ impl Runner {
         }
         let (match_id, epoch, tick) = (self.journal.id, self.journal.head.epoch, self.state.ledger.tick);
         let template = State { match_id, epoch, tick, predicted: !commits, ..State::default() };
+        // The last state is never skipped, nor a durable one among predicted ones.
+        let is_needed = output.summary.is_some() || overrun.is_some() || commits && self.ticks_per_commit > 1;
+        let share = if is_needed { ALL_STATES } else { self.shared.state_share() * count };
+        self.shared.stats.skipped_states.increment(self.selector.viewers.choose(share));
         let states = output.frame.map(|frame| self.selector.viewers.encode(frame, &template));
         let result = if commits { self.stage(output.hash, output.summary).await? } else { None };
         times.serialise += clock.lap();
@@ -200,20 +205,21 @@ impl Runner {
         if commits || !self.is_logged() {
             self.reply(!commits);
         }
-        let states = states.unwrap_or_default();
-        states
-            .iter()
-            .for_each(|(member, state)| self.shared.env.push(&member.connection, Push::State(state)));
-        self.shared
-            .stats
-            .state_bytes
-            .increment(states.iter().map(|(_, state)| state.changes.len() as u64).sum());
+        self.send_states(clock.0, &states.unwrap_or_default());
         times.send = clock.lap();
         match (result, overrun) {
             (Some(result), _) => Err(Stop::Finished(Box::new(result))),
             (None, Some(abort)) => Err(abort.into()),
             (None, None) => Ok(times),
         }
+    }
+
+    fn send_states(&self, now: Instant, states: &[(Arc<Member>, State)]) {
+        for (member, state) in states {
+            member.lag.lock().sent(now, state.tick);
+            self.shared.env.push(&member.connection, Push::State(state));
+        }
+        self.shared.stats.state_bytes.increment(states.iter().map(|(_, it)| it.changes.len() as u64).sum());
     }
 
     fn is_logged(&self) -> bool {

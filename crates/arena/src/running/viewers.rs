@@ -10,6 +10,7 @@ use wire::arena::message::{BASELINE_AGE_MAX, State};
 
 use crate::environment::Connection;
 use crate::shared::inbox::{Inbox, Member};
+use crate::shared::load::ALL_STATES;
 use crate::view::{Frame, Viewer};
 
 struct Attached {
@@ -17,6 +18,10 @@ struct Attached {
     /// States before this tick were for an earlier join, so the client may have dropped them.
     first_tick: u64,
     active_tick: u64,
+    /// Grows by the share of states with each tick. A state is due at [`ALL_STATES`].
+    credit: u32,
+    /// It receives the next state regardless of its credit.
+    is_due: bool,
 }
 
 impl Attached {
@@ -49,7 +54,9 @@ impl Viewers {
     pub fn attach(&mut self, inbox: &Inbox, member: Arc<Member>, tick: u64) {
         self.detach(inbox, &member.account);
         inbox.attach(&member);
-        self.attached.push(Attached { member, first_tick: tick, active_tick: tick });
+        // Viewers skip different ticks, so that the load stays even.
+        let credit = base::hash::mix(member.connection.sid.0) as u32 % ALL_STATES;
+        self.attached.push(Attached { member, first_tick: tick, active_tick: tick, credit, is_due: true });
     }
 
     pub fn detach(&mut self, inbox: &Inbox, account: &str) {
@@ -70,14 +77,40 @@ impl Viewers {
         gone.map(|it| it.member.viewer).collect()
     }
 
-    /// Returns each member's state message. `template` has the fields that all share.
+    /// Makes a player receive the next state. It shows the effect of its input, and shares a write with the reply.
+    pub fn applied_input(&mut self, seat: u32) {
+        if let Some(player) = self.attached.iter_mut().find(|it| it.member.viewer == Viewer::Seat(seat)) {
+            player.is_due = true;
+        }
+    }
+
+    /// Chooses the viewers of the next state, `share` percent on average. Returns the number of the others.
+    pub fn choose(&mut self, share: u32) -> u64 {
+        let mut skipped = 0;
+        for attached in &mut self.attached {
+            attached.credit += share.min(ALL_STATES);
+            attached.is_due |= attached.credit >= ALL_STATES;
+            if attached.is_due {
+                attached.credit = attached.credit.saturating_sub(ALL_STATES);
+            } else {
+                skipped += 1;
+            }
+        }
+        skipped
+    }
+
+    /// Returns the state message of each chosen viewer. `template` has the fields that all share.
     pub fn encode(&mut self, frame: Frame, template: &State) -> Vec<(Arc<Member>, State)> {
         let tick = template.tick;
         let oldest = self.attached.iter().map(|it| it.acknowledged().unwrap_or(it.first_tick)).min();
         let oldest = oldest.unwrap_or(tick).max((tick + 1).saturating_sub(BASELINE_AGE_MAX));
         self.frames.drain(..self.frames.partition_point(|(tick, _)| *tick < oldest));
-        let (mut bytes, mut parts) = (Vec::with_capacity(128 * self.attached.len()), Vec::new());
-        for attached in &self.attached {
+        let mut bytes = Vec::with_capacity(128 * self.attached.len());
+        let mut parts = Vec::with_capacity(self.attached.len());
+        for attached in &mut self.attached {
+            if !std::mem::take(&mut attached.is_due) {
+                continue;
+            }
             let find = |tick| self.frames.binary_search_by_key(&tick, |(tick, _)| *tick).ok();
             let baseline = attached.acknowledged().and_then(find).map(|at| &self.frames[at]);
             let (viewer, start) = (attached.member.viewer, bytes.len());
@@ -85,11 +118,15 @@ impl Viewers {
                 Some((_, old)) => delta::encode(old.visible(viewer), frame.visible(viewer), &mut bytes),
                 None => delta::encode(std::iter::empty(), frame.visible(viewer), &mut bytes),
             }
-            parts.push((baseline.map_or(0, |(old, _)| tick - old), start..bytes.len()));
+            parts.push((
+                attached.member.clone(),
+                baseline.map_or(0, |(old, _)| tick - old),
+                start..bytes.len(),
+            ));
         }
         self.frames.push_back((tick, frame));
         let bytes = Bytes::from(bytes);
-        let state = |(age, range)| State { age, changes: bytes.slice(range), ..template.clone() };
-        self.members().cloned().zip(parts.into_iter().map(state)).collect()
+        let state = |age, range| State { age, changes: bytes.slice(range), ..template.clone() };
+        parts.into_iter().map(|(member, age, range)| (member, state(age, range))).collect()
     }
 }

@@ -10,10 +10,11 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use wire::arena::Refusal;
-use wire::arena::message::{Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined};
+use wire::arena::message::{Ack, Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined};
 
 use crate::environment::Connection;
 use crate::error::Error;
+use crate::shared::lag::Lag;
 use crate::shared::membership::HostId;
 use crate::ticket::{Claims, TicketKey};
 use crate::view::Viewer;
@@ -32,6 +33,7 @@ pub(crate) struct Member {
     pub session: u64,
     /// The newest tick that it has acknowledged.
     pub acknowledged: AtomicU64,
+    pub lag: Mutex<Lag>,
     /// Set by each of its messages, and cleared by the match.
     pub is_active: AtomicBool,
     pub is_closed: AtomicBool,
@@ -41,9 +43,17 @@ pub(crate) struct Member {
 
 impl Member {
     pub fn new(connection: Connection, account: String, viewer: Viewer, session: u64) -> Arc<Self> {
-        let (acknowledged, is_active, is_closed) = Default::default();
-        let slots = Arc::new(Semaphore::new(INPUT_WINDOW as usize));
-        Arc::new(Self { connection, account, viewer, session, acknowledged, is_active, is_closed, slots })
+        Arc::new(Self {
+            connection,
+            account,
+            viewer,
+            session,
+            acknowledged: AtomicU64::new(0),
+            lag: Mutex::default(),
+            is_active: AtomicBool::new(false),
+            is_closed: AtomicBool::new(false),
+            slots: Arc::new(Semaphore::new(INPUT_WINDOW as usize)),
+        })
     }
 }
 
@@ -151,15 +161,23 @@ impl Inbox {
         self.queues.lock().closed.map_or_else(|| self.opened.get().ok_or(Refusal::Recovering), Err)
     }
 
-    /// Returns a connection's member, and notes the state that it acknowledges.
-    pub fn member(&self, connection: &Connection, (epoch, tick): (u64, u64)) -> Result<Arc<Member>, Refusal> {
+    pub fn member(&self, connection: &Connection) -> Result<Arc<Member>, Refusal> {
         let queues = self.queues.lock();
         let member = queues.members.get(connection).ok_or(queues.closed.unwrap_or(Refusal::NotJoined))?;
         member.is_active.store(true, Ordering::Relaxed);
-        if self.opened.get().is_some_and(|opened| opened.epoch == epoch) {
-            member.acknowledged.fetch_max(tick, Ordering::Relaxed);
-        }
         Ok(member.clone())
+    }
+
+    pub fn members(&self) -> Vec<Arc<Member>> {
+        self.queues.lock().members.values().cloned().collect()
+    }
+
+    /// Notes the newest state that a member has decoded.
+    pub fn acknowledge(&self, now: Instant, member: &Member, ack: &Ack) {
+        if self.opened.get().is_some_and(|opened| opened.epoch == ack.epoch) {
+            member.acknowledged.fetch_max(ack.tick, Ordering::Relaxed);
+            member.lag.lock().acknowledged(now, ack.tick);
+        }
     }
 
     pub fn attach(&self, member: &Arc<Member>) {
@@ -175,7 +193,10 @@ impl Inbox {
         connection: &Connection,
         input: Input,
     ) -> Result<oneshot::Receiver<Result<Applied, Error>>, Refusal> {
-        let member = self.member(connection, (input.epoch, input.acknowledged))?;
+        let member = self.member(connection)?;
+        let arrived = Instant::now();
+        let ack = Ack { match_id: input.match_id, epoch: input.epoch, tick: input.acknowledged };
+        self.acknowledge(arrived, &member, &ack);
         if member.viewer == Viewer::Spectator || member.session != input.session {
             return Err(Refusal::SessionClosed);
         }
@@ -184,7 +205,7 @@ impl Inbox {
         }
         let _slot = member.slots.clone().try_acquire_owned().map_err(|_| Refusal::QueueFull)?;
         let (sender, applied) = oneshot::channel();
-        let (arrived, reply) = (Instant::now(), InputReply { sender, _slot });
+        let reply = InputReply { sender, _slot };
         let mut queues = self.queues.lock();
         queues.closed.map_or(Ok(()), Err)?;
         queues.inputs.push(PendingInput {

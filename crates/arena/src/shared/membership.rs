@@ -136,9 +136,8 @@ pub(crate) fn key(store: &MatchStore, (node, incarnation): &HostId) -> Vec<u8> {
 impl Shared {
     /// Returns this host's current record.
     pub fn record(&self) -> HostRecord {
-        let (now, limit) = (Instant::now(), duration(self.config.tick_delay_max));
-        let delays: Vec<_> = self.inboxes().iter().filter_map(|(_, inbox)| inbox.tick_delay(now)).collect();
-        let late = delays.iter().filter(|delay| **delay > limit).count();
+        let is_late = self.reply_delay() > duration(self.config.tick_delay_max)
+            || self.load.is_saturated.load(Ordering::Relaxed);
         let condition = self.condition();
         HostRecord {
             node: self.node.to_string(),
@@ -150,7 +149,7 @@ impl Shared {
             matches: self.hosted(),
             lease_ms: millis(duration(self.config.lease)),
             available: matches!(condition, Condition::Serving | Condition::WithoutRecords),
-            slow: late > 0 && late * 4 >= delays.len() || condition == Condition::WithoutRecords,
+            slow: is_late || condition == Condition::WithoutRecords,
             stopped: false,
             cut_off: condition == Condition::Unreachable,
         }
@@ -176,10 +175,10 @@ pub(crate) async fn heartbeats(shared: Arc<Shared>) {
         let is_late = record.slow && shared.condition() != Condition::WithoutRecords;
         match (std::mem::replace(&mut was_late, is_late), is_late, &shared.node) {
             (false, true, node) => tracing::warn!(
-                %node, limit = %shared.config.tick_delay_max,
-                "match ticks exceed provider.matches.tick_delay_max; this host takes no new matches"
+                %node, path_delay = ?*shared.load.path_delay.lock(), limit = %shared.config.tick_delay_max,
+                "match replies are too late for provider.matches.tick_delay_max; this host takes no new matches"
             ),
-            (true, false, node) if !record.slow => tracing::info!(%node, "match ticks are on time again"),
+            (true, false, node) if !record.slow => tracing::info!(%node, "match replies are on time again"),
             _ => {}
         }
         let beat = async {

@@ -3,6 +3,8 @@
 
 mod failed_restore;
 pub(crate) mod inbox;
+mod lag;
+pub(crate) mod load;
 pub(crate) mod membership;
 mod peers;
 
@@ -33,6 +35,7 @@ use crate::storage::records::{Head, HostRecord};
 use crate::storage::{MatchStore, ReadError, Storage};
 use failed_restore::FailedRestore;
 use inbox::Inbox;
+use load::Load;
 use membership::Membership;
 
 /// Matches tick at this many instants per period. Those of one slot share a commit, and the slots spread the load of
@@ -75,6 +78,7 @@ pub(crate) struct Shared {
     pub store: MatchStore,
     pub allocator: Allocator,
     pub stats: Stats,
+    pub load: Load,
     /// The matches that have a task here.
     pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>>,
     pub membership: Mutex<Membership>,
@@ -110,6 +114,7 @@ impl Shared {
             store: MatchStore { storage, module },
             allocator: Allocator { tables, module, retention },
             stats: Stats::new(game.name),
+            load: Load::default(),
             matches: Mutex::default(),
             failed_restores: Mutex::default(),
             pauses: AtomicU64::new(0),

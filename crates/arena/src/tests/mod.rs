@@ -6,6 +6,7 @@ mod determinism;
 mod game;
 mod health;
 mod inputs;
+mod load;
 mod manual;
 mod recovery;
 mod successors;

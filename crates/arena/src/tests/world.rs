@@ -58,6 +58,8 @@ pub struct Network {
     pub on_batch: Mutex<Option<Box<dyn FnMut() + Send>>>,
     /// A host's conditional writes wait while its lock is held.
     pauses: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    /// Queries of the gateway wait while this is held.
+    pub gateway: tokio::sync::Mutex<()>,
     /// The hosts that hang.
     pub hanging: watch::Sender<Vec<String>>,
 }
@@ -88,6 +90,14 @@ impl Environment for Port {
 
     fn unbind(&self, _: Vec<Connection>) -> Pending<'_, ()> {
         Box::pin(async {})
+    }
+
+    fn absent(&self, _: Vec<Connection>) -> Pending<'_, Vec<Connection>> {
+        let network = self.1.upgrade().unwrap_or_default();
+        Box::pin(async move {
+            drop(network.gateway.lock().await);
+            Vec::new()
+        })
     }
 
     fn call<'a>(&'a self, node: &'a str, request: PeerRequest) -> Pending<'a, Result<PeerReply, String>> {
