@@ -34,7 +34,10 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
     let mut probes = Probes::default();
     let mut previous_lag = Duration::ZERO;
     for round in 0.. {
-        tokio::time::sleep(INTERVAL).await;
+        let due = Instant::now() + INTERVAL;
+        tokio::time::sleep_until(due).await;
+        // This task waits for a thread as a tick does, but not for the storage.
+        let thread_delay = due.elapsed();
         let mut members: Vec<_> = shared.inboxes().iter().flat_map(|(_, inbox)| inbox.members()).collect();
         members.retain(|member| !member.is_closed.load(Ordering::Relaxed));
         let players = members.iter().filter(|member| member.viewer != Viewer::Spectator);
@@ -53,7 +56,7 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         let threshold = limit / THINNING_DIVISOR;
         thinning.update(match members.len() >= PLAYERS_MIN && delay > threshold {
             false => Replies::OnTime,
-            true if path_delay > threshold / 4 => Replies::Queued,
+            true if path_delay + thread_delay > threshold / 4 => Replies::Queued,
             true => Replies::SlowTicks,
         });
         shared.load.state_share.store(thinning.share, Ordering::Relaxed);
@@ -108,7 +111,7 @@ enum Replies {
     OnTime,
     /// A slow storage causes this at any load.
     SlowTicks,
-    /// They wait between the host and its players.
+    /// They wait for a thread, or between the host and its players.
     Queued,
 }
 

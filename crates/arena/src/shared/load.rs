@@ -17,7 +17,7 @@ pub(crate) struct Load {
     pub path_delay: Mutex<Duration>,
     /// The percentage of the ticks whose states a viewer receives.
     pub state_share: AtomicU32,
-    /// Queues on the path make this host skip at least half of its states.
+    /// Busy threads or queues on the path make this host skip at least half of its states.
     pub is_saturated: AtomicBool,
 }
 
