@@ -1,108 +1,123 @@
-//! The tick times of one host under a fixed number of matches. The baseline is the same load without commits.
+//! The load that one host sustains: a fixed number of matches, a rising number, and more than it can serve in full.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use linkstead::arena::Match;
-use serde_json::{Value, json};
 use skirmish::Skirmish;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use super::players::SEATS;
-use super::trial::{Setup, Trial, operate};
+use super::period::Period;
+use super::players::{INPUT_PERIOD, Refused, reply_times};
+use super::trial::{Setup, Trial};
 use super::{BENCH, Options};
 use crate::load::Measured;
 use crate::records::Storage;
-use crate::{process, report};
+use crate::report;
 
 const BASELINE: &str = "results_only";
-const MATCHES_MIN: u32 = 200;
+const MATCHES_MIN: u32 = 250;
 const TICK_P99_MAX_US: f64 = 50_000.0;
-/// An overloaded match slows down, which its tick times alone would not show.
-const TICK_RATE_SHARE_MIN: f64 = 0.98;
+const REPLY_P99_MAX_US: f64 = 100_000.0;
+const OVERLOADED_REPLY_P99_MAX_US: f64 = 300_000.0;
+/// An overloaded host skips states and then slows its matches down, which the replies alone would not show.
+const RATE_MIN: f64 = Skirmish::TICK_RATE as f64 * 0.98;
+/// A rising load starts with this many steps at once.
+const FIRST_STEPS: u32 = 4;
+/// Unmeasured play after a step.
+const STEP_PAUSE: Duration = Duration::from_millis(500);
+/// A single failed step may be due to a stall of the machine.
+const FAILED_STEPS_MAX: u32 = 2;
 
-pub async fn run(options: &Options, storage: Storage) -> Result<()> {
+/// Measures a fixed number of matches. The baseline is the same load without commits.
+pub async fn fixed(options: &Options, storage: Storage) -> Result<()> {
     let workload = &format!("capacity-{}", storage.as_str());
     let setup = Setup { storage, hosts: 1, ..Setup::new(options, MATCHES_MIN) };
-    let (ours, figures) = measure(options, workload, setup).await?;
-    let (baseline, _) = measure(options, workload, Setup { commit: BASELINE, ..setup }).await?;
+    let (ours, period) = measure(options, workload, Trial::start(options, setup).await?).await?;
+    let trial = Trial::start(options, Setup { commit: BASELINE, ..setup }).await?;
+    let (baseline, _) = measure(options, workload, trial).await?;
     report::ratio(BENCH, workload, BASELINE, &ours, &baseline, options.json);
-    let figure = |name: &str| figures[name].as_f64().with_context(|| format!("the host reported no {name}"));
     options.at_least(workload, "matches", setup.matches.into(), MATCHES_MIN.into());
-    options.at_most(workload, "tick_p99_us", figure("tick_p99_us")?, TICK_P99_MAX_US);
-    let rate = f64::from(Skirmish::TICK_RATE) * TICK_RATE_SHARE_MIN;
-    options.at_least(workload, "ticks_per_s", figure("ticks_per_s")?, rate);
+    options.at_most(workload, "p99_us", ours.p99_us, REPLY_P99_MAX_US);
+    options.at_most(workload, "tick_p99_us", period.figure("tick_p99_us")?, TICK_P99_MAX_US);
+    for rate in ["ticks_per_s", "states_per_s"] {
+        options.at_least(workload, rate, period.figure(rate)?, RATE_MIN);
+    }
     Ok(())
 }
 
-async fn measure(options: &Options, workload: &str, setup: Setup) -> Result<(Measured, Value)> {
-    let trial = Trial::start(options, setup).await?;
-    let (host, processes) = (&trial.cluster.providers[0], processes(&trial)?);
-    operate(host, "status", json!({ "reset": true })).await?;
-    let before = Reading::take(&trial, &processes);
-    sleep(options.seconds).await;
-    let after = Reading::take(&trial, &processes);
-    let phases = operate(host, "status", json!({})).await?[0]["ticks"].take();
-
-    let of_phases = |figure: &str| -> BTreeMap<_, _> {
-        phases.as_object().into_iter().flatten().map(|(phase, it)| (phase, &it[figure])).collect()
-    };
-    let rate = |amount: f64| (amount / (after.at - before.at).as_secs_f64() * 100.0).round() / 100.0;
-    let ticks = after.ticks.iter().zip(&before.ticks).map(|(after, before)| after.saturating_sub(*before));
-    let (mut cores, players) = (BTreeMap::<_, Duration>::new(), f64::from(setup.matches * SEATS));
-    for ((name, _), (after, before)) in processes.iter().zip(after.cpu.iter().zip(&before.cpu)) {
-        *cores.entry(name).or_default() += after.saturating_sub(*before);
-    }
-    let cores: BTreeMap<_, _> =
-        cores.into_iter().map(|(name, time)| (name, rate(time.as_secs_f64()))).collect();
-    let figures = json!({
-        "tick_p99_us": phases["total"]["p99_us"],
-        "phase_mean_us": of_phases("mean_us"),
-        "phase_p99_us": of_phases("p99_us"),
-        "ticks_per_s": rate(ticks.clone().sum::<u64>() as f64 / players),
-        "ticks_per_s_min": rate(ticks.min().unwrap_or(0) as f64),
-        "states_per_s": rate((after.states - before.states) as f64 / players),
-        "cpu_cores": cores,
-    });
-    let outcome = trial.finish().await?;
-    let measured = outcome.inputs(&(before.at..after.at))?;
-    outcome.print(options, [workload, setup.commit], measured, figures.clone())?;
-    Ok((measured, figures))
-}
-
-/// Returns the name and the id of every process. Those of the database share a name.
-fn processes(Trial { cluster, linkd, .. }: &Trial) -> Result<Vec<(String, u32)>> {
-    let mut all = vec![("players".to_owned(), std::process::id())];
-    for node in cluster.providers.iter().chain(&cluster.services).chain([linkd]) {
-        all.push((node.name.clone(), node.pid()?));
-    }
-    if let Some(database) = &cluster.database {
-        let pids = database.sql("postgres", "select pid from pg_stat_activity")?;
-        all.extend(pids.lines().filter_map(|pid| Some(("postgres".to_owned(), pid.trim().parse().ok()?))));
-    }
-    Ok(all)
-}
-
-/// The counters at one end of the measured period.
-struct Reading {
-    at: Instant,
-    /// The newest tick of each player.
-    ticks: Vec<u64>,
-    /// The states that all players have received.
-    states: u64,
-    cpu: Vec<Duration>,
-}
-
-impl Reading {
-    fn take(trial: &Trial, processes: &[(String, u32)]) -> Self {
-        let games = || trial.players.all.iter().map(|player| &player.game);
-        Self {
-            at: Instant::now(),
-            ticks: games().map(|game| game.state().map_or(0, |state| state.tick)).collect(),
-            states: games().map(|game| game.stats()).map(|it| it.full_states + it.delta_states).sum(),
-            // A process of the database may have ended.
-            cpu: processes.iter().map(|(_, pid)| process::cpu_time(&[*pid]).unwrap_or_default()).collect(),
+/// Finds the most matches whose players get every state, and their replies in time.
+pub async fn limit(options: &Options, storage: Storage) -> Result<()> {
+    let workload = &format!("limit-{}", storage.as_str());
+    let setup = Setup { storage, hosts: 1, ..Setup::new(options, 4 * MATCHES_MIN) };
+    let step = step_of(&setup);
+    let mut trial = Trial::start_with(options, setup, setup.matches.min(FIRST_STEPS * step)).await?;
+    let mut periods = Vec::new();
+    let mut failed_steps = 0;
+    loop {
+        let period = Period::measure(&trial, options.seconds).await?;
+        // The replies to the period's last inputs are still in flight.
+        sleep(2 * INPUT_PERIOD).await;
+        let times = reply_times(&trial.players.all, &period.time);
+        let has_passed = !times.is_empty() && is_sustained(&period, &report::percentiles(times))?;
+        failed_steps = if has_passed { 0 } else { failed_steps + 1 };
+        let step = step.min(setup.matches - period.matches);
+        periods.push(period);
+        if step == 0 || failed_steps == FAILED_STEPS_MAX {
+            break;
         }
+        add_step(&mut trial, step).await?;
     }
+    let outcome = trial.finish().await?;
+    let mut sustained = 0;
+    for period in periods {
+        let measured = outcome.inputs(&period.time)?;
+        if is_sustained(&period, &measured)? {
+            sustained = period.matches;
+        }
+        outcome.print(options, [workload, setup.commit], measured, period.figures)?;
+    }
+    options.at_least(workload, "matches", sustained.into(), MATCHES_MIN.into());
+    Ok(())
+}
+
+fn is_sustained(period: &Period, replies: &Measured) -> Result<bool> {
+    Ok(replies.p99_us <= REPLY_P99_MAX_US && period.figure("states_per_s")? >= RATE_MIN)
+}
+
+/// Offers each match once while the earlier ones play, and measures those that the host admits.
+pub async fn overload(options: &Options, storage: Storage) -> Result<()> {
+    let workload = &format!("overload-{}", storage.as_str());
+    let setup = Setup { storage, hosts: 1, ..Setup::new(options, MATCHES_MIN * 3 / 2) };
+    let step = step_of(&setup);
+    let first = setup.matches.min(FIRST_STEPS * step);
+    let mut trial = Trial::start_with(options, setup, first).await?;
+    for offered in (first..setup.matches).step_by(step as usize) {
+        add_step(&mut trial, step.min(setup.matches - offered)).await?;
+    }
+    let (measured, period) = measure(options, workload, trial).await?;
+    options.at_least(workload, "matches", period.matches.into(), MATCHES_MIN.into());
+    options.at_most(workload, "p99_us", measured.p99_us, OVERLOADED_REPLY_P99_MAX_US);
+    Ok(())
+}
+
+/// Returns the matches that a rising load adds at a time: 25, or fewer in a small run.
+fn step_of(setup: &Setup) -> u32 {
+    setup.matches.div_ceil(15).min(25)
+}
+
+async fn add_step(trial: &mut Trial, matches: u32) -> Result<()> {
+    trial.players.add(matches, Refused::GiveUp).await?;
+    sleep(STEP_PAUSE).await;
+    Ok(())
+}
+
+async fn measure(options: &Options, workload: &str, trial: Trial) -> Result<(Measured, Period)> {
+    let mut period = Period::measure(&trial, options.seconds).await?;
+    let Setup { matches, commit, .. } = trial.setup;
+    period.figures["refused_matches"] = (matches - period.matches).into();
+    let outcome = trial.finish().await?;
+    let measured = outcome.inputs(&period.time)?;
+    outcome.print(options, [workload, commit], measured, period.figures.clone())?;
+    Ok((measured, period))
 }

@@ -4,6 +4,7 @@ mod audit;
 mod capacity;
 mod deltas;
 mod handover;
+mod period;
 mod players;
 mod recovery;
 mod trial;
@@ -29,10 +30,11 @@ pub struct Options {
     /// Measured seconds per subject, 0.1 to 300. `recovery` divides them among its rounds.
     #[arg(long, default_value = "10", value_parser = seconds)]
     seconds: Duration,
-    /// Matches of 10 players. The default is 200 for `capacity`, 20 for `deltas`, and otherwise 100.
+    /// Matches of 10 players. The default is 250 for `capacity`, at most 1,000 for `limit`, 375 for `overload`,
+    /// 20 for `deltas`, and otherwise 100.
     #[arg(long, value_parser = value_parser!(u32).range(1..=2_000))]
     matches: Option<u32>,
-    /// Only this storage for `capacity`. `deltas` uses redb, and the other workloads PostgreSQL.
+    /// Only this storage for `capacity`, `limit` and `overload`. `deltas` uses redb, and the others PostgreSQL.
     #[arg(long)]
     backend: Option<Backend>,
     /// Hosts that `recovery` kills, one after the other.
@@ -50,6 +52,10 @@ pub struct Options {
 enum Workload {
     /// Tick times of one host that commits every tick, and of one that commits only results.
     Capacity,
+    /// The most matches of one host with every state and a reply p99 within 100 ms.
+    Limit,
+    /// The replies of the admitted matches, when one host is offered too many.
+    Overload,
     /// The bytes of deltas, and of full states.
     Deltas,
     /// The time from `kill -9` of a host to each player's next acknowledged input.
@@ -75,12 +81,18 @@ pub async fn run(options: &Options) -> Result<()> {
     for workload in Workload::value_variants().iter().filter(is_chosen) {
         match workload {
             Workload::Capacity => {
-                for (backend, storage) in
-                    [(Backend::Redb, Storage::Redb), (Backend::Postgres, Storage::Postgres)]
-                {
-                    if options.backend.is_none_or(|only| only == backend) {
-                        capacity::run(options, storage).await?;
-                    }
+                for storage in options.storages() {
+                    capacity::fixed(options, storage).await?;
+                }
+            }
+            Workload::Limit => {
+                for storage in options.storages() {
+                    capacity::limit(options, storage).await?;
+                }
+            }
+            Workload::Overload => {
+                for storage in options.storages() {
+                    capacity::overload(options, storage).await?;
                 }
             }
             Workload::Deltas => deltas::run(options).await?,
@@ -92,6 +104,14 @@ pub async fn run(options: &Options) -> Result<()> {
 }
 
 impl Options {
+    fn storages(&self) -> Vec<Storage> {
+        match self.backend {
+            Some(Backend::Redb) => vec![Storage::Redb],
+            Some(Backend::Postgres) => vec![Storage::Postgres],
+            None => vec![Storage::Redb, Storage::Postgres],
+        }
+    }
+
     fn at_most(&self, workload: &str, figure: &'static str, measured: f64, target: f64) {
         report::target(BENCH, workload, &Target { figure, least: false, measured, target }, self.json);
     }

@@ -54,6 +54,8 @@ pub struct Player {
 pub struct Log {
     /// For each acknowledged input, when it was due and when its reply arrived.
     pub inputs: Vec<Range<Instant>>,
+    /// For each input, the time from when it was due until it was sent: the load generator's own queue.
+    pub send_delays: Vec<Duration>,
     /// The sum of the replies.
     pub score: Score,
     /// The arrival and the epoch of each state.
@@ -63,40 +65,65 @@ pub struct Log {
     pub failures: BTreeMap<String, u64>,
 }
 
+/// The reaction to a host that takes no new match.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Refused {
+    Retry,
+    GiveUp,
+}
+
 /// Dropping it stops the players.
 pub struct Players {
     pub all: Vec<Arc<Player>>,
+    addr: String,
+    watch: Watch,
+    /// The matches requested so far, including the refused ones.
+    offered: u32,
     tasks: JoinSet<()>,
     stop: CancellationToken,
     /// Overloaded players must not delay the operator's calls.
-    _runtime: Background,
+    runtime: Background,
 }
 
 impl Players {
-    /// Creates and joins the matches, and then starts to play.
-    pub async fn start(addr: &str, matches: u32, watch: Watch) -> Result<Self> {
+    pub fn new(addr: String, watch: Watch) -> Result<Self> {
         // The other half of the cores is for the servers.
         let runtime = Background::start(std::thread::available_parallelism()?.get().div_ceil(2))?;
-        let (mut pending, mut all) = (JoinSet::new(), Vec::new());
-        for number in 0..matches {
+        let stop = CancellationToken::new();
+        Ok(Self { all: Vec::new(), addr, watch, offered: 0, tasks: JoinSet::new(), stop, runtime })
+    }
+
+    pub fn matches(&self) -> u32 {
+        self.all.len() as u32 / SEATS
+    }
+
+    /// Creates and joins further matches, and then starts to play them.
+    pub async fn add(&mut self, matches: u32, refused: Refused) -> Result<()> {
+        let mut pending = JoinSet::new();
+        let mut added = Vec::new();
+        for number in self.offered..self.offered + matches {
             if pending.len() == STARTS_MAX
                 && let Some(done) = pending.join_next().await
             {
-                all.extend(done??);
+                added.extend(done??);
             }
-            pending.spawn_on(fill_match(addr.to_owned(), number), &runtime.handle);
+            pending.spawn_on(fill_match(self.addr.clone(), number, refused), &self.runtime.handle);
         }
         while let Some(done) = pending.join_next().await {
-            all.extend(done??);
+            added.extend(done??);
         }
-        let (mut tasks, stop, now) = (JoinSet::new(), CancellationToken::new(), Instant::now());
-        for (number, player) in (0..).zip(&all) {
+        self.offered += matches;
+        let admitted = added.len() as u32 / SEATS;
+        let now = Instant::now();
+        for (rank, player) in (0..).zip(added) {
             // The phases are even within each match, and over all matches.
-            let phase = INPUT_PERIOD * (number % SEATS * matches + number / SEATS) / (SEATS * matches);
-            let playing = play(player.clone(), (number, now + phase), watch, stop.child_token());
-            tasks.spawn_on(playing, &runtime.handle);
+            let phase = INPUT_PERIOD * (rank % SEATS * admitted + rank / SEATS) / (SEATS * admitted);
+            let random = Random::new(1, self.all.len() as u64);
+            let playing = play(player.clone(), random, now + phase, self.watch, self.stop.child_token());
+            self.tasks.spawn_on(playing, &self.runtime.handle);
+            self.all.push(player);
         }
-        Ok(Self { all, tasks, stop, _runtime: runtime })
+        Ok(())
     }
 
     /// Waits for the last replies and gives up the seats, which finishes the matches.
@@ -106,8 +133,18 @@ impl Players {
     }
 }
 
-/// Creates a custom match of the greatest length, and joins it with all of its players.
-async fn fill_match(addr: String, number: u32) -> Result<Vec<Arc<Player>>> {
+/// Returns the latency of the acknowledged inputs that were due in a period.
+pub fn reply_times(players: &[Arc<Player>], period: &Range<Instant>) -> Vec<Duration> {
+    let mut times = Vec::new();
+    for player in players {
+        let log = player.log.lock();
+        times.extend(log.inputs.iter().filter(|it| period.contains(&it.start)).map(|it| it.end - it.start));
+    }
+    times
+}
+
+/// Creates a custom match of the greatest length, and joins it with all of its players. A refused match has none.
+async fn fill_match(addr: String, number: u32, refused: Refused) -> Result<Vec<Arc<Player>>> {
     let (mut players, mut match_id) = (Vec::new(), 0);
     for seat in 0..SEATS {
         let mut options = Options::new(&addr, format!("player-{}", number * SEATS + seat));
@@ -115,7 +152,11 @@ async fn fill_match(addr: String, number: u32) -> Result<Vec<Arc<Player>>> {
         let client = Client::connect(options).await.context("failed to log in")?;
         if seat == 0 {
             let create = Create { open_seats: SEATS - 1, seconds: rules::SECONDS_MAX, ..Create::default() };
-            match_id = request(&client, Lobby::CREATE, create).await?.match_id;
+            match_id = match client.request(Lobby::CREATE, create.clone()).await {
+                Ok(created) => created.match_id,
+                Err(error) if refused == Refused::GiveUp && error.is(Refusal::NoCapacity) => break,
+                Err(_) => request(&client, Lobby::CREATE, create).await?.match_id,
+            };
         } else {
             request(&client, Lobby::TAKE_SEAT, TakeSeat { match_id }).await?;
         }
@@ -154,9 +195,15 @@ struct Sent {
     reply: PendingInput<Reply>,
 }
 
-async fn play(player: Arc<Player>, (number, first): (u32, Instant), watch: Watch, stop: CancellationToken) {
+async fn play(
+    player: Arc<Player>,
+    mut random: Random,
+    first: Instant,
+    watch: Watch,
+    stop: CancellationToken,
+) {
     let Player { game, log, .. } = &*player;
-    let (mut schedule, mut random) = (interval_at(first, INPUT_PERIOD), Random::new(1, number.into()));
+    let mut schedule = interval_at(first, INPUT_PERIOD);
     let (mut pending, mut stopped) = (VecDeque::new(), std::pin::pin!(stop.cancelled()));
     let (mut is_watching, seat) = (watch != Watch::Nothing, game.seat().unwrap_or_default());
     loop {
@@ -172,6 +219,7 @@ async fn play(player: Arc<Player>, (number, first): (u32, Instant), watch: Watch
             due = schedule.tick() => {
                 let input = skirmish::bots::next_input(game.state().as_deref(), seat, random.number());
                 let is_shot = matches!(input.action, Some(Action::Shoot(_)));
+                log.lock().send_delays.push(due.elapsed());
                 pending.push_back(Sent { due, is_shot, reply: game.input(&input) });
             }
         }

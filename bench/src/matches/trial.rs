@@ -13,7 +13,7 @@ use skirmish::Skirmish;
 use tokio::time::{Instant, sleep};
 
 use super::audit::{self, Losses};
-use super::players::{INPUT_PERIOD, Player, Players, SEATS, Watch};
+use super::players::{INPUT_PERIOD, Player, Players, Refused, SEATS, Watch, reply_times};
 use super::{BENCH, Options, PROVIDER};
 use crate::cluster::{Cluster, Node, POLL, Plan};
 use crate::load::Measured;
@@ -49,12 +49,17 @@ pub struct Trial {
     pub players: Players,
     pub linkd: Node,
     pub cluster: Cluster,
-    setup: Setup,
+    pub setup: Setup,
 }
 
 impl Trial {
     /// Returns when all players have played for the warm-up.
     pub async fn start(options: &Options, setup: Setup) -> Result<Self> {
+        Self::start_with(options, setup, setup.matches).await
+    }
+
+    /// Starts only the first matches of the setup.
+    pub async fn start_with(options: &Options, setup: Setup, first_matches: u32) -> Result<Self> {
         let Setup { matches, storage, hosts, profile, commit, watch } = setup;
         let profile = profile.map(|name| format!("node.profile={name}")).unwrap_or_default();
         let plan = Plan {
@@ -73,7 +78,8 @@ impl Trial {
         let (mut cluster, addr) = (Cluster::start(&plan).await?, process::free_addr()?);
         let linkd = cluster.linkd("linkd", &addr, "").await?;
         all_available(&cluster.providers).await?;
-        let players = Players::start(&addr, matches, watch).await?;
+        let mut players = Players::new(addr, watch)?;
+        players.add(first_matches, Refused::Retry).await?;
         sleep(WARM_UP).await;
         Ok(Self { players, linkd, cluster, setup })
     }
@@ -118,13 +124,7 @@ pub struct Outcome {
 impl Outcome {
     /// Returns the rate and the acknowledgement latency of the inputs that were due in a period.
     pub fn inputs(&self, period: &Range<Instant>) -> Result<Measured> {
-        let mut times = Vec::new();
-        for player in &self.players {
-            let log = player.log.lock();
-            times.extend(
-                log.inputs.iter().filter(|it| period.contains(&it.start)).map(|it| it.end - it.start),
-            );
-        }
+        let times = reply_times(&self.players, period);
         let ops_per_s = times.len() as f64 / (period.end - period.start).as_secs_f64();
         Ok(Measured { ops_per_s, ..self.percentiles(times)? })
     }
@@ -151,7 +151,8 @@ impl Outcome {
             storage.as_str(),
             profile.unwrap_or("none")
         );
-        (figures["matches"], figures["lost"]) = (matches.into(), self.losses.total().into());
+        figures["matches"] = figures["matches"].as_u64().unwrap_or(matches.into()).into();
+        figures["lost"] = self.losses.total().into();
         (figures["audit"], figures["failures"]) = (json!(self.losses), json!(self.failures));
         let row = Row { bench: BENCH, subject, workload, measured, pinned: false, limits: &limits };
         report::row_with(&row, &figures, options.json);
