@@ -120,22 +120,34 @@ impl Writer<'_> {
         self.bytes(new);
     }
 
+    /// Writes the mask and the changed bytes, which are all in `middle`. The loop has no branch, because the changed
+    /// positions are unpredictable.
+    fn masked(&mut self, old: &[u8], new: &[u8], middle: Range<usize>) {
+        let start = self.out.len();
+        let mask_len = new.len().div_ceil(8);
+        self.out.resize(start + mask_len + middle.len(), 0);
+        let (mask, bytes) = self.out[start..].split_at_mut(mask_len);
+        let mut count = 0;
+        for at in middle {
+            let differs = old[at] != new[at];
+            mask[at / 8] |= u8::from(differs) << (at % 8);
+            bytes[count] = new[at];
+            count += usize::from(differs);
+        }
+        self.out.truncate(start + mask_len + count);
+    }
+
     /// Uses the shortest operation, assuming that lengths take one byte.
     fn change(&mut self, id: u32, old: &[u8], new: &[u8]) {
-        let pairs = || old.iter().zip(new);
-        let prefix = pairs().take_while(|(a, b)| a == b).count();
+        let prefix = old.iter().zip(new).take_while(|(a, b)| a == b).count();
         let ends = old[prefix..].iter().rev().zip(new[prefix..].iter().rev());
         let suffix = ends.take_while(|(a, b)| a == b).count();
         let middle = &new[prefix..new.len() - suffix];
         let (value, splice) = (1 + new.len(), 3 + middle.len());
-        let changed = || pairs().filter(|(a, b)| a != b).map(|(_, b)| *b);
-        if old.len() == new.len() && new.len().div_ceil(8) + changed().count() < value.min(splice) {
+        let changed = || old[prefix..].iter().zip(middle).filter(|(a, b)| a != b).count();
+        if old.len() == new.len() && new.len().div_ceil(8) + changed() < value.min(splice) {
             self.entry(id, MASKED);
-            let mask = |(old, new): (&[u8], &[u8])| {
-                old.iter().zip(new).enumerate().fold(0, |mask, (bit, (a, b))| mask | u8::from(a != b) << bit)
-            };
-            self.out.extend(old.chunks(8).zip(new.chunks(8)).map(mask));
-            self.out.extend(changed());
+            self.masked(old, new, prefix..new.len() - suffix);
         } else if splice < value {
             self.entry(id, SPLICE);
             encode_varint(prefix as u64, self.out);
@@ -183,8 +195,15 @@ fn decode_entity(operation: u64, old: Option<&[u8]>, delta: &mut &[u8], out: &mu
     match operation {
         MASKED => {
             let mask = delta.split_off(..old?.len().div_ceil(8))?;
-            for (at, byte) in old?.iter().enumerate() {
-                out.push(*if mask[at / 8] >> (at % 8) & 1 == 1 { delta.split_off_first()? } else { byte });
+            let start = out.len();
+            out.extend_from_slice(old?);
+            for (bytes, bits) in out[start..].chunks_mut(8).zip(mask) {
+                let mut bits = *bits;
+                // Without a set bit, the index is 8.
+                while let Some(byte) = bytes.get_mut(bits.trailing_zeros() as usize) {
+                    *byte = *delta.split_off_first()?;
+                    bits &= bits - 1;
+                }
             }
         }
         SPLICE => {
