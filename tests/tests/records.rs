@@ -27,7 +27,7 @@ fn hold(setting: Setting) -> Tally {
     for seed in 0..seeds {
         tally.add(&check_seed(setting, seed));
     }
-    assert!(tally.commits > 500 && tally.answered > 500, "{tally:?}");
+    assert!(tally.commits > 500 && tally.answered > 500 && tally.passed > 0, "{tally:?}");
     tally
 }
 
@@ -35,7 +35,7 @@ fn hold(setting: Setting) -> Tally {
 #[test]
 fn records_hold_under_high_contention() {
     let tally = hold(Setting::Transfers);
-    assert!(tally.reduced > 1_000, "{tally:?}");
+    assert!(tally.reduced > 1_000 && tally.passed > 500, "{tally:?}");
 }
 
 /// Holds: Z-50, Z-51.

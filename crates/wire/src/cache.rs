@@ -6,10 +6,10 @@
 //! | [`LOGIN`] | provider | a call: `message::Login`, with the reply `message::Welcome` |
 //! | [`RENEW`], [`BYE`] | provider | calls without content |
 //! | [`ACQUIRE`] | provider | body: a sequence of [`Acquire`], each with its own reply |
-//! | [`GRANT`] | global cache | [`Grant`]; optional body: `message::Evictions` |
+//! | [`GRANT`] | global cache | [`Grant`]; optional body: `message::Evictions` and `message::GrantOptions` |
 //! | [`DENY`] | global cache | [`Deny`] |
 //! | [`REDUCE`] | global cache | [`Reduce`] |
-//! | [`REDUCED`] | provider | [`Reduced`]; a release to Invalid may be unsolicited |
+//! | [`REDUCED`] | provider | [`Reduced`]; optional body: `message::PassedValue`; a release to Invalid may be unsolicited |
 //! | [`REFUSED`] | provider | [`Refused`] |
 //! | [`REASSERT`] | provider | body: a sequence of [`Held`] |
 //! | [`REASSERTED`] | global cache | body: a sequence of [`Held`], with the new grant number or 0 |
@@ -50,6 +50,8 @@ pub const STORAGES_MAX: usize = 64;
 pub const BACKEND_BYTES_MAX: usize = 64;
 /// Maximum number of records that one frame acquires or reasserts.
 pub const RECORDS_MAX: usize = 4_096;
+/// Maximum size of an encoded `message::PassedValue`. The next holder loads a larger record from the storage.
+pub const PASSED_BYTES_MAX: usize = 32 * 1024;
 
 /// The access mode of a record, as one byte. Other values are invalid.
 pub mod mode {

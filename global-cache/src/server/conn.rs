@@ -307,7 +307,7 @@ impl Handler for Inbound {
                     Reduced::decode(frame.head).map_err(|error| unreadable(&error))?;
                 let to = Mode::of_byte(to).ok_or_else(|| unreadable(&format!("unknown mode {to}")))?;
                 let (session, key, seq) = (self.session()?, Key(record), Seq(seq));
-                hub.step(Event::Reduced { session, key, seq, to, flushed });
+                hub.reduced(Event::Reduced { session, key, seq, to, flushed }, key, frame.body);
             }
             cache::REFUSED => {
                 let Refused { record, seq, until_ms } =

@@ -2,6 +2,7 @@
 //! between awaits.
 
 mod evictions;
+mod grants;
 mod login;
 mod lookup;
 mod moving;
@@ -24,10 +25,12 @@ use super::pending::{PENDING_MAX, PendingBatch, PendingItem};
 use super::storage_check::StorageChecks;
 use crate::hot::Hot;
 use crate::lock_manager::{
-    AcquireRequest, Action, Arbiter, Denied, Event, Evicted, Grant, Key, SessionId, SlotTransfer, Status,
+    AcquireRequest, Action, Arbiter, Denied, Event, Key, SessionId, SlotTransfer, Status,
 };
 pub(super) use evictions::Eviction;
 use evictions::{Cause, Evictions};
+use grants::Values;
+pub use grants::takes_value;
 use moving::Moving;
 
 /// How long a shutdown waits for goodbyes to be written.
@@ -65,6 +68,7 @@ struct Inner {
     /// The slot transfer that is ready to send.
     parcel: Option<Box<SlotTransfer>>,
     evictions: Evictions,
+    values: Values,
 }
 
 struct Open {
@@ -79,7 +83,9 @@ impl Hub {
         let hot = Hot::new(clock.now());
         let turn = replicated.then(PendingBatch::default);
         let (asking, parcel, evictions) = (None, None, Evictions::new(&core));
-        let inner = Inner { core, hot, terms, open, slots, dirty, asking, actions, turn, parcel, evictions };
+        let values = Values::new();
+        let inner =
+            Inner { core, hot, terms, open, slots, dirty, asking, actions, turn, parcel, evictions, values };
         let (gone, decided) = (Notify::new(), Notify::new());
         Self {
             inner: RefCell::new(inner),
@@ -148,6 +154,9 @@ impl Hub {
             match items {
                 PendingItem::Answers(call) => inner.asking = call,
                 PendingItem::Does(action) => inner.perform(now, action),
+                PendingItem::GrantWithValue { session, request, grant, value } => {
+                    inner.grant(session, request.0, &grant, Some(value));
+                }
             }
         }
         inner.asking = None;
@@ -253,6 +262,7 @@ impl Inner {
             let asks_others =
                 matches!(&action, Action::Reduce { .. } | Action::Deny { why: Denied::Busy, .. });
             unanswered &= asks_others || matches!(&action, Action::Save(_));
+            let Some(action) = self.pass_value(action) else { continue };
             match (&mut self.turn, action) {
                 (None, action) => self.perform(now, action),
                 (Some(turn), Action::Save(save)) => turn.saves.push(save),
@@ -294,7 +304,7 @@ impl Inner {
                 }
             }
             Action::Close { conn } => self.close(conn),
-            Action::Grant { session, request, grant } => self.grant(session, request.0, &grant),
+            Action::Grant { session, request, grant } => self.grant(session, request.0, &grant, None),
             Action::Deny { session, request, why, retry_after } => {
                 let denial = why.code();
                 metrics::counter!("linkstead_arbiter_denied_total", "code" => denial.name).increment(1);
@@ -318,23 +328,6 @@ impl Inner {
     fn conn(&self, session: SessionId) -> Option<Generation> {
         let (number, conn) = (*self.slots.get(usize::from(session.slot))?)?;
         (number == session.number).then_some(conn)
-    }
-
-    fn grant(&mut self, session: SessionId, request: u64, grant: &Grant) {
-        let Grant { mode, seq, must_reload, version_min, evicted, .. } = grant;
-        let (mode, must_reload, seq, version_min) =
-            (mode.byte(), u8::from(*must_reload), seq.0, *version_min);
-        let head = cache::Grant { request, mode, must_reload, seq, version_min }.encode();
-        if evicted.is_empty() {
-            return self.say(session, cache::GRANT, &head, &[]);
-        }
-        let eviction = |evicted: &Evicted| message::Eviction {
-            node: evicted.node.as_ref().map(|node| node.as_str().to_owned()).unwrap_or_default(),
-            epoch: evicted.below.epoch.0,
-            session: evicted.below.session,
-        };
-        let body = message::Evictions { evictions: evicted.iter().map(eviction).collect() };
-        self.say(session, cache::GRANT, &head, &body.encode_to_vec());
     }
 
     /// Queues a message for a session. A disconnected session catches up when it resumes, or logs in again.

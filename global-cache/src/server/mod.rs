@@ -36,6 +36,7 @@ use crate::slots::{EXTRA_GROUP, Slots};
 use groups::{MoveRequest, ShardAddresses, ShardClients};
 pub use groups::{Moved, NotMoved};
 use hub::Hub;
+pub use hub::takes_value;
 use lead::LeaderState;
 pub use pending::needs_the_lead;
 pub use query::{Lock, NoAnswer, Record};

@@ -1,9 +1,10 @@
 //! A leader's actions that wait for their state to be committed.
 
-use base::Generation;
+use base::{Generation, RequestId};
+use prost::bytes::Bytes;
 
 use super::hub::Eviction;
-use crate::lock_manager::{Action, Save};
+use crate::lock_manager::{Action, Grant, Save, SessionId};
 
 /// Maximum pending actions. Further acquires are denied at once.
 pub(super) const PENDING_MAX: usize = 1 << 18;
@@ -21,6 +22,8 @@ pub(super) struct PendingBatch {
     /// Whether an action needs leadership to be confirmed.
     pub asserts: bool,
     pub items: Vec<PendingItem>,
+    /// The size of the record values among the items.
+    pub value_bytes: usize,
     /// Evictions among the saves. A deposed leader commits none, so it reports none.
     pub evictions: Vec<Eviction>,
 }
@@ -30,6 +33,12 @@ pub(super) enum PendingItem {
     /// The following actions respond to this call.
     Answers(Option<(Generation, u64)>),
     Does(Action),
+    GrantWithValue {
+        session: SessionId,
+        request: RequestId,
+        grant: Grant,
+        value: Bytes,
+    },
 }
 
 impl PendingBatch {

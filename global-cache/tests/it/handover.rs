@@ -91,3 +91,20 @@ async fn bye_frees_grants_and_stop_sends_goodbye() {
     within(global_cache.stop()).await;
     assert!(within(b.ended).await.unwrap().contains("the global cache is shutting down"));
 }
+
+/// The value of another grant is never relayed, and neither is an oversized one.
+#[tokio::test]
+async fn grant_carries_only_the_value_of_its_reduce() {
+    let global_cache = global_cache(&config()).await;
+    let mut a = Provider::join(&global_cache, "game-1", 1).await;
+    let mut b = Provider::join(&global_cache, "game-2", 2).await;
+    let max = cache::PASSED_BYTES_MAX;
+    for (key, sent_bytes, relayed_bytes) in [(b"1", max, max), (b"2", 0, 0), (b"3", max + 1, 0)] {
+        let held = a.modify(1, key).await;
+        b.ask(2, mode::MODIFY, 0, key);
+        assert!(matches!(a.recv().await, Received::Reduce(_)));
+        a.pass(key, held.seq - 1, b"stale");
+        a.pass(key, held.seq, &vec![7; sent_bytes]);
+        assert_eq!(b.granted_value().await, vec![7; relayed_bytes]);
+    }
+}

@@ -113,3 +113,15 @@ async fn followers_send_providers_to_the_leader() {
         within(redirected).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_relays_a_passed_value() {
+    let raft_group = RaftGroup::start(Grants::Replicated).await;
+    let (_, mut a, _) = raft_group.join("game-1").await;
+    let (_, mut b, _) = raft_group.join("game-2").await;
+    let held = a.modify(1, b"role/1").await;
+    b.ask(9, mode::MODIFY, 0, b"role/1");
+    assert!(matches!(a.recv().await, Received::Reduce(_)));
+    a.pass(b"role/1", held.seq, b"value");
+    assert_eq!(b.granted_value().await, b"value");
+}

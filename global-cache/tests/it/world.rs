@@ -103,6 +103,21 @@ impl Provider {
         self.link.notice(cache::REDUCED, &head, &[]).unwrap();
     }
 
+    /// Releases a record with its value.
+    pub fn pass(&self, key: &[u8], seq: u64, value: &[u8]) {
+        let head = Reduced { record: cache::record(key), seq, to: mode::INVALID, flushed: 1 }.encode();
+        self.link.notice(cache::REDUCED, &head, value).unwrap();
+    }
+
+    /// Waits for a grant, and returns its value.
+    pub async fn granted_value(&mut self) -> Vec<u8> {
+        let frame = within(self.words.recv()).await.expect("the connection is open");
+        assert_eq!(frame.meta.kind, cache::GRANT);
+        // Earlier releases decode the body only as evictions.
+        <message::Evictions as prost::Message>::decode(&frame.body[..]).unwrap();
+        <message::GrantOptions as prost::Message>::decode(frame.body).unwrap().value.to_vec()
+    }
+
     pub async fn recv(&mut self) -> Received {
         let frame = within(self.words.recv()).await.expect("the connection is open");
         match frame.meta.kind {

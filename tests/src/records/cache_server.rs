@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use base::{Epoch, Generation, Mono, NodeId, Span};
+use bytes::Bytes;
 use global_cache::arbiter::{Action, Arbiter, Event, Key, Mode, Seq, SessionId, Settings};
+use global_cache::server::takes_value;
 use tables::arbiter::said::{event, heard};
 use wire::code;
 
@@ -30,6 +32,8 @@ pub struct CacheServer {
     open: BTreeMap<ConnId, Option<SessionId>>,
     /// The connection of each session.
     conns: BTreeMap<SessionId, ConnId>,
+    /// The value of the Reduced that is being handled.
+    value: Option<(Key, Bytes)>,
 }
 
 /// Messages to send, and connections to close afterwards.
@@ -58,7 +62,7 @@ impl CacheServer {
         }
         let mut core = Arbiter::new(settings, now);
         core.restore(now, log.left());
-        Self { core, epoch: Epoch(epoch), open: BTreeMap::new(), conns: BTreeMap::new() }
+        Self { core, epoch: Epoch(epoch), open: BTreeMap::new(), conns: BTreeMap::new(), value: None }
     }
 
     /// Returns whether the connection belongs to this process.
@@ -110,9 +114,14 @@ impl CacheServer {
                 return self.step(now, Event::Bye { session }, Some((conn, Down::Done)), sends);
             }
             (Up::Settled, Some(session)) => Event::Settled { session },
-            (Up::Word(word), Some(session)) => event(session, word),
+            (Up::Word(word, value), Some(session)) => {
+                let event = event(session, word);
+                self.value = key_of(&event).zip(value);
+                event
+            }
         };
         self.step(now, event, None, sends);
+        self.value = None;
     }
 
     /// Steps the core. `answer` is the response to send if the core accepts the request.
@@ -160,7 +169,8 @@ impl CacheServer {
             other => {
                 let Some((session, received)) = heard(other) else { return };
                 if let Some(conn) = self.conns.get(&session) {
-                    sends.down.push((*conn, Down::Received(received)));
+                    let value = self.value.clone().filter(|(key, _)| takes_value(other, *key));
+                    sends.down.push((*conn, Down::Received(received, value.map(|(_, value)| value))));
                 }
             }
         }

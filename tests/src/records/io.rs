@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use base::Mono;
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tables::arbiter::Evicted;
 use tables::cache::{CacheIo, Load};
@@ -11,7 +12,8 @@ use tables::{Arbiter, ToArbiter};
 /// The requests since the last `take`.
 #[derive(Default)]
 pub struct Said {
-    pub words: Vec<ToArbiter>,
+    /// Each message, and the record value that it passes on.
+    pub words: Vec<(ToArbiter, Option<Bytes>)>,
     pub loads: Vec<Load>,
     pub raises: Vec<Vec<Evicted>>,
     pub looks: Vec<Mono>,
@@ -44,7 +46,11 @@ impl RecordedIo {
 
 impl Arbiter for RecordedIo {
     fn say(&self, words: &mut Vec<ToArbiter>) {
-        self.said.lock().words.append(words);
+        self.said.lock().words.extend(words.drain(..).map(|word| (word, None)));
+    }
+
+    fn queue_with_value(&self, reduced: ToArbiter, value: Bytes) {
+        self.said.lock().words.push((reduced, Some(value)));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Decoded messages between providers and the global cache.
 
 use base::{Fence, Mono};
+use bytes::Bytes;
 use tables::{FromArbiter, ToArbiter};
 
 /// One incarnation of a provider.
@@ -36,7 +37,8 @@ pub enum Up {
     Renew {
         sent: Mono,
     },
-    Word(ToArbiter),
+    /// A Reduced may carry the record's value.
+    Word(ToArbiter, Option<Bytes>),
     /// All records held under the previous global cache epoch have been reasserted.
     Settled,
     Bye,
@@ -52,7 +54,8 @@ pub enum Down {
     Renewed {
         sent: Mono,
     },
-    Received(FromArbiter),
+    /// A grant may carry the record's value.
+    Received(FromArbiter, Option<Bytes>),
     /// The connection closes with this error code.
     Goodbye(i32),
     /// The answer to [`Up::Bye`].

@@ -154,10 +154,12 @@ impl World {
                 self.session(process, session::Event::Welcome(welcome));
             }
             Down::Renewed { sent } => self.session(process, session::Event::Renewed { sent }),
-            Down::Received(received) => {
+            Down::Received(received, value) => {
                 let reasserted = matches!(received, FromArbiter::Reasserted { .. });
                 process.routing.heard(NAMES[FIRST], &received);
-                process.cache.heard(&mut vec![received]);
+                process
+                    .cache
+                    .receive_with_values(&mut vec![received], value.into_iter().enumerate().collect());
                 if reasserted {
                     process.asserting = process.asserting.saturating_sub(1);
                     if process.asserting == 0 {
@@ -234,7 +236,7 @@ impl World {
         self.settle(process);
         process.asserting = words.len();
         for word in words {
-            self.up(process, Up::Word(word));
+            self.up(process, Up::Word(word, None));
         }
         self.up(process, Up::Settled);
         if process.asserting == 0 {
@@ -259,11 +261,11 @@ impl World {
                 self.watch.ledger.lost(pid);
             }
             let mut quiet = said.raises.is_empty() && said.loads.is_empty();
-            for word in said.words {
+            for (word, value) in said.words {
                 quiet = false;
                 self.see(&Seen::Said { pid, word: &word });
                 self.check_reduced_row(pid, &word);
-                self.route(process, word);
+                self.route(process, word, value);
             }
             for load in said.loads {
                 let wait = if load.stale > 0 { STALE } else { Span::ZERO };

@@ -1,6 +1,7 @@
 //! A provider's connection to the second global cache shard. As in the `tables` client, it depends on the
 //! session with the first shard and ends with it.
 
+use bytes::Bytes;
 use tables::{ArbiterListener, ToArbiter};
 
 use super::messages::{ConnId, Down, Up};
@@ -40,9 +41,11 @@ impl World {
                 process.further.joined = true;
                 process.cache.resumed();
             }
-            Down::Received(received) => {
+            Down::Received(received, value) => {
                 process.routing.heard(NAMES[FURTHER], &received);
-                process.cache.heard(&mut vec![received]);
+                process
+                    .cache
+                    .receive_with_values(&mut vec![received], value.into_iter().enumerate().collect());
             }
             Down::Goodbye(_) => self.leave_second_shard(process),
             Down::Renewed { .. } | Down::Done => {}
@@ -56,13 +59,15 @@ impl World {
     }
 
     /// Sends a message to the shard that the routing table names. Drops it if there is no session.
-    pub fn route(&mut self, process: &Process, word: ToArbiter) {
+    pub fn route(&mut self, process: &Process, word: ToArbiter, value: Option<Bytes>) {
+        // Some values are missing, as with a full buffer or a node of an earlier release.
+        let value = value.filter(|_| !self.steps.is_multiple_of(4));
         let conn = match process.routing.group(&word) == NAMES[FIRST] {
             true => process.conn.filter(|_| process.inside),
             false => process.further.conn.filter(|_| process.further.joined),
         };
         if let Some(conn) = conn {
-            self.send_up(conn, Up::Word(word));
+            self.send_up(conn, Up::Word(word, value));
         }
     }
 }

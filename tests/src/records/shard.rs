@@ -4,12 +4,15 @@ use std::collections::VecDeque;
 
 use base::{Mono, Span};
 use global_cache::arbiter::{self, Action, Saves};
+use prost::Message;
+use tables::TableId;
+use wire::cache::message::PassedValue;
 
 use super::cache_server::{CacheServer, Sends};
 use super::invariants::Seen;
 use super::item::Item;
 use super::link::Direction;
-use super::messages::{ConnId, Up};
+use super::messages::{ConnId, Down, Up};
 use super::plan::Plan;
 use super::provider::Clock;
 use super::raft_log::RaftLog;
@@ -127,6 +130,12 @@ impl World {
         sends.opens = warming && !server.core.status().warming;
         if self.steps.is_multiple_of(64) {
             server.core.check();
+        }
+        for (_, down) in &sends.down {
+            let Down::Received(_, Some(value)) = down else { continue };
+            let passed = PassedValue::decode(&value[..]).expect("the simulated network corrupts nothing");
+            let stored = self.storage.get(TableId(passed.table), &passed.key);
+            self.watch.see(self.now, &Seen::Passed { passed: &passed, stored });
         }
         let silent = sends.core_step.iter().all(|core_step| core_step.actions.is_empty()) && !sends.opens;
         if shard.log.saves == Saves::Nothing || silent {

@@ -16,6 +16,10 @@ impl FenceBarrier {
         self.raising += 1;
     }
 
+    pub fn is_open(&self) -> bool {
+        self.raising == 0
+    }
+
     /// Returns the load if it may run now. Otherwise [`raised`](Self::raised) returns it later.
     pub fn pass(&mut self, load: Load) -> Option<Load> {
         if self.raising == 0 {

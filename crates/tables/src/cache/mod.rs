@@ -8,6 +8,7 @@
 //! | `io` | the I/O that the cache requests |
 //! | `hold` | records as distributed locks |
 //! | `fence_barrier` | delays loads until evicted providers are fenced |
+//! | `loading`, `passing` | obtain a value from the storage or from the previous holder |
 //! | `eviction` | evicts unused records |
 //! | `session` | handles global-cache messages and session events |
 //! | [`waiter`] | waiting for records and pinning them |
@@ -25,6 +26,8 @@ mod hold;
 mod index;
 pub(crate) mod io;
 pub mod lease;
+mod loading;
+mod passing;
 pub(crate) mod queue;
 mod session;
 pub mod waiter;
@@ -36,23 +39,23 @@ use std::sync::{Arc, OnceLock};
 use base::{Mono, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use storage::{BackendError, StoreError, Stored, TableId};
+use storage::{BackendError, TableId};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::cell::permit::{Action, Event, Facts};
-use crate::cell::{Cell, CellRef, Held, Kept};
+use crate::cell::{Cell, CellRef};
 use crate::error::Error;
 use crate::flush::pipeline::{Pipeline, SealedBatch};
 use crate::game_clock::GameClock;
-use crate::global_cache_client::{Arbiter, Evicted, ToArbiter};
+use crate::global_cache_client::{Arbiter, Evicted, Mode, ToArbiter};
 use crate::record::Durability;
-use crate::schema::keep;
 use calls::Calls;
 use effects::PendingEffects;
 use eviction::Evictor;
 use fence_barrier::FenceBarrier;
 use index::Index;
 use lease::AtomicLease;
+use loading::Decoded;
 use queue::Queue;
 
 #[doc(hidden)]
@@ -61,8 +64,6 @@ pub use counts::Counts;
 pub use hold::Hold;
 pub use io::{CacheIo, Load};
 
-/// Number of stale reads after which a load fails.
-const STALE_MAX: u32 = 100;
 /// Scans of one database at a time; others wait.
 const SCANS_MAX: usize = 16;
 
@@ -200,18 +201,39 @@ impl Cache {
     /// Feeds an event to a locked record and performs the resulting actions. The caller flushes queued
     /// messages afterwards.
     fn step_locked(&self, cell: &CellRef, locked: &mut Cell, event: Event) {
+        self.step_with_value(cell, locked, event, None);
+    }
+
+    /// As [`step_locked`](Self::step_locked). `received` replaces the load, if the event causes one.
+    fn step_with_value(&self, cell: &CellRef, locked: &mut Cell, event: Event, received: Option<Decoded>) {
         let mut actions = Vec::new();
         let facts = self.facts(locked);
         locked.step(facts, event, &mut actions);
         let dropped = actions.iter().any(|action| matches!(action, Action::Drop));
+        // No provider waits for an evicted record.
+        let moves =
+            event != Event::LetGo && actions.iter().any(|action| matches!(action, Action::Reduced { .. }));
+        let has_value = dropped || locked.usable() > Mode::Invalid;
+        let mut passed = if moves && has_value { self.value_to_pass(locked) } else { None };
+        let mut skipped_load = None;
         for action in actions {
-            self.perform(cell, locked, action);
+            match action {
+                Action::Load { seq, .. } if received.is_some() => skipped_load = Some(seq),
+                action => self.perform(cell, locked, action, &mut passed),
+            }
         }
         // From here on the version may differ from the storage's: it may never have been written, or the next
         // holder may remove the record. Reporting it under a later grant would make readers wait for a
         // version that never arrives.
         if dropped {
             locked.version = 0;
+            // The next value is not a commit of this provider.
+            if !facts.dirty {
+                locked.cut = 0;
+            }
+        }
+        if let Some((seq, decoded)) = skipped_load.zip(received) {
+            self.install(cell, locked, seq, decoded);
         }
     }
 
@@ -219,7 +241,7 @@ impl Cache {
         Facts { now: self.now(), dirty: cell.cut > self.pipeline.durable() || self.log.holds(cell) }
     }
 
-    fn perform(&self, cell: &CellRef, locked: &mut Cell, action: Action) {
+    fn perform(&self, cell: &CellRef, locked: &mut Cell, action: Action, passed: &mut Option<Bytes>) {
         match action {
             Action::Ask { request, want, have } => {
                 self.asked.lock().insert(request, cell.clone());
@@ -246,8 +268,11 @@ impl Cache {
             }
             Action::Reduced { seq, to } => {
                 self.counts.reduced.add(1);
-                let (record, flushed) = (locked.record, locked.version);
-                self.queue_message(ToArbiter::Reduced { record, seq, to, flushed });
+                let reduced = ToArbiter::Reduced { record: locked.record, seq, to, flushed: locked.version };
+                match passed.take().filter(|_| !self.log.is_orphaned()) {
+                    Some(value) => self.global_cache.queue_with_value(reduced, value),
+                    None => self.queue_message(reduced),
+                }
             }
             Action::Forget => locked.gone = true,
         }
@@ -277,64 +302,6 @@ impl Cache {
         }
         self.fence_barrier.lock().close();
         self.io.raise(evicted);
-    }
-
-    /// Completes [`CacheIo::load`].
-    pub fn loaded(&self, mut load: Load, result: Result<Option<Stored>, BackendError>) {
-        let cell = load.cell.clone();
-        let mut locked = cell.lock();
-        if !locked.permit.is_loading(load.seq) {
-            // The grant has ended, so the result is not needed.
-            return;
-        }
-        let version = |stored: &Option<Stored>| stored.as_ref().map_or(0, |stored| stored.version);
-        let read = match result {
-            Ok(stored) if version(&stored) < load.version_min => {
-                // A stale replica responded.
-                self.counts.stale.add(1);
-                load.stale += 1;
-                if load.stale <= STALE_MAX {
-                    drop(locked);
-                    return self.io.load(load);
-                }
-                let (gives, was) = (version(&stored), load.version_min);
-                let what = format!("stale read: got version {gives} of a record, expected at least {was}");
-                Err(BackendError::Storage(StoreError::Failed(what)))
-            }
-            Ok(stored) => {
-                let (version, bytes) =
-                    (version(&stored), stored.as_ref().map_or(0, |stored| stored.value.len()));
-                self.read(&locked, stored).map(|(value, kept)| (value, kept, version, bytes))
-            }
-            Err(error) => Err(error),
-        };
-        match read {
-            Ok((value, kept, version, bytes)) => {
-                locked.set(value, kept, version);
-                locked.term = self.lease.current();
-                locked.touched = true;
-                self.grown(locked.weigh(bytes));
-                self.step_locked(&cell, &mut locked, Event::Loaded { seq: load.seq });
-            }
-            Err(error) => {
-                self.counts.load_errors.add(1);
-                self.step_locked(&cell, &mut locked, Event::NotLoaded { seq: load.seq });
-                self.fail(&mut locked, &Error::Storage(error));
-            }
-        }
-        drop(locked);
-        self.global_cache.send();
-        self.evict();
-    }
-
-    fn read(&self, cell: &Cell, stored: Option<Stored>) -> Result<(Held, Kept), BackendError> {
-        let Some(stored) = stored else { return Ok((None, None)) };
-        let value = cell.shelf.decode(&stored.value).map_err(|error| {
-            let name = cell.shelf.meta().name;
-            BackendError::Damaged { what: format!("a record of table {name}: {error}") }
-        })?;
-        // Check on every load: a newer version may have started writing after this one registered its tables.
-        Ok((value, keep::unknown(cell.shelf.shape(), &stored.value).map(Box::new)))
     }
 
     /// Rechecks the records that wait for a flush or for a pin to expire.

@@ -1,6 +1,9 @@
 //! Handles global-cache messages and session events.
 
+use std::collections::BTreeMap;
+
 use base::{Epoch, Fence, Mono};
+use bytes::Bytes;
 
 use super::{Cache, CellRef};
 use crate::cell::permit::Event;
@@ -48,14 +51,16 @@ impl Cache {
         }
     }
 
-    fn handle_message(&self, received: FromArbiter) {
+    fn handle_message(&self, received: FromArbiter, value: Option<Bytes>) {
         match received {
             FromArbiter::Granted { request, mode, seq, must_reload, version_min, evicted } => {
+                let value = value.filter(|_| evicted.is_empty());
                 self.raise(evicted);
                 let Some(cell) = self.asked_cell(request) else { return };
                 let mut locked = cell.lock();
                 let event = Event::Granted { request, mode, seq, must_reload, version_min };
-                self.step_locked(&cell, &mut locked, event);
+                let value = value.and_then(|bytes| self.accept_passed(&locked, bytes, version_min));
+                self.step_with_value(&cell, &mut locked, event, value);
                 (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
             }
             FromArbiter::Denied { request, code, retry_after } => {
@@ -99,7 +104,18 @@ impl Cache {
 
 impl ArbiterListener for Cache {
     fn heard(&self, messages: &mut Vec<FromArbiter>) {
-        messages.drain(..).for_each(|message| self.handle_message(message));
+        self.receive_with_values(messages, BTreeMap::new());
+    }
+
+    fn receive_with_values(&self, messages: &mut Vec<FromArbiter>, mut values: BTreeMap<usize, Bytes>) {
+        for (position, message) in messages.drain(..).enumerate() {
+            let value = values.remove(&position);
+            let grows = value.is_some();
+            self.handle_message(message, value);
+            if grows {
+                self.evict();
+            }
+        }
         self.global_cache.send();
     }
 

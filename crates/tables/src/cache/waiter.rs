@@ -17,7 +17,7 @@ impl Cache {
         for (cell, mode) in wants {
             self.want_one(cell, *mode, waiter);
         }
-        self.global_cache.send();
+        self.global_cache.send_soon();
     }
 
     /// Extends the pins of a transaction that acquires its records in order.
@@ -49,6 +49,7 @@ impl Cache {
 
     /// Releases the waiter's pins, or cancels its wait.
     pub(crate) fn done(&self, wants: &[(CellRef, Mode)], waiter: &Arc<Waiter>) {
+        let reduced = self.counts.reduced.get();
         for (cell, _) in wants {
             let mut locked = cell.lock();
             let position = locked.waiters.iter().position(|other| Arc::ptr_eq(other, waiter));
@@ -61,6 +62,9 @@ impl Cache {
             };
             self.step_locked(cell, &mut locked, event);
         }
-        self.global_cache.send();
+        // A needless write would split the batch of other transactions' acquires.
+        if self.counts.reduced.get() != reduced {
+            self.global_cache.send();
+        }
     }
 }

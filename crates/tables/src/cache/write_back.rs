@@ -80,6 +80,10 @@ impl CommitLog {
         }
     }
 
+    pub(super) fn is_orphaned(&self) -> bool {
+        self.is_orphaned.load(Ordering::Acquire)
+    }
+
     pub(super) fn set_orphaned(&self, is_orphaned: bool) {
         self.is_orphaned.store(is_orphaned && self.is_used(), Ordering::Release);
     }
@@ -111,7 +115,7 @@ impl Cache {
     /// Queues a message for the global cache. A provider that has dropped its records no longer knows which are
     /// only in its log, so it keeps its grants until it is evicted. The next session resends the acquires.
     pub(super) fn queue_message(&self, message: ToArbiter) {
-        if !self.log.is_orphaned.load(Ordering::Acquire) {
+        if !self.log.is_orphaned() {
             self.global_cache.say(&mut vec![message]);
         }
     }

@@ -6,6 +6,8 @@ pub mod embedded;
 pub mod routing;
 pub mod session;
 
+use std::collections::BTreeMap;
+
 use base::{Epoch, Fence, Mono, Span};
 use bytes::Bytes;
 pub use global_cache::lock_manager::{Evicted, Mode};
@@ -61,8 +63,19 @@ pub trait Arbiter: Send + Sync + std::fmt::Debug {
     /// is handled before this returns.
     fn say(&self, messages: &mut Vec<ToArbiter>);
 
+    /// Queues a [`ToArbiter::Reduced`] with the record's encoded value for the next holder. The default omits the
+    /// value, so that the next holder loads it.
+    fn queue_with_value(&self, reduced: ToArbiter, _value: Bytes) {
+        self.say(&mut vec![reduced]);
+    }
+
     /// Flushes the send queue. Called without record locks.
     fn send(&self) {}
+
+    /// As [`send`](Self::send), but may let other ready tasks queue their messages first, to share one write.
+    fn send_soon(&self) {
+        self.send();
+    }
 
     /// Ends the session because the storage has fenced it out, regardless of the global cache's view, and
     /// starts a new one.
@@ -76,6 +89,12 @@ pub trait Arbiter: Send + Sync + std::fmt::Debug {
 pub trait ArbiterListener: Send + Sync {
     /// Handles a batch of messages. The replies are sent as one batch.
     fn heard(&self, messages: &mut Vec<FromArbiter>);
+
+    /// As [`heard`](Self::heard), with the values that previous holders have passed on, each under the position
+    /// of its grant in `messages`. The default ignores them.
+    fn receive_with_values(&self, messages: &mut Vec<FromArbiter>, _values: BTreeMap<usize, Bytes>) {
+        self.heard(messages);
+    }
 
     /// A new session has begun with no records, and commits are allowed until `until`. Earlier grants are
     /// dropped. `epoch` is the global cache's epoch.

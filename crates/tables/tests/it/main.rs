@@ -15,6 +15,7 @@ mod holds;
 mod kill;
 mod operator;
 mod outboxes;
+mod passing;
 mod processes;
 mod rank;
 mod regroup;

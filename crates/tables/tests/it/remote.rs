@@ -19,6 +19,8 @@ use tables::{Backend, Db, Error, Local, Record, Settings, Table};
 struct Counter {
     #[prost(uint64, tag = "1")]
     count: u64,
+    #[prost(bytes = "vec", tag = "2")]
+    padding: Vec<u8>,
 }
 
 async fn global_cache(config: &Config, epoch: u64) -> Server {
@@ -50,6 +52,33 @@ async fn count_up(db: &Db, counters: &Table<String, Counter>) -> Result<u64, Err
         Ok::<_, Error>(counter.count)
     })
     .await
+}
+
+/// Each case is a record that one provider writes and the other then reads, with the loads that this takes.
+#[tokio::test]
+async fn moved_record_is_loaded_only_if_it_is_large() {
+    let config =
+        Config { listen: net::port::reserve().unwrap(), grace: Some(Time::secs(0)), ..Config::default() };
+    let server = global_cache(&config, 7).await;
+    let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
+    let (writer, written, _writer_client) = provider(server.addr, "game-1", &backend);
+    let (reader, read, _reader_client) = provider(server.addr, "game-2", &backend);
+    // A session's first record is always loaded, after its fences are raised.
+    count_up(&reader, &read).await.unwrap();
+    let key = "all".to_owned();
+    let sized = |bytes| Some(Counter { count: 0, padding: vec![7; bytes] });
+    for (record, loads) in
+        [(sized(20_000), 0), (None, 0), (sized(0), 0), (sized(wire::cache::PASSED_BYTES_MAX), 1)]
+    {
+        let writing = writer.run(|tx| match record.clone() {
+            Some(record) => written.put(tx, &key, record),
+            None => written.remove(tx, &key).map(drop),
+        });
+        writing.await.unwrap();
+        let before = reader.status().loads;
+        assert_eq!(reader.run(|tx| read.get(tx, &key)).await.unwrap().as_deref(), record.as_ref());
+        assert_eq!(reader.status().loads - before, loads);
+    }
 }
 
 /// No acknowledged commit is lost or duplicated across the restart.

@@ -14,6 +14,7 @@ mod modify_excludes;
 mod nothing_left;
 mod numbers_grow;
 mod one_modifier;
+mod passed_is_stored;
 mod prefix;
 mod reads_the_last;
 mod reduced_is_durable;
@@ -30,7 +31,8 @@ use std::fmt;
 use base::{Epoch, Fence, Mono, NodeId};
 use global_cache::arbiter::Status;
 use tables::ToArbiter;
-use tables::backend::{BackendError, Batch};
+use tables::backend::{BackendError, Batch, Stored};
+use wire::cache::message::PassedValue;
 
 use super::cache_server::CoreStep;
 use super::calls::CallEnd;
@@ -48,6 +50,8 @@ pub enum Seen<'a> {
     LocalStates,
     /// A provider sends a message.
     Said { pid: ProcessId, word: &'a ToArbiter },
+    /// The global cache attaches a value to a grant, while the storage has `stored`.
+    Passed { passed: &'a PassedValue, stored: Option<&'a Stored> },
     /// A provider has read a record.
     Loaded { pid: ProcessId, key: Option<usize>, version: u64, version_min: u64 },
     /// A transaction is committed.
@@ -121,6 +125,8 @@ pub struct Tally {
     pub refused: u64,
     pub granted: u64,
     pub reduced: u64,
+    /// Grants that carried the record's value.
+    pub passed: u64,
     pub evicted: u64,
     pub reasserted: u64,
     pub faults: u64,
@@ -154,6 +160,7 @@ impl Tally {
         self.refused += other.refused;
         self.granted += other.granted;
         self.reduced += other.reduced;
+        self.passed += other.passed;
         self.evicted += other.evicted;
         self.reasserted += other.reasserted;
         self.faults += other.faults;
@@ -183,6 +190,7 @@ impl Watch {
             Box::new(stops_in_time::StopsInTime::new(records.clone())),
             Box::<EachGroup<numbers_grow::NumbersGrow>>::default(),
             Box::<reloads::Reloads>::default(),
+            Box::<passed_is_stored::PassedIsStored>::default(),
             Box::new(reduced_is_durable::ReducedIsDurable::new(records)),
             Box::<reads_the_last::ReadsTheLast>::default(),
             Box::<fences::Fences>::default(),
@@ -238,6 +246,7 @@ impl Watch {
         use global_cache::arbiter::{Action, Save, SlotState};
         match seen {
             Seen::Applied { .. } => self.tally.batches += 1,
+            Seen::Passed { .. } => self.tally.passed += 1,
             Seen::CoreStep { core_step, .. } => {
                 for action in &core_step.actions {
                     match action {

@@ -1,6 +1,9 @@
 //! Encoding and decoding of global-cache messages.
 
+use std::collections::BTreeMap;
+
 use base::{Epoch, Fence, NodeId, RequestId, Span};
+use bytes::Bytes;
 use net::link::{Closed, Link};
 use net::outbox::NotQueued;
 use prost::Message;
@@ -8,10 +11,34 @@ use wire::cache::{self, Acquire, Deny, Grant, Held, Reduce, Reduced, Refused, me
 use wire::code;
 use wire::node::{Frame, Kind, Meta};
 
-use crate::global_cache_client::{Evicted, FromArbiter, Mode, ToArbiter};
+use crate::global_cache_client::{ArbiterListener, Evicted, FromArbiter, Mode, ToArbiter};
 
 /// Body size at which a frame is closed, so that acquires with long keys stay well below the frame limit.
 const BODY_BYTES_MAX: usize = 256 * 1024;
+/// Record values are omitted while this much is unsent, or this much in values is undelivered.
+const QUEUED_BYTES_MAX: usize = 1024 * 1024;
+
+/// Messages that are received but not yet delivered.
+#[derive(Default)]
+pub(super) struct Received {
+    pub messages: Vec<FromArbiter>,
+    /// Record values by the position of their grant.
+    values: BTreeMap<usize, Bytes>,
+    value_bytes: usize,
+}
+
+impl Received {
+    pub fn deliver(&mut self, listener: &dyn ArbiterListener) {
+        listener.receive_with_values(&mut self.messages, std::mem::take(&mut self.values));
+        self.clear();
+    }
+
+    pub fn clear(&mut self) {
+        self.messages.clear();
+        self.values.clear();
+        self.value_bytes = 0;
+    }
+}
 
 /// Entries of one kind, batched into one frame.
 struct Body<'a> {
@@ -42,13 +69,13 @@ impl Body<'_> {
     }
 }
 
-/// Queues messages in order.
+/// Queues messages in order. `value` is empty unless they are a single `Reduced`.
 ///
 /// # Errors
 ///
 /// Fails if the send buffer is full or closed. Messages removed from `messages` were queued or were in the
 /// rejected frame.
-pub(super) fn push(link: &Link, messages: &mut Vec<ToArbiter>) -> Result<(), NotQueued> {
+pub(super) fn push(link: &Link, messages: &mut Vec<ToArbiter>, value: &[u8]) -> Result<(), NotQueued> {
     let mut body = Body { link, kind: cache::ACQUIRE, records: 0, bytes: Vec::new() };
     for message in messages.drain(..) {
         match message {
@@ -61,7 +88,8 @@ pub(super) fn push(link: &Link, messages: &mut Vec<ToArbiter>) -> Result<(), Not
             ToArbiter::Reduced { record, seq, to, flushed } => {
                 body.close()?;
                 let head = Reduced { record, seq, to: to.byte(), flushed }.encode();
-                link.push(&Meta::notice(cache::REDUCED), &head, &[])?;
+                let fits = !value.is_empty() && link.outbox.queued() < QUEUED_BYTES_MAX;
+                link.push(&Meta::notice(cache::REDUCED), &head, if fits { value } else { &[] })?;
             }
             ToArbiter::Refused { record, seq, until } => {
                 body.close()?;
@@ -75,7 +103,8 @@ pub(super) fn push(link: &Link, messages: &mut Vec<ToArbiter>) -> Result<(), Not
 }
 
 /// Decodes a frame from the global cache.
-pub(super) fn read(frame: &Frame<'_>, received: &mut Vec<FromArbiter>) -> Result<(), Closed> {
+pub(super) fn read(frame: &Frame<'_>, into: &mut Received) -> Result<(), Closed> {
+    let received = &mut into.messages;
     match frame.meta.kind {
         cache::GRANT => {
             let Grant { request, mode, must_reload, seq, version_min } =
@@ -83,6 +112,11 @@ pub(super) fn read(frame: &Frame<'_>, received: &mut Vec<FromArbiter>) -> Result
             let evictions = message::Evictions::decode(frame.body).map_err(unreadable)?.evictions;
             let evicted = evictions.into_iter().map(evicted).collect::<Result<_, _>>()?;
             let (mode, must_reload) = (read_mode(mode)?, must_reload != 0);
+            let value = message::GrantOptions::decode(frame.body).map_err(unreadable)?.value;
+            if !value.is_empty() && into.value_bytes < QUEUED_BYTES_MAX {
+                into.value_bytes += value.len();
+                into.values.insert(received.len(), value);
+            }
             received.push(FromArbiter::Granted { request, mode, seq, must_reload, version_min, evicted });
         }
         cache::DENY => {

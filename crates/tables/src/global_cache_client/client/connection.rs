@@ -165,14 +165,16 @@ impl SessionTask {
             return;
         }
         let mut received = self.received.take();
-        if received.is_empty() {
+        if received.messages.is_empty() {
             return;
         }
-        let answered =
-            received.iter().filter(|message| matches!(message, FromArbiter::Reasserted { .. })).count();
-        self.shared.shards.learn(FIRST, &received);
-        self.listener.heard(&mut received);
-        received.clear();
+        let answered = received
+            .messages
+            .iter()
+            .filter(|message| matches!(message, FromArbiter::Reasserted { .. }))
+            .count();
+        self.shared.shards.learn(FIRST, &received.messages);
+        received.deliver(&*self.listener);
         self.received.replace(received);
         if answered > 0 && self.unanswered.get() > 0 {
             self.unanswered.set(self.unanswered.get().saturating_sub(answered));
@@ -213,7 +215,7 @@ impl Handler for Inbound {
             return Ok(());
         }
         let mut received = self.task.received.borrow_mut();
-        if received.len() >= EARLY_MESSAGES_MAX {
+        if received.messages.len() >= EARLY_MESSAGES_MAX {
             let text = "too many undelivered messages for one session".to_owned();
             return Err(Closed::Refused { code: &code::LIMIT, text });
         }

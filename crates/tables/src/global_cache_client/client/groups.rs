@@ -13,6 +13,7 @@ use global_cache::slots::{FIRST, Routes};
 use net::NetIo;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
+use net::outbox::Outbox;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, spawn_local};
@@ -78,9 +79,9 @@ impl Shards {
         }
     }
 
-    pub fn flush(&self) {
+    pub fn flush(&self, flush: fn(&Outbox)) {
         if self.is_sharded() {
-            self.open.read().links.values().for_each(|link| link.outbox.flush());
+            self.open.read().links.values().for_each(|link| flush(&link.outbox));
         }
     }
 
@@ -230,7 +231,7 @@ struct ShardReceiver {
     /// Whether the join has completed. Messages are buffered until then, since replies to them would be
     /// dropped.
     joined: Cell<bool>,
-    heard: RefCell<Vec<FromArbiter>>,
+    heard: RefCell<codec::Received>,
 }
 
 impl ShardReceiver {
@@ -240,9 +241,9 @@ impl ShardReceiver {
         }
         let mut received = self.heard.take();
         // Messages for an ended session must not reach the next one.
-        if !received.is_empty() && self.task.holds(self.fence) {
-            self.task.shared.shards.learn(&self.group, &received);
-            self.task.listener.heard(&mut received);
+        if !received.messages.is_empty() && self.task.holds(self.fence) {
+            self.task.shared.shards.learn(&self.group, &received.messages);
+            received.deliver(&*self.task.listener);
         }
         received.clear();
         self.heard.replace(received);
@@ -254,7 +255,7 @@ struct Inbound(Rc<ShardReceiver>);
 impl Handler for Inbound {
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         let mut received = self.0.heard.borrow_mut();
-        if received.len() >= EARLY_MESSAGES_MAX {
+        if received.messages.len() >= EARLY_MESSAGES_MAX {
             let text = "too many undelivered messages for one session".to_owned();
             return Err(Closed::Refused { code: &code::LIMIT, text });
         }

@@ -17,8 +17,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use base::{Epoch, Fence, Mono, NodeId, Span};
+use bytes::Bytes;
 use net::hello::{LocalIdentity, Role};
 use net::link::Link;
+use net::outbox::Outbox;
 use net::{NetIo, Security, Tcp};
 use node::{Clock, Directory, Placement};
 use parking_lot::{Mutex, RwLock};
@@ -252,19 +254,19 @@ impl Arbiter for Client {
         let said = messages.len();
         messages.retain(sized);
         self.shared.dropped("key", said - messages.len());
-        let inside = self.shared.inside.read();
-        let inside = inside.as_ref();
-        if !self.shared.shards.is_sharded() {
-            return self.shared.say(inside, messages);
-        }
-        self.shared.shards.split(messages, |link, messages| self.shared.say(link.or(inside), messages));
+        self.shared.route(messages, &[]);
+    }
+
+    fn queue_with_value(&self, reduced: ToArbiter, value: Bytes) {
+        self.shared.route(&mut vec![reduced], &value);
     }
 
     fn send(&self) {
-        if let Some(link) = &*self.shared.inside.read() {
-            link.outbox.flush();
-        }
-        self.shared.shards.flush();
+        self.shared.flush(Outbox::flush);
+    }
+
+    fn send_soon(&self) {
+        self.shared.flush(Outbox::flush_after_turn);
     }
 
     fn abandon(&self) {
@@ -275,17 +277,34 @@ impl Arbiter for Client {
 }
 
 impl Shared {
-    fn say(&self, link: Option<&Link>, messages: &mut Vec<ToArbiter>) {
+    /// Queues each message for its shard. See [`codec::push`] for `value`.
+    fn route(&self, messages: &mut Vec<ToArbiter>, value: &[u8]) {
+        let inside = self.inside.read();
+        let inside = inside.as_ref();
+        if !self.shards.is_sharded() {
+            return self.say(inside, messages, value);
+        }
+        self.shards.split(messages, |link, messages| self.say(link.or(inside), messages, value));
+    }
+
+    fn say(&self, link: Option<&Link>, messages: &mut Vec<ToArbiter>, value: &[u8]) {
         let Some(link) = link else {
             self.dropped("no_session", messages.len());
             return messages.clear();
         };
         let said = messages.len();
-        if codec::push(link, messages).is_err() {
+        if codec::push(link, messages, value).is_err() {
             // It is unknown which messages got through; the next connection resends all of them.
             self.dropped("slow", said);
             link.outbox.abandon();
         }
+    }
+
+    fn flush(&self, flush: fn(&Outbox)) {
+        if let Some(link) = &*self.inside.read() {
+            flush(&link.outbox);
+        }
+        self.shards.flush(flush);
     }
 
     fn dropped(&self, cause: &'static str, messages: usize) {

@@ -21,7 +21,7 @@ use wire::node::Meta;
 
 use super::{Addresses, Groups, Shared, codec, storage_check};
 use crate::global_cache_client::session::{Action, Event, RedialReason, Session};
-use crate::global_cache_client::{ArbiterListener, FromArbiter, ToArbiter};
+use crate::global_cache_client::{ArbiterListener, ToArbiter};
 
 /// A later response to a renewal is of little use, since the lease counts from the send time.
 const RENEW_TIMEOUT: Duration = Duration::from_secs(4);
@@ -46,7 +46,7 @@ pub(super) struct SessionTask {
     pub last_mark: tokio::sync::Mutex<Csn>,
     pub conn: RefCell<Option<Conn>>,
     /// Messages received but not yet delivered.
-    pub received: RefCell<Vec<FromArbiter>>,
+    pub received: RefCell<codec::Received>,
     /// Number of unanswered reassertions.
     pub unanswered: Cell<usize>,
     /// Minimum delay before the next dial.
@@ -361,7 +361,7 @@ impl SessionTask {
                 link.outbox.below(REASSERT_BYTES).await;
                 let mut some: Vec<ToArbiter> =
                     messages.drain(..messages.len().min(cache::RECORDS_MAX)).collect();
-                if codec::push(&link, &mut some).is_err() {
+                if codec::push(&link, &mut some, &[]).is_err() {
                     // Close the connection, or the unsent reassertions would be awaited forever.
                     link.outbox.abandon();
                     return;

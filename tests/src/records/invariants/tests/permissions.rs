@@ -169,3 +169,15 @@ fn fencing_a_lease_holder_is_rejected() {
         history.event(Seen::Refused { pid: P0, fence: FENCE, why: &why });
     });
 }
+
+#[test]
+fn passing_an_unwritten_value_is_rejected() {
+    let stored = tables::backend::Stored { granted: Default::default(), version: 1, value: "old".into() };
+    for bad in [(1, "new"), (0, "old")] {
+        check("a passed value", "but the storage has", [(1, "old"), bad], |history, (version, value)| {
+            let passed =
+                wire::cache::message::PassedValue { version, value: value.into(), ..Default::default() };
+            history.event(Seen::Passed { passed: &passed, stored: Some(&stored) });
+        });
+    }
+}
