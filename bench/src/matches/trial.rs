@@ -70,7 +70,8 @@ impl Trial {
             node_settings: &format!("{profile} node.log.level={}", options.log),
             // One host may end up with all matches, and none of them may end early.
             provider_settings: &format!(
-                "provider.matches.commit={commit} provider.matches.capacity={} game.kills_max=0",
+                "provider.matches.commit={commit} provider.matches.capacity={} game.kills_max=0 \
+                 provider.matches.state_gap_max=200ms",
                 2 * matches
             ),
             provider_environment: &[],

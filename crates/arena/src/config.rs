@@ -87,7 +87,7 @@ impl Default for Config {
             abandon_after: Time::secs(60),
             orphan_timeout: Time::secs(300),
             tick_delay_max: Time::millis(250),
-            state_gap_max: Time::millis(200),
+            state_gap_max: Time::secs(0),
             spectators_max: 64,
             keep_log: false,
             replay_retention: Time::secs(3_600),

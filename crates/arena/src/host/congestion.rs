@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use wire::arena::message::BASELINE_AGE_MAX;
 
@@ -16,11 +17,13 @@ use crate::view::Viewer;
 
 /// A client acknowledges a state about this often.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// The lag of fewer players is ignored, because their own networks may cause it and a client can feign it. The states
-/// of fewer viewers cost too little to be worth skipping.
+/// The lag of fewer players is ignored, because their own networks may cause it. The states of fewer viewers cost too
+/// little to be worth skipping.
 const PLAYERS_MIN: usize = 100;
 /// A gateway delay counts once this many probes in a row have met it, so that one stalled gateway of several does not.
 const PROBES: usize = 8;
+/// Clients can feign lag, so it counts only up to this multiple of the longest delay of a probe.
+const LAG_PER_PROBE_MAX: u32 = 8;
 /// States are thinned out from this fraction of `tick_delay_max`.
 const THINNING_DIVISOR: u32 = 4;
 /// The percentage points that the share of states regains per interval.
@@ -44,9 +47,10 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         let lag = upper_quartile(players.map(|player| player.lag.lock().take()).collect(), PLAYERS_MIN);
         // A single stall must not close the host.
         let lasting_lag = lag.min(std::mem::replace(&mut previous_lag, lag));
-        // A shorter round trip may be due to distance.
+        let confirmed_lag = lasting_lag.min(probes.longest_delay() * LAG_PER_PROBE_MAX);
+        // A shorter delay may be due to the different distances of the gateways.
         let gateway_delay = Some(probes.delay()).filter(|delay| *delay > limit).unwrap_or_default();
-        let path_delay = lasting_lag.max(gateway_delay);
+        let path_delay = confirmed_lag.max(gateway_delay);
         *shared.load.path_delay.lock() = path_delay;
         match (base::hash::mix(round) as usize).checked_rem(members.len()) {
             Some(chosen) => probes.send(&shared, &members[chosen].connection, limit),
@@ -65,42 +69,68 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
     }
 }
 
-/// The latest round trips to the gateways of randomly chosen viewers, oldest first.
+/// Round trips to the gateways of randomly chosen viewers.
 #[derive(Default)]
-struct Probes(VecDeque<Arc<Probe>>);
+struct Probes {
+    /// Oldest first.
+    latest: VecDeque<Arc<Probe>>,
+    /// The shortest round trip so far. It is due to distance, not to load.
+    round_trip_min: Arc<Mutex<Option<Duration>>>,
+}
 
 struct Probe {
     began: Instant,
     took: OnceLock<Duration>,
 }
 
+impl Probe {
+    fn elapsed(&self) -> Duration {
+        self.took.get().copied().unwrap_or(self.began.elapsed())
+    }
+}
+
 impl Probes {
     /// Sends a probe, unless the last one is younger than `spacing`. An unanswered one has then exceeded that.
     fn send(&mut self, shared: &Arc<Shared>, through: &Connection, spacing: Duration) {
-        if self.0.back().is_some_and(|last| last.began.elapsed() < spacing) {
+        if self.latest.back().is_some_and(|last| last.began.elapsed() < spacing) {
             return;
         }
-        let known_delay = self.delay();
-        if self.0.len() == PROBES {
-            self.0.pop_front();
+        let known = self.round_trip();
+        if self.latest.len() == PROBES {
+            self.latest.pop_front();
         }
         let probe = Arc::new(Probe { began: Instant::now(), took: OnceLock::new() });
-        self.0.push_back(probe.clone());
+        self.latest.push_back(probe.clone());
         let host = shared.clone();
+        let round_trip_min = self.round_trip_min.clone();
         let connections = vec![through.clone()];
         shared.spawn(async move {
             // The query waits behind the states and the inputs of its link. On a full link it fails at once, which
             // must not count as a recovery.
             let has_failed = !host.env.absent(connections).await.is_empty();
             let took = probe.began.elapsed();
-            probe.took.get_or_init(|| if has_failed { took.max(known_delay) } else { took });
+            if !has_failed {
+                let mut min = round_trip_min.lock();
+                *min = Some(min.map_or(took, |min| min.min(took)));
+            }
+            probe.took.get_or_init(|| if has_failed { took.max(known) } else { took });
         });
     }
 
-    /// Returns the shortest round trip. The newest probe counts only once it is answered.
+    /// Returns the delay that all the latest probes have met.
     fn delay(&self) -> Duration {
-        let Some(newest) = self.0.get(PROBES - 1) else { return Duration::ZERO };
-        let older = self.0.range(..PROBES - 1).map(|it| it.took.get().copied().unwrap_or(it.began.elapsed()));
+        self.round_trip().saturating_sub(self.round_trip_min.lock().unwrap_or_default())
+    }
+
+    fn longest_delay(&self) -> Duration {
+        let longest = self.latest.iter().map(|probe| probe.elapsed()).max().unwrap_or_default();
+        longest.saturating_sub(self.round_trip_min.lock().unwrap_or_default())
+    }
+
+    /// Returns the shortest of the latest round trips. The newest probe counts only once it is answered.
+    fn round_trip(&self) -> Duration {
+        let Some(newest) = self.latest.get(PROBES - 1) else { return Duration::ZERO };
+        let older = self.latest.range(..PROBES - 1).map(|probe| probe.elapsed());
         older.chain(newest.took.get().copied()).min().unwrap_or_default()
     }
 }

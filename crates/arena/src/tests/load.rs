@@ -55,7 +55,7 @@ async fn thinning_keeps_durable_states_among_predicted() {
 /// The test drives the ticks, so they add no delay.
 #[tokio::test]
 async fn backlog_at_the_gateway_closes_the_host() {
-    let world = World::new(|config| config.tick_delay_max = Time::millis(200));
+    let world = World::new(|config| config.state_gap_max = Time::millis(200));
     let (owner, _ann) = thinned(&world, 100).await;
     let shared = &owner.host.0;
     let backlog = world.network.gateway.lock().await;
@@ -67,8 +67,8 @@ async fn backlog_at_the_gateway_closes_the_host() {
 }
 
 #[tokio::test]
-async fn lagging_players_thin_states_and_close_the_host() {
-    let world = World::new(|config| config.tick_delay_max = Time::millis(200));
+async fn lag_counts_once_a_probe_confirms_it() {
+    let world = World::new(|config| config.state_gap_max = Time::millis(200));
     let host = world.host("a");
     let accounts: Vec<&'static str> = (0..100).map(|number| &*format!("p{number}").leak()).collect();
     let match_id = world.allocate(&host, &MatchRequest::new("r", &9).party(accounts.clone())).await.id;
@@ -90,7 +90,15 @@ async fn lagging_players_thin_states_and_close_the_host() {
     };
     assert!(!acknowledge(100));
     owner.tick().await;
+    tokio::time::pause();
     host.0.spawn(congestion::watch(host.0.clone()));
+    let mut acknowledgements = tokio::time::interval(std::time::Duration::from_millis(100));
+    for _ in 0..20 {
+        acknowledgements.tick().await;
+        assert!(!acknowledge(100) && host.0.state_share() == 100, "clients alone change nothing");
+    }
+    let backlog = world.network.gateway.lock().await;
     eventually(async || (acknowledge(100) && host.0.state_share() < 100).then_some(())).await;
+    drop(backlog);
     eventually(async || (!acknowledge(101)).then_some(())).await;
 }
