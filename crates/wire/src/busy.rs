@@ -11,7 +11,6 @@ use crate::tagged::{Reader, Value, Writer};
 /// The longest retry time that is sent or accepted.
 pub const RETRY_MAX: Duration = Duration::from_secs(60);
 
-/// Field 1 of a failed reply is the name of a game's code.
 const RETRY_MS_FIELD: u32 = 2;
 
 /// Encodes the body. The time is sent in milliseconds, from 1 ms to [`RETRY_MAX`].

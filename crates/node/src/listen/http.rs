@@ -2,7 +2,6 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::time::Duration;
 
 use axum::Router;
@@ -16,6 +15,7 @@ use tokio_stream::StreamExt;
 use tokio_util::sync::CancellationToken;
 
 use super::{Bounded, Caller, Held, Incoming, refused, spares};
+use crate::task::Boxed;
 
 /// Maximum pending handshakes, in total and per address; a fraction of the port's connections.
 const HANDSHAKES_MAX: usize = 64;
@@ -24,7 +24,7 @@ const HANDSHAKES_PER_ADDRESS_MAX: usize = 32;
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(200);
 
 /// A running server. It is boxed, so that only this crate compiles hyper's connection code.
-type Serving = Pin<Box<dyn Future<Output = ()> + Send>>;
+type Serving = Boxed<'static, ()>;
 
 impl Bounded {
     /// Serves `router` in plaintext until `stop`. Requests in flight then finish in their own tasks.
