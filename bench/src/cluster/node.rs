@@ -147,6 +147,11 @@ impl Node {
         self.admin().await.ok()?.status().await.ok()
     }
 
+    /// Whether this provider defers tables, but still writes their rows directly.
+    pub async fn lacks_commit_log(&self) -> bool {
+        self.status().await.is_none_or(|status| status["records"]["commit_log"]["active"] == false)
+    }
+
     /// Waits until this linkd routes a module to this many providers.
     pub async fn routes(&self, module: &str, providers: usize) -> Result<()> {
         POLL.try_until(&format!("{} routes {module} to every provider", self.name), async || {

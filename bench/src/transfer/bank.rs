@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use client::Client;
+use servers::Poll;
 
 use super::game::{Accounts, Ledger, MODULE, PROVIDER, START_COINS, Totals};
 use crate::cluster::{Cluster, Node, Plan};
@@ -59,7 +60,16 @@ impl Bank {
         for accounts in self.pages() {
             client.request(Ledger::OPEN, accounts).await.context("failed to open the accounts")?;
         }
-        Ok(())
+        // A commit log starts with the first lease renewal after a write.
+        let has_log = async || {
+            for provider in &self.cluster.providers {
+                if !provider.lacks_commit_log().await {
+                    return Some(());
+                }
+            }
+            None
+        };
+        Poll::every_ms(50).try_until("the commit log is active", has_log).await
     }
 
     /// Checks that the coins add up and that every acknowledged transfer is stored. Returns the stored transfers.

@@ -80,8 +80,8 @@ const PARALLEL: Workload =
     Workload { name: "parallel", handler: Handler::Parallel, window: 40, ratio_min: 8.0, ..UNIFORM };
 const SHARED: Workload = Workload { name: "shared-hot", providers: 2, hot: true, ratio_min: 4.0, ..UNIFORM };
 const WORKLOADS: [Workload; 12] = [
-    Workload { name: "embedded", storage: Storage::Redb, ..UNIFORM },
-    Workload { name: "embedded-parallel", storage: Storage::Redb, ratio_min: 10.0, ..PARALLEL },
+    Workload { name: "embedded", storage: Storage::Journal, ..UNIFORM },
+    Workload { name: "embedded-parallel", storage: Storage::Journal, ratio_min: 10.0, ..PARALLEL },
     Workload { name: "pipelined-redb", storage: Storage::Redb, window: 40, ratio_min: 6.0, ..UNIFORM },
     Workload { name: "memory", storage: Storage::Memory, ratio_min: 0.35, ..PARALLEL },
     UNIFORM,

@@ -135,7 +135,7 @@ pub fn counts(cache: &Cache) -> &Counts {
 /// Sends a table's changes to the commit log.
 pub fn defer(cache: &Cache, table: TableId) {
     cache.log.defer(table);
-    cache.log.with(|log| log.allowed = true);
+    cache.log.with(|log| log.allow(true));
 }
 
 /// Moves the deferred changes of a batch into log entries, if it can be written now.

@@ -4,7 +4,8 @@
 //! | kind | sender | content |
 //! |---|---|---|
 //! | [`LOGIN`] | provider | a call: `message::Login`, with the reply `message::Welcome` |
-//! | [`RENEW`], [`BYE`] | provider | calls without content |
+//! | [`RENEW`] | provider | a call: `message::Renewal`, with the reply `message::LogSupport` |
+//! | [`BYE`] | provider | a call without content |
 //! | [`ACQUIRE`] | provider | body: a sequence of [`Acquire`], each with its own reply |
 //! | [`GRANT`] | global cache | [`Grant`]; optional body: `message::Evictions` and `message::GrantOptions` |
 //! | [`DENY`] | global cache | [`Deny`] |

@@ -192,6 +192,10 @@ impl Arbiter {
         std::hint::black_box(keys.iter().fold(0, |read, key| read ^ self.keys.prefetch(*key)));
     }
 
+    pub(crate) fn is_live(&self, session: SessionId) -> bool {
+        self.sessions.is_living(session)
+    }
+
     pub fn status(&self) -> Status {
         Status {
             sessions: self.sessions.alive(),

@@ -299,7 +299,11 @@ impl Handler for Inbound {
                 let join = Event::Join { conn, node, epoch: self.link.peer.epoch, fence };
                 hub.ask(self.conn, frame.meta.call, join);
             }
-            cache::RENEW => hub.ask(self.conn, frame.meta.call, Event::Renew { session: self.session()? }),
+            cache::RENEW => {
+                let renewal = message::Renewal::decode(frame.body).map_err(|error| unreadable(&error))?;
+                hub.set_applies_logs(self.conn, renewal.applies_logs);
+                hub.ask(self.conn, frame.meta.call, Event::Renew { session: self.session()? });
+            }
             cache::BYE => hub.ask(self.conn, frame.meta.call, Event::Bye { session: self.session()? }),
             cache::ACQUIRE => self.acquire(frame)?,
             cache::REDUCED => {

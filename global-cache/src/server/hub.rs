@@ -3,6 +3,7 @@
 
 mod evictions;
 mod grants;
+mod log_support;
 mod login;
 mod lookup;
 mod moving;
@@ -74,6 +75,8 @@ struct Inner {
 struct Open {
     link: Link,
     session: Option<SessionId>,
+    /// Unknown until the first renewal.
+    applies_logs: Option<bool>,
 }
 
 impl Hub {
@@ -105,7 +108,10 @@ impl Hub {
     }
 
     pub fn opened(&self, link: Link) {
-        self.inner.borrow_mut().open.insert(link.generation, Open { link, session: None });
+        self.inner
+            .borrow_mut()
+            .open
+            .insert(link.generation, Open { link, session: None, applies_logs: None });
     }
 
     pub fn closed(&self, conn: Generation) {
@@ -297,7 +303,7 @@ impl Inner {
             Action::Living { last, living, .. } => self.answer(&message::Living { last, living }),
             Action::Adopted { .. } => self.answer(&message::Done {}),
             Action::Parcel(parcel) => self.parcel = Some(parcel),
-            Action::Renewed { .. } => self.answer(&message::Done {}),
+            Action::Renewed { .. } => self.answer(&self.log_support()),
             Action::Lost { session } => {
                 if let Some(conn) = self.conn(session) {
                     self.end(conn, &code::NOT_LOGGED_IN, "the session has ended; log in again");

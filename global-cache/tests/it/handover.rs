@@ -108,3 +108,26 @@ async fn grant_carries_only_the_value_of_its_reduce() {
         assert_eq!(b.granted_value().await, vec![7; relayed_bytes]);
     }
 }
+
+/// A session counts until it ends, even without a connection.
+#[tokio::test]
+async fn log_needs_every_session_to_apply_logs() {
+    let global_cache = global_cache(&config()).await;
+    let renew = async |provider: &Provider, applies_logs| {
+        let support: message::LogSupport =
+            provider.link.call(cache::RENEW, &message::Renewal { applies_logs }, TIMEOUT).await.unwrap();
+        (support.all_apply, support.earlier_provider)
+    };
+    let new = Provider::join(&global_cache, "game-1", 1).await;
+    assert_eq!(renew(&new, true).await, (true, String::new()));
+    let old = Provider::join(&global_cache, "game-2", 2).await;
+    assert_eq!(renew(&new, true).await, (false, String::new()));
+    renew(&old, false).await;
+    assert_eq!(renew(&new, true).await, (false, "game-2".to_owned()));
+    old.link.goodbye(&wire::code::SHUTTING_DOWN, "");
+    within(old.ended).await.unwrap();
+    assert!(!renew(&new, true).await.0);
+    let old = Provider::join(&global_cache, "game-2", 2).await;
+    old.link.call::<message::Done>(cache::BYE, &message::Done {}, TIMEOUT).await.unwrap();
+    assert_eq!(renew(&new, true).await, (true, String::new()));
+}

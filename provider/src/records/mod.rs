@@ -11,18 +11,15 @@ use tables::outbox::OutboxStatus;
 use tables::{Backend, Db, OpenError, Settings};
 use tokio_util::sync::CancellationToken;
 
-use self::log_gate::LogGate;
 use self::metrics::Metrics;
 use crate::shared::common::Common;
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
 
 mod discovery;
-mod log_gate;
 mod metrics;
 mod open;
 
-pub(crate) use log_gate::{EXTRA_COMMIT_LOG, EXTRA_SERVER};
 pub(crate) use open::shared;
 
 /// A provider's database and its global-cache client.
@@ -31,7 +28,6 @@ pub(crate) struct Records {
     /// The database owns it.
     backend: Weak<dyn Backend>,
     client: Option<Arc<Client>>,
-    log_gate: Option<LogGate>,
     metrics: Metrics,
 }
 
@@ -54,7 +50,7 @@ impl Records {
             let weak = Arc::downgrade(&backend);
             let db = Db::embedded(settings, backend, epoch).map_err(no_thread)?;
             db.set_game_clock(common.game.clock.clone());
-            return Ok(Self { db, backend: weak, client: None, log_gate: None, metrics: Metrics::new() });
+            return Ok(Self { db, backend: weak, client: None, metrics: Metrics::new() });
         }
         let Some(service_manager) = &common.service_manager else {
             let why = "this provider has no service manager through which to find the global cache";
@@ -77,8 +73,7 @@ impl Records {
         client.start(opening.listener()).map_err(StartError::from)?;
         let db = opening.done();
         db.set_game_clock(common.game.clock.clone());
-        let log_gate = Some(LogGate::new(service_manager.clone()));
-        Ok(Self { db, backend: weak, client: Some(client), log_gate, metrics: Metrics::new() })
+        Ok(Self { db, backend: weak, client: Some(client), metrics: Metrics::new() })
     }
 
     pub fn db(&self) -> &Db {
@@ -145,12 +140,9 @@ impl Records {
         }
     }
 
-    /// Updates the metrics, and whether the commit log may be used. Called periodically, by one caller.
+    /// Updates the metrics. Called periodically, by one caller.
     pub fn update(&self) {
         self.metrics.update(&self.db.status());
-        if let Some(gate) = &self.log_gate {
-            gate.update(&self.db);
-        }
     }
 
     /// Returns the status for `/status`.

@@ -8,7 +8,6 @@ use node::{Directory, Instance, Service, Services};
 use tokio::sync::watch;
 
 use crate::gateway::dial_plan::Linkd;
-use crate::records::{EXTRA_COMMIT_LOG, EXTRA_SERVER};
 use crate::redirect::{Members, Offer, Redirects};
 use crate::shared::config::Config;
 use crate::shared::descriptor::Descriptor;
@@ -18,6 +17,9 @@ use crate::shared::subscription::follow;
 const LINKD: &str = "linkd";
 /// Metadata key for a linkd's worker count.
 const EXTRA_WORKERS: &str = "workers";
+
+/// Metadata key for a provider's server id.
+const EXTRA_SERVER: &str = "server_id";
 
 /// Metadata key for a module's name, which `topology` shows.
 const EXTRA_MODULE: &str = "module";
@@ -35,7 +37,6 @@ pub(crate) fn services(config: &Config, modules: &[Descriptor]) -> Vec<Service> 
         extra: BTreeMap::from([
             (EXTRA_SERVER.to_owned(), config.server_id.to_string()),
             (EXTRA_MODULE.to_owned(), module.name.to_owned()),
-            (EXTRA_COMMIT_LOG.to_owned(), "1".to_owned()),
         ]),
     };
     modules.iter().map(service).collect()

@@ -162,6 +162,10 @@ impl ArbiterListener for Cache {
         self.changed.notify_waiters();
     }
 
+    fn receive_log_support(&self, sent: Mono, support: &wire::cache::message::LogSupport) {
+        self.log.update_support(sent, support);
+    }
+
     fn released(&self) {
         tracing::warn!("global cache is not responding; commits are paused until it does");
         self.io.flush(true);

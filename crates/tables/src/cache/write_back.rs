@@ -2,10 +2,11 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use base::NodeId;
+use base::{Mono, NodeId};
 use parking_lot::Mutex;
 use storage::{Backend, BackendError, Batch, Csn, TableId};
 use tokio::sync::Notify;
+use wire::cache::message::LogSupport;
 
 use super::Cache;
 use crate::cell::Cell;
@@ -37,6 +38,8 @@ pub(crate) struct CommitLog {
     oldest: AtomicU64,
     /// Set from the loss of a session until the next one.
     is_orphaned: AtomicBool,
+    /// Whether the current obstacle to the log has been logged.
+    has_warned: AtomicBool,
     /// Notified when the time of the next job changes.
     pub rescheduled: Notify,
     /// Notified when a job ends.
@@ -77,6 +80,19 @@ impl CommitLog {
     pub(super) fn end_batch(&self, is_durable: bool) {
         if self.is_used() {
             self.with(|log| log.end_batch(is_durable));
+        }
+    }
+
+    pub(super) fn update_support(&self, sent: Mono, support: &LogSupport) {
+        if support.all_apply {
+            self.has_warned.store(false, Ordering::Relaxed);
+            self.with(|log| log.allowed_at = Some(sent));
+        } else if !support.earlier_provider.is_empty() {
+            self.with(|log| log.allowed_at = None);
+            if self.is_used() && !self.has_warned.swap(true, Ordering::Relaxed) {
+                tracing::warn!(provider = %support.earlier_provider,
+                    "a provider of an earlier release cannot apply commit logs; writing rows directly until it stops");
+            }
         }
     }
 
@@ -128,7 +144,7 @@ impl Cache {
             Ok(()) => {
                 let took = self.now().since(began);
                 tracing::debug!(?job, %took, "finished a job of the commit log");
-                self.log.with(|log| log.finish(job, took));
+                self.log.with(|log| log.finish(job, began, took));
             }
             Err(error @ (BackendError::Order { .. } | BackendError::Bounds { .. })) => {
                 tracing::error!(%error, "failed to write back the commit log: the storage lacks acknowledged commits; \

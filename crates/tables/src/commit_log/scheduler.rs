@@ -51,14 +51,16 @@ struct Logged {
 #[derive(Debug, Default)]
 pub(crate) struct Scheduler {
     pub tables: BTreeSet<TableId>,
-    /// Whether every provider of the cluster can apply a log.
-    pub allowed: bool,
+    /// When every provider of the cluster was last known to be able to apply a log. `None` if one cannot.
+    pub allowed_at: Option<Mono>,
     pub closing: bool,
     /// The session of the last batch with deferred changes.
     session: Option<Fence>,
     /// The session that is known to be listed, and the latest that may be.
     listed: Option<Fence>,
     maybe_listed: Option<Fence>,
+    /// From this time on, the storage has refused providers of earlier releases.
+    listed_at: Mono,
     last_number: u64,
     appending: Option<Logged>,
     logged: VecDeque<Logged>,
@@ -72,6 +74,11 @@ pub(crate) struct Scheduler {
 }
 
 impl Scheduler {
+    /// Allows or forbids the log for good, where no global cache reports on the other providers.
+    pub fn allow(&mut self, allowed: bool) {
+        self.allowed_at = allowed.then_some(Mono(u64::MAX));
+    }
+
     /// Prepares the batch `number`, replacing its deferred changes with log entries if it can. Returns false, and
     /// leaves the batch unchanged, if it must wait for a write-back.
     pub fn admit(&mut self, now: Mono, number: u64, batch: &mut Batch) -> bool {
@@ -146,9 +153,12 @@ impl Scheduler {
         self.logged.back().map(|newest| Job::WriteBack { through: newest.last, entries, csn: newest.csn })
     }
 
-    pub fn finish(&mut self, job: Job, took: Span) {
+    pub fn finish(&mut self, job: Job, began: Mono, took: Span) {
         match job {
-            Job::List(fence) => self.listed = Some(fence),
+            Job::List(fence) => {
+                self.listed = Some(fence);
+                self.listed_at = began + took;
+            }
             Job::Unlist(_) => self.maybe_listed = None,
             Job::WriteBack { through, .. } => {
                 let count = self.logged.partition_point(|logged| logged.last <= through);
@@ -181,13 +191,15 @@ impl Scheduler {
     }
 
     fn is_active(&self) -> bool {
-        self.allowed && !self.closing && self.listed.is_some() && self.listed == self.session
+        // An earlier release may have joined between the previous report and the listing.
+        let is_allowed = self.allowed_at >= Some(self.listed_at);
+        is_allowed && !self.closing && self.listed.is_some() && self.listed == self.session
     }
 
     fn listing_job(&self) -> Option<Job> {
         if !self.logged.is_empty() || self.appending.is_some() {
             None
-        } else if self.allowed && !self.closing {
+        } else if self.allowed_at.is_some() && !self.closing {
             self.session.filter(|_| self.listed != self.session).map(Job::List)
         } else {
             self.maybe_listed.map(Job::Unlist)

@@ -33,9 +33,9 @@ impl Db {
     }
 
     /// Sets whether every provider of the storage can apply a commit log. While that is false, all rows are written
-    /// directly. It is initially true only with an in-process global cache.
+    /// directly. It is initially true with an in-process global cache. A remote one sets it with each lease renewal.
     pub fn allow_commit_log(&self, allowed: bool) {
-        self.shared.cache.log.with(|log| log.allowed = allowed);
+        self.shared.cache.log.with(|log| log.allow(allowed));
     }
 
     /// Returns the state of the commit log, or `None` if no table is deferred.

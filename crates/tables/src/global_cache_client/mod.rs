@@ -111,6 +111,10 @@ pub trait ArbiterListener: Send + Sync {
     /// Commits are allowed until `until`.
     fn extended(&self, until: Mono);
 
+    /// Reports whether the providers with a session can apply commit logs, in reply to a renewal from `sent`.
+    #[doc(hidden)]
+    fn receive_log_support(&self, _sent: Mono, _support: &wire::cache::message::LogSupport) {}
+
     /// The lease expired without a renewal. Unflushed commits must be written now.
     fn released(&self);
 

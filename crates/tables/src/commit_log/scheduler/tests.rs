@@ -16,7 +16,8 @@ fn batch(changes: usize) -> Batch {
 
 /// Returns a scheduler that has written batch 1 directly, listed its session and logged batch 2.
 fn logging() -> Scheduler {
-    let mut log = Scheduler { tables: [TableId(1)].into(), allowed: true, ..Scheduler::default() };
+    let mut log =
+        Scheduler { tables: [TableId(1)].into(), allowed_at: Some(Mono::ZERO), ..Scheduler::default() };
     assert_eq!(write(&mut log, 1, batch(1)), Some(TableId(1)));
     assert_eq!(run_job(&mut log, Span::ZERO), Job::List(FENCE));
     assert_eq!(write(&mut log, 2, batch(1)), Some(entry::TABLE));
@@ -32,7 +33,7 @@ fn write(log: &mut Scheduler, number: u64, mut batch: Batch) -> Option<TableId> 
 
 fn run_job(log: &mut Scheduler, took: Span) -> Job {
     let job = log.start(Mono::ZERO).unwrap();
-    log.finish(job, took);
+    log.finish(job, Mono::ZERO, took);
     job
 }
 
@@ -59,7 +60,7 @@ fn quiet_log_is_written_back_by_age() {
 #[test]
 fn direct_write_waits_for_an_empty_log() {
     let causes: [fn(&mut Scheduler, &mut Batch); 4] = [
-        |log, _| log.allowed = false,
+        |log, _| log.allow(false),
         |log, _| log.hurry(Mono::ZERO, 2),
         |_, batch| batch.fence = FENCE.next(),
         |_, batch| batch.changes[0].granted.epoch = Epoch::NONE,
@@ -78,10 +79,21 @@ fn direct_write_waits_for_an_empty_log() {
 fn session_stays_listed_during_an_append() {
     let mut log = logging();
     assert!(log.admit(Mono::ZERO, 3, &mut batch(1)));
-    log.allowed = false;
+    log.allow(false);
     run_job(&mut log, Span::ZERO);
     assert_eq!(log.due(), None);
     log.end_batch(true);
     run_job(&mut log, Span::ZERO);
     assert_eq!(run_job(&mut log, Span::ZERO), Job::Unlist(FENCE));
+}
+
+#[test]
+fn log_needs_a_report_from_after_its_listing() {
+    let mut log =
+        Scheduler { tables: [TableId(1)].into(), allowed_at: Some(Mono::ZERO), ..Scheduler::default() };
+    write(&mut log, 1, batch(1));
+    assert_eq!(run_job(&mut log, Span(5)), Job::List(FENCE));
+    assert_eq!(write(&mut log, 2, batch(1)), Some(TableId(1)));
+    log.allowed_at = Some(Mono(6));
+    assert_eq!(write(&mut log, 3, batch(1)), Some(entry::TABLE));
 }

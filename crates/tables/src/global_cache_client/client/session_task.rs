@@ -336,8 +336,11 @@ impl SessionTask {
     async fn renew(self: Rc<Self>, link: Link, sent: Mono) -> Option<Event> {
         let several = self.member_count.get() > 1;
         let timeout = if several { OVERDUE } else { RENEW_TIMEOUT };
-        match link.call::<message::Done>(cache::RENEW, &message::Done {}, timeout).await {
-            Ok(_) => Some(Event::Renewed { sent }),
+        match link.call(cache::RENEW, &message::Renewal { applies_logs: true }, timeout).await {
+            Ok(support) => {
+                self.listener.receive_log_support(sent, &support);
+                Some(Event::Renewed { sent })
+            }
             Err(CallError::Refused(refusal)) if refusal.code == code::NOT_LOGGED_IN.number => {
                 Some(Event::Refused { code: refusal.code })
             }
