@@ -202,10 +202,8 @@ impl<M: Module> Handlers<M> {
                 let result = match ended {
                     Ended::Ran(result) => result,
                     Ended::Before(reply) => A::decode(reply.as_slice()).map_err(|error| {
-                        Error::framework(
-                            &code::EXCEPTION,
-                            format!("failed to decode a stored reply: {error}"),
-                        )
+                        let text = format!("failed to decode a stored reply: {error}");
+                        Error::framework(&code::EXCEPTION, text)
                     }),
                 };
                 if let Some(interceptors) = interceptors {

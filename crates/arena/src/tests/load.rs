@@ -16,6 +16,13 @@ fn state_ticks(world: &World, player: &Player) -> Vec<u64> {
     states.iter().filter(|(to, _)| *to == player.connection).map(|(_, state)| state.tick).collect()
 }
 
+fn thinning_world() -> World {
+    World::new(|config| {
+        config.tick_delay_max = Time::millis(200);
+        config.state_gap_max = Time::millis(200);
+    })
+}
+
 /// Starts a match on a host that sends this share of its states.
 async fn thinned(world: &World, share: u32) -> (Owner, Player) {
     let host = world.host("a");
@@ -55,7 +62,7 @@ async fn thinning_keeps_durable_states_among_predicted() {
 /// The test drives the ticks, so they add no delay.
 #[tokio::test]
 async fn backlog_at_the_gateway_closes_the_host() {
-    let world = World::new(|config| config.state_gap_max = Time::millis(200));
+    let world = thinning_world();
     let (owner, _ann) = thinned(&world, 100).await;
     let shared = &owner.host.0;
     let backlog = world.network.gateway.lock().await;
@@ -68,7 +75,7 @@ async fn backlog_at_the_gateway_closes_the_host() {
 
 #[tokio::test]
 async fn lag_counts_once_a_probe_confirms_it() {
-    let world = World::new(|config| config.state_gap_max = Time::millis(200));
+    let world = thinning_world();
     let host = world.host("a");
     let accounts: Vec<&'static str> = (0..100).map(|number| &*format!("p{number}").leak()).collect();
     let match_id = world.allocate(&host, &MatchRequest::new("r", &9).party(accounts.clone())).await.id;

@@ -128,9 +128,9 @@ async fn foreign_data_dir_is_refused_unchanged() {
         let held = filled(store, dir.path()).await;
         let label = dir.path().join("STORE");
         let text = std::fs::read_to_string(&label).unwrap();
-        std::fs::write(&label, text.replace("linkstead-store 1", "linkstead-store 2")).unwrap();
+        std::fs::write(&label, text.replace("linkstead-store 1", "linkstead-store 9")).unwrap();
         let before = files(dir.path());
-        refused(command(store, dir.path(), &[]), &["newer release (format 2", "STORE"]);
+        refused(command(store, dir.path(), &[]), &["newer release (format 9", "STORE"]);
         assert!(files(dir.path()) == before, "{store}: something was written");
         std::fs::write(&label, text).unwrap();
 
