@@ -11,7 +11,7 @@ usage="usage: ./test.sh [all | quick | release | long] [STAGE...]
              the manual and the API reference
   quick      the same without the script lints, the docs, the site and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
-  release    the release build, every benchmark, MySQL 8 and PgBouncer, other feature sets, a new project,
+  release    the release build, every benchmark, MySQL 8, PgBouncer and MongoDB, other feature sets, a new project,
              the files in deploy/, the C# and Lua clients, the install checks
   long       many rounds of kills, power cuts, full disks and seeds; a memory soak; fuzzing; mutation testing
   STAGE      only these stages of the lane, after its build; an unknown name lists them"
@@ -44,8 +44,8 @@ declare -A needs_root=(
     [_needs_netns]="needs root to create network namespaces"
 )
 
-# The packages under test.
-selection=(--workspace)
+# The packages under test. No package can depend on the benchmarks, and so enable their feature.
+selection=(--workspace --features linkstead-bench/mongodb)
 
 # Clippy is the compiler of the workspace's packages, so nothing is built a second time to be linted.
 cargo_linted() {
@@ -83,7 +83,7 @@ list_skipped() {
 
 # Runs the selected tests whose names contain one of the arguments, or all of them.
 run_tests() {
-    local filters=("$@") suffix status=0
+    local filters=("$@" --skip _needs_mongodb) suffix status=0
     if [[ $(id -u) -ne 0 ]]; then
         for suffix in "${!needs_root[@]}"; do filters+=(--skip "$suffix"); done
         list_skipped || status=1
@@ -126,7 +126,7 @@ site() {
 quick_lane() {
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
     stage fmt cargo fmt --all --check
-    stage build build --workspace --lib --bins --tests
+    stage build build "${selection[@]}" --lib --bins --tests
     stage clippy no_warnings
     stage tests run_tests
     stage doctests cargo_linted test --workspace --doc
@@ -159,14 +159,23 @@ package_lane() {
     stage tests run_tests "${@:2}"
 }
 
+# Installs a package from conda-forge under a name, once, and prints the directory of its programs.
+from_conda() {
+    # Not in the target directory, which a server's user may be unable to reach.
+    local prefix="${TMPDIR:-/tmp}/linkstead-$1-$UID"
+    if [[ ! -d $prefix/bin ]] && ! micromamba create -qy -p "$prefix" -c conda-forge "$2" >&2; then
+        echo "failed to install $2 from conda-forge: install micromamba, or see docs/testing.md" >&2
+        return 1
+    fi
+    echo "$prefix/bin"
+}
+
 # A short run of every benchmark, started the way a user starts it.
 benchmarks() {
-    local benchmark status=0 PATH="$PATH" prefix="${TMPDIR:-/tmp}/linkstead-node-22-$UID"
+    local benchmark status=0 PATH="$PATH"
     # Colyseus needs a newer Node.js than Debian has, so it comes from conda-forge.
     if ! has_node 22; then
-        [[ -x $prefix/bin/node ]] || micromamba create -qy -p "$prefix" -c conda-forge nodejs=22 ||
-            echo "Node.js 22 is missing: install it, or micromamba" >&2
-        PATH="$prefix/bin:$PATH"
+        PATH="$(from_conda node-22 nodejs=22):$PATH"
     fi
     for benchmark in "forward --baseline haproxy" txn "txn --backend postgres" "acquire --baseline redis" \
         "acquire --mode raft" "redirect --baseline nats" rank "flush --backend "{sled,redb,postgres,mysql} \
@@ -196,28 +205,29 @@ feature_sets() {
 
 # Runs the backend tests whose names contain one of the arguments, with the executable of the default lane.
 backend_tests() {
-    local filters=("$@")
+    local filters=("$@" --skip _needs_mongodb)
     [[ $(id -u) -eq 0 ]] || filters+=(--skip _needs_mount)
     cargo_linted test -p linkstead-tables -p linkstead-workspace-hack --test backends -- "${filters[@]}"
 }
 
 # The backend tests with MySQL 8 in place of MariaDB. Debian has no MySQL, so it comes from conda-forge.
 mysql_8() {
-    # Not in the target directory, which the server's user may be unable to reach.
-    local prefix="${TMPDIR:-/tmp}/linkstead-mysql-8-$UID"
-    local mysqld="${LINKSTEAD_TEST_MYSQLD:-$prefix/bin/mysqld}"
-    if [[ -z ${LINKSTEAD_TEST_MYSQLD:-} && ! -x $mysqld ]]; then
-        if ! command -v micromamba > /dev/null; then
-            echo "MySQL 8 is missing: install micromamba, or set LINKSTEAD_TEST_MYSQLD to its mysqld" >&2
-            return 1
-        fi
-        micromamba create -qy -p "$prefix" -c conda-forge mysql-server=8 || return
-    fi
+    local mysqld
+    mysqld="${LINKSTEAD_TEST_MYSQLD:-$(from_conda mysql-8 mysql-server=8)/mysqld}" || return
     LINKSTEAD_TEST_MYSQLD="$mysqld" backend_tests --skip postgres --skip local:: --skip faults::
 }
 
 through_pgbouncer() {
     LINKSTEAD_TEST_PGBOUNCER=1 backend_tests --skip mariadb --skip local:: --skip faults:: --skip tls::
+}
+
+# The tests that need MongoDB, and those that run on any database server. A cluster has up to eleven processes.
+mongodb() {
+    local -x LINKSTEAD_TEST_MONGODB="${LINKSTEAD_TEST_MONGODB:-$(from_conda mongodb-8 mongodb=8.0)}"
+    build "${selection[@]}" --lib --bins --tests &&
+        rounds 1 --test-threads 2 _needs_mongodb scenarios:: unfinished_import different_database \
+            visible_to_other_processes from_one_storage_to_the_next &&
+        "$target/debug/linkstead-bench" transfer --backend mongodb --workload uniform --accounts 2000 --seconds 1 --json
 }
 
 deploy_files() {
@@ -257,6 +267,7 @@ release_lane() {
     stage callgrind "$target/release/linkstead" bench txn --callgrind --json
     stage mysql mysql_8
     stage pgbouncer through_pgbouncer
+    stage mongodb mongodb
     stage features feature_sets
     stage deploy deploy_files
     stage earlier earlier_release
@@ -269,7 +280,7 @@ release_lane() {
 
 # Runs the tests whose names contain one of the further arguments, for this many rounds.
 rounds() {
-    LINKSTEAD_KILL_ROUNDS="$1" cargo_linted test -q --workspace --tests -- "${@:2}" | tee "$logs/rounds" &&
+    LINKSTEAD_KILL_ROUNDS="$1" cargo_linted test -q "${selection[@]}" --tests -- "${@:2}" | tee "$logs/rounds" &&
         # A renamed test must not turn the stage into a no-op.
         grep -q '^test result: ok. [1-9]' "$logs/rounds"
 }
@@ -283,7 +294,7 @@ soak() {
 long_lane() {
     local setting
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
-    stage build build --workspace --lib --bins --tests
+    stage build build "${selection[@]}" --lib --bins --tests
     stage kills rounds 1000 acknowledged_entries_survive_kill_9
     stage power rounds 100 survives_power_loss survive_power_loss
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member

@@ -31,6 +31,8 @@ pub enum Storage {
     Postgres,
     /// The same, MariaDB.
     Mysql,
+    /// A private sharded cluster, from the `mongod` and `mongos` on the PATH. It needs the feature `mongodb`.
+    Mongodb,
 }
 
 impl Storage {
@@ -42,6 +44,7 @@ impl Storage {
             Self::Journal => "journal",
             Self::Postgres => "postgres",
             Self::Mysql => "mysql",
+            Self::Mongodb => "mongodb",
         }
     }
 
@@ -59,6 +62,7 @@ impl Storage {
             Self::Memory | Self::Sled | Self::Redb | Self::Journal => None,
             Self::Postgres => Some(Server::start(Kind::Postgres)?),
             Self::Mysql => Some(Server::start(Kind::Mariadb)?),
+            Self::Mongodb => Some(Server::start(Kind::SHARDED)?),
         })
     }
 
@@ -69,7 +73,7 @@ impl Storage {
             Self::Memory => LocalKind::Memory,
             Self::Sled => LocalKind::Sled,
             Self::Redb | Self::Journal => LocalKind::Redb,
-            Self::Postgres | Self::Mysql => bail!("{} is a server", self.as_str()),
+            Self::Postgres | Self::Mysql | Self::Mongodb => bail!("{} is a server", self.as_str()),
         };
         let mut options = LocalOptions::default();
         options.journal = Some(self == Self::Journal);

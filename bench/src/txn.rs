@@ -44,9 +44,9 @@ pub fn run(options: &Options) -> Result<()> {
     }
     match options.backend {
         Storage::Postgres => return cold::run(options.seconds, options.json),
-        Storage::Mysql => bail!(
-            "cache misses have no baseline on MySQL; use --backend postgres, or `bench flush --backend mysql`"
-        ),
+        Storage::Mysql | Storage::Mongodb => {
+            bail!("cache misses have a baseline only on PostgreSQL; use --backend postgres, or `bench flush`")
+        }
         Storage::Memory | Storage::Sled | Storage::Redb | Storage::Journal => {}
     }
     let chosen: Vec<_> = WORKLOADS

@@ -40,9 +40,15 @@ pub struct Cluster {
 impl Cluster {
     /// Starts the processes. The providers become ready with the first linkd.
     pub async fn start(plan: &Plan<'_>) -> Result<Self> {
+        Self::start_on(plan, None).await
+    }
+
+    /// As [`start`](Self::start), on this database server if one is given.
+    pub async fn start_on(plan: &Plan<'_>, database: Option<Server>) -> Result<Self> {
         ::node::descriptors::raise();
         let dir = tempfile::tempdir().context("failed to create a directory for the records")?;
-        let (database, manager) = (plan.storage.server()?, free_addr()?);
+        let database = if database.is_some() { database } else { plan.storage.server()? };
+        let manager = free_addr()?;
         let common = format!("node.directory={manager} {}", plan.node_settings);
         let settings = format!("service_manager.listen={manager} service_manager.warming=0s");
         let mut services = vec![describe(SERVICE_MANAGER, SERVICE_MANAGER, [&common, &settings])?];

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use client::Client;
-use servers::Poll;
+use servers::{Poll, Server};
 
 use super::game::{Accounts, Ledger, MODULE, PROVIDER, START_COINS, Totals};
 use crate::cluster::{Cluster, Node, Plan};
@@ -35,7 +35,12 @@ pub struct Bank {
 impl Bank {
     /// Starts the processes. The accounts do not exist yet.
     pub async fn start(layout: &Layout<'_>) -> Result<Self> {
-        let mut cluster = Cluster::start(&Plan {
+        Self::start_on(layout, None).await
+    }
+
+    /// As [`start`](Self::start), on this database server if one is given.
+    pub async fn start_on(layout: &Layout<'_>, database: Option<Server>) -> Result<Self> {
+        let plan = Plan {
             program: PROVIDER,
             module: MODULE,
             providers: layout.providers,
@@ -44,8 +49,8 @@ impl Bank {
             provider_settings: layout.settings,
             // Huge pages would round the provider's memory to 2 MiB per thread and size class.
             provider_environment: &[("MIMALLOC_ALLOW_THP", "0")],
-        })
-        .await?;
+        };
+        let mut cluster = Cluster::start_on(&plan, database).await?;
         let (mut linkds, mut addrs) = (Vec::new(), Vec::new());
         for number in 1..=layout.linkds {
             let addr = free_addr()?;
@@ -60,7 +65,11 @@ impl Bank {
         for accounts in self.pages() {
             client.request(Ledger::OPEN, accounts).await.context("failed to open the accounts")?;
         }
-        // A commit log starts with the first lease renewal after a write.
+        Ok(())
+    }
+
+    /// Waits for the commit log of deferred tables, which starts with the first lease renewal after a write.
+    pub async fn wait_for_log(&self) -> Result<()> {
         let has_log = async || {
             for provider in &self.cluster.providers {
                 if !provider.lacks_commit_log().await {

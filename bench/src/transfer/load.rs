@@ -39,7 +39,7 @@ impl Choice {
         Self { accounts, weights: weights.collect() }
     }
 
-    fn pick(&self, random: u64) -> u32 {
+    pub fn pick(&self, random: u64) -> u32 {
         let Some(total) = self.weights.last() else { return (random % u64::from(self.accounts)) as u32 };
         let point = (random >> 11) as f64 / (1_u64 << 53) as f64 * total;
         self.weights.partition_point(|sum| *sum < point) as u32

@@ -16,7 +16,7 @@ use crate::store::{Access, Location, open, refused};
 #[derive(Debug, Args)]
 pub struct Options {
     /// The data_dir of stopped providers, or a database that no provider is using
-    /// (postgres://USER@HOST/DATABASE or mysql://…).
+    /// (postgres://USER@HOST/DATABASE, mysql://… or mongodb://…).
     #[arg(long, value_name = "PLACE")]
     pub store: Location,
     /// The name of the leaderboard or other partitioned data.

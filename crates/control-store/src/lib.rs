@@ -4,7 +4,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `write` | one atomic change |
-//! | `records` | memory, redb, PostgreSQL, MariaDB and MySQL, through the backends of `storage` |
+//! | `records` | memory, redb, PostgreSQL, MariaDB, MySQL and MongoDB, through the backends of `storage` |
 //! | `redis` | Redis, with its replicas and Sentinels |
 //!
 //! All pass the same suite, `tests/contract.rs`.
@@ -113,7 +113,7 @@ impl Store {
         Self::local(LocalKind::Redb, dir)?.checked().await
     }
 
-    /// Connects to PostgreSQL, MariaDB or MySQL, and creates missing tables.
+    /// Connects to PostgreSQL, MariaDB, MySQL or MongoDB, and creates missing tables.
     ///
     /// # Errors
     ///

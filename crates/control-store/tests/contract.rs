@@ -124,6 +124,11 @@ async fn mariadb_meets_the_contract() {
 }
 
 #[tokio::test]
+async fn contract_needs_mongodb() {
+    on_database(Kind::SHARDED).await;
+}
+
+#[tokio::test]
 async fn redis_meets_the_contract_and_reconnects() {
     let mut server = Redis::start(&[]).unwrap();
     let settings = DatabaseSettings::new(&server.url());

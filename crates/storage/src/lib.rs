@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | [`Local`] over `store` in memory | until the process ends | no |
 //! | [`Local`] over sled or redb | on this machine's disk | no |
-//! | [`Database`] PostgreSQL, MariaDB or MySQL | on a server | yes |
+//! | [`Database`] PostgreSQL, MariaDB, MySQL or MongoDB | on a server | yes |
 //!
 //! This crate has no cache, transactions or record types. Those are in `tables`, which re-exports it as
 //! `tables::backend`. All backends pass one suite, alone and under transactions: `crates/tables/tests/backends/`.
@@ -13,7 +13,7 @@
 mod conditional;
 #[cfg_attr(
     not(any(feature = "postgres", feature = "mysql")),
-    allow(dead_code, unused_imports, reason = "without a database feature, only the error path is used")
+    allow(dead_code, unused_imports, reason = "much of it serves only the SQL drivers")
 )]
 mod database;
 mod error;
@@ -26,6 +26,7 @@ mod writer_check;
 
 use std::ops::Bound;
 use std::pin::Pin;
+use std::time::Duration;
 
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
@@ -64,6 +65,10 @@ pub const UNFINISHED: &[u8] = b"\xff an import that has not ended";
 /// The end of the schema while it lists commit logs. Earlier releases read it as a format that they do not support.
 #[doc(hidden)]
 pub const HAS_LOGS: &[u8] = b"\x2a\x0bcommit logs\x08\x03";
+
+/// The table of all commit logs. A key begins with its node's name and a zero byte.
+#[doc(hidden)]
+pub const COMMIT_LOG_TABLE: TableId = TableId(0xF000_0008);
 
 /// The target of every log line, so that the filter `tables` includes the backends.
 const LOG_TARGET: &str = "tables::backend";
@@ -171,6 +176,12 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
     /// Whether providers keep a commit log for tables with `write_back`. Existing logs are applied on any backend.
     fn supports_write_back(&self) -> bool {
         false
+    }
+
+    /// Returns the time that a batch should take, if a full one would take too long. Providers then close their
+    /// batches earlier, by the measured time of a write.
+    fn batch_time(&self) -> Option<Duration> {
+        None
     }
 
     /// Applies each write whose guard has the expected version, all in one durable commit, and returns for each

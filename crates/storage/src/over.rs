@@ -39,6 +39,10 @@ pub trait Over: Send + Sync + Debug {
         self.over().supports_write_back()
     }
 
+    fn batch_time(&self) -> Option<std::time::Duration> {
+        self.over().batch_time()
+    }
+
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
         self.over().apply_conditional(writes)
     }
@@ -117,6 +121,10 @@ impl<T: Over> Backend for T {
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {
         Over::schema(self)
+    }
+
+    fn batch_time(&self) -> Option<std::time::Duration> {
+        Over::batch_time(self)
     }
 
     fn peek_schema(&self) -> Answer<'_, (u64, Bytes)> {

@@ -1,5 +1,6 @@
 //! The cache's I/O shell: a thread that reads and writes the storage.
 
+mod flusher;
 mod write_back;
 
 use std::panic::AssertUnwindSafe;
@@ -14,11 +15,9 @@ use parking_lot::Mutex;
 use storage::{Backend, BackendError, StoreError};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
-use tokio::time::Instant;
 
 use crate::cache::io::Page;
 use crate::cache::{Cache, CacheIo, Load};
-use crate::flush::pipeline::SealedBatch;
 use crate::global_cache_client::{Arbiter, Evicted};
 use crate::schema::Registered;
 use crate::schema::registry::{Waiting, register};
@@ -197,7 +196,7 @@ impl Work {
         stop: Arc<Notify>,
     ) {
         let shared = self.shared;
-        let flusher = flush(cache.clone(), backend.clone(), shared.clone(), interval, stop);
+        let flusher = flusher::flush(cache.clone(), backend.clone(), shared.clone(), interval, stop);
         let flusher = run_on(backend.runtime(), flusher);
         let flusher = write_back::beside(flusher, cache.clone(), backend.clone(), shared.clone());
         tokio::pin!(flusher);
@@ -311,83 +310,6 @@ async fn raise(backend: &dyn Backend, evicted: Evicted) {
     let mut backoff = BACKOFF;
     while let Err(error) = backend.raise_fence(evicted.node.clone(), evicted.below).await {
         tracing::warn!(%error, "failed to raise a fence in the storage; retrying, and loads are blocked until then");
-        tokio::time::sleep(backoff.next_delay().into()).await;
-    }
-}
-
-/// Writes batches one at a time.
-async fn flush(
-    cache: Arc<Cache>,
-    backend: Arc<dyn Backend>,
-    shared: Arc<Shared>,
-    interval: Duration,
-    stop: Arc<Notify>,
-) {
-    let stopped = stop.notified();
-    tokio::pin!(stopped);
-    let mut stopping = false;
-    loop {
-        if !stopping {
-            tokio::select! {
-                biased;
-                () = &mut stopped => stopping = true,
-                () = shared.flush.notified() => {}
-            }
-        }
-        let began = Instant::now();
-        let due = tokio::time::sleep_until(began + interval);
-        tokio::pin!(due);
-        while !stopping && !shared.soon.swap(false, Ordering::AcqRel) {
-            tokio::select! {
-                biased;
-                () = &mut stopped => stopping = true,
-                () = &mut due => break,
-                () = shared.flush.notified() => {}
-            }
-        }
-        let Some(sealed) = cache.take() else {
-            if stopping {
-                return;
-            }
-            continue;
-        };
-        write(&cache, &*backend, &shared, sealed).await;
-        let lag = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        shared.lag_us.store(lag, Ordering::Relaxed);
-        if cache.pipeline.open.records() > 0 {
-            // Commits made during the write sent no notification, since records were already pending.
-            shared.flush.notify_one();
-        }
-    }
-}
-
-/// Writes a batch, retrying until it is durable or permanently rejected.
-async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: SealedBatch) {
-    let batch = sealed.batch(node::clock::unix_micros() / 1_000);
-    let Some(batch) = write_back::admit(cache, &sealed, batch).await else { return };
-    let mut backoff = BACKOFF;
-    loop {
-        let error = match backend.apply(batch.clone()).await {
-            Ok(_) => {
-                shared.failing.lock().take();
-                return cache.applied(sealed.cut);
-            }
-            Err(error) => error,
-        };
-        match &error {
-            BackendError::Busy { .. } => {}
-            BackendError::Storage(_) | BackendError::Database { .. } | BackendError::Damaged { .. } => {
-                shared.write_errors.fetch_add(1, Ordering::Relaxed);
-                if shared.failing.lock().replace(error.to_string()).is_none() {
-                    tracing::error!(%error, "failed to write to the storage; keeping the commits in memory and retrying");
-                }
-            }
-            _ => {
-                // The storage has responded, and this batch is not retried.
-                shared.failing.lock().take();
-                return cache.refused(&sealed, &error);
-            }
-        }
         tokio::time::sleep(backoff.next_delay().into()).await;
     }
 }

@@ -128,7 +128,11 @@ impl Records {
              to restore this copy deliberately, stop all providers and then restart all global caches",
             client.diverged().await
         );
-        let key = if matches!(self.db.status().storage, "postgres" | "mysql") { "url" } else { "data_dir" };
+        let key = if matches!(self.db.status().storage, "postgres" | "mysql" | "mongodb") {
+            "url"
+        } else {
+            "data_dir"
+        };
         BadSetting::new("provider", &format!("records.{key}"), why)
     }
 

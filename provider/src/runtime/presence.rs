@@ -220,7 +220,7 @@ fn conflicts(config: &Config, other: &Listing) -> bool {
 fn not_shared(other: &NodeId) -> BadSetting {
     let why = format!(
         "{other} also has cluster-wide sessions, and the two providers do not share their records; give all providers \
-         one postgres or mysql storage and set this to \"service_manager\", or run a single provider"
+         one database server and set this to \"service_manager\", or run a single provider"
     );
     BadSetting::new("provider", "records.arbiter", why)
 }

@@ -9,16 +9,17 @@ use tables::backend::{BackendError, DatabaseKind, DatabaseSettings, LocalOptions
 
 /// Maximum size of the password file and of the CA file.
 const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;
+const MONGODB: &str = "mongodb";
 
 /// Where records are stored, and which global cache coordinates access to them.
 #[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct RecordsConfig {
     /// Storage backend: `memory` (lost when the process exits), `sled` or `redb` (local disk, for the
-    /// providers of one process), `postgres` or `mysql` (a server shared by all providers; use `mysql` for
-    /// MariaDB).
+    /// providers of one process), `postgres`, `mysql` or `mongodb` (a server shared by all providers; use
+    /// `mysql` for MariaDB).
     pub backend: BackendKind,
-    /// URL of the `postgres` or `mysql` server: `postgres://USER@HOST:PORT/DATABASE`, optionally with a
+    /// URL of the database server, such as `postgres://USER@HOST:PORT/DATABASE`, optionally with a
     /// password and parameters such as `sslmode`. Of several comma-separated hosts, the first writable one is
     /// used. The password is printed as `***`.
     #[serde(serialize_with = "masked")]
@@ -50,6 +51,10 @@ pub struct RecordsConfig {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(crate) struct RecordsExtra {
+    /// The name as written, because [`BackendKind`] has no variant for `mongodb`.
+    #[serde(skip_serializing_if = "is_a_variant")]
+    #[schemars(skip)]
+    backend: String,
     /// Whether `redb` has a write-ahead journal, which makes commits faster. Setting it converts the
     /// directory at the next start. If unset, a directory stays as it is, and a new one has a journal only
     /// under `dev` without a `backend`. Other backends ignore it.
@@ -57,12 +62,31 @@ pub(crate) struct RecordsExtra {
     /// Memory of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB. If unset, redb uses
     /// 64 MiB and sled up to 384 MiB.
     store_cache_max: Option<Size>,
-    /// Tables whose commits go to a log on `postgres` or `mysql`, and whose rows are written later, in addition to
+    /// Tables whose commits go to a log on the database server, and whose rows are written later, in addition to
     /// those with `write_back = true`. `_once` is the table of stored replies.
     pub write_back: Vec<String>,
 }
 
+fn is_a_variant(backend: &str) -> bool {
+    backend != MONGODB
+}
+
 impl RecordsExtra {
+    /// Checks that the backend is `mongodb` if and only if its URL is.
+    pub fn check_backend(&self, config: &RecordsConfig) -> Result<(), BadSetting> {
+        match (self.backend.as_str(), DatabaseSettings::new(&config.url).is_mongodb()) {
+            (MONGODB, false) => Err(BadSetting::new(
+                "provider",
+                "records.url",
+                "must have the form mongodb://USER@HOST:PORT/DATABASE",
+            )),
+            ("postgres" | "mysql", true) => {
+                Err(BadSetting::new("provider", "records.backend", "must be mongodb for this url"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub fn local_options(&self) -> LocalOptions {
         let mut options = LocalOptions::default();
         options.cache_bytes = self.store_cache_max.map(|size| size.0);
@@ -93,7 +117,8 @@ pub enum BackendKind {
     Sled,
     /// A local redb database.
     Redb,
-    /// A PostgreSQL server.
+    /// A PostgreSQL server, or MongoDB if the URL has its scheme. A configuration file calls that `mongodb`.
+    #[serde(alias = "mongodb")]
     Postgres,
     /// A MariaDB or MySQL server.
     Mysql,
@@ -200,8 +225,9 @@ impl RecordsConfig {
 
     fn check_server(&self, kind: DatabaseKind) -> Result<(), BadSetting> {
         let bad = |key: &str, why: String| Err(BadSetting::new("provider", &format!("records.{key}"), why));
-        let name = kind.as_str();
-        if DatabaseKind::of_url(&self.url) != Some(kind) {
+        let is_mongodb = kind == DatabaseKind::Postgres && DatabaseSettings::new(&self.url).is_mongodb();
+        let name = if is_mongodb { MONGODB } else { kind.as_str() };
+        if !is_mongodb && DatabaseKind::of_url(&self.url) != Some(kind) {
             return bad("url", format!("must have the form {name}://USER@HOST:PORT/DATABASE"));
         }
         // This check reads no file, and the URL's validity depends only on whether there is a CA.

@@ -51,6 +51,7 @@ fn make(kind: Kind, dir: &std::path::Path) -> Result<Command> {
             mysqld.arg(format!("--datadir={dir}"));
             mysqld
         }
+        Kind::Mongodb(_) => anyhow::bail!("MongoDB starts from an empty directory"),
         Kind::Mariadb => {
             let mut install = command(kind, "mariadb-install-db")?;
             install.args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]);

@@ -6,7 +6,8 @@
 //! | [`process`] | a child process |
 //! | [`poll`] | waiting for a condition |
 //! | [`rng`] | seeded random numbers |
-//! | [`server`] | a running server |
+//! | [`server`], `kind` | a running server |
+//! | `mongodb` | a MongoDB cluster and its faults |
 //! | [`redis`] | a running Redis server |
 //! | `disk` | a small disk |
 //! | [`install`] | the template data directory |
@@ -17,6 +18,8 @@
 
 mod disk;
 pub mod install;
+mod kind;
+pub mod mongodb;
 pub mod ours;
 pub mod poll;
 pub mod process;
@@ -27,12 +30,13 @@ pub mod rng;
 pub mod server;
 pub mod variant;
 
+pub use kind::Kind;
 pub use poll::Poll;
 pub use process::{Capture, Launcher, Process};
 pub use proxy::Proxy;
 pub use redis::Redis;
 pub use rng::Rng;
-pub use server::{Kind, Server};
+pub use server::Server;
 
 /// The default limit of a wait, long enough for a busy machine.
 pub const PATIENCE: std::time::Duration = std::time::Duration::from_secs(60);

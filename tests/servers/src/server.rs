@@ -6,53 +6,12 @@ use anyhow::{Context, Result};
 use tempfile::TempDir;
 
 use crate::disk::Disk;
+use crate::mongodb::{Member, Mongodb};
 use crate::program::{command, find, give, run, start};
-use crate::{Process, install, variant};
+use crate::{Kind, Process, install, variant};
 
 /// Limits the wait for killed processes, which may be blocked in the kernel. A round takes milliseconds.
 const KILL_ROUNDS_MAX: u32 = 1_000;
-
-/// A kind of server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    Postgres,
-    Mariadb,
-}
-
-impl Kind {
-    pub const ALL: [Kind; 2] = [Kind::Postgres, Kind::Mariadb];
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Kind::Postgres => "postgres",
-            Kind::Mariadb => "mariadb",
-        }
-    }
-
-    pub(crate) fn program(self) -> &'static str {
-        match self {
-            Kind::Postgres => "postgres",
-            Kind::Mariadb => "mariadbd",
-        }
-    }
-
-    /// The Debian user that runs it.
-    pub(crate) fn user(self) -> &'static str {
-        match self {
-            Kind::Postgres => "postgres",
-            Kind::Mariadb => "mysql",
-        }
-    }
-
-    /// The log text that signals readiness.
-    fn ready(self) -> &'static str {
-        match self {
-            // Also matches a standby, which accepts read-only connections.
-            Kind::Postgres => "database system is ready to accept",
-            Kind::Mariadb => "ready for connections",
-        }
-    }
-}
 
 /// Killed when it is dropped.
 #[derive(Debug)]
@@ -72,6 +31,8 @@ pub struct Server {
     network: Option<(String, String)>,
     child: Option<Process>,
     pooler: Option<Process>,
+    /// It takes the place of the child.
+    pub mongodb: Option<Mongodb>,
 }
 
 impl Server {
@@ -82,6 +43,10 @@ impl Server {
     /// Fails if its package is not installed or it does not start.
     pub fn start(kind: Kind) -> Result<Self> {
         let mut server = Self::reserved(kind)?;
+        if let Kind::Mongodb(layout) = kind {
+            server.port = server.mongodb.insert(Mongodb::start(layout, "")?).entry().port;
+            return Ok(server);
+        }
         run(Command::new("cp").arg("-a").arg(install::template(kind)?).arg(server.data()))?;
         server.run()?;
         Ok(server)
@@ -144,6 +109,7 @@ impl Server {
             network: None,
             child: None,
             pooler: None,
+            mongodb: None,
         };
         // The server's user must be able to traverse it.
         run(Command::new("chmod").arg("755").arg(server.dir.path()))?;
@@ -178,6 +144,9 @@ impl Server {
 
     /// Restarts the server after [`kill`](Self::kill).
     pub fn run(&mut self) -> Result<()> {
+        if let Some(cluster) = &self.mongodb {
+            return cluster.heal();
+        }
         self.child = Some(start(self.command()?.args(&self.arguments), self.kind.ready())?);
         if self.port != self.own_port && self.pooler.is_none() {
             let mut pgbouncer = variant::pgbouncer_command(self.dir.path(), self.port, self.own_port)?;
@@ -249,6 +218,7 @@ impl Server {
                     "log_min_messages=log",
                 ]);
             }
+            Kind::Mongodb(_) => anyhow::bail!("MongoDB is not a single process"),
             Kind::Mariadb => {
                 give(self.kind, self.dir.path())?;
                 server.args(["--no-defaults", "--bind-address=127.0.0.1", "--innodb-buffer-pool-size=64M"]);
@@ -270,7 +240,7 @@ impl Server {
         if self.proven {
             let tls = match self.kind {
                 Kind::Postgres => "-cssl_cert_file={}/tls.pem -cssl_key_file={}/tls.key -cssl=on",
-                Kind::Mariadb => "--ssl-cert={}/tls.pem --ssl-key={}/tls.key --require-secure-transport=ON",
+                _ => "--ssl-cert={}/tls.pem --ssl-key={}/tls.key --require-secure-transport=ON",
             };
             server.args(tls.replace("{}", dir).split(' '));
         }
@@ -298,7 +268,9 @@ impl Server {
 
     /// Returns the URL of a database.
     pub fn url(&self, database: &str) -> String {
-        self.url_at(self.port, database)
+        self.mongodb
+            .as_ref()
+            .map_or_else(|| self.url_at(self.port, database), |cluster| cluster.url(database))
     }
 
     /// Returns the URL through another port, such as a proxy's.
@@ -306,23 +278,28 @@ impl Server {
         match self.kind {
             Kind::Postgres => format!("postgres://linkstead@{}:{port}/{database}", self.address()),
             Kind::Mariadb => format!("mysql://root@127.0.0.1:{port}/{database}"),
+            Kind::Mongodb(_) => format!("mongodb://127.0.0.1:{port}/{database}?directConnection=true"),
         }
     }
 
-    /// Makes a database.
+    /// Makes an empty database.
     pub fn create(&self, database: &str) -> Result<String> {
-        let home = match self.kind {
-            Kind::Postgres => "postgres",
-            Kind::Mariadb => "mysql",
+        let create = format!("create database {database}");
+        match self.kind {
+            Kind::Postgres => self.sql("postgres", &create)?,
+            Kind::Mariadb => self.sql("mysql", &create)?,
+            Kind::Mongodb(_) => self.sql(database, r#"{"dropDatabase": 1}"#)?,
         };
-        self.sql(home, &format!("create database {database}"))?;
         Ok(self.url(database))
     }
 
-    /// Runs statements with the server's own client and returns the rows, tab-separated.
+    /// Runs statements with the server's own client and returns the rows, tab-separated. MongoDB takes and returns JSON.
     pub fn sql(&self, database: &str, statements: &str) -> Result<String> {
         let port = self.own_port.to_string();
         let mut client = match self.kind {
+            Kind::Mongodb(_) => {
+                return Ok(crate::mongodb::command(&self.url(database), database, statements)?.to_string());
+            }
             Kind::Postgres => {
                 let mut psql = Command::new(find("psql")?);
                 psql.args(["-XqAt", "-F", "\t", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-p", &port]);
@@ -344,6 +321,7 @@ impl Server {
 
     /// `kill -9` of all of it.
     pub fn kill(&mut self) {
+        self.mongodb.iter().flat_map(Mongodb::members).for_each(Member::kill);
         // Frozen, it cannot replace its children. It may have exited already.
         let _ = self.signal("STOP");
         let Some(mut child) = self.child.take() else { return };
@@ -372,6 +350,9 @@ impl Server {
 
     /// Sends `STOP` or `CONT` to all its processes.
     pub fn signal(&self, name: &str) -> Result<()> {
+        if let Some(cluster) = &self.mongodb {
+            return cluster.members().try_for_each(|member| member.signal(name));
+        }
         let child = self.child.as_ref().context("it does not run")?;
         child.try_signal(name)?;
         // There may be no children.

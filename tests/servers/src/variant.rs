@@ -14,6 +14,11 @@ pub fn mysqld() -> Option<PathBuf> {
     std::env::var_os("LINKSTEAD_TEST_MYSQLD").map(PathBuf::from)
 }
 
+/// Returns the directory with `mongod` and `mongos` that `LINKSTEAD_TEST_MONGODB` names.
+pub fn mongodb() -> Option<PathBuf> {
+    std::env::var_os("LINKSTEAD_TEST_MONGODB").map(PathBuf::from)
+}
+
 /// Returns whether `LINKSTEAD_TEST_PGBOUNCER` is set. Clients then reach each plaintext PostgreSQL through its
 /// own PgBouncer.
 pub fn pgbouncer() -> bool {

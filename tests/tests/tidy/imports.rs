@@ -109,6 +109,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("redb", &["store", "tests", "bench"]),
     ("tokio-postgres", &["storage", "tests", "bench"]),
     ("mysql_async", &["storage", "tests", "bench"]),
+    ("mongodb", &["storage", "servers", "bench"]),
     ("redis", &["control-store"]),
     ("socket2", &["net", "tests", "bench"]),
     (

@@ -36,8 +36,8 @@ pub struct Verify {
 
 #[derive(Debug, Args)]
 pub struct Export {
-    /// The data_dir of a stopped node, or a database with no writers (postgres://USER@HOST/DATABASE or
-    /// mysql://…).
+    /// The data_dir of a stopped node, or a database with no writers (postgres://USER@HOST/DATABASE,
+    /// mysql://… or mongodb://…).
     pub from: Location,
     /// The file to write, replacing any existing one.
     pub file: PathBuf,
@@ -52,7 +52,7 @@ pub struct Export {
 pub struct Import {
     /// An exported file.
     pub file: PathBuf,
-    /// An empty or new directory, or an empty database (postgres://USER@HOST/DATABASE or mysql://…).
+    /// An empty or new directory, or an empty database (postgres://USER@HOST/DATABASE, mysql://… or mongodb://…).
     pub to: Location,
     /// The storage engine, when importing into a directory.
     #[arg(long, value_name = "redb|sled")]

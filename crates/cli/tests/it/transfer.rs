@@ -53,8 +53,8 @@ async fn records_go_from_one_storage_to_the_next() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     played(&dir.path().join("sled"));
-    let (postgres, mariadb) = (Server::start(Kind::Postgres).unwrap(), Server::start(Kind::Mariadb).unwrap());
-    let urls = [postgres.create("game").unwrap(), mariadb.create("game").unwrap()];
+    let servers = [Kind::Postgres, Kind::selected().pop().unwrap()].map(|kind| Server::start(kind).unwrap());
+    let urls = servers.each_ref().map(|server| server.create("game").unwrap());
     run(&["store", "export", &path("sled"), &path("0")]);
     let first = held(&dir.path().join("0"));
     assert!(first.keys().filter(|key| key[0] == b'r').count() > 50 && first.contains_key(&b"s"[..]));

@@ -63,10 +63,10 @@ pub enum StoreKind {
 #[serde(default)]
 #[non_exhaustive]
 pub struct RegistryConfig {
-    /// `memory` (embedded, one instance), `db` (PostgreSQL, MariaDB or MySQL) or `redis`. It is never inferred from
+    /// `memory` (embedded, one instance), `db` (PostgreSQL, MariaDB, MySQL or MongoDB) or `redis`. It is never inferred from
     /// another setting.
     pub store: StoreKind,
-    /// `postgres://…`, `mysql://…`, `redis://…`, `rediss://…` or `redis+sentinel://HOST,HOST/MASTER_NAME`. Empty with
+    /// `postgres://…`, `mysql://…`, `mongodb://…`, `redis://…`, `rediss://…` or `redis+sentinel://HOST,HOST/MASTER_NAME`. Empty with
     /// `db`: `provider.records.url`. The password is printed as `***`.
     #[serde(serialize_with = "masked")]
     pub url: String,

@@ -1,4 +1,4 @@
-//! The interface that each SQL database implements: connecting, and the operations on a connection.
+//! The interface that each database implements: connecting, and the operations on a connection.
 
 use std::ops::Bound;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::apply::Outcome;
 use crate::error::FailureKind;
 use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, Stored, TableId};
 
-/// Format version of the SQL tables.
+/// Format version of the SQL tables and the MongoDB collections.
 pub(super) const FORMAT: i32 = 1;
 
 /// The format while commit logs exist, which earlier releases refuse when they connect.
@@ -41,6 +41,8 @@ pub(super) trait Driver: Clone + Send + 'static {
 
     /// Its name in configuration and messages.
     const NAME: &'static str;
+    /// See [`Backend::batch_time`](crate::Backend::batch_time).
+    const BATCH_TIME: Option<Duration> = None;
 
     /// Connects to a writable server and creates missing tables.
     async fn connect(&self) -> Result<Self::Session, Fault>;

@@ -1,4 +1,4 @@
-//! A backend on a shared database server: PostgreSQL, MariaDB or MySQL.
+//! A backend on a shared database server: PostgreSQL, MariaDB, MySQL or MongoDB.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -10,11 +10,11 @@
 //! | `apply` | applying a batch, and confirming results that are found in the database |
 //! | `risks` | warnings about unsafe servers |
 //! | `work` | the connection pool, with reconnects |
-//! | `postgres`, `mysql` | the drivers |
+//! | `postgres`, `mysql`, `mongodb` | the drivers |
 //!
 //! A dedicated thread drives all connections, so they are independent of their callers. Queued loads are
 //! batched into one query. Write batches go sequentially through one connection, each as one transaction that
-//! checks the writer's fence and each record's grant. The server times out idle transactions, so a client
+//! checks the writer's fence and each record's grant. Idle transactions are aborted, so a client
 //! frozen mid-transaction cannot prevent others from fencing it. Background batches have a connection of their
 //! own, which the first of them opens.
 
@@ -22,16 +22,18 @@ mod apply;
 pub(crate) mod driver;
 #[cfg(any(feature = "postgres", feature = "mysql"))]
 mod hosts;
+#[cfg(feature = "mongodb")]
+mod mongodb;
 #[cfg(feature = "mysql")]
 mod mysql;
 #[cfg(feature = "postgres")]
 mod postgres;
 mod risks;
 pub(crate) mod settings;
-#[cfg(any(feature = "postgres", feature = "mysql"))]
+#[cfg(any(feature = "postgres", feature = "mysql", feature = "mongodb"))]
 mod tls;
 pub(crate) mod transfer;
-#[cfg(any(feature = "postgres", feature = "mysql"))]
+#[cfg(any(feature = "postgres", feature = "mysql", feature = "mongodb"))]
 mod url;
 mod work;
 
@@ -70,6 +72,7 @@ const IDLE_MAX: Duration = Duration::from_secs(4);
 /// Keeps records in a database.
 pub struct Database {
     name: &'static str,
+    batch_time: Option<Duration>,
     id: StoreId,
     reads: mpsc::Sender<Request>,
     writes: mpsc::Sender<Write>,
@@ -97,13 +100,19 @@ impl Database {
     }
 
     async fn open_by_kind(settings: &DatabaseSettings) -> Result<Self, BackendError> {
+        if settings.is_mongodb() {
+            #[cfg(not(feature = "mongodb"))]
+            return Err(settings.not_built("mongodb"));
+            #[cfg(feature = "mongodb")]
+            return Self::over(mongodb::Mongodb::new(settings)?, settings).await;
+        }
         match settings.kind()? {
             #[cfg(feature = "postgres")]
             DatabaseKind::Postgres => Self::over(postgres::Postgres::new(settings)?, settings).await,
             #[cfg(feature = "mysql")]
             DatabaseKind::Mysql => Self::over(mysql::Mysql::new(settings)?, settings).await,
             #[cfg(not(all(feature = "postgres", feature = "mysql")))]
-            other => Err(settings.not_built(other)),
+            other => Err(settings.not_built(other.as_str())),
         }
     }
 
@@ -129,7 +138,16 @@ impl Database {
             |error: std::io::Error| other(format!("failed to spawn the database thread: {error}"));
         std::thread::Builder::new().name(D::NAME.into()).spawn(thread).map_err(no_thread)?;
         let (id, runtime) = opening.await.unwrap_or_else(|_| Err(ended()))?;
-        let database = Self { name: D::NAME, id, reads, writes, background, write_connections, runtime };
+        let database = Self {
+            name: D::NAME,
+            batch_time: D::BATCH_TIME,
+            id,
+            reads,
+            writes,
+            background,
+            write_connections,
+            runtime,
+        };
         // A server that hides its variables is still usable.
         for warning in database.warnings().await.unwrap_or_default() {
             tracing::warn!(target: LOG_TARGET, "{warning}");
@@ -185,7 +203,7 @@ fn sent<T>(sent: Result<(), TrySendError<T>>, max: usize) -> Result<(), BackendE
 }
 
 /// For a database that has no id yet.
-#[cfg(any(feature = "postgres", feature = "mysql"))]
+#[cfg(any(feature = "postgres", feature = "mysql", feature = "mongodb"))]
 fn fresh_id() -> Result<StoreId, BackendError> {
     StoreId::fresh().map_err(|error| other(format!("failed to generate a storage id: {error}")))
 }
@@ -243,6 +261,10 @@ impl Backend for Database {
 
     fn supports_write_back(&self) -> bool {
         true
+    }
+
+    fn batch_time(&self) -> Option<Duration> {
+        self.batch_time
     }
 
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {

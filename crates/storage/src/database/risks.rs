@@ -15,6 +15,14 @@ pub(super) fn warning(name: &str, value: &str) -> Option<&'static str> {
         ("innodb_flush_log_at_trx_commit", "0" | "2") => {
             "the database loses acknowledged commits on a power failure; set innodb_flush_log_at_trx_commit = 1"
         }
+        ("inprog", "false") => {
+            "the MongoDB user cannot list transactions, so a crashed provider blocks its records for over a minute; \
+             grant the role clusterMonitor"
+        }
+        ("sharded", "false") => {
+            "the records are all on one shard; shard linkstead_record by {_id: \"hashed\"} and linkstead_writer by \
+             {node: \"hashed\"}"
+        }
         _ => return None,
     })
 }

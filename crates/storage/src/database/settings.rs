@@ -7,7 +7,7 @@ use node::config::mask_passwords;
 use super::super::error::FailureKind;
 use crate::BackendError;
 
-/// A kind of server.
+/// A kind of SQL server. See also [`DatabaseSettings::is_mongodb`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum DatabaseKind {
     Postgres,
@@ -36,8 +36,8 @@ impl DatabaseKind {
 /// How to connect to a database server.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DatabaseSettings {
-    /// `postgres://USER:PASSWORD@HOST:PORT/DATABASE?sslmode=…` or `mysql://…`. With several comma-separated hosts, the first
-    /// writable one is used.
+    /// `postgres://USER:PASSWORD@HOST:PORT/DATABASE?sslmode=…`, `mysql://…` or `mongodb://…`. With several
+    /// comma-separated hosts, a writable one is used.
     pub url: String,
     /// Overrides the password in the URL.
     pub password: Option<String>,
@@ -63,14 +63,20 @@ impl DatabaseSettings {
         Self { url, password: None, ca: None, connections: 4, timeout }
     }
 
-    /// Returns the database kind of the URL.
+    /// Whether the URL begins with `mongodb://` or `mongodb+srv://`.
+    pub fn is_mongodb(&self) -> bool {
+        let url = self.url.trim_start().to_ascii_lowercase();
+        url.starts_with("mongodb://") || url.starts_with("mongodb+srv://")
+    }
+
+    /// Returns the kind of SQL server that the URL names.
     ///
     /// # Errors
     ///
-    /// Fails if the scheme is unknown.
+    /// Fails if the scheme is unknown, or that of MongoDB.
     pub fn kind(&self) -> Result<DatabaseKind, BackendError> {
         DatabaseKind::of_url(&self.url)
-            .ok_or_else(|| bad(&self.url, "the URL of a database begins with postgres:// or mysql://"))
+            .ok_or_else(|| bad(&self.url, "the URL of a database begins with postgres:// or mysql:// for SQL, and with mongodb:// for MongoDB"))
     }
 
     /// Validates the URL and its parameters, without reading a file or connecting.
@@ -79,6 +85,11 @@ impl DatabaseSettings {
     ///
     /// Fails with [`FailureKind::Setting`], naming the parameter that is refused.
     pub fn check_url(&self) -> Result<(), BackendError> {
+        if self.is_mongodb() {
+            #[cfg(feature = "mongodb")]
+            super::mongodb::Options::parse(self).map_err(|why| bad(&self.url, why))?;
+            return Ok(());
+        }
         match self.kind()? {
             #[cfg(feature = "postgres")]
             DatabaseKind::Postgres => {
@@ -100,19 +111,25 @@ impl DatabaseSettings {
     ///
     /// Fails with [`FailureKind::Setting`], as [`Database::open`](super::Database::open) would.
     pub fn check(&self) -> Result<(), BackendError> {
+        if self.is_mongodb() {
+            #[cfg(feature = "mongodb")]
+            return super::mongodb::Mongodb::new(self).map(drop);
+            #[cfg(not(feature = "mongodb"))]
+            return Err(self.not_built("mongodb"));
+        }
         match self.kind()? {
             #[cfg(feature = "postgres")]
             DatabaseKind::Postgres => super::postgres::Postgres::new(self).map(drop),
             #[cfg(feature = "mysql")]
             DatabaseKind::Mysql => super::mysql::Mysql::new(self).map(drop),
             #[cfg(not(all(feature = "postgres", feature = "mysql")))]
-            other => Err(self.not_built(other)),
+            other => Err(self.not_built(other.as_str())),
         }
     }
 
-    #[cfg(not(all(feature = "postgres", feature = "mysql")))]
-    pub(super) fn not_built(&self, kind: DatabaseKind) -> BackendError {
-        bad(&self.url, format!("this program was built without the feature `{}`", kind.as_str()))
+    #[cfg(not(all(feature = "postgres", feature = "mysql", feature = "mongodb")))]
+    pub(super) fn not_built(&self, feature: &str) -> BackendError {
+        bad(&self.url, format!("this program was built without the feature `{feature}`"))
     }
 }
 

@@ -160,19 +160,19 @@ impl Identity {
     }
 }
 
-fn read(name: &str, path: &str) -> Result<Vec<u8>, String> {
+pub(super) fn read(name: &str, path: &str) -> Result<Vec<u8>, String> {
     let bytes = node::files::read(Path::new(path), FILE_BYTES_MAX);
     Ok(net::pem::normalize(&bytes.map_err(|error| format!("{name} {path} {error}"))?).into_bytes())
 }
 
-fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+pub(super) fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     let all: Result<Vec<_>, _> =
         CertificateDer::pem_slice_iter(net::pem::normalize(pem).as_bytes()).collect();
     let all = all.map_err(|error| format!("{name} is not valid PEM: {error}"))?;
     if all.is_empty() { Err(format!("{name} contains no certificate")) } else { Ok(all) }
 }
 
-fn roots(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+pub(super) fn roots(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     let (all, mut store) = (certificates(name, pem)?, RootCertStore::empty());
     for certificate in &all {
         store.add(certificate.clone()).map_err(|error| format!("invalid certificate in {name}: {error}"))?;
@@ -181,7 +181,7 @@ fn roots(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String>
 }
 
 /// Reads the system's CA certificates, or those of `SSL_CERT_FILE` and `SSL_CERT_DIR`.
-fn system_roots() -> Result<Vec<CertificateDer<'static>>, String> {
+pub(super) fn system_roots() -> Result<Vec<CertificateDer<'static>>, String> {
     let (mut all, mut store) = (rustls_native_certs::load_native_certs().certs, RootCertStore::empty());
     all.retain(|certificate| store.add(certificate.clone()).is_ok());
     if all.is_empty() {

@@ -9,7 +9,7 @@ use prost::Message;
 use storage::{Change, Granted, TableId};
 
 /// The table that holds the entries of all commit logs.
-pub const TABLE: TableId = TableId(0xF000_0008);
+pub const TABLE: TableId = storage::COMMIT_LOG_TABLE;
 
 /// Maximum size of an entry's value.
 const ENTRY_BYTES_MAX: usize = 256 * 1024;

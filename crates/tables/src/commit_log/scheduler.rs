@@ -10,6 +10,7 @@ use storage::{Batch, Change, Csn, TableId};
 
 use super::Status;
 use super::entry::{self, Position};
+use crate::flush::limit::TimedLimit;
 
 /// The age of the oldest entry at which a write-back starts.
 const AGE_MAX: Span = Span::secs(5);
@@ -165,7 +166,8 @@ impl Scheduler {
                 let cost = self.logged.drain(..count).map(|logged| logged.cost).sum();
                 self.cost -= cost;
                 self.write_backs += 1;
-                self.adapt(cost, took);
+                let limit = TimedLimit { range: BUDGET_MIN..=BUDGET_MAX, write_time: WRITE_TIME };
+                self.measured_budget = Some(limit.after(self.budget(), cost, took));
             }
         }
         self.check();
@@ -208,14 +210,6 @@ impl Scheduler {
 
     fn budget(&self) -> usize {
         self.measured_budget.unwrap_or(BUDGET_FIRST)
-    }
-
-    /// Scales the budget to the storage's speed. A small, quick write-back shows only the fixed costs.
-    fn adapt(&mut self, cost: usize, took: Span) {
-        if cost >= self.budget() / 2 || took > WRITE_TIME {
-            let scaled = usize::try_from(cost as u64 * WRITE_TIME.0 / took.0.max(1)).unwrap_or(BUDGET_MAX);
-            self.measured_budget = Some(scaled.min(2 * self.budget()).clamp(BUDGET_MIN, BUDGET_MAX));
-        }
     }
 
     fn check(&self) {

@@ -5,5 +5,6 @@
 //! | [`open`] | the open batch that commits join |
 //! | [`pipeline`] | seals batches, writes them in order and tracks durability |
 
+pub(crate) mod limit;
 pub mod open;
 pub mod pipeline;

@@ -7,9 +7,11 @@
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
+use base::Span;
 use crossbeam::utils::CachePadded;
 use parking_lot::{Mutex, MutexGuard};
 
+use super::limit::TimedLimit;
 use crate::cell::CellRef;
 use crate::history::By;
 use crate::history::line::{PendingChange, PendingRow};
@@ -20,6 +22,10 @@ pub const PLACES: usize = 16;
 pub const RECORDS_MAX: usize = 32_768;
 /// The same limit for their known size in bytes.
 pub const BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Below this number of records, a smaller batch is hardly faster.
+const LIMIT_MIN: usize = 512;
+/// A lower limit on the records lowers that on the bytes in proportion.
+const BYTES_PER_RECORD: usize = BYTES_MAX / RECORDS_MAX;
 
 /// The open group-commit batch.
 #[derive(Debug)]
@@ -29,6 +35,8 @@ pub struct Open {
     /// Records in the open batch, plus those of the previous one while it is being collected.
     records: AtomicUsize,
     bytes: AtomicUsize,
+    /// The number of records at which the batch is full.
+    limit: AtomicUsize,
     /// The number of the last history entry.
     lines: AtomicU64,
 }
@@ -86,6 +94,7 @@ impl Default for Open {
             lists,
             records: AtomicUsize::new(0),
             bytes: AtomicUsize::new(0),
+            limit: AtomicUsize::new(RECORDS_MAX),
             lines: AtomicU64::new(0),
         }
     }
@@ -115,7 +124,18 @@ impl Open {
 
     /// Whether commits must wait until the batch is sealed.
     pub fn is_full(&self) -> bool {
-        self.records() >= RECORDS_MAX || self.bytes.load(Ordering::Relaxed) >= BYTES_MAX
+        cost(self.records(), self.bytes.load(Ordering::Relaxed)) >= self.limit.load(Ordering::Relaxed)
+    }
+
+    /// Starts with small batches, for a storage whose speed is not measured yet.
+    pub(crate) fn start_small(&self) {
+        self.limit.store(2 * LIMIT_MIN, Ordering::Relaxed);
+    }
+
+    /// Adapts the size of a full batch after a write of this [`cost`], so that it takes `write_time`.
+    pub(crate) fn adapt(&self, cost: usize, took: Span, write_time: Span) {
+        let limit = TimedLimit { range: LIMIT_MIN..=RECORDS_MAX, write_time };
+        self.limit.store(limit.after(self.limit.load(Ordering::Relaxed), cost, took), Ordering::Relaxed);
     }
 
     /// Seals the open batch. Calls must not overlap, and all records of the previous batch must have been
@@ -172,6 +192,11 @@ impl Joined<'_> {
     pub fn count(&mut self) {
         self.list.halves[parity(self.cut)].commits += 1;
     }
+}
+
+/// Returns the size of a batch in records, or the equivalent of its bytes if that is more.
+pub(crate) fn cost(records: usize, bytes: usize) -> usize {
+    records.max(bytes / BYTES_PER_RECORD)
 }
 
 fn parity(batch: u64) -> usize {

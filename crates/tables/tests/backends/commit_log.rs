@@ -115,8 +115,11 @@ fn global_cache(epoch: u64) -> Arc<Embedded> {
     Embedded::new(Epoch(epoch), Box::new(move || clock.now()))
 }
 
-/// Checks the two marks that keep earlier releases out.
+/// Checks the two marks that keep earlier releases out of a SQL database.
 fn assert_format(server: &Server, database: &str, format: &str, global_row: &str) {
+    if server.mongodb.is_some() {
+        return;
+    }
     let select =
         format!("select format from linkstead_storage, linkstead_writer where node = '{global_row}'");
     assert_eq!(server.sql(database, &select).unwrap().trim(), format);
@@ -238,7 +241,10 @@ async fn all_cases(kind: Kind) {
     scan_sees_the_logs_of_others(&server).await;
     export_includes_the_log(&server).await;
     recovery_keeps_a_newer_row(&server).await;
-    lost_entry_ends_the_session(&server).await;
+    // A failover of MongoDB loses no acknowledged write.
+    if server.mongodb.is_none() {
+        lost_entry_ends_the_session(&server).await;
+    }
 }
 
 #[tokio::test]
@@ -249,4 +255,9 @@ async fn postgres_keeps_deferred_commits() {
 #[tokio::test]
 async fn mariadb_keeps_deferred_commits() {
     all_cases(Kind::Mariadb).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deferred_commits_are_kept_needs_mongodb() {
+    all_cases(Kind::SHARDED).await;
 }

@@ -10,6 +10,7 @@ mod contract;
 mod faults;
 mod game;
 mod local;
+mod mongodb;
 mod outage;
 mod portability;
 mod scenarios;

@@ -112,6 +112,15 @@ async fn mariadb_stalls() {
     stalls(Kind::Mariadb).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn outages_lose_nothing_needs_mongodb() {
+    for kind in [Kind::REPLICA_SET, Kind::SHARDED] {
+        killed_mid_flush(kind).await;
+        disconnected(kind).await;
+        stalls(kind).await;
+    }
+}
+
 /// A server may exit when its disk is full, so the test restarts it as a supervisor would.
 async fn disk_full(kind: Kind, mib: u32, while_full: fn(&Server)) {
     let mut server = Server::on_small_disk(kind, mib).unwrap();
@@ -205,12 +214,13 @@ async fn other_database(kind: Kind) {
     let refused = backend.apply(batch(1, 2, 2, vec![put(ROLES, "a", 1, "2")])).await.unwrap_err();
     let denied = matches!(&refused, BackendError::Database { trouble: FailureKind::Denied, .. });
     assert!(denied && refused.to_string().contains("but the server has storage"), "{refused}");
-    assert_eq!(servers[1].sql("game", "select count(*) from linkstead_record").unwrap().trim(), "0");
+    let other = Database::open(&DatabaseSettings::new(&servers[1].url("game"))).await.unwrap();
+    assert_eq!(other.tables().await, Ok(Vec::new()));
 }
 
 #[tokio::test]
 async fn different_database_is_rejected() {
-    for kind in Kind::ALL {
+    for kind in Kind::selected() {
         other_database(kind).await;
     }
 }

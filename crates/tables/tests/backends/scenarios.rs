@@ -26,7 +26,7 @@ fn settings(node: &str) -> Settings {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn too_little_memory_loses_nothing() {
     const RECORDS: u64 = 400;
-    for kind in Kind::ALL {
+    for kind in Kind::selected() {
         let server = Server::start(kind).unwrap();
         let small = Settings { cache_bytes_max: 64 * 1024, ..settings("game-1") };
         let db = Db::embedded(small, backend(&server.create("game").unwrap()).await, Epoch(1)).unwrap();
@@ -77,7 +77,7 @@ struct Wrong {
 /// records and lose nothing of each other's.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_versions_share_a_database() {
-    for kind in Kind::ALL {
+    for kind in Kind::selected() {
         let server = Server::start(kind).unwrap();
         let url = server.create("game").unwrap();
         let clock = node::Clock::start();
@@ -128,7 +128,7 @@ async fn two_versions_share_a_database() {
 async fn removals_wait_over_restarts() {
     const SOON: Duration = Duration::from_millis(1_500);
     const MONTH: Duration = Duration::from_secs(30 * 24 * 3_600);
-    for kind in Kind::ALL {
+    for kind in Kind::selected() {
         let server = Server::start(kind).unwrap();
         let url = server.create("game").unwrap();
         let open = async |epoch| Db::embedded(settings("game-1"), backend(&url).await, Epoch(epoch)).unwrap();
@@ -176,7 +176,7 @@ struct Pay {
 /// Holds: M-23.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn outbox_delivers_once_after_sender_dies() {
-    for kind in Kind::ALL {
+    for kind in Kind::selected() {
         let server = Server::start(kind).unwrap();
         let url = server.create("game").unwrap();
         let delivered = Arc::new(AtomicUsize::new(0));

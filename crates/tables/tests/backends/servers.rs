@@ -10,6 +10,7 @@ pub fn name(kind: Kind) -> &'static str {
     match kind {
         Kind::Postgres => "postgres",
         Kind::Mariadb => "mysql",
+        Kind::Mongodb(_) => "mongodb",
     }
 }
 
@@ -38,10 +39,16 @@ async fn mariadb_keeps_the_contract() {
     contract(Kind::Mariadb).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn contract_needs_mongodb() {
+    contract(Kind::REPLICA_SET).await;
+    contract(Kind::SHARDED).await;
+}
+
 /// One process immediately reads another's writes, regardless of earlier reads.
 #[tokio::test]
 async fn writes_are_visible_to_other_processes() {
-    for kind in Kind::ALL {
+    for kind in Kind::selected() {
         let server = Server::start(kind).unwrap();
         let world = World::Server(name(kind), server.create("game").unwrap());
         let (one, other) = (world.open().await, world.open().await);

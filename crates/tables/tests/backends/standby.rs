@@ -27,7 +27,7 @@ const SEMI_SYNC: [&str; 2] = [
 fn lose_standby(server: &mut Server) {
     let arguments = match server.kind {
         Kind::Postgres => "-csynchronous_standby_names=absent",
-        Kind::Mariadb => SEMI_SYNC[usize::from(variant::mysqld().is_some())],
+        _ => SEMI_SYNC[usize::from(variant::mysqld().is_some())],
     };
     server.restart_with(arguments).unwrap();
 }

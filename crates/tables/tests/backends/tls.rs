@@ -13,13 +13,13 @@ use crate::contract::{ROLES, batch, put, value};
 use tables::Backend;
 
 /// A test certificate authority.
-struct Authority {
+pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
-    pem: String,
+    pub pem: String,
 }
 
 impl Authority {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         // OpenSSL takes a certificate with its issuer's name for a self-signed one.
@@ -29,7 +29,7 @@ impl Authority {
     }
 
     /// The certificate of a server at this address, and its key.
-    fn sign(&self, address: [u8; 4]) -> (String, String) {
+    pub fn sign(&self, address: [u8; 4]) -> (String, String) {
         let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
         params.subject_alt_names.push(SanType::IpAddress(IpAddr::V4(Ipv4Addr::from(address))));
         (params.signed_by(&key, &self.issuer).unwrap().pem(), key.serialize_pem())

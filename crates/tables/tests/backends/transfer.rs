@@ -8,7 +8,7 @@ use crate::game::Game;
 
 #[tokio::test]
 async fn unfinished_import_is_rejected() {
-    for kind in Kind::ALL {
+    for kind in Kind::selected() {
         let server = Server::start(kind).unwrap();
         let url = server.create("game").unwrap();
         let database = Database::open(&DatabaseSettings::new(&url)).await.unwrap();

@@ -195,7 +195,7 @@ async fn check_storage(status: &Status) -> Result<(), Failure> {
     }
     if let Some(other) = peers::others(&status.parts).await.first() {
         return Err(no_bans(&format!(
-            "{other} does not share this provider's records; give all providers one postgres or mysql storage and set \
+            "{other} does not share this provider's records; give all providers one database server and set \
              provider.records.global_cache to \"service_manager\""
         )));
     }

@@ -100,7 +100,7 @@ impl Builder {
             if let Some(shared) = types.iter().find(offers) {
                 let why = format!(
                     "{} also has match type {}, and the two providers do not share their records; give all providers \
-                     one postgres or mysql storage and set this to \"service_manager\", or run a single provider",
+                     one database server and set this to \"service_manager\", or run a single provider",
                     other.node, shared.game.name
                 );
                 return Err(BadSetting::new("provider", "records.global_cache", why));

@@ -92,7 +92,8 @@ impl Builder {
             ProviderExtra::default()
         });
         let mut bad = startup::check(&loaded.config.node);
-        bad.extend(loaded.config.provider.check().err());
+        let provider = &loaded.config.provider;
+        bad.extend(extra.records.check_backend(&provider.records).and_then(|()| provider.check()).err());
         bad.extend(super::traces::check_tracing(loaded.tracing()).err());
         bad.extend(extra.http.check().err());
         bad.extend(extra.sessions.check().err());

@@ -114,6 +114,7 @@ async fn sql_dump(kind: servers::Kind, file: &Path) -> Result<()> {
 fn dump(kind: servers::Kind, url: &str, file: &Path) -> Result<()> {
     let dump = match kind {
         servers::Kind::Postgres => run(Command::new(find("pg_dump")?).args(["--no-owner", url]))?,
+        servers::Kind::Mongodb(_) => anyhow::bail!("MongoDB has no SQL dump"),
         servers::Kind::Mariadb => {
             let port = url.rsplit([':', '/']).nth(1).context("the database URL has no port")?;
             let mut dump = Command::new(find("mariadb-dump")?);

@@ -199,6 +199,6 @@ pub async fn open_with_retry(client: &Client) -> bool {
 }
 
 /// A storage outage is reported as EXCEPTION.
-fn is_temporary(error: &Error) -> bool {
+pub fn is_temporary(error: &Error) -> bool {
     error.retry() != Retry::Never || error.to_string().contains("EXCEPTION")
 }

@@ -6,22 +6,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{NodeId, Retry};
+use base::NodeId;
 use bazaar::audit::{Audit, audit};
 use bazaar::messages::{AskParcel, Course, Look, Open, ParcelSent, SendParcel};
 use bazaar::rules::{START_COINS, START_ITEMS};
 use bazaar::{Bank, Post};
 use client::{Client, Error, Options};
 use prost::Message;
+use servers::mongodb::{Fault, Layout};
 use servers::{Kind, Poll, Server};
 use tables::Backend;
 use tables::backend::{Database, DatabaseSettings};
 use tables::outbox::Entry;
 use tables::{Key, Record};
 use tokio::sync::Notify;
+use tokio::task::JoinHandle;
 use wire::Rpc;
 
-use super::deployment::{Deployment, Node};
+use super::deployment::{Deployment, Node, is_temporary};
 use crate::process::{PATIENCE, output};
 
 /// Pairs of accounts that send each other parcels.
@@ -35,7 +37,7 @@ const APPLE: &str = "apple";
 struct Market {
     url: String,
     cluster: Deployment,
-    _services: [Node; 3],
+    services: [Node; 3],
     games: Vec<Node>,
 }
 
@@ -43,9 +45,9 @@ impl Market {
     /// Starts them on a new database of this server.
     fn open(server: &Server, cluster: Deployment) -> Self {
         let url = server.create("bazaar").unwrap();
-        let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
+        let services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
         let games = (1..=2).map(|number| cluster.provider(number, &url).ready()).collect();
-        Self { url, cluster, _services, games }
+        Self { url, cluster, services, games }
     }
 
     /// Stops the providers and audits the records.
@@ -104,6 +106,18 @@ struct Progress {
     stop: AtomicBool,
 }
 
+impl Progress {
+    async fn wait_for_more(&self, parcels: u64) {
+        let enough = self.ended.load(Ordering::SeqCst) + parcels;
+        let ended = async {
+            while self.ended.load(Ordering::SeqCst) < enough {
+                self.more.notified().await;
+            }
+        };
+        tokio::time::timeout(servers::PATIENCE, ended).await.expect("parcels end no more");
+    }
+}
+
 /// Two accounts that send parcels only to each other, so their final balances follow from what was sent.
 struct Pair {
     names: [String; 2],
@@ -144,7 +158,7 @@ impl Pair {
             match client.request(rpc, message.clone()).await {
                 Ok(answer) => return answer,
                 Err(error @ Error::Refused { .. }) => {
-                    assert_ne!(error.retry(), Retry::Never, "{}: {error}", rpc.name);
+                    assert!(is_temporary(&error), "{}: {error}", rpc.name);
                     // Sleep: a temporary refusal gives no end time.
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
@@ -234,21 +248,11 @@ async fn parcels_survive_kills(kind: Kind, cluster: Deployment) {
     let defers = !cluster.game_environment.is_empty();
     let mut market = Market::open(&server, cluster);
     let progress = Arc::new(Progress::default());
-    let mut playing = Vec::new();
-    for index in 0..PAIRS {
-        let pair = Pair::new(&market.cluster.players, index).await;
-        playing.push(tokio::spawn(pair.play(progress.clone())));
-    }
+    let playing = start_pairs(&market, &progress).await;
     let mut owed = 0;
     for kill in 0..KILLS {
         // Some more than the time before, so that the kills come at different steps.
-        let enough = progress.ended.load(Ordering::SeqCst) + 20 + 7 * kill as u64;
-        let ended = async {
-            while progress.ended.load(Ordering::SeqCst) < enough {
-                progress.more.notified().await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, ended).await.expect("parcels end no more");
+        progress.wait_for_more(20 + 7 * kill as u64).await;
         let number = 1 + kill % 2;
         if defers && kill == 0 {
             let has_log = async || {
@@ -262,6 +266,46 @@ async fn parcels_survive_kills(kind: Kind, cluster: Deployment) {
         market.games[number - 1] = market.cluster.provider(number, &market.url).ready();
     }
     assert!(owed > 0, "no kill came between two steps");
+    check_pairs(market, &progress, playing).await;
+}
+
+/// The accounts are deferred, so both kinds of batches and the write-backs meet each fault.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parcels_survive_cluster_faults_needs_mongodb() {
+    let mut server = Server::start(Kind::Mongodb(Layout::Redundant)).unwrap();
+    let game_environment = &[("LINKSTEAD_PROVIDER__RECORDS__WRITE_BACK", r#"["account"]"#)];
+    let mut market = Market::open(&server, Deployment { game_environment, ..Deployment::new() });
+    let progress = Arc::new(Progress::default());
+    let playing = start_pairs(&market, &progress).await;
+    progress.wait_for_more(20).await;
+    market.games[0].kill();
+    market.games[0] = market.cluster.provider(1, &market.url).ready();
+    progress.wait_for_more(20).await;
+    market.games[1].process.signal("STOP");
+    market.services[1].shows("/status", r#""sessions":1"#).await;
+    market.games[1].process.signal("CONT");
+    let cluster = server.mongodb.as_mut().unwrap();
+    for fault in Fault::ALL {
+        progress.wait_for_more(20).await;
+        println!("{fault:?}");
+        cluster.inject(fault, "bazaar").unwrap();
+        progress.wait_for_more(20).await;
+        cluster.heal().unwrap();
+    }
+    check_pairs(market, &progress, playing).await;
+}
+
+async fn start_pairs(market: &Market, progress: &Arc<Progress>) -> Vec<JoinHandle<(Pair, u64)>> {
+    let mut playing = Vec::new();
+    for index in 0..PAIRS {
+        let pair = Pair::new(&market.cluster.players, index).await;
+        playing.push(tokio::spawn(pair.play(progress.clone())));
+    }
+    playing
+}
+
+/// Stops the pairs, compares their balances with their replies, and audits the storage.
+async fn check_pairs(market: Market, progress: &Progress, playing: Vec<JoinHandle<(Pair, u64)>>) {
     progress.stop.store(true, Ordering::SeqCst);
     let mut sent = 0;
     for pair in playing {

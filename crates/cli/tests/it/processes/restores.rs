@@ -28,8 +28,16 @@ async fn copy(from: &str, server: &Server, name: &str) -> String {
     }
     import.end().await.unwrap();
     let id = format!("{:032x}", from.id().unwrap().0);
-    let id = if url.starts_with("postgres") { format!("'\\x{id}'") } else { format!("x'{id}'") };
-    server.sql(name, &format!("update linkstead_storage set id = {id}")).unwrap();
+    let update = match server.kind {
+        Kind::Postgres => format!("update linkstead_storage set id = '\\x{id}'"),
+        Kind::Mariadb => format!("update linkstead_storage set id = x'{id}'"),
+        Kind::Mongodb(_) => {
+            let set =
+                serde_json::json!({ "q": { "_id": "storage" }, "u": { "$set": { "id": { "$uuid": id } } } });
+            format!(r#"{{"update": "linkstead_storage", "updates": [{set}]}}"#)
+        }
+    };
+    server.sql(name, &update).unwrap();
     url
 }
 
@@ -47,7 +55,12 @@ async fn copy_beside_a_running_provider(kind: Kind) {
     let _first = cluster.provider(1, &real).ready();
     assert!(cluster.open("ann").await);
     let copy = copy(&real, &server, "restored").await;
-    let records = || server.sql("restored", "select count(*) from linkstead_record").unwrap();
+    let records = || match &server.mongodb {
+        Some(cluster) => {
+            cluster.entry().command("restored", r#"{"count": "linkstead_record"}"#).unwrap()["n"].to_string()
+        }
+        None => server.sql("restored", "select count(*) from linkstead_record").unwrap(),
+    };
     let before = records();
 
     let on_copy = cluster.provider(2, &copy);
@@ -73,6 +86,12 @@ async fn provider_on_a_mariadb_copy_exits() {
     copy_beside_a_running_provider(Kind::Mariadb).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn provider_on_a_copy_exits_needs_mongodb() {
+    copy_beside_a_running_provider(Kind::SHARDED).await;
+    reconnect_to_a_copy(Kind::REPLICA_SET).await;
+}
+
 /// No provider is running, so only the global cache knows of the later write.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn older_copy_needs_a_global_cache_restart() {
@@ -96,7 +115,11 @@ async fn older_copy_needs_a_global_cache_restart() {
 /// The database's address leads to a copy after a reconnect, while another provider stays on the original.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn provider_that_reconnects_to_a_copy_exits() {
-    let (server, other) = (Server::start(Kind::Postgres).unwrap(), Server::start(Kind::Postgres).unwrap());
+    reconnect_to_a_copy(Kind::Postgres).await;
+}
+
+async fn reconnect_to_a_copy(kind: Kind) {
+    let [server, other] = [kind; 2].map(|kind| Server::start(kind).unwrap());
     let (real, cluster) = (server.create("bazaar").unwrap(), Deployment::new());
     let proxy = Proxy::start(server.port).unwrap();
     let _services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];

@@ -157,6 +157,10 @@ impl Backend for GuardedBackend {
         self.inner.supports_write_back()
     }
 
+    fn batch_time(&self) -> Option<std::time::Duration> {
+        self.inner.batch_time()
+    }
+
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
         Box::pin(async move {
             self.checked().await?;

@@ -4,6 +4,7 @@ use client::arena::message::{Input, Protocols};
 use linkstead::arena::Match;
 use prost::Message;
 use servers::Kind;
+use servers::mongodb::{Fault, Layout};
 use skirmish::Skirmish;
 
 use super::checker::assert_detects_forgeries;
@@ -59,7 +60,11 @@ async fn match_survives_kill_and_restart_on_sled() {
 /// Holds: M-01, M-24, M-34.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn frozen_owner_acknowledges_nothing_after_it_wakes() {
-    let mut site = Site::shared(Kind::Postgres, &[SHORT_LEASE]).await;
+    freeze_owner(Kind::Postgres).await;
+}
+
+async fn freeze_owner(kind: Kind) {
+    let mut site = Site::shared(kind, &[SHORT_LEASE]).await;
     let mut players = Players::start(&site).await;
     let (owner, other) = site.owner(players.id);
     site.game(owner).process.signal("STOP");
@@ -82,4 +87,25 @@ async fn frozen_owner_acknowledges_nothing_after_it_wakes() {
     players.play_on().await;
     assert_eq!(site.owner(players.id).0, other);
     players.finish(&site, 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_survives_kill_and_freeze_needs_mongodb() {
+    other_provider_takes_over(Kind::SHARDED).await;
+    freeze_owner(Kind::SHARDED).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_survives_cluster_faults_needs_mongodb() {
+    let mut site = Site::shared(Kind::Mongodb(Layout::Redundant), &[]).await;
+    let mut players = Players::start(&site).await;
+    let cluster = site.server.as_mut().unwrap().mongodb.as_mut().unwrap();
+    for fault in Fault::ALL {
+        println!("{fault:?}");
+        cluster.inject(fault, "skirmish").unwrap();
+        players.play_on().await;
+        cluster.heal().unwrap();
+        players.play_on().await;
+    }
+    players.finish(&site, 1).await;
 }
