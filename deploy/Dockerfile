@@ -7,9 +7,11 @@ WORKDIR /src
 COPY . .
 # The build context has no .git. Pass `--build-arg LINKSTEAD_COMMIT=$(git rev-parse HEAD)` for `--version`.
 ARG LINKSTEAD_COMMIT
+# Cargo features, such as linkstead-cli/mongodb. The bazaar gets the same backends.
+ARG FEATURES
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
-    cargo build --locked --release -p linkstead-cli -p bazaar && \
+    cargo build --locked --release -p linkstead-cli -p bazaar --features "$FEATURES" && \
     cp target/release/linkstead target/release/bazaar /usr/local/bin/
 
 FROM debian:bookworm-slim AS runtime

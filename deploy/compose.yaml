@@ -1,10 +1,10 @@
 # The bazaar on one machine: PostgreSQL, a service manager, a global cache, a gateway and two providers.
 #   POSTGRES_PASSWORD=... docker compose -f deploy/compose.yaml up --build
-# See docs/guides/containers.md.
+# mongodb.env replaces PostgreSQL with MongoDB. See docs/guides/containers.md.
 name: linkstead
 
 x-linkstead: &linkstead
-  build: { context: .., dockerfile: deploy/Dockerfile, target: linkstead }
+  build: { context: .., dockerfile: deploy/Dockerfile, target: linkstead, args: { FEATURES: "${FEATURES:-}" } }
 
 x-node: &node
   restart: on-failure
@@ -19,20 +19,27 @@ x-settings: &settings
 
 x-provider: &provider
   <<: *node
-  build: { context: .., dockerfile: deploy/Dockerfile, target: bazaar }
+  build: { context: .., dockerfile: deploy/Dockerfile, target: bazaar, args: { FEATURES: "${FEATURES:-}" } }
   command: [run]
   # Compose stops a service before those that it depends on.
   depends_on:
     global-cache: { condition: service_started }
     linkd: { condition: service_started }
     postgres: { condition: service_healthy }
+    mongodb-setup: { condition: service_completed_successfully, required: false }
 
 x-provider-settings: &provider-settings
   <<: *settings
   LINKSTEAD_PROVIDER__MESH__LISTEN: 0.0.0.0:7740
   LINKSTEAD_PROVIDER__RECORDS__GLOBAL_CACHE: service_manager
-  LINKSTEAD_PROVIDER__RECORDS__BACKEND: postgres
-  LINKSTEAD_PROVIDER__RECORDS__URL: postgres://postgres:${POSTGRES_PASSWORD:?choose a password}@postgres:5432/postgres
+  LINKSTEAD_PROVIDER__RECORDS__BACKEND: ${RECORDS_BACKEND:-postgres}
+  LINKSTEAD_PROVIDER__RECORDS__URL: ${RECORDS_URL:-postgres://postgres:${POSTGRES_PASSWORD:?choose a password}@postgres:5432/postgres}
+
+# For a trial: each replica set has one member, and the servers have no login and publish no port.
+x-mongodb: &mongodb
+  image: mongo:8.0
+  profiles: [mongodb]
+  restart: on-failure
 
 services:
   # Creates the certificates and the ticket key once. The nodes do not mount the volume with the signing keys.
@@ -55,11 +62,47 @@ services:
 
   postgres:
     image: postgres:17
+    deploy: { replicas: "${POSTGRES_REPLICAS:-1}" }
     restart: on-failure
     environment:
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?choose a password}
     volumes: ["postgres:/var/lib/postgresql/data"]
     healthcheck: { test: [CMD, pg_isready, --host, localhost], interval: 1s, retries: 60 }
+
+  mongodb-config:
+    <<: *mongodb
+    command: mongod --configsvr --replSet mongodb-config --dbpath /data/db --port 27017 --bind_ip_all
+    volumes: ["mongodb-config:/data/db"]
+
+  mongodb-shard-1:
+    <<: *mongodb
+    command: mongod --shardsvr --replSet mongodb-shard-1 --dbpath /data/db --port 27017 --bind_ip_all
+    volumes: ["mongodb-shard-1:/data/db"]
+
+  mongodb-shard-2:
+    <<: *mongodb
+    command: mongod --shardsvr --replSet mongodb-shard-2 --dbpath /data/db --port 27017 --bind_ip_all
+    volumes: ["mongodb-shard-2:/data/db"]
+
+  mongodb-router:
+    <<: *mongodb
+    command: mongos --configdb mongodb-config/mongodb-config:27017 --bind_ip_all
+
+  # Each step is repeated until its server responds, and changes nothing on a later start.
+  mongodb-setup:
+    <<: *mongodb
+    depends_on: [mongodb-config, mongodb-shard-1, mongodb-shard-2, mongodb-router]
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        run() { until mongosh --quiet --host $$1 --eval "$$2"; do sleep 1; done; }
+        for set in mongodb-config mongodb-shard-1 mongodb-shard-2; do
+          run $$set "db.hello().setName || rs.initiate({_id: '$$set', members: [{_id: 0, host: '$$set:27017'}]})"
+        done
+        for set in mongodb-shard-1 mongodb-shard-2; do
+          run mongodb-router "sh.addShard('$$set/$$set:27017')"
+        done
 
   service-manager:
     <<: [*linkstead, *node]
@@ -129,6 +172,9 @@ services:
 
 volumes:
   certs:
+  mongodb-config:
+  mongodb-shard-1:
+  mongodb-shard-2:
   private:
   postgres:
   service-manager:

@@ -39,6 +39,7 @@ renders image.tag=20261227 'linkstead:20261227"'
 renders image.tag=0 'linkstead:0"'
 renders '{globalCache: {storage: {size: 10737418240}}}' 'storage: 10737418240 '
 renders '{linkd: {minReadySeconds: 0}}' 'minReadySeconds: 0'
+helm template "${chart[@]}" --values deploy/helm/mongodb-values.yaml | grep 'backend = "mongodb"'
 renders ipv4Only=false 'listen = "[::]:7710"'
 renders ipv4Only=true 'listen = "0.0.0.0:7710"'
 

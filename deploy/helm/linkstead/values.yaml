@@ -88,7 +88,7 @@ control:
   # The addresses or networks of that Ingress, whose X-Forwarded-For is then used.
   trustedProxies: []
   registry:
-    # db (PostgreSQL or MySQL) or redis. With memory, one replica uses `storage`.
+    # db (PostgreSQL, MySQL or MongoDB) or redis. With memory, one replica uses `storage`.
     store: db
     # The Secret whose key `url` holds the registry's URL.
     urlSecret: control-registry
@@ -104,7 +104,7 @@ control:
     annotations: {}
 
 database:
-  # postgres or mysql. Empty: the game has no records.
+  # postgres, mysql or mongodb. Empty: the game has no records.
   backend: postgres
   # The Secret whose key `url` holds the database's URL.
   urlSecret: database

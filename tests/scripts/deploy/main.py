@@ -41,6 +41,11 @@ def check_compose(machine: Machine) -> None:
     # The second run finds the files of the first.
     for _ in range(2):
         run(*[local("certs", word) for word in services["certs"]["entrypoint"]])
+    on_mongodb = run(*command[:3], f"--env-file={DEPLOY / 'mongodb.env'}", *command[4:])
+    provider = json.loads(on_mongodb)["services"]["game-1"]["environment"]
+    if provider["LINKSTEAD_PROVIDER__RECORDS__BACKEND"] != "mongodb" or "mongos" not in on_mongodb:
+        raise RuntimeError("mongodb.env must start MongoDB and select it")
+    check_config("bazaar", "run", [], {key: mounted("game-1", value) for key, value in provider.items()})
     url = database_url("compose")
     for name in nodes:
         program, (command,) = services[name]["build"]["target"], services[name]["command"]
