@@ -150,7 +150,7 @@ impl Channels {
 impl Router {
     /// Returns whether the provider on this connection may change channels and publish.
     pub(crate) fn is_announced(&self, conn: Generation) -> bool {
-        self.providers.iter().any(|provider| provider.conn == conn && provider.announced)
+        self.providers.find(conn).is_some_and(|provider| provider.announced)
     }
 
     pub(super) fn queue_channel_op(&mut self, op: ChannelOp, actions: &mut Vec<Action>) {

@@ -139,7 +139,7 @@ impl<'a> View<'a> {
     /// to the same provider.
     fn by_hash(&self, key: u64) -> Option<ProviderRef> {
         let admits = |&p: &ProviderRef| self.router.providers.get(p).is_some_and(|p| self.admits(p));
-        self.module.ring.owner(key, admits).copied()
+        self.module.ring(&self.router.providers).owner(key, admits).copied()
     }
 
     /// One drawn in proportion to its weight; weight 0 is never drawn.

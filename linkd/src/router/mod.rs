@@ -485,7 +485,7 @@ impl Router {
 
     /// The slab slot of a provider's connection, until it closes.
     pub fn reference(&self, conn: Generation) -> Option<ProviderRef> {
-        self.providers.iter().find(|p| p.conn == conn).map(|p| p.reference())
+        self.providers.find(conn).map(|p| p.reference())
     }
 
     /// Asserts the router's invariants, for tests and simulation. Scans all state.
@@ -538,7 +538,8 @@ impl Router {
                     "module {id} lists a provider that doesn't serve it"
                 );
             }
-            assert_eq!(module.ring.len(), module.providers.len(), "the ring of module {id} is stale");
+            let is_current = module.ring.get().is_none_or(|ring| ring.len() == module.providers.len());
+            assert!(is_current, "the ring of module {id} is stale");
         }
     }
 }

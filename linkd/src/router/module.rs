@@ -1,10 +1,12 @@
 //! Core: a module's routing rules and providers.
 
+use std::sync::{Arc, OnceLock};
+
 use base::{AppVersion, ModuleId, NodeId, ProtocolId, Ring};
 use wire::Level;
 use wire::link::message;
 
-use super::ProviderRef;
+use super::provider::{ProviderRef, Providers};
 
 /// How a provider is chosen among the eligible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,7 +69,9 @@ pub struct Module {
     pub definer_version: AppVersion,
     /// In the order they came.
     pub providers: Vec<ProviderRef>,
-    pub ring: Ring<ProviderRef>,
+    /// Built on first use, and shared by the modules with the same `providers`. A linkd that starts would
+    /// otherwise build one ring for each module of each provider that connects.
+    pub ring: Arc<OnceLock<Ring<ProviderRef>>>,
 }
 
 impl Module {
@@ -89,8 +93,14 @@ impl Module {
             definer,
             definer_version,
             providers: Vec::new(),
-            ring: Ring::default(),
+            ring: Arc::default(),
         })
+    }
+
+    /// Returns the hash ring of the module's providers.
+    pub fn ring(&self, all: &Providers) -> &Ring<ProviderRef> {
+        let member = |&p: &ProviderRef| all.get(p).map(|provider| (provider.node.to_string(), p));
+        self.ring.get_or_init(|| Ring::new(self.providers.iter().filter_map(member)))
     }
 
     pub fn protocol(&self, id: ProtocolId) -> Option<Protocol> {

@@ -1,7 +1,9 @@
 //! Core: the providers connected to one worker: announce, bind, subscribe, load and disconnect.
 
+use std::collections::BTreeMap;
+
 use base::generation::Generation;
-use base::{AppVersion, Epoch, LinkSid, ModuleId, Mono, NodeId, Ring, Role, ServerId};
+use base::{AppVersion, Epoch, LinkSid, ModuleId, Mono, NodeId, Role, ServerId};
 use wire::code::{self, Code};
 use wire::link::{BIND_SIDS_MAX, MODULES_MAX, message};
 use wire::report::From;
@@ -122,10 +124,12 @@ impl Provider {
     }
 }
 
-/// A worker's providers, in a slab. They are few, so a scan is cheap.
+/// A worker's providers, in a slab.
 #[derive(Debug, Default)]
 pub struct Providers {
     slots: Vec<Option<Provider>>,
+    /// The slot of each connection, which every frame from a provider looks up.
+    slot_of: BTreeMap<Generation, usize>,
 }
 
 impl Providers {
@@ -134,6 +138,7 @@ impl Providers {
             self.slots.push(None);
             self.slots.len() - 1
         });
+        self.slot_of.insert(conn, index);
         self.slots[index] = Some(Provider {
             slot: index as u32,
             conn,
@@ -168,12 +173,16 @@ impl Providers {
         self.slots.get_mut(to.slot as usize)?.as_mut().filter(|p| p.conn == to.conn)
     }
 
+    pub fn find(&self, conn: Generation) -> Option<&Provider> {
+        self.slots[*self.slot_of.get(&conn)?].as_ref()
+    }
+
     pub fn by_conn(&mut self, conn: Generation) -> Option<&mut Provider> {
-        self.slots.iter_mut().flatten().find(|p| p.conn == conn)
+        self.slots[*self.slot_of.get(&conn)?].as_mut()
     }
 
     pub fn remove(&mut self, conn: Generation) -> Option<Provider> {
-        self.slots.iter_mut().find(|slot| slot.as_ref().is_some_and(|p| p.conn == conn))?.take()
+        self.slots[self.slot_of.remove(&conn)?].take()
     }
 
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Provider> {
@@ -392,20 +401,22 @@ impl Router {
             known.providers.push(reference);
         }
         self.attachments.enabled |= id == MODULE;
-        self.rebuild_ring(id);
+        self.reset_ring(id);
     }
 
-    fn rebuild_ring(&mut self, id: ModuleId) {
-        let Some(module) = self.modules.get_mut(&id) else { return };
-        let member = |&p: &ProviderRef| self.providers.get(p).map(|provider| (provider.node.to_string(), p));
-        module.ring = Ring::new(module.providers.iter().filter_map(member));
+    /// Replaces a module's ring after a change of its providers.
+    fn reset_ring(&mut self, id: ModuleId) {
+        let Some(module) = self.modules.get(&id) else { return };
+        let same = self.modules.values().find(|other| other.id != id && other.providers == module.providers);
+        let ring = same.map(|other| other.ring.clone()).unwrap_or_default();
+        self.modules.entry(id).and_modify(|module| module.ring = ring);
     }
 
     pub(super) fn leave_module(&mut self, id: ModuleId, reference: ProviderRef) {
         if let Some(module) = self.modules.get_mut(&id) {
             module.providers.retain(|&p| p != reference);
         }
-        self.rebuild_ring(id);
+        self.reset_ring(id);
     }
 
     fn provider_kick(&mut self, kick: message::Kick, actions: &mut Vec<Action>) -> Outcome {

@@ -297,3 +297,19 @@ fn an_overloaded_provider_gets_only_critical_plus_of_bound_sessions() {
         "#]],
     );
 }
+
+#[test]
+fn rings_are_built_on_use_and_shared() {
+    let mut world = world("7 8");
+    let sizes = |world: &World| -> Vec<_> {
+        world.router.modules.values().map(|module| module.ring.get().map(base::Ring::len)).collect()
+    };
+    assert_eq!(sizes(&world), [None, None]);
+    route(&mut world, "ann");
+    assert_eq!(sizes(&world), [Some(3), Some(3)]);
+    world.run("up game-4 7");
+    route(&mut world, "bob");
+    assert_eq!(sizes(&world), [Some(4), Some(3)]);
+    world.run("gone game-4");
+    assert_eq!(sizes(&world), [Some(3), Some(3)]);
+}
