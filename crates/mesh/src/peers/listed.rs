@@ -131,8 +131,9 @@ impl Peers {
                 endpoint.is_listed || endpoint.node().is_some_and(|node| live.contains(node))
             });
         }
-        let homeless = |node: &NodeId| !self.endpoints.values().any(|endpoint| endpoint.node() == Some(node));
-        let gone = self.nodes.iter().filter(|(node, peer)| !peer.state.is_live() && homeless(node));
+        let addressed: BTreeSet<&NodeId> = self.endpoints.values().filter_map(Endpoint::node).collect();
+        let gone =
+            self.nodes.iter().filter(|(node, peer)| !peer.state.is_live() && !addressed.contains(node));
         let gone: Vec<(NodeId, State)> = gone.map(|(node, peer)| (node.clone(), peer.state)).collect();
         for (node, from) in gone {
             self.nodes.remove(&node);

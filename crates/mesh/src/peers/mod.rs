@@ -26,6 +26,9 @@ pub const REMOVED_MAX: usize = 1_024;
 /// Missed heartbeats that make a node suspect, and offline.
 const SUSPECT_BEATS: u64 = 2;
 const OFFLINE_BEATS: u64 = 3;
+/// Maximum ticks that send heartbeats in one interval. A tick visits every node, so a tick for each node would
+/// take quadratic time.
+const ROUNDS_MAX: u64 = 16;
 
 /// A node's state, as this node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -237,8 +240,9 @@ impl Peers {
             Event::DialFailed { slot } => self.dial_failed(slot, actions),
             Event::Accepted { generation, node, epoch } => self.accepted(generation, node, epoch, actions),
             Event::Closed { generation } => self.closed(generation, actions),
-            Event::Beat { generation, beat } => self.heartbeat_received(generation, beat, actions),
-            Event::Echo { generation, echo } => self.echoed(now, generation, echo, actions),
+            // Heartbeats add or remove no connection, so they skip the passes over all nodes below.
+            Event::Beat { generation, beat } => return self.heartbeat_received(generation, beat, actions),
+            Event::Echo { generation, echo } => return self.echoed(now, generation, echo, actions),
             Event::Table { generation, table, names } => {
                 self.table_received(generation, table, names, actions)
             }
@@ -429,6 +433,8 @@ impl Peers {
 
     fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let heartbeat = self.rules.heartbeat;
+        let is_large = self.nodes.len() as u64 > ROUNDS_MAX;
+        let round_end = if is_large { now + Span(heartbeat.0 / ROUNDS_MAX) } else { now };
         for (node, peer) in &mut self.nodes {
             if peer.conn.is_none() {
                 continue;
@@ -446,7 +452,7 @@ impl Peers {
                 }));
                 peer.lose(node, actions);
             }
-            if peer.conn.as_ref().is_some_and(|conn| now >= conn.beat_at) {
+            if peer.conn.as_ref().is_some_and(|conn| conn.beat_at <= round_end) {
                 beat(&self.rules, now, peer, actions);
             }
         }

@@ -1,6 +1,6 @@
 //! Core: status snapshots of the peers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::{Epoch, Generation, Mono, NodeId, Span};
@@ -50,9 +50,12 @@ impl Peers {
             ourselves: endpoint.ourselves,
             failed: endpoint.failed,
         };
+        let mut listed = BTreeMap::new();
+        for endpoint in self.endpoints.values().filter(|endpoint| endpoint.is_listed) {
+            listed.entry(endpoint.node()).or_insert(endpoint);
+        }
         let nodes = self.nodes.iter().map(|(node, peer)| {
-            let endpoint =
-                self.endpoints.values().find(|endpoint| endpoint.node() == Some(node) && endpoint.is_listed);
+            let endpoint = listed.get(&Some(node));
             ShownPeer {
                 node: node.clone(),
                 state: peer.state,

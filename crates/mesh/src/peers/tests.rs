@@ -5,6 +5,7 @@ use expect_test::{Expect, expect};
 use super::*;
 
 mod endpoints;
+mod growth;
 mod random;
 
 fn id(name: &str) -> NodeId {

@@ -86,13 +86,17 @@ impl Shell {
     pub fn step(&self, event: Event) {
         let mut actions = Vec::new();
         let endpoints = matches!(event, Event::Listed(_) | Event::Wanted { .. });
+        let is_heartbeat = matches!(event, Event::Beat { .. } | Event::Echo { .. });
         {
             let mut peers = self.hub.peers.lock();
             peers.step(self.hub.clock.now(), event, &mut actions);
             if cfg!(debug_assertions) {
                 peers.check();
             }
-            if peers.due().is_some_and(|due| due < self.asleep.get()) {
+            // `due` visits every node, and a heartbeat makes it earlier only by changing a node's state.
+            let is_routine =
+                is_heartbeat && !actions.iter().any(|action| matches!(action, Action::Changed { .. }));
+            if !is_routine && peers.due().is_some_and(|due| due < self.asleep.get()) {
                 self.wake.notify_one();
             }
         }
@@ -207,7 +211,7 @@ impl Shell {
         let mut snapshot = Snapshot { unknown_endpoints, ..Snapshot::default() };
         let mut own = self.own.borrow_mut();
         let ConnectionState { links, traffic, .. } = &mut *own;
-        traffic.retain(|node, _| shown.iter().any(|peer| peer.node == *node));
+        traffic.retain(|node, _| shown.binary_search_by(|peer| peer.node.cmp(node)).is_ok());
         for node in removed {
             let epoch = Epoch::NONE;
             let seen = PeerView {
