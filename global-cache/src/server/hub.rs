@@ -7,10 +7,10 @@ mod log_support;
 mod login;
 mod lookup;
 mod moving;
+mod shutdown;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use base::lease::Terms;
 use base::{Epoch, Generation, Mono, Span};
@@ -32,10 +32,8 @@ pub(super) use evictions::Eviction;
 use evictions::{Cause, Evictions};
 use grants::Values;
 pub use grants::takes_value;
+use log_support::Survey;
 use moving::Moving;
-
-/// How long a shutdown waits for goodbyes to be written.
-const GOODBYE: Duration = Duration::from_millis(500);
 
 pub(super) struct Hub {
     inner: RefCell<Inner>,
@@ -70,6 +68,8 @@ struct Inner {
     parcel: Option<Box<SlotTransfer>>,
     evictions: Evictions,
     values: Values,
+    /// Cached, since every renewal needs it. Cleared when a session or its connection changes.
+    survey: Option<Survey>,
 }
 
 struct Open {
@@ -87,8 +87,21 @@ impl Hub {
         let turn = replicated.then(PendingBatch::default);
         let (asking, parcel, evictions) = (None, None, Evictions::new(&core));
         let values = Values::new();
-        let inner =
-            Inner { core, hot, terms, open, slots, dirty, asking, actions, turn, parcel, evictions, values };
+        let inner = Inner {
+            core,
+            hot,
+            terms,
+            open,
+            slots,
+            dirty,
+            asking,
+            actions,
+            turn,
+            parcel,
+            evictions,
+            values,
+            survey: None,
+        };
         let (gone, decided) = (Notify::new(), Notify::new());
         Self {
             inner: RefCell::new(inner),
@@ -116,6 +129,7 @@ impl Hub {
 
     pub fn closed(&self, conn: Generation) {
         let mut inner = self.inner.borrow_mut();
+        inner.survey = None;
         let session = inner.open.remove(&conn).and_then(|open| open.session);
         if let Some(at) = session.and_then(|session| inner.slots.get_mut(usize::from(session.slot)))
             && at.is_some_and(|(_, known)| known == conn)
@@ -213,24 +227,6 @@ impl Hub {
         self.inner.borrow_mut().flush();
         self.decided.notify_one();
     }
-
-    /// Sends a goodbye on all connections and waits briefly for them to close.
-    pub async fn goodbye(&self, code: &'static Code, text: &str) {
-        let links: Vec<Link> = {
-            let inner = self.inner.borrow();
-            inner.open.values().map(|open| open.link.clone()).collect()
-        };
-        for link in &links {
-            link.goodbye(code, text);
-        }
-        let written = async {
-            while !self.inner.borrow().open.is_empty() {
-                self.gone.notified().await;
-            }
-        };
-        // Do not wait for peers that are not reading.
-        let _ = tokio::time::timeout(GOODBYE, written).await;
-    }
 }
 
 impl Inner {
@@ -265,6 +261,10 @@ impl Inner {
             turn.items.push(PendingItem::Answers(self.asking));
         }
         for action in actions.drain(..) {
+            // The core closes the connection of every session that ends.
+            if matches!(action, Action::Close { .. }) {
+                self.survey = None;
+            }
             let asks_others =
                 matches!(&action, Action::Reduce { .. } | Action::Deny { why: Denied::Busy, .. });
             unanswered &= asks_others || matches!(&action, Action::Save(_));
@@ -303,7 +303,10 @@ impl Inner {
             Action::Living { last, living, .. } => self.answer(&message::Living { last, living }),
             Action::Adopted { .. } => self.answer(&message::Done {}),
             Action::Parcel(parcel) => self.parcel = Some(parcel),
-            Action::Renewed { .. } => self.answer(&self.log_support()),
+            Action::Renewed { .. } => {
+                let support = self.log_support();
+                self.answer(&support);
+            }
             Action::Lost { session } => {
                 if let Some(conn) = self.conn(session) {
                     self.end(conn, &code::NOT_LOGGED_IN, "the session has ended; log in again");

@@ -80,6 +80,7 @@ impl Inner {
         if self.slots.len() <= slot {
             self.slots.resize(slot + 1, None);
         }
+        self.survey = None;
         self.slots[slot] = Some((session.number, conn));
         if let Some(open) = self.open.get_mut(&conn) {
             open.session = Some(session);
