@@ -6,16 +6,20 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::Account;
 use metrics::gauge;
+use tables::Table;
 use tokio::sync::watch;
 use tokio::time::sleep;
+use wire::code;
 
 use super::machine::{Attachment, Home};
 use super::pacer::Change;
+use super::records::AccountSessions;
 use super::service::Service;
 use super::watch::{Due, LinkState, Verdict};
 use crate::gateway::delivery;
-use crate::shared::error::Result;
+use crate::shared::error::{Error, Result};
 
 /// Interval between checks for due watches.
 const TICK: Duration = Duration::from_millis(100);
@@ -138,7 +142,8 @@ impl Service {
                 }
                 is_due |= has_lost || !was_first;
                 if is_first && is_due {
-                    let scanned = self.adopt_orphans(&live).await;
+                    let adopt = |orphan| self.watches.lock().adopt(self.now(), orphan);
+                    let scanned = find_orphans(&self.accounts, &homes, || self.game_now(), adopt).await;
                     is_due = scanned.is_err();
                     if let Err(error) = scanned {
                         tracing::debug!(%error, "failed to scan for sessions without a provider; retrying");
@@ -163,26 +168,91 @@ impl Service {
             self.resend_soon(session.account.clone(), session.link());
         }
     }
+}
 
-    /// Watches every session whose home is not `live`, or whose protection period is over.
-    async fn adopt_orphans(&self, live: &BTreeSet<Home>) -> Result<()> {
-        let mut from = Bound::Unbounded;
-        loop {
-            let page = self.accounts.scan((from, Bound::Unbounded), SCAN_PAGE).await?;
-            let Some((last, _)) = page.last() else { return Ok(()) };
-            from = Bound::Excluded(last.clone());
-            let game_now = self.game_now();
-            for (account, record) in &page {
-                for session in &record.sessions {
-                    if (session.is_expired(game_now) || !live.iter().any(|home| session.has_home(home)))
-                        && let (Some(link), Some(home)) = (session.link(), session.home())
-                    {
-                        self.watches
-                            .lock()
-                            .adopt(self.now(), Attachment { account: account.clone(), link, home });
-                    }
+/// Passes to `adopt` every session whose home is not listed, or whose protection period is over.
+async fn find_orphans(
+    accounts: &Table<Account, AccountSessions>,
+    homes: &watch::Receiver<Homes>,
+    game_now: impl Fn() -> u64,
+    mut adopt: impl FnMut(Attachment),
+) -> Result<()> {
+    let mut from = Bound::Unbounded;
+    loop {
+        let page = accounts.scan((from, Bound::Unbounded), SCAN_PAGE).await?;
+        let Some((last, _)) = page.last() else { return Ok(()) };
+        from = Bound::Excluded(last.clone());
+        // Read for each page, or a provider that starts during a long scan would lose its sessions.
+        let Some(live) = homes.borrow().clone() else {
+            return Err(Error::framework(&code::UNAVAILABLE, "the list of providers is unknown"));
+        };
+        let game_now = game_now();
+        for (account, record) in &page {
+            for session in &record.sessions {
+                if let Some(home) = session.home()
+                    && (session.is_expired(game_now) || !live.contains(&home))
+                    && let Some(link) = session.link()
+                {
+                    adopt(Attachment { account: account.clone(), link, home });
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::{Epoch, NodeId};
+    use prost::Message;
+    use tables::backend::{Local, StoreId};
+    use tables::{Db, Settings};
+
+    use super::super::records::Session;
+    use super::*;
+
+    /// Returns a resumable session without a role or a channel.
+    fn record(home: &str) -> AccountSessions {
+        let now_ms = 1_800_000_000_000;
+        let session = Session {
+            id: 10_000_000,
+            linkd: "linkd-10".into(),
+            linkd_epoch: now_ms * 1_000,
+            sid: 1 << 56,
+            home: home.into(),
+            home_epoch: now_ms * 1_000,
+            digest: vec![0; 32],
+            secret_expires: now_ms,
+            since: now_ms,
+            ..Session::default()
+        };
+        AccountSessions { sessions: vec![session] }
+    }
+
+    /// The benchmarks page gives this size.
+    #[test]
+    fn session_record_is_small() {
+        assert_eq!(record("game-100").encoded_len(), 103);
+    }
+
+    /// The first page has a dead provider's sessions. The second has one of a provider that is listed meanwhile.
+    #[tokio::test]
+    async fn scan_spares_a_provider_that_starts_meanwhile() {
+        let backend = Arc::new(Local::memory(StoreId(1)).unwrap());
+        let db = Db::embedded(Settings::new(NodeId::new("game-1").unwrap()), backend, Epoch(1)).unwrap();
+        let accounts: Table<Account, AccountSessions> = db.table().unwrap();
+        for n in 0..=SCAN_PAGE {
+            let account = Account::new(&format!("player-{n:05}")).unwrap();
+            let home = if n < SCAN_PAGE { "dead" } else { "new" };
+            db.run(|tx| accounts.put(tx, &account, record(home))).await.unwrap();
+        }
+        let (list, homes) = watch::channel(Some(BTreeSet::new()));
+        let mut adopted = 0;
+        let adopt = |orphan: Attachment| {
+            assert_eq!(orphan.home.node.as_str(), "dead");
+            adopted += 1;
+            list.send_replace(Some(BTreeSet::from_iter(record("new").sessions[0].home())));
+        };
+        find_orphans(&accounts, &homes, || 0, adopt).await.unwrap();
+        assert_eq!(adopted, SCAN_PAGE);
     }
 }
