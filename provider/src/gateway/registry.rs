@@ -55,6 +55,13 @@ impl ConnectionRegistry {
         self.map.load().values().filter(|conn| conn.is_announced()).cloned().collect()
     }
 
+    /// Returns the first of [`announced`](Self::announced) that leads to a session's linkd.
+    pub fn first_announced(&self, link: &LinkRef) -> Option<Arc<Conn>> {
+        let key = |worker| Key { node: link.linkd.clone(), epoch: link.epoch, worker };
+        let map = self.map.load();
+        map.range(key(0)..=key(u8::MAX)).map(|(_, conn)| conn).find(|conn| conn.is_announced()).cloned()
+    }
+
     /// Counts the connections in `keys` that route requests to this provider.
     pub fn introduced(&self, keys: &BTreeSet<Key>) -> usize {
         let map = self.map.load();

@@ -162,8 +162,7 @@ fn push_on<P: Push>(conn: &Conn, link: &LinkRef, push: &P) -> bool {
 
 /// Membership changes and publishes use the same connection, so that a publish follows an earlier join.
 fn first_worker(gateways: &Gateways, link: &LinkRef) -> Option<Arc<Conn>> {
-    let is_its = |conn: &Arc<Conn>| conn.link.peer.epoch == link.epoch && conn.link.peer.node == link.linkd;
-    gateways.conns.announced().into_iter().find(is_its)
+    gateways.conns.first_announced(link)
 }
 
 /// Sends a client frame to a channel. Returns the number of linkds that it was queued for.
