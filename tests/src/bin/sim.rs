@@ -1,5 +1,5 @@
 //! `cargo sim SEED`: replays one seed of the simulator of clusters, `cargo sim --records=SETTING SEED` one of the simulator
-//! of records; `cargo sim --smoke` runs many of both.
+//! of records; `cargo sim --smoke` runs many of both. `cargo sim --growth` compares two sizes of a cluster.
 
 use std::fmt::Display;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail};
 use clap::Parser;
 use tests::records::{self, Setting};
-use tests::sim::{self, Keep};
+use tests::sim::{self, Keep, growth};
 
 /// Number of cluster seeds that `--smoke` runs.
 const SMOKE: u64 = 2_000;
@@ -36,6 +36,9 @@ struct Options {
     /// Continues after a violation, and prints one line for each.
     #[arg(long)]
     all: bool,
+    /// Counts the messages per node with 20 providers and 5 linkds, and with 200 and 50.
+    #[arg(long, exclusive = true)]
+    growth: bool,
 }
 
 /// The result of one run of either simulator.
@@ -49,6 +52,10 @@ struct Ran {
 
 fn main() -> Result<ExitCode> {
     let options = Options::parse();
+    if options.growth {
+        print!("{}", growth::table(&growth::measure(20)?, &growth::measure(200)?));
+        return Ok(ExitCode::SUCCESS);
+    }
     let (all, settings) = (options.all, settings(options.records.as_deref())?);
     let range = options.seeds.as_deref().map(range).transpose()?;
     let keep = if options.trace { Keep::Print } else { Keep::Tail };

@@ -77,7 +77,7 @@ enum State {
 }
 
 impl ClientNode {
-    pub fn new(me: ProcessId, index: u8, version: &'static str) -> Self {
+    pub fn new(me: ProcessId, index: u16, version: &'static str) -> Self {
         Self {
             me,
             account: format!("player-{index}"),

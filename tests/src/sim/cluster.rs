@@ -60,6 +60,7 @@ impl Cluster {
             beat: if plan.brisk { Span::millis(1_500) } else { Span::secs(3) },
             healed: false,
             quiet: false,
+            traffic: None,
         };
         for slot in 0..slots.len() {
             let wait = env.rng.millis(0, 1_500);
@@ -68,12 +69,12 @@ impl Cluster {
         for (index, planned) in plan.faults.iter().enumerate() {
             env.queue.push(planned.at, Item::Fault(index));
         }
-        env.queue.push(HEAL, Item::Heal);
         Self { plan, env, slots, steps: 0, wall_back: Span::ZERO, over: None }
     }
 
     /// Runs to the end or to the first violation.
     pub fn run(&mut self) {
+        self.env.queue.push(HEAL, Item::Heal);
         while let Some((at, item)) = self.env.queue.pop() {
             self.env.now = at;
             if self.over.is_some_and(|over| at >= over) || self.env.watch.violation.is_some() {
@@ -84,6 +85,17 @@ impl Cluster {
             self.restart_exited();
             self.check_progress();
         }
+    }
+
+    /// Runs for this long, without the healing and the final checks of [`run`](Self::run).
+    pub fn run_for(&mut self, span: Span) {
+        let end = self.env.now + span;
+        while let Some((at, item)) = self.env.queue.pop_before(end) {
+            self.env.now = at;
+            self.happen(item);
+            self.restart_exited();
+        }
+        self.env.now = end;
     }
 
     /// Schedules a quiet period and the end of the run once all clients have been served.
@@ -154,6 +166,9 @@ impl Cluster {
         }
         let pid = ProcessId { slot: pid.slot, life: slot.life };
         self.env.network.record_receipt(conn, to, self.env.now);
+        if let Some(traffic) = &mut self.env.traffic {
+            traffic.count(slot.who, &talk);
+        }
         match talk {
             Packet::Ping => return self.env.send(pid, conn, Packet::Pong),
             Packet::Pong => return,
@@ -185,7 +200,8 @@ impl Cluster {
     }
 
     fn tick(&mut self, pid: ProcessId) {
-        let linkds = self.listening();
+        let may_dial = matches!(&self.slots[pid.slot].node, Some(Node::Client(client)) if !client.is_here());
+        let linkds = if may_dial { self.listening() } else { Vec::new() };
         let slot = &mut self.slots[pid.slot];
         if slot.runs(pid) && slot.paused {
             slot.backlog.push_back(Item::Tick(pid));

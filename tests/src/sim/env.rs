@@ -9,6 +9,7 @@ use super::invariants::{Seen, Watch};
 use super::network::{Network, ProcessId};
 use super::queue::{Item, Queue};
 use super::trace::Trace;
+use super::traffic::Traffic;
 
 /// The tick interval of a process.
 pub const TICK: Span = Span::millis(400);
@@ -33,9 +34,17 @@ pub struct Env {
     pub healed: bool,
     /// Clients send no new requests, so that those in flight can finish.
     pub quiet: bool,
+    /// The message counts, in a run that measures growth.
+    pub traffic: Option<Traffic>,
 }
 
 impl Env {
+    /// Returns whether a core's `check` runs after this step. It visits every node, so a run that measures
+    /// growth checks only after ticks.
+    pub fn checks(&self, is_tick: bool) -> bool {
+        is_tick || self.traffic.is_none()
+    }
+
     /// Passes an event to all checkers.
     pub fn see(&mut self, seen: &Seen<'_>) {
         self.watch.see(self.now, seen);

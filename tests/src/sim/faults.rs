@@ -9,7 +9,7 @@ use super::queue::Item;
 
 impl Cluster {
     /// Returns the slot of a node. Its duplicates have other slots.
-    fn slot(&self, who: Who) -> usize {
+    pub(super) fn slot(&self, who: Who) -> usize {
         self.slots.iter().position(|slot| slot.who == who).unwrap_or(0)
     }
 

@@ -233,7 +233,9 @@ impl LinkdNode {
             env.see(&Seen::Stale { at: self.me, changed: acted || before != state(router) });
         }
         env.see(&Seen::Router { at, input: &input, actions: &actions });
-        self.workers[worker].router.check();
+        if env.checks(matches!(input, Input::Tick)) {
+            self.workers[worker].router.check();
+        }
         self.perform(env, worker, &input, actions);
     }
 

@@ -17,6 +17,7 @@ mod disk;
 mod env;
 mod faults;
 mod frames;
+pub mod growth;
 mod input;
 mod invariants;
 mod linkd;
@@ -30,6 +31,7 @@ pub(crate) mod queue;
 mod service_manager;
 mod talk;
 pub(crate) mod trace;
+mod traffic;
 mod wants;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

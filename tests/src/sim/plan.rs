@@ -20,7 +20,7 @@ pub enum Who {
     ServiceManager,
     Linkd(u8),
     Provider(u8),
-    Client(u8),
+    Client(u16),
 }
 
 impl fmt::Display for Who {
@@ -125,7 +125,7 @@ pub struct Plan {
     pub seed: u64,
     pub linkds: u8,
     pub workers: u8,
-    pub clients: u8,
+    pub clients: u16,
     pub offers: Vec<Offer>,
     /// Leases of 6 s instead of the default 15 s.
     pub brisk: bool,
@@ -142,7 +142,7 @@ impl Plan {
             seed,
             linkds: rng.between(2, 3) as u8,
             workers: if rng.one_in(4) { 2 } else { 1 },
-            clients: rng.between(3, 6) as u8,
+            clients: rng.between(3, 6) as u16,
             offers: (0..providers).map(|index| offer(index, &mut rng)).collect(),
             brisk: !rng.one_in(4),
             store: Rng::new(!seed).one_in(2),
@@ -159,7 +159,7 @@ impl Plan {
     }
 
     /// A client's version: the second main version is played only where a provider of it is.
-    pub fn version(&self, client: u8) -> &'static str {
+    pub fn version(&self, client: u16) -> &'static str {
         let second = self.offers.iter().any(|offer| offer.version.main() == 2);
         match client % 4 {
             3 if second => "2.0.1.0",
@@ -225,7 +225,7 @@ impl Plan {
     fn pair(&self, rng: &mut Rng) -> [Who; 2] {
         let linkd = Who::Linkd(rng.below(self.linkds.into()) as u8);
         let provider = Who::Provider(rng.below(self.offers.len() as u64) as u8);
-        let client = Who::Client(rng.below(self.clients.into()) as u8);
+        let client = Who::Client(rng.below(self.clients.into()) as u16);
         let pairs =
             [[provider, linkd], [provider, linkd], [linkd, provider], [client, linkd], [linkd, client]];
         match rng.below(8) {

@@ -63,6 +63,11 @@ impl<T> Queue<T> {
         self.items.insert((at, self.pushed), item);
     }
 
+    pub fn pop_before(&mut self, end: Mono) -> Option<(Mono, T)> {
+        self.items.first_key_value().filter(|((at, _), _)| *at < end)?;
+        self.pop()
+    }
+
     pub fn pop(&mut self) -> Option<(Mono, T)> {
         self.items.pop_first().map(|((at, _), item)| (at, item))
     }

@@ -31,6 +31,8 @@ const LIMITS: Limits = Limits {
     id_names: 8,
     offline_ids: 4,
 };
+/// The production limits on sessions and pages, for a run that measures growth.
+const LIMITS_LARGE: Limits = Limits { sessions: 10_000, page_bytes: 1 << 20, ..LIMITS };
 
 #[derive(Debug)]
 pub struct ServiceManagerNode {
@@ -96,7 +98,8 @@ impl ServiceManagerNode {
             env.disk.write(vec![Save::EpochMax { epoch: wall }]);
         }
         let (cluster, terms) = (CLUSTER.into(), env.terms);
-        let settings = Settings { cluster, terms, limits: LIMITS, epoch_start, remembers };
+        let limits = if env.traffic.is_some() { LIMITS_LARGE } else { LIMITS };
+        let settings = Settings { cluster, terms, limits, epoch_start, remembers };
         let mut core = Directory::new(settings, env.now);
         core.restore(env.now, saved);
         core.check();
@@ -210,7 +213,9 @@ impl ServiceManagerNode {
             let changed = before != state(&self.core) || !actions.is_empty();
             env.see(&Seen::Stale { at: self.me, changed });
         }
-        self.core.check();
+        if env.checks(tick) {
+            self.core.check();
+        }
         let ends = |action: &Action| {
             matches!(action, Action::Count(Cause::Expired | Cause::Superseded | Cause::Left))
         };

@@ -300,3 +300,19 @@ async fn client_replaced_while_offline_displaces_no_login() -> testing::Result {
     expect_journal(&cluster, "ann", &["login", "disconnect", "logout Replaced", "login"]).await?;
     cluster.stop().await
 }
+
+/// Each cached record is an entry in the global cache. The benchmarks page gives these counts.
+#[tokio::test]
+async fn login_acquires_one_record() -> testing::Result {
+    let cluster = Cluster::start(|| provider().sessions(|_| Ok(()))).await?;
+    let before = cluster.db()?.status();
+    let mut players = Vec::new();
+    for n in 0..50 {
+        let player = cluster.player_with(cluster.options(&format!("player-{n}")).resumable()).await?;
+        players.push(player);
+    }
+    let after = cluster.db()?.status();
+    assert_eq!((after.records - before.records) / players.len(), 1);
+    assert_eq!((after.asked - before.asked) / players.len() as u64, 1);
+    Ok(())
+}

@@ -155,7 +155,7 @@ impl ProviderNode {
         if self.has(Condition::Withdrawn) {
             self.serve(env, conn, false);
         }
-        self.report(env);
+        self.report(env, conn..=conn);
     }
 
     pub(super) fn call(&mut self, env: &mut Env, conn: ConnId, ask: Ask) {

@@ -6,6 +6,7 @@ mod link;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeBounds;
 
 use base::backoff::Exponential;
 use base::{Mono, NodeId, ServerId, Span};
@@ -97,7 +98,7 @@ impl ProviderNode {
                 Condition::Withdrawn => self.serve(env, conn, !on),
             }
         }
-        self.report(env);
+        self.report(env, ..);
     }
 
     /// Binds or unbinds the provider's modules on one connection.
@@ -247,15 +248,15 @@ impl ProviderNode {
         self.load.step(env.now, load::Event::Look(sample), &mut actions);
         self.load.check();
         if !actions.is_empty() {
-            self.report(env);
+            self.report(env, ..);
         }
     }
 
-    /// Reports this provider's load to every linkd.
-    fn report(&mut self, env: &mut Env) {
+    /// Reports this provider's load on these connections.
+    fn report(&mut self, env: &mut Env, conns: impl RangeBounds<ConnId>) {
         let mut report = self.load.last();
         report.overload = if self.has(Condition::Overloaded) { 2 } else { 0 };
-        for (&conn, link) in self.links.iter_mut().filter(|(_, link)| link.stage == Stage::Introduced) {
+        for (&conn, link) in self.links.range_mut(conns).filter(|(_, link)| link.stage == Stage::Introduced) {
             link.load_seq += 1;
             let load = message::Load {
                 seq: link.load_seq,
