@@ -24,6 +24,8 @@ use crate::schema::registry::{Waiting, register};
 
 /// Retry backoff for failed writes, fence raises and registrations.
 pub(crate) const BACKOFF: Exponential = Exponential::new(Span::millis(10), Span::secs(1));
+/// Fences that are raised at once.
+const RAISES_MAX: usize = 16;
 /// Retry delay after a stale read.
 const STALE: Duration = Duration::from_millis(5);
 /// Interval of the periodic recheck and eviction.
@@ -280,8 +282,12 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
         })),
         Job::ApplyLogs(answer) => drop(tokio::spawn(write_back::apply_all(backend, answer))),
         Job::Raise(evicted) => drop(tokio::spawn(async move {
-            for one in &evicted {
-                raise(&*backend, one.clone()).await;
+            // A new session learns of every node that was ever evicted. A global raise locks all their rows.
+            for alike in evicted.chunk_by(|a, b| a.node.is_some() && b.node.is_some()) {
+                for some in alike.chunks(RAISES_MAX) {
+                    let raises: Vec<_> = some.iter().map(|one| raise(&*backend, one.clone())).collect();
+                    futures_util::future::join_all(raises).await;
+                }
             }
             write_back::recover(&*backend, &evicted).await;
             cache.raised();

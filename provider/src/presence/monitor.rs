@@ -37,7 +37,7 @@ impl Service {
     /// Starts the background work, which ends when the provider closes its connections. Another provider, or the
     /// next start, then finds the sessions that remain.
     pub fn monitor(self: &Arc<Self>, homes: watch::Receiver<Homes>) {
-        self.spawn(self.clone().follow_watches());
+        self.spawn(self.clone().follow_watches(homes.clone()));
         self.spawn(self.clone().follow_homes(homes));
     }
 
@@ -55,7 +55,7 @@ impl Service {
         });
     }
 
-    async fn follow_watches(self: Arc<Self>) {
+    async fn follow_watches(self: Arc<Self>, homes: watch::Receiver<Homes>) {
         let watched = gauge!("linkstead_sessions_watched");
         for tick in 0u64.. {
             sleep(TICK).await;
@@ -67,7 +67,7 @@ impl Service {
             // Separately, so that a frozen linkd does not delay the known cases.
             let (doubtful, known): (Vec<_>, Vec<_>) = due.into_iter().partition(Due::needs_check);
             for batch in [doubtful, known].into_iter().filter(|batch| !batch.is_empty()) {
-                self.spawn(self.clone().review(batch));
+                self.spawn(self.clone().review(batch, homes.clone()));
             }
             if tick % TICKS_PER_RESEND == 0 {
                 for (key, sent) in self.take_failed() {
@@ -78,7 +78,7 @@ impl Service {
         }
     }
 
-    async fn review(self: Arc<Self>, batch: Vec<Due>) {
+    async fn review(self: Arc<Self>, batch: Vec<Due>, homes: watch::Receiver<Homes>) {
         let links: Vec<_> =
             batch.iter().filter(|due| due.needs_check()).map(|due| due.of.link.clone()).collect();
         let checked = delivery::check(&self.gateways, &links).await;
@@ -96,6 +96,8 @@ impl Service {
                 LinkState::Gone
             } else if unknown.contains(link) || !due.needs_check() {
                 LinkState::Unknown
+            } else if *home != self.home && homes.borrow().as_ref().is_some_and(|live| live.contains(home)) {
+                LinkState::OpenElsewhere
             } else {
                 LinkState::Exists
             };
@@ -132,6 +134,8 @@ impl Service {
     /// The first provider of the list scans. If two do so for a while, the transactions make the second one harmless.
     async fn follow_homes(self: Arc<Self>, mut homes: watch::Receiver<Homes>) {
         let (mut before, mut was_first, mut is_due) = (BTreeSet::new(), false, true);
+        // Where a failed scan continues. A long one might otherwise never end.
+        let mut from = Bound::Unbounded;
         loop {
             let listed = homes.borrow_and_update().clone();
             let mut wait = SCAN_INTERVAL;
@@ -140,10 +144,14 @@ impl Service {
                 if has_lost {
                     self.replay_all();
                 }
-                is_due |= has_lost || !was_first;
+                if has_lost || !was_first {
+                    is_due = true;
+                    from = Bound::Unbounded;
+                }
                 if is_first && is_due {
                     let adopt = |orphan| self.watches.lock().adopt(self.now(), orphan);
-                    let scanned = find_orphans(&self.accounts, &homes, || self.game_now(), adopt).await;
+                    let scanned =
+                        find_orphans(&self.accounts, &mut from, &homes, || self.game_now(), adopt).await;
                     is_due = scanned.is_err();
                     if let Err(error) = scanned {
                         tracing::debug!(%error, "failed to scan for sessions without a provider; retrying");
@@ -173,19 +181,22 @@ impl Service {
 /// Passes to `adopt` every session whose home is not listed, or whose protection period is over.
 async fn find_orphans(
     accounts: &Table<Account, AccountSessions>,
+    from: &mut Bound<Account>,
     homes: &watch::Receiver<Homes>,
     game_now: impl Fn() -> u64,
     mut adopt: impl FnMut(Attachment),
 ) -> Result<()> {
-    let mut from = Bound::Unbounded;
     loop {
-        let page = accounts.scan((from, Bound::Unbounded), SCAN_PAGE).await?;
-        let Some((last, _)) = page.last() else { return Ok(()) };
-        from = Bound::Excluded(last.clone());
+        let page = accounts.scan((from.clone(), Bound::Unbounded), SCAN_PAGE).await?;
+        let Some((last, _)) = page.last() else {
+            *from = Bound::Unbounded;
+            return Ok(());
+        };
         // Read for each page, or a provider that starts during a long scan would lose its sessions.
         let Some(live) = homes.borrow().clone() else {
             return Err(Error::framework(&code::UNAVAILABLE, "the list of providers is unknown"));
         };
+        *from = Bound::Excluded(last.clone());
         let game_now = game_now();
         for (account, record) in &page {
             for session in &record.sessions {
@@ -236,7 +247,7 @@ mod tests {
 
     /// The first page has a dead provider's sessions. The second has one of a provider that is listed meanwhile.
     #[tokio::test]
-    async fn scan_spares_a_provider_that_starts_meanwhile() {
+    async fn interrupted_scan_continues_with_the_current_list() {
         let backend = Arc::new(Local::memory(StoreId(1)).unwrap());
         let db = Db::embedded(Settings::new(NodeId::new("game-1").unwrap()), backend, Epoch(1)).unwrap();
         let accounts: Table<Account, AccountSessions> = db.table().unwrap();
@@ -247,12 +258,16 @@ mod tests {
         }
         let (list, homes) = watch::channel(Some(BTreeSet::new()));
         let mut adopted = 0;
-        let adopt = |orphan: Attachment| {
+        let mut adopt = |orphan: Attachment| {
             assert_eq!(orphan.home.node.as_str(), "dead");
             adopted += 1;
-            list.send_replace(Some(BTreeSet::from_iter(record("new").sessions[0].home())));
+            list.send_replace(None);
         };
-        find_orphans(&accounts, &homes, || 0, adopt).await.unwrap();
+        let mut from = Bound::Unbounded;
+        find_orphans(&accounts, &mut from, &homes, || 0, &mut adopt).await.unwrap_err();
+        list.send_replace(Some(BTreeSet::from_iter(record("new").sessions[0].home())));
+        find_orphans(&accounts, &mut from, &homes, || 0, adopt).await.unwrap();
+        assert_eq!(from, Bound::Unbounded);
         assert_eq!(adopted, SCAN_PAGE);
     }
 }

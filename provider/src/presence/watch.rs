@@ -33,6 +33,8 @@ pub(crate) enum Cause {
 pub(crate) enum LinkState {
     /// It is open at this provider, which is its expected home.
     OpenHere,
+    /// Its linkd has it, and its home is another provider, which was missing from the list only for a while.
+    OpenElsewhere,
     /// Its linkd has it.
     Exists,
     Gone,
@@ -159,7 +161,7 @@ impl Due {
         match (self.cause, state) {
             (Cause::Ended(loss), _) => Verdict::Settle(Some(loss)),
             (Cause::Protected { .. }, _) => Verdict::Settle(None),
-            (_, LinkState::OpenHere) => Verdict::Skip(Remaining::Nothing),
+            (_, LinkState::OpenHere | LinkState::OpenElsewhere) => Verdict::Skip(Remaining::Nothing),
             (Cause::Doubtful, LinkState::Gone) => Verdict::Settle(Some(Loss::Closed)),
             (Cause::Doubtful, LinkState::Exists) if waited < REATTACHED_WITHIN_MS => Verdict::Settle(None),
             (Cause::Doubtful, LinkState::Unknown) if waited < grace_ms => Verdict::Skip(Remaining::Connected),
