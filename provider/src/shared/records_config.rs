@@ -110,6 +110,7 @@ impl RecordsExtra {
 /// See [`RecordsConfig::backend`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[schemars(transform = list_mongodb)]
 pub enum BackendKind {
     /// In memory; lost when the process exits.
     Memory,
@@ -122,6 +123,13 @@ pub enum BackendKind {
     Postgres,
     /// A MariaDB or MySQL server.
     Mysql,
+}
+
+/// A schema omits aliases.
+fn list_mongodb(schema: &mut schemars::Schema) {
+    if let Some(serde_json::Value::Array(variants)) = schema.get_mut("oneOf") {
+        variants.push(serde_json::json!({ "type": "string", "const": MONGODB, "description": "MongoDB." }));
+    }
 }
 
 /// See [`RecordsConfig::arbiter`].

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod alone;
+mod batch_time;
 mod calls;
 mod client;
 mod delayed;

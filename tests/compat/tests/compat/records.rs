@@ -40,6 +40,16 @@ async fn v1_mariadb_records_are_readable_and_writable() -> Result<()> {
 }
 
 #[tokio::test]
+async fn v2_records_are_readable_and_writable_needs_mongodb() -> Result<()> {
+    let fixture = Fixture::unpack("v2", "records-mongodb.jsonl")?;
+    let server = servers::Server::start(servers::Kind::REPLICA_SET)?;
+    for insert in std::fs::read_to_string(&fixture.path)?.lines() {
+        server.sql("game", insert)?;
+    }
+    check(Arc::new(Database::open(&DatabaseSettings::new(&server.url("game"))).await?)).await
+}
+
+#[tokio::test]
 async fn v1_export_imports_into_sled_and_redb() -> Result<()> {
     let fixture = Fixture::unpack("v1", "records.export")?;
     for (kind, local) in [(store::Kind::Sled, LocalKind::Sled), (store::Kind::Redb, LocalKind::Redb)] {

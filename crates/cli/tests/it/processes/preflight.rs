@@ -37,6 +37,12 @@ fn check_config_fails_whenever_the_start_does() {
         (&[SERVICE_MANAGER], &["service_manager.set_max=0"], "would refuse everything"),
         (&[GLOBAL_CACHE], &raft, "global-cache-1 is not among the members"),
         (&[GAME], &plain_mesh, "provider.mesh.listen"),
+        (&[GAME], &["provider.records.backend=mongodb"], "must have the form mongodb://"),
+        (
+            &[GAME],
+            &["provider.records.backend=postgres", "provider.records.url=mongodb://db/game"],
+            "must be mongodb",
+        ),
         (&[GAME], &records, "provider.records.data_dir"),
     ] {
         for (node, check) in nodes.iter().flat_map(|node| [(*node, true), (*node, false)]) {

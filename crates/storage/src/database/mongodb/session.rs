@@ -70,7 +70,7 @@ impl Session for MongodbSession {
         }
     }
 
-    /// Every read and write has already waited until a majority has what it saw.
+    /// Every read and write has already waited until a majority has the data that it found.
     async fn confirm(&mut self, _node: Option<&NodeId>) -> Result<(), Fault> {
         Ok(())
     }

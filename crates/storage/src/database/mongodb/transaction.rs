@@ -49,7 +49,7 @@ enum End<T> {
     Abort(T),
 }
 
-/// The writer's document is modified first, so whoever raises its fence waits for this transaction.
+/// The writer's document is modified first, so a raise of its fence waits for this transaction.
 pub(super) async fn batch(
     commands: &Commands,
     batch: &Batch,
