@@ -80,6 +80,11 @@ impl Scheduler {
         self.allowed_at = allowed.then_some(Mono(u64::MAX));
     }
 
+    /// Starts with a short log, for a storage that may be too slow to recover the usual first one in time.
+    pub fn start_small(&mut self) {
+        self.measured_budget = Some(2 * BUDGET_MIN);
+    }
+
     /// Prepares the batch `number`, replacing its deferred changes with log entries if it can. Returns false, and
     /// leaves the batch unchanged, if it must wait for a write-back.
     pub fn admit(&mut self, now: Mono, number: u64, batch: &mut Batch) -> bool {

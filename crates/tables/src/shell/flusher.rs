@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::{BACKOFF, Shared, write_back};
 use crate::cache::Cache;
+use crate::commit_log::scheduler::Scheduler;
 use crate::flush::open;
 use crate::flush::pipeline::SealedBatch;
 
@@ -23,6 +24,7 @@ pub(super) async fn flush(
 ) {
     if backend.batch_time().is_some() {
         cache.pipeline.open.start_small();
+        cache.log.with(Scheduler::start_small);
     }
     let stopped = stop.notified();
     tokio::pin!(stopped);
@@ -65,10 +67,11 @@ pub(super) async fn flush(
 /// Writes a batch, retrying until it is durable or permanently rejected.
 async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: SealedBatch) {
     let batch = sealed.batch(node::clock::unix_micros() / 1_000);
+    let Some(batch) = write_back::admit(cache, &sealed, batch).await else { return };
+    // Deferred changes count only as their entries, since a quick append does not show the speed of rows.
     let bytes =
         batch.changes.iter().filter_map(|change| change.value.as_ref()).map(|value| value.len()).sum();
     let cost = open::cost(batch.changes.len(), bytes);
-    let Some(batch) = write_back::admit(cache, &sealed, batch).await else { return };
     let mut backoff = BACKOFF;
     loop {
         let began = cache.now();
