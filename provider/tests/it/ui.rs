@@ -73,7 +73,7 @@ impl Libraries {
 
 /// Removes output that depends on the machine, on files outside the game, or on the number of types.
 fn tidy(said: &str) -> String {
-    let (mut foreign, mut tidied) = (false, Vec::new());
+    let (mut foreign, mut tidied) = (false, Vec::<String>::new());
     for line in said.lines().take_while(|line| !line.starts_with("error: aborting due to")) {
         let bare = line.trim_start();
         let number: String = bare.chars().take_while(char::is_ascii_digit).collect();
@@ -83,6 +83,8 @@ fn tidy(said: &str) -> String {
             tidied.push(format!("    --> {location}"));
         } else if bare.starts_with("and ") && bare.ends_with(" others") {
             tidied.push(format!("{:14}and others", ""));
+        } else if tidied.last().is_some_and(|last| last.contains("types implement trait `linkstead::serde")) {
+            // The list depends on the enabled features.
         } else if bare.contains("the full name for the type") || bare.contains("using `--verbose`") {
             // It names a file of this run.
         } else if bare.starts_with(['|', '=']) {

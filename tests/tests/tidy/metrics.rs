@@ -26,6 +26,7 @@ struct Metric {
 fn is_name(text: &str) -> bool {
     let rest = text.strip_prefix(PREFIX).unwrap_or_default();
     !STATUS_FIELDS.contains(&text)
+        && !TABLES.contains(&text)
         && !rest.is_empty()
         && rest.chars().all(|c| c.is_ascii_lowercase() || c == '_')
 }
@@ -128,7 +129,7 @@ fn rule(files: &[Rust], pages: &[Text]) -> Vec<Complaint> {
     for text in pages.iter().filter(|text| text.path.ends_with(".md")) {
         for (span, line) in markdown::parse(&text.text).spans {
             let name = span.split('{').next().unwrap_or_default();
-            if is_name(name) && !code.contains_key(name) && !TABLES.contains(&name) {
+            if is_name(name) && !code.contains_key(name) {
                 let wrong = format!("there is no metric `{name}`");
                 out.push(Complaint::new(&text.path, line, wrong, format!("take one of {PAGE}")));
             }
