@@ -296,7 +296,9 @@ fn check_control(
         );
     }
     let warnings = config.warnings().into_iter().chain(config.http.warnings());
-    warnings.map(|why| loaded.problem("control", why)).collect()
+    // Each warning begins with its key.
+    let place = |why: &str| loaded.place(why.split([' ', ':']).next().unwrap_or_default());
+    warnings.map(|why| Problem::BadValue { place: place(&why), key: "control".to_owned(), why }).collect()
 }
 
 /// Returns the configured id or the role's default. A control instance without a certificate gets a new UUID, so that

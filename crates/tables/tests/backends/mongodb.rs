@@ -108,6 +108,8 @@ async fn least_privileges_suffice_needs_mongodb() {
                 "game",
                 r#"{"grantRolesToUser": "ann", "roles": [{"role": "clusterMonitor", "db": "admin"}]}"#,
             );
+            as_root("own", r#"{"createUser": "bob", "pwd": "b", "roles": ["readWrite", "enableSharding"]}"#);
+            open(&format!("mongodb://bob:b@{}/own", entry.address())).await.unwrap();
         }
         stalled_transactions_are_aborted(entry, &url).await;
     }
