@@ -74,10 +74,14 @@ impl From<Error> for Fault {
         let (kind, remedy) = match &*error.kind {
             ErrorKind::Command(command) => return of_code(command.code, &command.message),
             // The driver reports a failed handshake only as text.
-            _ if text.contains("invalid peer certificate") => (
-                FailureKind::Setting,
-                "; set ca_file or tlsCAFile to the CA of the server's TLS certificate, and use a host name that it lists",
-            ),
+            _ if let Some(at) = text.find("invalid peer certificate") => {
+                let cause = text[at..].split(", labels").next().unwrap_or_default();
+                let text = format!(
+                    "the TLS handshake failed: {cause}; set ca_file or tlsCAFile to the server's CA, and use a host \
+                     name that its certificate lists"
+                );
+                return Fault::new(FailureKind::Setting, text, true);
+            }
             ErrorKind::Authentication { .. } => {
                 (FailureKind::Denied, "; check the user, the password and authSource")
             }
@@ -92,7 +96,7 @@ impl From<Error> for Fault {
             | ErrorKind::DnsResolve { .. } => (FailureKind::Away, ""),
             _ => (FailureKind::Other, ""),
         };
-        Fault::new(kind, text + remedy, true)
+        Fault::new(kind, text.trim_end_matches('.').to_owned() + remedy, true)
     }
 }
 
