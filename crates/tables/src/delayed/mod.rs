@@ -178,7 +178,9 @@ impl RemovalSchedule for Delayed {
         let game_unix_micros = tx.now_unix_micros().saturating_add(delay_micros);
         let known = self.time(tx)?;
         let delay_ms = u64::try_from(delay.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
-        let due = due(known, self.cache_handle.now(), self.interval, delay_ms);
+        let now = self.cache_handle.now();
+        let elapsed_ms = *tx.inputs().removal_clock_ms.get_or_insert(known.elapsed_ms_at(now));
+        let due = due(Known { elapsed_ms, at: now }, now, self.interval, delay_ms);
         let scheduled = self.scheduled.get_or_default(tx, &record)?;
         let before = std::mem::replace(&mut scheduled.due, due);
         if before > 0 && before != due {

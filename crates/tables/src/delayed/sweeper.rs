@@ -38,6 +38,13 @@ pub struct Known {
     pub at: Mono,
 }
 
+impl Known {
+    /// Returns the reading plus the local time since.
+    pub(super) fn elapsed_ms_at(self, now: Mono) -> u64 {
+        self.elapsed_ms.saturating_add(now.since(self.at).0.div_ceil(1_000))
+    }
+}
+
 /// A scheduled removal in the storage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
@@ -132,12 +139,10 @@ pub struct Sweeper {
 }
 
 /// Computes the due time of a removal scheduled `now`, such that it cannot happen early. The result is
-/// rounded up, so that a retried transaction gets the same value.
+/// rounded up, so that a removal that is soon scheduled again keeps its row.
 pub fn due(known: Known, now: Mono, interval: Span, delay_ms: u64) -> u64 {
     let step = (interval.as_millis() / 8).max(1);
-    let passed = now.since(known.at).0.div_ceil(1_000);
-    let ahead = passed.saturating_add(interval.as_millis());
-    let due = known.elapsed_ms.saturating_add(ahead).saturating_add(delay_ms);
+    let due = known.elapsed_ms_at(now).saturating_add(interval.as_millis()).saturating_add(delay_ms);
     due.checked_next_multiple_of(step).unwrap_or(u64::MAX)
 }
 

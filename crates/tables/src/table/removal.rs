@@ -34,7 +34,7 @@ pub(crate) trait RemovalSchedule: Send + Sync {
 impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// Schedules the record's removal after `delay`, as part of the transaction. The schedule survives this
     /// provider, and a second call replaces it. Writing or removing the record does not cancel it: the record
-    /// under that key is removed when the time comes.
+    /// under that key is removed when the time comes. A retry of the transaction does not restart the delay.
     ///
     /// Removal is never early, and is late by about two ten-second intervals. Time during which no provider
     /// ran does not count. A delay of centuries means never. When a test advances the

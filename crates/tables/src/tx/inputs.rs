@@ -12,6 +12,8 @@ use parking_lot::Mutex;
 pub(crate) struct Inputs {
     /// The game time in Unix microseconds, read on first use.
     pub now: OnceCell<u64>,
+    /// The time of delayed removals, read on first use.
+    pub removal_clock_ms: Option<u64>,
     /// The IDs of this attempt, in order.
     pub drawn: Vec<Arc<Taken>>,
     /// The IDs of earlier attempts that this one has not drawn yet, in order.
@@ -22,7 +24,7 @@ impl Inputs {
     /// Returns the inputs of the next attempt.
     pub fn for_retry(self) -> Self {
         let carried = self.drawn.into_iter().chain(self.carried).collect();
-        Self { now: self.now, drawn: Vec::new(), carried }
+        Self { drawn: Vec::new(), carried, ..self }
     }
 }
 

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use base::Epoch;
 use node::Clock;
+use tables::backend::{Answer, Over, Stored};
 use tables::global_cache_client::embedded::Embedded;
-use tables::{Backend, Db, Error, GameClock, Settings, Table};
+use tables::{Backend, Db, Error, GameClock, Settings, Table, TableId};
 use tokio::sync::mpsc;
 
 use crate::faulty::Faulty;
@@ -249,4 +250,31 @@ async fn advancing_the_game_clock_removes_due_records() {
     clock.advance(hour / 2);
     db.remove_due().await.unwrap();
     assert!(!is_there(&db, &purses, 2).await);
+}
+
+#[derive(Debug)]
+struct SlowLoads(Arc<dyn Backend>);
+
+impl Over for SlowLoads {
+    fn over(&self) -> &dyn Backend {
+        &*self.0
+    }
+
+    fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {
+        let loading = self.0.load(table, key);
+        Box::pin(async {
+            // Sleep: it is the time of the load.
+            tokio::time::sleep(INTERVAL).await;
+            loading.await
+        })
+    }
+}
+
+/// The due time is part of a key. If a retry computed a later one, it would have to load again.
+#[tokio::test]
+async fn removal_is_scheduled_despite_slow_loads() {
+    let db = alone(&(Arc::new(SlowLoads(backend())) as Arc<dyn Backend>), 1);
+    let (purses, mut removed) = purses(&db);
+    put(&db, &purses, 1, Duration::ZERO).await;
+    assert_eq!(next(&mut removed).await, 1);
 }
