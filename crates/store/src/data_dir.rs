@@ -336,8 +336,10 @@ impl Label {
             line.ok_or_else(|| StoreError::damaged(path, format!("missing field {name}")))
         };
         let format: u32 = field("linkstead-store")?.parse().map_err(|e| StoreError::damaged(path, e))?;
-        if format > FORMAT_JOURNAL {
-            return Err(StoreError::Newer { path: path.to_owned(), found: format, known: FORMAT_JOURNAL });
+        let is_redb = field("kind").is_ok_and(|kind| kind == Kind::Redb.to_string());
+        let known = if is_redb { FORMAT_JOURNAL } else { FORMAT };
+        if format > known {
+            return Err(StoreError::Newer { path: path.to_owned(), found: format, known });
         }
         let id = u128::from_str_radix(field("id")?, 16).map_err(|e| StoreError::damaged(path, e))?;
         Ok(Self { kind: field("kind")?.to_owned(), id: StoreId(id), has_journal: format == FORMAT_JOURNAL })

@@ -128,9 +128,11 @@ async fn foreign_data_dir_is_refused_unchanged() {
         let held = filled(store, dir.path()).await;
         let label = dir.path().join("STORE");
         let text = std::fs::read_to_string(&label).unwrap();
-        std::fs::write(&label, text.replace("linkstead-store 1", "linkstead-store 9")).unwrap();
+        let next = if store == "redb" { 3 } else { 2 };
+        std::fs::write(&label, text.replace("linkstead-store 1", &format!("linkstead-store {next}")))
+            .unwrap();
         let before = files(dir.path());
-        refused(command(store, dir.path(), &[]), &["newer release (format 9", "STORE"]);
+        refused(command(store, dir.path(), &[]), &[&format!("newer release (format {next}"), "STORE"]);
         assert!(files(dir.path()) == before, "{store}: something was written");
         std::fs::write(&label, text).unwrap();
 

@@ -15,7 +15,7 @@ use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, Stored, TableId
 pub(super) const FORMAT: i32 = 1;
 
 /// The format while commit logs exist, which earlier releases refuse when they connect.
-const FORMAT_WITH_LOGS: i32 = 2;
+pub(super) const FORMAT_WITH_LOGS: i32 = 2;
 
 /// Returns the statements that close the database to earlier releases, or open it again.
 ///
@@ -165,11 +165,10 @@ pub(super) async fn within<T, E: Into<Fault>>(
 }
 
 /// Validates the format version and parses the storage id.
-pub(super) fn identity(id: &[u8], format: i32) -> Result<StoreId, Fault> {
-    if format > FORMAT_WITH_LOGS {
-        let text = format!(
-            "its tables were created by a newer release (format {format}, supported: {FORMAT_WITH_LOGS})"
-        );
+pub(super) fn identity(id: &[u8], format: i32, supported: i32) -> Result<StoreId, Fault> {
+    if format > supported {
+        let text =
+            format!("its tables were created by a newer release (format {format}, supported: {supported})");
         return Err(Fault::new(FailureKind::Setting, text, true));
     }
     let id =

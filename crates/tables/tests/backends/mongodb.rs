@@ -196,3 +196,12 @@ async fn standalone_server_is_refused_needs_mongodb() {
     server.wait().unwrap();
     assert!(refusal(&format!("mongodb://{}/game", server.address())).await.contains("--replSet"));
 }
+
+#[tokio::test]
+async fn next_format_is_refused_needs_mongodb() {
+    let cluster = Mongodb::start(Layout::ReplicaSet, "").unwrap();
+    open(&cluster.url("game")).await.unwrap();
+    let raise = r#"{"update": "linkstead_storage", "updates": [{"q": {"_id": "storage"}, "u": {"$inc": {"format": 1}}}]}"#;
+    cluster.entry().command("game", raise).unwrap();
+    assert!(refusal(&cluster.url("game")).await.contains("newer release (format 2, supported: 1)"));
+}

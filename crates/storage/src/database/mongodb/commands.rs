@@ -11,7 +11,7 @@ use mongodb::options::{Hint, ReadConcern};
 use mongodb::{ClientSession, Database};
 
 use super::super::driver::{Answers, Fault, within};
-use super::documents::read_head;
+use super::documents::{RECORDS, read_head};
 use super::errors::Failure;
 use crate::{FailureKind, Stored};
 
@@ -101,11 +101,10 @@ impl Commands {
     /// conflicts with any change since.
     pub async fn find_heads(
         &self,
-        collection: &str,
         ids: &[String],
         session: &mut ClientSession,
     ) -> Result<BTreeMap<String, Stored>, Failure> {
-        let collection = self.database.collection::<RawDocumentBuf>(collection);
+        let collection = self.database.collection::<RawDocumentBuf>(RECORDS);
         let mut found = BTreeMap::new();
         for ids in ids.chunks(DOCUMENTS_MAX) {
             let find = collection.find(doc! { "_id": { "$in": ids } }).projection(doc! { "value": 0 });

@@ -20,7 +20,7 @@ const CREATE_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) async fn open(commands: &Commands) -> Result<StoreId, Fault> {
     loop {
         if let Some(found) = commands.find_one(STORAGE, doc! { "_id": "storage" }).await? {
-            return identity(found.get_binary("id")?.bytes, found.get_i32("format")?);
+            return identity(found.get_binary("id")?.bytes, found.get_i32("format")?, FORMAT);
         }
         create_collections(commands).await?;
         let id = binary(&super::super::fresh_id()?.0.to_be_bytes());

@@ -50,7 +50,7 @@ impl Stalled {
             .collect();
         // An empty list would mean all sessions of the user.
         if !sessions.is_empty() {
-            tracing::info!(target: LOG_TARGET, count = sessions.len(), "aborting the transactions of a stalled process");
+            tracing::info!(target: LOG_TARGET, count = sessions.len(), "aborting the MongoDB transactions of a stalled process, which block a write");
             let admin = commands.admin();
             // After a failure, the next sample finds them again.
             let _ =

@@ -63,7 +63,7 @@ pub(super) async fn batch(
             return Ok(End::Abort(Outcome::Guarded));
         }
         // A condition in each update would cost the server a query plan per record.
-        let heads = commands.find_heads(RECORDS, &ids, session).await?;
+        let heads = commands.find_heads(&ids, session).await?;
         for (&Change { table, granted, .. }, id) in records().zip(&ids) {
             if let Some(stored) = heads.get(id).map(|head| head.granted).filter(|stored| *stored > granted) {
                 return Ok(End::Abort(Outcome::Superseded(BackendError::Superseded {
@@ -83,7 +83,7 @@ pub(super) async fn batch(
 pub(super) async fn conditional(commands: &Commands, writes: &[ConditionalWrite]) -> Answers<bool> {
     let ids: Vec<_> = writes.iter().map(|write| record_id(write.guard.table, &write.guard.key)).collect();
     run(commands, async |session| {
-        let heads = commands.find_heads(RECORDS, &ids, session).await?;
+        let heads = commands.find_heads(&ids, session).await?;
         let mut statements = Statements::default();
         let mut applied = Vec::new();
         for (write, id) in writes.iter().zip(&ids) {

@@ -8,7 +8,7 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Error, Opts, OptsBuilder};
 use store::StoreId;
 
-use super::super::driver::{Driver, FORMAT, Fault, within};
+use super::super::driver::{Driver, FORMAT, FORMAT_WITH_LOGS, Fault, within};
 use super::super::fresh_id;
 use super::super::hosts::Hosts;
 use super::super::settings::{DatabaseSettings, bad};
@@ -152,7 +152,7 @@ async fn identity(conn: &mut Conn, timeout: Duration) -> Result<Option<StoreId>,
         Err(_) => return Err(Fault::new(FailureKind::Slow, "timed out reading the storage id", true)),
     };
     let Some((id, format)) = typed::<(Vec<u8>, i32)>(found)?.pop() else { return Ok(None) };
-    super::super::driver::identity(&id, format).map(Some)
+    super::super::driver::identity(&id, format, FORMAT_WITH_LOGS).map(Some)
 }
 
 /// Creates missing tables. Safe to run concurrently.

@@ -12,7 +12,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{AsyncMessage, Client, Config, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::super::driver::{Driver, FORMAT, Fault, within};
+use super::super::driver::{Driver, FORMAT, FORMAT_WITH_LOGS, Fault, within};
 use super::super::hosts::Hosts;
 use super::super::settings::{DatabaseSettings, bad};
 use super::super::tls::Mode;
@@ -173,7 +173,7 @@ async fn identity(client: &Client, timeout: Duration) -> Result<Option<StoreId>,
         Err(_) => return Err(Fault::new(FailureKind::Slow, "timed out reading the storage id", true)),
     };
     let Some(row) = found else { return Ok(None) };
-    super::super::driver::identity(row.try_get(0)?, row.try_get(1)?).map(Some)
+    super::super::driver::identity(row.try_get(0)?, row.try_get(1)?, FORMAT_WITH_LOGS).map(Some)
 }
 
 /// Creates missing tables. Safe to run concurrently.
