@@ -44,6 +44,11 @@ impl Over for Gated {
         &self.database
     }
 
+    /// A storage with a batch time starts with a short log, which would fill up behind the closed gate.
+    fn batch_time(&self) -> Option<std::time::Duration> {
+        None
+    }
+
     fn apply_in_background(&self, batch: Batch) -> Answer<'_, Applied> {
         Box::pin(async move {
             self.reached.notify_one();

@@ -10,8 +10,9 @@ use wire::node::Kind;
 use super::client::Got;
 use super::table::After::{self, Closed, Open};
 use super::table::Table;
+use crate::bad_input::measured;
 use crate::holder::{FromCache, Holder};
-use crate::process::{Process, addr_after, linkstead};
+use crate::process::{Process, addr_after};
 
 /// Records that one provider may hold here.
 const HELD: u64 = 1_000;
@@ -51,7 +52,7 @@ impl Fixture {
         ];
         let mut args = vec!["global-cache", "--profile", "dev"];
         sets.iter().for_each(|set| args.extend(["--set", set]));
-        let mut command = linkstead(&args);
+        let mut command = measured(&args);
         command.stderr(std::process::Stdio::null());
         let mut process = Process::spawn(command);
         let addr = addr_after(&process.wait_for("global-cache ready"), "providers on ");

@@ -15,6 +15,13 @@ mod world;
 use table::Table;
 use world::World;
 
+/// The command of a process whose memory is checked. Huge pages would make it vary by several MiB between runs.
+fn measured(args: &[&str]) -> std::process::Command {
+    let mut command = crate::process::linkstead(args);
+    command.env("MIMALLOC_ALLOW_THP", "0");
+    command
+}
+
 /// The resident memory of a process.
 fn resident_kib(pid: u32) -> i64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();

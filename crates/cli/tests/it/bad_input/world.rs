@@ -9,8 +9,9 @@ use tempfile::TempDir;
 use wire::ticket::Signer;
 
 use super::client::Client;
+use crate::bad_input::measured;
 use crate::cluster::{Directory, join};
-use crate::process::{Process, addr_after, linkstead};
+use crate::process::{Process, addr_after};
 
 pub use crate::cluster::within;
 
@@ -83,7 +84,7 @@ fn gateway(service_manager: std::net::SocketAddr, name: &str, set: &[String], lo
         args.extend(["--set".to_owned(), set]);
     }
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    let mut command = linkstead(&args);
+    let mut command = measured(&args);
     command.stderr(std::fs::File::create(log).unwrap());
     let mut process = Process::spawn(command);
     let line = process.wait_for("linkd ready");

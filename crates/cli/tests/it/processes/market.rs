@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::NodeId;
+use base::{NodeId, Retry};
 use bazaar::audit::{Audit, audit};
 use bazaar::messages::{AskParcel, Course, Look, Open, ParcelSent, SendParcel};
 use bazaar::rules::{START_COINS, START_ITEMS};
@@ -114,15 +114,19 @@ impl Progress {
                 self.more.notified().await;
             }
         };
-        tokio::time::timeout(servers::PATIENCE, ended).await.expect("parcels end no more");
+        tokio::time::timeout(PATIENCE, ended).await.expect("parcels end no more");
     }
 }
+
+/// Tells the refusals that a test expects from those that fail it.
+type MayRetry = fn(&Error) -> bool;
 
 /// Two accounts that send parcels only to each other, so their final balances follow from what was sent.
 struct Pair {
     names: [String; 2],
     addrs: String,
     clients: [Option<Client>; 2],
+    may_retry: MayRetry,
     first: [u64; 2],
     coins: [u64; 2],
     apples: [u64; 2],
@@ -131,11 +135,11 @@ struct Pair {
 }
 
 impl Pair {
-    async fn new(addrs: &str, index: usize) -> Self {
+    async fn new(addrs: &str, index: usize, may_retry: MayRetry) -> Self {
         let names = ["left", "right"].map(|side| format!("{side}-{index}"));
         let (coins, apples) = ([START_COINS; 2], [START_ITEMS; 2]);
         let (addrs, clients, open) = (addrs.to_owned(), [None, None], Vec::new());
-        let mut pair = Self { names, addrs, clients, first: [0; 2], coins, apples, open };
+        let mut pair = Self { names, addrs, clients, may_retry, first: [0; 2], coins, apples, open };
         for who in [0, 1] {
             pair.first[who] = pair.ask(who, Bank::OPEN, Open {}).await.first_request;
         }
@@ -158,7 +162,7 @@ impl Pair {
             match client.request(rpc, message.clone()).await {
                 Ok(answer) => return answer,
                 Err(error @ Error::Refused { .. }) => {
-                    assert!(is_temporary(&error), "{}: {error}", rpc.name);
+                    assert!((self.may_retry)(&error), "{}: {error}", rpc.name);
                     // Sleep: a temporary refusal gives no end time.
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
@@ -248,7 +252,7 @@ async fn parcels_survive_kills(kind: Kind, cluster: Deployment) {
     let defers = !cluster.game_environment.is_empty();
     let mut market = Market::open(&server, cluster);
     let progress = Arc::new(Progress::default());
-    let playing = start_pairs(&market, &progress).await;
+    let playing = start_pairs(&market, &progress, |error| error.retry() != Retry::Never).await;
     let mut owed = 0;
     for kill in 0..KILLS {
         // Some more than the time before, so that the kills come at different steps.
@@ -276,7 +280,7 @@ async fn parcels_survive_cluster_faults_needs_mongodb() {
     let game_environment = &[("LINKSTEAD_PROVIDER__RECORDS__WRITE_BACK", r#"["account"]"#)];
     let mut market = Market::open(&server, Deployment { game_environment, ..Deployment::new() });
     let progress = Arc::new(Progress::default());
-    let playing = start_pairs(&market, &progress).await;
+    let playing = start_pairs(&market, &progress, is_temporary).await;
     progress.wait_for_more(20).await;
     market.games[0].kill();
     market.games[0] = market.cluster.provider(1, &market.url).ready();
@@ -295,10 +299,14 @@ async fn parcels_survive_cluster_faults_needs_mongodb() {
     check_pairs(market, &progress, playing).await;
 }
 
-async fn start_pairs(market: &Market, progress: &Arc<Progress>) -> Vec<JoinHandle<(Pair, u64)>> {
+async fn start_pairs(
+    market: &Market,
+    progress: &Arc<Progress>,
+    may_retry: MayRetry,
+) -> Vec<JoinHandle<(Pair, u64)>> {
     let mut playing = Vec::new();
     for index in 0..PAIRS {
-        let pair = Pair::new(&market.cluster.players, index).await;
+        let pair = Pair::new(&market.cluster.players, index, may_retry).await;
         playing.push(tokio::spawn(pair.play(progress.clone())));
     }
     playing

@@ -97,3 +97,10 @@ fn log_needs_a_report_from_after_its_listing() {
     log.allowed_at = Some(Mono(6));
     assert_eq!(write(&mut log, 3, batch(1)), Some(entry::TABLE));
 }
+
+#[test]
+fn slow_storage_starts_with_a_short_log() {
+    let mut log = logging();
+    log.start_small();
+    assert_eq!((3..).map_while(|number| write(&mut log, number, batch(1_000))).count(), 4);
+}

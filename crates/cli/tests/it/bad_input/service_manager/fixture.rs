@@ -12,9 +12,10 @@ use wire::code::Code;
 use wire::directory::{self as msg, from_directory::Kind as From, to_directory::Kind as To};
 
 use crate::bad_input::client::Got;
+use crate::bad_input::measured;
 use crate::bad_input::table::After;
 use crate::cluster::{join, within};
-use crate::process::{Process, addr_after, linkstead};
+use crate::process::{Process, addr_after};
 
 /// Time limit for one neighbour to see the other's change.
 const SOON: Duration = Duration::from_secs(2);
@@ -39,7 +40,7 @@ impl Fixture {
             "node.cluster=test",
         ];
         always.iter().chain(sets).for_each(|set| args.extend(["--set", set]));
-        let mut command = linkstead(&args);
+        let mut command = measured(&args);
         command.stderr(std::process::Stdio::null());
         let mut process = Process::spawn(command);
         let addr = addr_after(&process.wait_for("service-manager ready"), "ready on ");
