@@ -199,6 +199,7 @@ benchmarks() {
 feature_sets() {
     record_warnings cargo_linted test -p linkstead --no-default-features --test alone &&
         record_warnings cargo clippy -p linkstead --no-default-features --features postgres,mysql &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features mongodb &&
         record_warnings cargo clippy -p linkstead-cli --no-default-features &&
         no_warnings
 }

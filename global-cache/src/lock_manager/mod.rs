@@ -192,6 +192,7 @@ impl Arbiter {
         std::hint::black_box(keys.iter().fold(0, |read, key| read ^ self.keys.prefetch(*key)));
     }
 
+    #[cfg(feature = "server")]
     pub(crate) fn is_live(&self, session: SessionId) -> bool {
         self.sessions.is_living(session)
     }

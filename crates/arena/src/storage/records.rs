@@ -218,7 +218,7 @@ pub(crate) struct HostRecord {
     /// It is not draining, and has its gateways and its records.
     #[prost(bool, tag = "9")]
     pub available: bool,
-    /// Its ticks are late.
+    /// Its replies are late.
     #[prost(bool, tag = "10")]
     pub slow: bool,
     /// It has ended, so its lease does not need to expire.

@@ -2,6 +2,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
+//! | `limit` | scales the size of a write to the storage's speed |
 //! | [`open`] | the open batch that commits join |
 //! | [`pipeline`] | seals batches, writes them in order and tracks durability |
 

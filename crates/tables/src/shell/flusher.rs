@@ -68,10 +68,6 @@ pub(super) async fn flush(
 async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: SealedBatch) {
     let batch = sealed.batch(node::clock::unix_micros() / 1_000);
     let Some(batch) = write_back::admit(cache, &sealed, batch).await else { return };
-    // Deferred changes count only as their entries, since a quick append does not show the speed of rows.
-    let bytes =
-        batch.changes.iter().filter_map(|change| change.value.as_ref()).map(|value| value.len()).sum();
-    let cost = open::cost(batch.changes.len(), bytes);
     let mut backoff = BACKOFF;
     loop {
         let began = cache.now();
@@ -79,6 +75,14 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: Se
             Ok(_) => {
                 shared.failing.lock().take();
                 if let Some(write_time) = backend.batch_time() {
+                    // Deferred changes count only as their entries, since a quick append does not show the speed of rows.
+                    let bytes = batch
+                        .changes
+                        .iter()
+                        .filter_map(|change| change.value.as_ref())
+                        .map(|value| value.len())
+                        .sum();
+                    let cost = open::cost(batch.changes.len(), bytes);
                     cache.pipeline.open.adapt(cost, cache.now().since(began), write_time.into());
                     cache.changed.notify_waiters();
                 }
