@@ -130,6 +130,25 @@ pub enum Applied {
     Before,
 }
 
+/// The direction of a scan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Order {
+    Ascending,
+    Descending,
+}
+
+impl Order {
+    /// Returns the key at which a scan starts, and whether it is included.
+    fn start(self, from: Bound<&[u8]>) -> (&[u8], bool) {
+        match (from, self) {
+            (Bound::Included(key), _) => (key, true),
+            (Bound::Excluded(key), _) => (key, false),
+            (Bound::Unbounded, Self::Ascending) => (&[], true),
+            (Bound::Unbounded, Self::Descending) => (&[u8::MAX; KEY_BYTES_MAX], true),
+        }
+    }
+}
+
 /// The future returned by a backend call.
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = Result<T, BackendError>> + Send + 'a>>;
 
@@ -242,6 +261,22 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>>;
+
+    /// Like [`scan`](Self::scan), from `from` down to the lowest key.
+    ///
+    /// # Errors
+    ///
+    /// A backend without reverse scans returns [`Bounds`](BackendError::Bounds).
+    fn scan_reverse<'a>(
+        &'a self,
+        table: TableId,
+        from: Bound<&'a [u8]>,
+        count: usize,
+    ) -> Answer<'a, Vec<(Bytes, Stored)>> {
+        let _ = (table, from);
+        let what = format!("a reverse scan of {count} records; backend {} supports none", self.name());
+        Box::pin(async { Err(BackendError::Bounds { what }) })
+    }
 }
 
 impl Batch {

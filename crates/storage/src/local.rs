@@ -15,8 +15,8 @@ use tokio::sync::oneshot;
 
 use super::readers::Readers;
 use super::{
-    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, conditional,
-    layout,
+    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Order, Stored, TableId,
+    conditional, layout,
 };
 use crate::LOG_TARGET;
 use writer::{Job, Writer};
@@ -103,6 +103,38 @@ impl Local {
         let panicked = || Err(BackendError::Storage(StoreError::Failed("a read panicked".to_owned())));
         Box::pin(async move { reading.await.unwrap_or_else(panicked) })
     }
+
+    fn scan_in_order(
+        &self,
+        table: TableId,
+        from: Bound<&[u8]>,
+        order: Order,
+        count: usize,
+    ) -> Answer<'_, Vec<(Bytes, Stored)>> {
+        let (start, is_included) = order.start(from);
+        let start = layout::record(table, start);
+        let all = layout::table(table);
+        self.read(move |store| {
+            let start = if is_included { Bound::Included(&start[..]) } else { Bound::Excluded(&start[..]) };
+            let mut found = Vec::new();
+            let mut bad = None;
+            let mut each = |key: &[u8], value: &[u8]| {
+                let Some(key) = key.strip_prefix(all.as_slice()).filter(|_| found.len() < count) else {
+                    return ControlFlow::Break(());
+                };
+                match layout::read_record(&Bytes::copy_from_slice(value)) {
+                    Ok(stored) => found.push((Bytes::copy_from_slice(key), stored)),
+                    Err(error) => bad = Some(error),
+                }
+                if bad.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            };
+            match order {
+                Order::Ascending => store.range(start, Bound::Unbounded, &mut each)?,
+                Order::Descending => store.range_reverse(Bound::Unbounded, start, &mut each)?,
+            }
+            bad.map_or(Ok(found), Err)
+        })
+    }
 }
 
 impl Drop for Local {
@@ -174,23 +206,15 @@ impl Backend for Local {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
-        let from = from.map(|key| layout::record(table, key));
-        let all = layout::table(table);
-        let from = if from == Bound::Unbounded { Bound::Included(all.clone()) } else { from };
-        self.read(move |store| {
-            let mut found = Vec::new();
-            let mut bad = None;
-            store.range(from.as_ref().map(Vec::as_slice), Bound::Unbounded, &mut |key, value| {
-                let Some(key) = key.strip_prefix(all.as_slice()).filter(|_| found.len() < count) else {
-                    return ControlFlow::Break(());
-                };
-                match layout::read_record(&Bytes::copy_from_slice(value)) {
-                    Ok(stored) => found.push((Bytes::copy_from_slice(key), stored)),
-                    Err(error) => bad = Some(error),
-                }
-                if bad.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-            })?;
-            bad.map_or(Ok(found), Err)
-        })
+        self.scan_in_order(table, from, Order::Ascending, count)
+    }
+
+    fn scan_reverse<'a>(
+        &'a self,
+        table: TableId,
+        from: Bound<&'a [u8]>,
+        count: usize,
+    ) -> Answer<'a, Vec<(Bytes, Stored)>> {
+        self.scan_in_order(table, from, Order::Descending, count)
     }
 }

@@ -143,4 +143,13 @@ impl<T: Over> Backend for T {
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         Over::scan(self, table, from, count)
     }
+
+    fn scan_reverse<'a>(
+        &'a self,
+        table: TableId,
+        from: Bound<&'a [u8]>,
+        count: usize,
+    ) -> Answer<'a, Vec<(Bytes, Stored)>> {
+        self.over().scan_reverse(table, from, count)
+    }
 }

@@ -70,6 +70,22 @@ pub trait Store: Send + Sync + std::fmt::Debug {
     /// not be seen. `each` must not write to this store.
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError>;
 
+    /// Like [`range`](Self::range), from the highest key down. The default copies the whole range first.
+    fn range_reverse(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        let mut all = Vec::new();
+        self.range(from, to, &mut |key, value| {
+            all.push((key.to_vec(), value.to_vec()));
+            ControlFlow::Continue(())
+        })?;
+        let _ = all.iter().rev().try_for_each(|(key, value)| each(key, value));
+        Ok(())
+    }
+
     /// Applies the batch atomically. Batches become visible and durable in call order, and the last change to
     /// a key wins. A batch with an empty key or an oversized key or value is rejected and changes nothing.
     fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError>;
@@ -94,6 +110,24 @@ pub fn range_prefix(
         }
         None => ControlFlow::Break(()),
     })
+}
+
+/// The direction of a range read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Order {
+    Ascending,
+    Descending,
+}
+
+impl Order {
+    /// Returns ascending items in this order.
+    fn apply<I: DoubleEndedIterator>(self, mut items: I) -> impl Iterator<Item = I::Item> {
+        std::iter::from_fn(move || if self == Self::Ascending { items.next() } else { items.next_back() })
+    }
+
+    fn is_before(self, one: &[u8], other: &[u8]) -> bool {
+        if self == Self::Ascending { one < other } else { one > other }
+    }
 }
 
 /// Whether the range is empty. Ordered maps panic on such bounds.

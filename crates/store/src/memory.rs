@@ -6,7 +6,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use crate::{Batch, Change, Durability, Each, Store, StoreError, is_empty};
+use crate::{Batch, Change, Durability, Each, Order, Store, StoreError, is_empty};
 
 /// An in-memory [`Store`].
 #[derive(Debug, Default)]
@@ -26,6 +26,25 @@ impl Memory {
         while let Some((key, value)) = inner.undo.pop() {
             inner.now.replace(&key, value);
         }
+    }
+
+    fn visit(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        if is_empty(from, to) {
+            return Ok(());
+        }
+        let Entries { values, order: keys } = &self.0.read().now;
+        for key in order.apply(keys.range::<[u8], _>((from, to))) {
+            if each(key, &values[key]).is_break() {
+                break;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -57,16 +76,16 @@ impl Store for Memory {
     }
 
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError> {
-        if is_empty(from, to) {
-            return Ok(());
-        }
-        let Entries { values, order } = &self.0.read().now;
-        for key in order.range::<[u8], _>((from, to)) {
-            if each(key, &values[key]).is_break() {
-                break;
-            }
-        }
-        Ok(())
+        self.visit(from, to, Order::Ascending, each)
+    }
+
+    fn range_reverse(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        self.visit(from, to, Order::Descending, each)
     }
 
     fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError> {

@@ -12,7 +12,7 @@ use crate::flushed::{NUMBER, read_number};
 use crate::guard::{Failure, Guard};
 use crate::is_empty;
 use crate::seal::seal;
-use crate::{Batch, Durability, Each, Store, StoreError};
+use crate::{Batch, Durability, Each, Order, Store, StoreError};
 
 /// The table of all records. Callers separate their keys by prefix.
 const TABLE: Definition = TableDefinition::new("records");
@@ -119,6 +119,29 @@ impl Redb {
         let Some(sealed) = self.at(table.get(key))? else { return Ok(None) };
         Ok(Some(Bytes::copy_from_slice(self.guard.unsealed(key, sealed.value())?)))
     }
+
+    pub(crate) fn visit(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        if is_empty(from, to) {
+            return Ok(());
+        }
+        self.guard.run(|| {
+            let Some(table) = self.table(TABLE)? else { return Ok(()) };
+            for entry in order.apply(self.at(table.range::<&[u8]>((from, to)))?) {
+                let (key, sealed) = self.at(entry)?;
+                let value = self.guard.unsealed(key.value(), sealed.value())?;
+                if let ControlFlow::Break(()) = each(key.value(), value) {
+                    break;
+                }
+            }
+            Ok(())
+        })
+    }
 }
 
 fn map_error(path: &Path, error: impl Into<::redb::Error>) -> StoreError {
@@ -140,20 +163,16 @@ impl Store for Redb {
     }
 
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError> {
-        if is_empty(from, to) {
-            return Ok(());
-        }
-        self.guard.run(|| {
-            let Some(table) = self.table(TABLE)? else { return Ok(()) };
-            for entry in self.at(table.range::<&[u8]>((from, to)))? {
-                let (key, sealed) = self.at(entry)?;
-                let value = self.guard.unsealed(key.value(), sealed.value())?;
-                if let ControlFlow::Break(()) = each(key.value(), value) {
-                    break;
-                }
-            }
-            Ok(())
-        })
+        self.visit(from, to, Order::Ascending, each)
+    }
+
+    fn range_reverse(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        self.visit(from, to, Order::Descending, each)
     }
 
     fn write(&self, batch: &Batch, durability: Durability) -> Result<(), StoreError> {

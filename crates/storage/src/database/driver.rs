@@ -9,7 +9,7 @@ use store::StoreId;
 
 use super::apply::Outcome;
 use crate::error::FailureKind;
-use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, Stored, TableId};
+use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, Order, Stored, TableId};
 
 /// Format version of the SQL tables and the MongoDB collections.
 pub(super) const FORMAT: i32 = 1;
@@ -82,7 +82,13 @@ pub(super) trait Session {
     /// Lists the nodes that have written or were fenced. The entry without a node is the global fence.
     async fn writers(&mut self, only: Option<&NodeId>) -> Answers<Writer>;
 
-    async fn scan(&mut self, table: TableId, from: Bound<&[u8]>, count: usize) -> Answers<(Bytes, Stored)>;
+    async fn scan(
+        &mut self,
+        table: TableId,
+        from: Bound<&[u8]>,
+        order: Order,
+        count: usize,
+    ) -> Answers<(Bytes, Stored)>;
 
     /// Returns the schema revision and the schema of all tables.
     async fn schema(&mut self) -> Result<(u64, Bytes), Fault>;

@@ -51,7 +51,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::error::FailureKind;
 use super::{
-    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Stored, TableId, Then, conditional,
+    Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, Order, Stored, TableId, Then,
+    conditional,
 };
 use crate::LOG_TARGET;
 use driver::{Driver, Writer};
@@ -319,6 +320,16 @@ impl Backend for Database {
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         let from = from.map(Bytes::copy_from_slice);
-        self.ask(|reply| Request::Scan { table, from, count, reply })
+        self.ask(|reply| Request::Scan { table, from, order: Order::Ascending, count, reply })
+    }
+
+    fn scan_reverse<'a>(
+        &'a self,
+        table: TableId,
+        from: Bound<&'a [u8]>,
+        count: usize,
+    ) -> Answer<'a, Vec<(Bytes, Stored)>> {
+        let from = from.map(Bytes::copy_from_slice);
+        self.ask(|reply| Request::Scan { table, from, order: Order::Descending, count, reply })
     }
 }

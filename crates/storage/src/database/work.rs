@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use super::apply::{self, apply};
 use super::driver::{Answers, Driver, Fault, Session, Writer};
 use crate::error::FailureKind;
-use crate::{Applied, BackendError, Batch, ConditionalWrite, LOG_TARGET, Stored, TableId, Then};
+use crate::{Applied, BackendError, Batch, ConditionalWrite, LOG_TARGET, Order, Stored, TableId, Then};
 
 /// Maximum number of records loaded by one query.
 const LOADS_MAX: usize = 256;
@@ -53,14 +53,42 @@ impl Drop for Loading {
 
 /// A request that any read connection can serve.
 pub(super) enum Request {
-    Load { table: TableId, key: Bytes, then: Loading },
-    Raise { node: Option<NodeId>, below: Fence, reply: Reply<()> },
-    Writers { only: Option<NodeId>, reply: Reply<Vec<Writer>> },
-    Scan { table: TableId, from: Bound<Bytes>, count: usize, reply: Reply<Vec<(Bytes, Stored)>> },
-    Schema { confirmed: bool, reply: Reply<(u64, Bytes)> },
-    Register { before: u64, schema: Bytes, reply: Reply<bool> },
-    Tables { reply: Reply<Vec<TableId>> },
-    Variables { reply: Reply<Vec<(String, String)>> },
+    Load {
+        table: TableId,
+        key: Bytes,
+        then: Loading,
+    },
+    Raise {
+        node: Option<NodeId>,
+        below: Fence,
+        reply: Reply<()>,
+    },
+    Writers {
+        only: Option<NodeId>,
+        reply: Reply<Vec<Writer>>,
+    },
+    Scan {
+        table: TableId,
+        from: Bound<Bytes>,
+        order: Order,
+        count: usize,
+        reply: Reply<Vec<(Bytes, Stored)>>,
+    },
+    Schema {
+        confirmed: bool,
+        reply: Reply<(u64, Bytes)>,
+    },
+    Register {
+        before: u64,
+        schema: Bytes,
+        reply: Reply<bool>,
+    },
+    Tables {
+        reply: Reply<Vec<TableId>>,
+    },
+    Variables {
+        reply: Reply<Vec<(String, String)>>,
+    },
 }
 
 /// A request for the single write connection, which applies them in order.
@@ -324,10 +352,10 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
             let found = connection.ask(async |session| session.writers(only.as_ref()).await).await;
             let _ = reply.send(found);
         }
-        Request::Scan { table, from, count, reply } => {
+        Request::Scan { table, from, order, count, reply } => {
             let from = from.as_ref().map(AsRef::as_ref);
             let found: Result<Vec<_>, _> = connection
-                .ask(async |session| -> Answers<_> { session.scan(table, from, count).await })
+                .ask(async |session| -> Answers<_> { session.scan(table, from, order, count).await })
                 .await;
             let _ = reply.send(found);
         }

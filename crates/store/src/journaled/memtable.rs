@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use crate::Order;
+
 /// The memory of an entry beyond its key and value: its share of a tree node, and two allocation headers.
 const ENTRY_BYTES: usize = 80;
 
@@ -21,7 +23,7 @@ impl Memtable {
         self.entries.get_key_value(key).map(|(key, value)| (&**key, value.as_deref()))
     }
 
-    pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl Iterator<Item = Entry<'_>> {
+    pub fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl DoubleEndedIterator<Item = Entry<'_>> {
         self.entries.range::<[u8], _>((from, to)).map(|(key, value)| (&**key, value.as_deref()))
     }
 
@@ -67,11 +69,15 @@ fn memory_of(key: &[u8], value: Option<&[u8]>) -> usize {
 pub(super) fn merge<'a>(
     newer: impl Iterator<Item = Entry<'a>>,
     older: impl Iterator<Item = Entry<'a>>,
+    order: Order,
 ) -> impl Iterator<Item = Entry<'a>> {
     let mut newer = newer.peekable();
     let mut older = older.peekable();
     std::iter::from_fn(move || {
         let Some(&(next, _)) = newer.peek() else { return older.next() };
-        older.next_if(|(key, _)| *key <= next).filter(|(key, _)| *key < next).or_else(|| newer.next())
+        older
+            .next_if(|(key, _)| !order.is_before(next, key))
+            .filter(|(key, _)| *key != next)
+            .or_else(|| newer.next())
     })
 }

@@ -20,7 +20,7 @@ use crate::flushed::Flushed;
 use crate::guard::Failure;
 use crate::journal::Journal;
 use crate::redb::Redb;
-use crate::{Batch, Durability, Each, Store, StoreError, is_empty};
+use crate::{Batch, Durability, Each, Order, Store, StoreError, is_empty};
 use checkpoint::Checkpoint;
 use memtable::{Entry, Memtable, merge};
 
@@ -165,6 +165,39 @@ impl Journaled {
         }
         self.guarded(|| writing.current.clear().and(writing.previous.clear()))
     }
+
+    fn visit(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        if is_empty(from, to) {
+            return Ok(());
+        }
+        let memtables = self.memtables.read();
+        let newer = order.apply(memtables.active.range(from, to));
+        let older = order.apply(memtables.frozen.range(from, to));
+        let mut recent = merge(newer, older, order).peekable();
+        let mut emit =
+            |(key, value): Entry<'_>| value.map_or(ControlFlow::Continue(()), |value| each(key, value));
+        let mut emit_through = |key: &[u8], stored: &[u8]| {
+            while let Some(earlier) = recent.next_if(|(other, _)| order.is_before(other, key)) {
+                emit(earlier)?;
+            }
+            emit(recent.next_if(|(other, _)| *other == key).unwrap_or((key, Some(stored))))
+        };
+        let mut flow = ControlFlow::Continue(());
+        self.tree.visit(from, to, order, &mut |key, stored| {
+            flow = emit_through(key, stored);
+            flow
+        })?;
+        if flow.is_continue() {
+            let _ = recent.try_for_each(emit);
+        }
+        Ok(())
+    }
 }
 
 /// Writes the batches after the last checkpoint to the tree, and returns the number of the last one.
@@ -216,28 +249,16 @@ impl Store for Journaled {
 
     /// Writes wait meanwhile. A checkpoint continues, but changes only keys that the frozen memtable hides.
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError> {
-        if is_empty(from, to) {
-            return Ok(());
-        }
-        let memtables = self.memtables.read();
-        let mut recent = merge(memtables.active.range(from, to), memtables.frozen.range(from, to)).peekable();
-        let mut emit =
-            |(key, value): Entry<'_>| value.map_or(ControlFlow::Continue(()), |value| each(key, value));
-        let mut emit_through = |key: &[u8], stored: &[u8]| {
-            while let Some(earlier) = recent.next_if(|(other, _)| *other < key) {
-                emit(earlier)?;
-            }
-            emit(recent.next_if(|(other, _)| *other == key).unwrap_or((key, Some(stored))))
-        };
-        let mut flow = ControlFlow::Continue(());
-        self.tree.range(from, to, &mut |key, stored| {
-            flow = emit_through(key, stored);
-            flow
-        })?;
-        if flow.is_continue() {
-            let _ = recent.try_for_each(emit);
-        }
-        Ok(())
+        self.visit(from, to, Order::Ascending, each)
+    }
+
+    fn range_reverse(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        self.visit(from, to, Order::Descending, each)
     }
 
     /// Always durable, because a checkpoint may write part of a batch to disk at any time.

@@ -27,7 +27,7 @@ use crate::guard::{Failure, Guard};
 use crate::is_empty;
 use crate::journal::Journal;
 use crate::seal::seal;
-use crate::{Batch, Change, Durability, Each, Store, StoreError};
+use crate::{Batch, Change, Durability, Each, Order, Store, StoreError};
 use files::Files;
 
 /// Size at which a lap of the journal ends. Recovery replays at most this much plus one batch.
@@ -136,6 +136,30 @@ impl Sled {
     fn at<T>(&self, done: Result<T, impl Into<::sled::Error>>) -> Result<T, Failure> {
         done.map_err(|error| Failure::Store(map_error(self.guard.path(), error.into())))
     }
+
+    fn visit(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        if is_empty(from, to) {
+            return Ok(());
+        }
+        self.guard.run(|| {
+            for entry in order.apply(self.db.range::<&[u8], _>((from, to))) {
+                let (key, sealed) = self.at(entry)?;
+                if key == NUMBER {
+                    continue;
+                }
+                if let ControlFlow::Break(()) = each(&key, self.guard.unsealed(&key, &sealed)?) {
+                    break;
+                }
+            }
+            Ok(())
+        })
+    }
 }
 
 impl Drop for Sled {
@@ -191,21 +215,16 @@ impl Store for Sled {
     }
 
     fn range(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, each: &mut Each<'_>) -> Result<(), StoreError> {
-        if is_empty(from, to) {
-            return Ok(());
-        }
-        self.guard.run(|| {
-            for entry in self.db.range::<&[u8], _>((from, to)) {
-                let (key, sealed) = self.at(entry)?;
-                if key == NUMBER {
-                    continue;
-                }
-                if let ControlFlow::Break(()) = each(&key, self.guard.unsealed(&key, &sealed)?) {
-                    break;
-                }
-            }
-            Ok(())
-        })
+        self.visit(from, to, Order::Ascending, each)
+    }
+
+    fn range_reverse(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        each: &mut Each<'_>,
+    ) -> Result<(), StoreError> {
+        self.visit(from, to, Order::Descending, each)
     }
 
     /// Always durable, because sled may write part of a batch to disk at any time.

@@ -13,7 +13,7 @@ use mongodb::{ClientSession, Database};
 use super::super::driver::{Answers, Fault, within};
 use super::documents::{RECORDS, read_head};
 use super::errors::Failure;
-use crate::{FailureKind, Stored};
+use crate::{FailureKind, Order, Stored};
 
 /// The documents and the bytes at which a command ends. A command is itself a document of at most 16 MiB.
 pub(super) const DOCUMENTS_MAX: usize = 2_048;
@@ -73,11 +73,23 @@ impl Commands {
     /// Returns up to `count` documents in the order of their ids. The read waits for commits across shards, and a
     /// primary that has been replaced cannot serve it.
     pub async fn find(&self, collection: &str, filter: Document, count: usize) -> Answers<RawDocumentBuf> {
+        self.find_in_order(collection, filter, Order::Ascending, count).await
+    }
+
+    pub async fn find_in_order(
+        &self,
+        collection: &str,
+        filter: Document,
+        order: Order,
+        count: usize,
+    ) -> Answers<RawDocumentBuf> {
+        let direction = if order == Order::Ascending { 1 } else { -1 };
         let collection = self.database.collection::<RawDocumentBuf>(collection);
         // The driver adds 1 to the batch size, and sends 32 signed bits.
         let count = count.min(i32::MAX as usize - 1) as u32;
         let find = collection.find(filter).read_concern(ReadConcern::linearizable()).max_time(self.timeout);
-        let find = find.sort(doc! { "_id": 1 }).hint(id_index()).limit(count.into()).batch_size(count);
+        let find =
+            find.sort(doc! { "_id": direction }).hint(id_index()).limit(count.into()).batch_size(count);
         let mut found = Vec::new();
         // For the server, a limit of 0 means none.
         if count > 0 {

@@ -16,7 +16,7 @@ use super::documents::{
 };
 use super::transaction::{self, Statements};
 use super::{setup, writers};
-use crate::{BackendError, Batch, ConditionalWrite, Stored, TableId};
+use crate::{BackendError, Batch, ConditionalWrite, Order, Stored, TableId};
 
 pub(in crate::database) struct MongodbSession {
     pub(super) id: StoreId,
@@ -79,14 +79,23 @@ impl Session for MongodbSession {
         writers::list(&self.commands, only).await
     }
 
-    async fn scan(&mut self, table: TableId, from: Bound<&[u8]>, count: usize) -> Answers<(Bytes, Stored)> {
-        let (operator, key) = match from {
-            Bound::Included(key) => ("$gte", key),
-            Bound::Excluded(key) => ("$gt", key),
-            Bound::Unbounded => ("$gte", &[][..]),
+    async fn scan(
+        &mut self,
+        table: TableId,
+        from: Bound<&[u8]>,
+        order: Order,
+        count: usize,
+    ) -> Answers<(Bytes, Stored)> {
+        let (key, is_included) = order.start(from);
+        let start = record_id(table, key);
+        let range = match (order, is_included) {
+            (Order::Ascending, true) => doc! { "$gte": start, "$lt": end_of(table) },
+            (Order::Ascending, false) => doc! { "$gt": start, "$lt": end_of(table) },
+            (Order::Descending, true) => doc! { "$lte": start, "$gt": record_id(table, &[]) },
+            (Order::Descending, false) => doc! { "$lt": start, "$gt": record_id(table, &[]) },
         };
-        let range = doc! { "_id": { operator: record_id(table, key), "$lt": end_of(table) } };
-        let found = self.commands.find(collection_of(table), range, count).await?;
+        let found =
+            self.commands.find_in_order(collection_of(table), doc! { "_id": range }, order, count).await?;
         found.iter().map(|document| Ok((read_id(document)?.1, read_record(document)?))).collect()
     }
 

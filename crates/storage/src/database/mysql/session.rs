@@ -17,7 +17,7 @@ use super::super::driver::{
 };
 use super::conditional;
 use super::rows::{check_fits, keys_per_load, list, padded, typed};
-use crate::{BackendError, Batch, Change, ConditionalWrite, FailureKind, Stored, TableId};
+use crate::{BackendError, Batch, Change, ConditionalWrite, FailureKind, Order, Stored, TableId};
 
 /// Server-side idle timeout outside a transaction, in seconds.
 const QUIET_MAX_S: u32 = 28_800;
@@ -205,15 +205,19 @@ impl Session for MysqlSession {
         rows.into_iter().map(of).collect()
     }
 
-    async fn scan(&mut self, table: TableId, from: Bound<&[u8]>, count: usize) -> Answers<(Bytes, Stored)> {
-        let (from, key) = match from {
-            Bound::Included(key) => (">=", key),
-            Bound::Excluded(key) => (">", key),
-            Bound::Unbounded => (">=", &[][..]),
-        };
+    async fn scan(
+        &mut self,
+        table: TableId,
+        from: Bound<&[u8]>,
+        order: Order,
+        count: usize,
+    ) -> Answers<(Bytes, Stored)> {
+        let (key, is_included) = order.start(from);
+        let (beyond, direction) = if order == Order::Ascending { (">", "asc") } else { ("<", "desc") };
+        let or_equal = if is_included { "=" } else { "" };
         let statement = format!(
             "select `key`, epoch, seq, version, value from linkstead_record
-             where tbl = ? and `key` {from} ? order by `key` limit ?"
+             where tbl = ? and `key` {beyond}{or_equal} ? order by `key` {direction} limit ?"
         );
         let count = u64::try_from(count).unwrap_or(u64::MAX);
         let asked = self.conn.exec(statement, (table.0, key, count));

@@ -18,7 +18,7 @@ use super::super::driver::{
 use super::apply::Prepared;
 use super::conditional;
 use crate::error::FailureKind;
-use crate::{BackendError, Batch, ConditionalWrite, Stored, TableId};
+use crate::{BackendError, Batch, ConditionalWrite, Order, Stored, TableId};
 
 const LOAD: &str = "select c.n, r.epoch, r.seq, r.version, r.value
     from unnest($1::bigint[], $2::bytea[]) with ordinality as c (tbl, key, n)
@@ -27,6 +27,8 @@ const LOAD: &str = "select c.n, r.epoch, r.seq, r.version, r.value
 const LOAD_ONE: &str = "select epoch, seq, version, value from linkstead_record where tbl = $1 and key = $2";
 const SCAN: &str = "select key, epoch, seq, version, value from linkstead_record
     where tbl = $1 and key >= $2 and ($3 or key <> $2) order by key limit $4";
+const SCAN_REVERSE: &str = "select key, epoch, seq, version, value from linkstead_record
+    where tbl = $1 and key <= $2 and ($3 or key <> $2) order by key desc limit $4";
 const WRITERS: &str = "select node, below_epoch, below_session, epoch, session, csn from linkstead_writer
     where $1::text is null or node = $1 or node in ('', '*') order by node";
 /// Lists the tables that have records, with one index lookup per table.
@@ -93,6 +95,7 @@ pub(super) struct Statements {
     load: Statement,
     load_one: Statement,
     scan: Statement,
+    scan_reverse: Statement,
     writers: Statement,
     tables: Statement,
     schema: Statement,
@@ -117,6 +120,7 @@ impl Statements {
                 client.prepare(LOAD),
                 client.prepare(LOAD_ONE),
                 client.prepare(SCAN),
+                client.prepare(SCAN_REVERSE),
                 client.prepare(WRITERS),
                 client.prepare(TABLES),
                 client.prepare(SCHEMA),
@@ -135,11 +139,12 @@ impl Statements {
             client.prepare(&whole_batch),
             client.prepare(conditional::STATEMENT),
         )?;
-        let (load, load_one, scan, writers, tables, schema, newer) = reads;
+        let (load, load_one, scan, scan_reverse, writers, tables, schema, newer) = reads;
         Ok(Self {
             load,
             load_one,
             scan,
+            scan_reverse,
             writers,
             tables,
             schema,
@@ -282,14 +287,21 @@ impl Session for PostgresSession {
         rows.iter().map(of).collect()
     }
 
-    async fn scan(&mut self, table: TableId, from: Bound<&[u8]>, count: usize) -> Answers<(Bytes, Stored)> {
-        let (key, too): (&[u8], bool) = match from {
-            Bound::Included(key) => (key, true),
-            Bound::Excluded(key) => (key, false),
-            Bound::Unbounded => (&[], true),
+    async fn scan(
+        &mut self,
+        table: TableId,
+        from: Bound<&[u8]>,
+        order: Order,
+        count: usize,
+    ) -> Answers<(Bytes, Stored)> {
+        let (key, is_included) = order.start(from);
+        let statement = match order {
+            Order::Ascending => &self.statements.scan,
+            Order::Descending => &self.statements.scan_reverse,
         };
-        let (table, count) = (i64::from(table.0), i64::try_from(count).unwrap_or(i64::MAX));
-        let rows = self.rows(&self.statements.scan, &[&table, &key, &too, &count]).await?;
+        let table = i64::from(table.0);
+        let count = i64::try_from(count).unwrap_or(i64::MAX);
+        let rows = self.rows(statement, &[&table, &key, &is_included, &count]).await?;
         let of = |row: &Row| {
             let key: &[u8] = row.try_get(0)?;
             Ok((Bytes::copy_from_slice(key), record(row, 1)?))

@@ -220,4 +220,13 @@ impl Backend for GuardedBackend {
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         self.inner.scan(table, from, count)
     }
+
+    fn scan_reverse<'a>(
+        &'a self,
+        table: TableId,
+        from: Bound<&'a [u8]>,
+        count: usize,
+    ) -> Answer<'a, Vec<(Bytes, Stored)>> {
+        self.inner.scan_reverse(table, from, count)
+    }
 }
