@@ -251,6 +251,21 @@ pub mod message {
     include!(concat!(env!("OUT_DIR"), "/linkstead.cache.rs"));
 }
 
+impl message::SchemaSurvey {
+    /// Merges the surveys of several providers. Each missing declaration is listed once.
+    pub fn merged<'a>(surveys: impl IntoIterator<Item = &'a Self>) -> Self {
+        let mut all = Self { revision: u64::MAX, ..Self::default() };
+        for one in surveys {
+            all.wanted_revision = all.wanted_revision.max(one.wanted_revision);
+            all.revision = all.revision.min(one.revision);
+            all.missing.extend_from_slice(&one.missing);
+        }
+        all.missing.sort_by(|a, b| (a.table, &a.declaration).cmp(&(b.table, &b.declaration)));
+        all.missing.dedup_by(|a, b| (a.table, &a.declaration) == (b.table, &b.declaration));
+        all
+    }
+}
+
 #[deprecated(note = "renamed to `Acquire`")]
 #[doc(hidden)]
 pub type Ask<'a> = Acquire<'a>;

@@ -301,7 +301,7 @@ impl Handler for Inbound {
             }
             cache::RENEW => {
                 let renewal = message::Renewal::decode(frame.body).map_err(|error| unreadable(&error))?;
-                hub.set_applies_logs(self.conn, renewal.applies_logs);
+                hub.set_renewal(self.conn, renewal);
                 hub.ask(self.conn, frame.meta.call, Event::Renew { session: self.session()? });
             }
             cache::BYE => hub.ask(self.conn, frame.meta.call, Event::Bye { session: self.session()? }),

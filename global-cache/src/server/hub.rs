@@ -75,8 +75,8 @@ struct Inner {
 struct Open {
     link: Link,
     session: Option<SessionId>,
-    /// Unknown until the first renewal.
-    applies_logs: Option<bool>,
+    /// The latest renewal.
+    renewal: Option<message::Renewal>,
 }
 
 impl Hub {
@@ -121,10 +121,7 @@ impl Hub {
     }
 
     pub fn opened(&self, link: Link) {
-        self.inner
-            .borrow_mut()
-            .open
-            .insert(link.generation, Open { link, session: None, applies_logs: None });
+        self.inner.borrow_mut().open.insert(link.generation, Open { link, session: None, renewal: None });
     }
 
     pub fn closed(&self, conn: Generation) {

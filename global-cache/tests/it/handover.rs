@@ -114,8 +114,11 @@ async fn grant_carries_only_the_value_of_its_reduce() {
 async fn log_needs_every_session_to_apply_logs() {
     let global_cache = global_cache(&config()).await;
     let renew = async |provider: &Provider, applies_logs| {
-        let support: message::LogSupport =
-            provider.link.call(cache::RENEW, &message::Renewal { applies_logs }, TIMEOUT).await.unwrap();
+        let support: message::LogSupport = provider
+            .link
+            .call(cache::RENEW, &message::Renewal { applies_logs, schema: None }, TIMEOUT)
+            .await
+            .unwrap();
         (support.all_apply, support.earlier_provider)
     };
     let new = Provider::join(&global_cache, "game-1", 1).await;

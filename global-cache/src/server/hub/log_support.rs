@@ -1,26 +1,27 @@
 //! Tells providers whether they may keep a commit log. Only a provider with a session can load a record, and one of an
-//! earlier release would load it without applying the log.
+//! earlier release would load it without applying the log. The same reply has the merged survey of the schema.
 
 use base::{Generation, NodeId};
-use wire::cache::message::LogSupport;
+use wire::cache::message::{LogSupport, Renewal, SchemaSurvey};
 
 use super::{Hub, Inner};
 
 /// The support for commit logs that the connected sessions have reported.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(super) enum Survey {
     /// This many apply logs, and the others have not renewed yet.
-    Applying(usize),
+    Applying(usize, SchemaSurvey),
     /// This provider is of an earlier release.
     Earlier(NodeId),
 }
 
 impl Hub {
-    pub fn set_applies_logs(&self, conn: Generation, applies_logs: bool) {
+    pub fn set_renewal(&self, conn: Generation, renewal: Renewal) {
         let mut inner = self.inner.borrow_mut();
         if let Some(open) = inner.open.get_mut(&conn)
-            && open.applies_logs.replace(applies_logs) != Some(applies_logs)
+            && open.renewal.as_ref() != Some(&renewal)
         {
+            open.renewal = Some(renewal);
             inner.survey = None;
         }
     }
@@ -32,27 +33,33 @@ impl Inner {
         debug_assert_eq!(survey, self.survey_connections(), "the cached survey is stale");
         let status = self.core.status();
         match self.survey.insert(survey) {
-            Survey::Earlier(node) => LogSupport { all_apply: false, earlier_provider: node.to_string() },
+            Survey::Earlier(node) => {
+                LogSupport { earlier_provider: node.to_string(), ..LogSupport::default() }
+            }
             // During the grace period, sessions from before the restart may still be in use.
-            Survey::Applying(count) => LogSupport {
+            Survey::Applying(count, schema) => LogSupport {
                 all_apply: !status.warming && *count == status.sessions,
+                schema: Some(schema.clone()),
                 ..LogSupport::default()
             },
         }
     }
 
     fn survey_connections(&self) -> Survey {
-        let mut applying = 0;
+        let unknown = SchemaSurvey::default();
+        let mut applying = Vec::new();
         for open in self.open.values() {
             let is_current = open.session.is_some_and(|session| {
                 self.core.is_live(session) && self.conn(session) == Some(open.link.generation)
             });
-            match open.applies_logs.filter(|_| is_current) {
-                Some(true) => applying += 1,
-                Some(false) => return Survey::Earlier(open.link.peer.node.clone()),
+            match open.renewal.as_ref().filter(|_| is_current) {
+                Some(Renewal { applies_logs: true, schema }) => {
+                    applying.push(schema.as_ref().unwrap_or(&unknown))
+                }
+                Some(_) => return Survey::Earlier(open.link.peer.node.clone()),
                 None => {}
             }
         }
-        Survey::Applying(applying)
+        Survey::Applying(applying.len(), SchemaSurvey::merged(applying))
     }
 }
