@@ -181,7 +181,7 @@ pub fn provider(name: &str) -> Builder {
 pub mod private {
     pub use base::TypeId;
     pub use base::hash::hash32;
-    pub use tables::private::{Fields, Scalar, kept};
+    pub use tables::private::{Fields, Index, IndexSpec, Scalar, describe, kept, normalize};
 
     pub use crate::dispatch::table::type_id;
     pub use crate::functions::entry::{GmSpec, NoArguments};

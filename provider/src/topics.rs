@@ -22,7 +22,10 @@ pub mod prelude {
 /// Records, their tables, and transactions over them. See [`Setup::table`](crate::Setup::table).
 pub mod transactions {
     pub use redirect_macros::impl_record;
+    pub use tables::Index;
     pub use tables::history;
+    pub use tables::index::{IndexPage, IndexPrefix, Query};
+    pub use tables::jobs::{Duplicate, JobKind, JobState, JobStatus};
     pub use tables::scan::Prefix;
     pub use tables::tx::{Attempt, Committed, Savepoint};
     pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};

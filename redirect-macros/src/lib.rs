@@ -33,6 +33,7 @@ mod expand;
 mod fields;
 mod former_names;
 mod gm;
+mod index;
 mod lifecycle;
 mod lock;
 mod parse;

@@ -9,11 +9,13 @@ use syn::{Data, DeriveInput, Error, Fields, Ident, LitBool, LitInt, LitStr, Path
 
 use crate::errors::Errors;
 use crate::former_names::{self, FormerName, NAME_BYTES_MAX};
+use crate::index::{self, Index};
 use crate::shape;
 
 /// The arguments of `#[record(…)]`. `crate` is for the framework's own crates, which cannot depend on
 /// `linkstead`.
-const ARGUMENTS: &[&str] = &["table", "id", "key", "durability", "history", "write_back", "was"];
+const ARGUMENTS: &[&str] =
+    &["table", "id", "key", "durability", "history", "write_back", "was", "index", "unique", "removed_index"];
 const DURABILITIES: &[(&str, &str)] =
     &[("memory", "Memory"), ("grouped", "Grouped"), ("sync", "Sync"), ("outbox", "Outbox")];
 /// Ids from here on are reserved for the framework.
@@ -33,6 +35,8 @@ struct Arguments {
     path: Option<Path>,
     /// The table's former names.
     was: Vec<FormerName>,
+    indexes: Vec<Index>,
+    removed_indexes: Vec<LitStr>,
     /// The names of all given arguments, including unparsable ones.
     given: Vec<Ident>,
 }
@@ -59,6 +63,8 @@ pub fn derived(item: TokenStream) -> TokenStream {
         errors.add(item.ident.span(), format!("a record's table needs {noun}: `#[record({argument})]`"));
     }
     values(&arguments, &mut errors);
+    let fields = if let Data::Struct(data) = &item.data { &data.fields } else { &Fields::Unit };
+    index::resolve(&mut arguments.indexes, Some(fields), &mut errors);
     let shape = match &item.data {
         Data::Struct(data)
             if item.generics.params.is_empty() && !matches!(data.fields, Fields::Unnamed(_)) =>
@@ -95,6 +101,7 @@ pub fn declared(input: TokenStream) -> TokenStream {
         errors.add(name.span(), format!("a record's table needs {noun}: `{argument}`"));
     }
     values(&arguments, &mut errors);
+    index::resolve(&mut arguments.indexes, None, &mut errors);
     errors.or(expand(&name, &arguments).unwrap_or_default())
 }
 
@@ -145,7 +152,11 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
     if word != "crate" && !ARGUMENTS.contains(&word.as_str()) {
         return Err(unknown(&name, &word));
     }
-    if word != "was" && arguments.given.contains(&name) {
+    if word == "index" || word == "unique" {
+        arguments.indexes.push(index::parse(input, &name)?);
+        return end_of_argument(input, &word);
+    }
+    if word != "was" && word != "removed_index" && arguments.given.contains(&name) {
         return Err(Error::new(name.span(), format!("`{word}` is given twice")));
     }
     arguments.given.push(name.clone());
@@ -164,6 +175,7 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
         "history" => arguments.history = Some(flag(input, &word)?),
         "write_back" => arguments.write_back = Some(flag(input, &word)?),
         "was" => arguments.was.extend(former_names::names(&text(input)?)),
+        "removed_index" => arguments.removed_indexes.push(text(input)?),
         "crate" => arguments.path = Some(text(input)?.parse()?),
         "id" => arguments.id = Some(number(input)?),
         _ => {
@@ -172,6 +184,10 @@ fn one(input: ParseStream<'_>, arguments: &mut Arguments) -> syn::Result<()> {
             arguments.key = Some(input.parse().map_err(wrong)?);
         }
     }
+    end_of_argument(input, &word)
+}
+
+fn end_of_argument(input: ParseStream<'_>, word: &str) -> syn::Result<()> {
     if input.is_empty() || input.peek(Token![,]) {
         return Ok(());
     }
@@ -195,6 +211,7 @@ fn example(word: &str) -> &'static str {
         "history" => "history = true",
         "write_back" => "write_back = true",
         "was" => "was = \"points\"",
+        "removed_index" => "removed_index = \"by_name\"",
         _ => "crate = \"tables\"",
     }
 }
@@ -257,6 +274,17 @@ fn values(arguments: &Arguments, errors: &mut Errors) {
     {
         errors.add(write_back.span(), "a memory-only table is never written; remove `write_back`");
     }
+    let indexes = arguments.indexes.iter().map(|index| index.name.span());
+    if let Some(at) = indexes.chain(arguments.removed_indexes.iter().map(LitStr::span)).next()
+        && arguments.durability.as_ref().is_some_and(|durability| durability.value() == "memory")
+    {
+        errors.add(at, "a memory-only table cannot have an index");
+    }
+    for removed in &arguments.removed_indexes {
+        if arguments.indexes.iter().any(|index| index.name == removed.value()) {
+            errors.add(removed.span(), "this index is also declared; a changed index needs a new name");
+        }
+    }
     if let Some(durability) = &arguments.durability
         && variant(durability).is_none()
     {
@@ -286,6 +314,10 @@ fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
     let history = arguments.history.as_ref().is_some_and(|history| history.value);
     let write_back = arguments.write_back.as_ref().map(|value| quote!(const WRITE_BACK: bool = #value;));
     let was: Vec<_> = arguments.was.iter().map(|was| &was.name).collect();
+    let (indexes, constants) = index::expand(&arguments.indexes, name, &path);
+    let removed = &arguments.removed_indexes;
+    let removed = (!removed.is_empty())
+        .then(|| quote!(const REMOVED_INDEXES: &'static [&'static str] = &[#(#removed),*];));
     // Spanned at the name, so that missing trait errors point there.
     let header = quote_spanned!(name.span()=> impl #path::Record for #name);
     let kept = quote_spanned!(name.span()=> #path::private::kept::<#name>());
@@ -299,7 +331,11 @@ fn expand(name: &Path, arguments: &Arguments) -> Option<TokenStream> {
             const HISTORY: bool = #history;
             #write_back
             const WAS: &'static [&'static str] = &[#(#was),*];
+            #indexes
+            #removed
         }
+
+        #constants
 
         const _: () = #kept;
     })

@@ -161,6 +161,7 @@ fn line(status: &Value) -> String {
     if let Some(ms) = status.get("opens_after_ms").and_then(Value::as_u64).filter(|ms| *ms > 0) {
         words.push(format!("grants in {} s", ms.div_ceil(1_000)));
     }
+    words.extend(crate::record::jobs::unfinished(status));
     words.extend(refusals(status));
     words.join("  ")
 }

@@ -1,6 +1,7 @@
 //! A provider's database: its tables, record cache, storage backend and global-cache session.
 
 mod groups;
+mod jobs;
 mod operator;
 mod outboxes;
 mod outcome;
@@ -104,6 +105,7 @@ struct Shared {
     outboxes: Arc<Outboxes>,
     partitionings: Partitionings,
     write_back: write_back::Selection,
+    table_jobs: jobs::TableJobs,
     work: Arc<shell::Shared>,
     stop: Arc<Notify>,
     ended: Mutex<Option<oneshot::Receiver<()>>>,
@@ -198,6 +200,7 @@ impl Db {
         let (io, work) = shell::pair(global_cache.clone(), &backend);
         let io = Arc::new(io);
         let write_back = write_back::Selection::new(&*backend);
+        let table_jobs = jobs::TableJobs::new(&backend, background_interval);
         let cache =
             Cache::new(node.clone(), backend.name(), cache_bytes_max, clock, global_cache, io.clone());
         let cache = Arc::new(cache);
@@ -243,6 +246,7 @@ impl Db {
             outboxes,
             partitionings: Partitionings::default(),
             write_back,
+            table_jobs,
             work: shared,
             stop,
             ended,
@@ -264,7 +268,9 @@ impl Db {
             return Err(OpenError::Table { id: V::ID, name: V::TABLE, other });
         }
         self.select_write_back(V::ID, V::TABLE, V::DURABILITY, V::WRITE_BACK);
-        Ok(self.shared.registrar.table().with_removals(self.shared.delayed.clone()))
+        let is_plain = const { V::INDEXES.is_empty() && V::REMOVED_INDEXES.is_empty() };
+        let table = if is_plain { self.shared.registrar.table() } else { self.indexed_table()? };
+        Ok(table.with_removals(self.shared.delayed.clone()))
     }
 
     /// Waits until all opened tables are registered in the storage, even through a storage outage.
@@ -352,6 +358,7 @@ impl Db {
     /// Rejects new transactions, flushes all commits and releases all records.
     pub async fn stop(&self) {
         self.shared.outboxes.close().await;
+        self.shared.table_jobs.stop().await;
         self.shared.cache.stop();
         self.shared.stop.notify_one();
         let ended = self.shared.ended.lock().take();

@@ -56,6 +56,20 @@ pub enum Error {
     /// The table does not support the operation or its arguments.
     #[error("invalid operation on table {table}: {what}")]
     Unfit { table: &'static str, what: &'static str },
+    /// Another record has the same value in a unique index. Nothing was committed.
+    #[error("another record of table {table} has the same value in the unique index {index}")]
+    Duplicate { table: &'static str, index: &'static str },
+    /// The index is still being built, or was removed.
+    #[error("index {index} of table {table} is not ready; `linkstead record jobs` shows its state")]
+    IndexNotReady { table: &'static str, index: &'static str },
+    /// A record's indexed value is too long.
+    #[error(
+        "an entry of index {index} of table {table} has {bytes} bytes, the limit is 1,024; shorten the value"
+    )]
+    IndexValue { table: &'static str, index: &'static str, bytes: usize },
+    /// The cursor of a query did not come from a page of that index.
+    #[error("invalid cursor for index {index} of table {table}; pass the `next` of an earlier page")]
+    Cursor { table: &'static str, index: &'static str },
     /// This provider is shutting down.
     #[error("this provider is shutting down and accepts no new transactions")]
     Stopping,
@@ -73,7 +87,11 @@ impl Error {
             Self::NotYet | Self::Conflict { .. } | Self::NoLease => &code::BUSY,
             Self::Timeout(_) => &code::TIMEOUT,
             Self::Stopping => &code::SHUTTING_DOWN,
+            Self::Duplicate { .. } => &code::DUPLICATE_VALUE,
+            Self::IndexNotReady { .. } => &code::INDEX_NOT_READY,
+            Self::Cursor { .. } => &code::DECODE_ERROR,
             Self::TooLarge { .. }
+            | Self::IndexValue { .. }
             | Self::Key { .. }
             | Self::TooMany { .. }
             | Self::ReadOnly { .. }
@@ -103,6 +121,7 @@ impl Error {
                 Retry::After(Span::millis(200))
             }
             Self::Unknown => Retry::Unknown,
+            Self::IndexNotReady { .. } => self.code().retry,
             _ => Retry::Never,
         }
     }

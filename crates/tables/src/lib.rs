@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | storage | [`backend`] | the crate `linkstead-storage` |
 //! | keys and schema | `error`, `key`, `game_clock` | [`Error`], [`Key`] and [`GameClock`] |
+//! | | `index_spec` | the compiled description of an index |
 //! | | [`schema`] | schema evolution across game versions |
 //! | | `record` | the trait [`Record`](trait@Record) |
 //! | global cache client | [`global_cache_client`] | the session with the distributed lock manager |
@@ -21,6 +22,8 @@
 //! | features | [`delayed`] | delayed removal |
 //! | | [`outbox`] | the transactional outbox |
 //! | | [`rank`] | leaderboards |
+//! | | [`jobs`] | passes over a table beside live traffic |
+//! | | [`index`], `migration` | secondary indexes and data migrations |
 //! | | [`operator`] | operators' access to records, as JSON |
 //! | assembly | `db` | [`Db`], which connects all of these |
 
@@ -36,7 +39,11 @@ mod game_clock;
 pub mod global_cache_client;
 pub mod groups;
 pub mod history;
+pub mod index;
+mod index_spec;
+pub mod jobs;
 mod key;
+mod migration;
 pub mod operator;
 pub mod outbox;
 pub mod rank;
@@ -57,6 +64,7 @@ pub use game_clock::GameClock;
 pub use global_cache::slots;
 pub use global_cache_client::{Arbiter, ArbiterListener, FromArbiter, Mode, ToArbiter};
 pub use groups::Groups;
+pub use index_spec::Index;
 pub use key::Key;
 pub use outbox::{EntryId, Outbox};
 pub use rank::{Leaderboard, LeaderboardConfig};
@@ -72,6 +80,7 @@ pub use tx::{Level, Options, Tx};
 /// Support for generated code. Not part of the game API.
 #[doc(hidden)]
 pub mod private {
+    pub use crate::index_spec::{Index, IndexSpec, describe, normalize};
     pub use crate::record::kept;
     pub use crate::schema::{Fields, Scalar};
 }

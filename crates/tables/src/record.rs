@@ -2,6 +2,7 @@
 
 use storage::TableId;
 
+use crate::index_spec::IndexSpec;
 use crate::key::Key;
 use crate::schema::shape::{Shape, TableShape, graph};
 
@@ -70,6 +71,10 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     const WRITE_BACK: bool = false;
     /// The table's former names.
     const WAS: &'static [&'static str] = &[];
+    #[doc(hidden)]
+    const INDEXES: &'static [IndexSpec] = &[];
+    /// The names of former indexes, which a provider removes when it opens the table.
+    const REMOVED_INDEXES: &'static [&'static str] = &[];
 }
 
 impl TableShape {

@@ -25,6 +25,13 @@ pub const SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
 const FIRST: usize = 64;
 const NEXT_MAX: usize = 1_024;
 
+/// The direction of a scan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Order {
+    Ascending,
+    Descending,
+}
+
 /// The first parts of a key that is a tuple: `(A,)` of `(A, B)`, and so on. See [`Table::scan_prefix`].
 pub trait Prefix<K>: Key {}
 
@@ -66,18 +73,35 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     ///
     /// [`Error::Unfit`], [`Error::Storage`], [`Error::Timeout`].
     pub async fn scan(&self, range: impl RangeBounds<K>, count: usize) -> Result<Vec<(K, Arc<V>)>, Error> {
-        let from = match range.start_bound() {
+        self.range(range, Order::Ascending, count).await
+    }
+
+    /// Like [`scan`](Self::scan), from the end of the range down. The next page ends before the last key.
+    ///
+    /// # Errors
+    ///
+    /// As for `scan`.
+    pub async fn scan_reverse(
+        &self,
+        range: impl RangeBounds<K>,
+        count: usize,
+    ) -> Result<Vec<(K, Arc<V>)>, Error> {
+        self.range(range, Order::Descending, count).await
+    }
+
+    async fn range(
+        &self,
+        range: impl RangeBounds<K>,
+        order: Order,
+        count: usize,
+    ) -> Result<Vec<(K, Arc<V>)>, Error> {
+        let range = (range.start_bound().cloned(), range.end_bound().cloned());
+        let from = match if order == Order::Ascending { &range.0 } else { &range.1 } {
             Bound::Included(key) => Bound::Included(self.bytes(key)?),
             Bound::Excluded(key) => Bound::Excluded(self.bytes(key)?),
             Bound::Unbounded => Bound::Unbounded,
         };
-        let end = range.end_bound().cloned();
-        let within = move |_: &[u8], key: &K| match &end {
-            Bound::Included(end) => key <= end,
-            Bound::Excluded(end) => key < end,
-            Bound::Unbounded => true,
-        };
-        self.pages(from, count, within).await
+        self.pages(from, order, count, move |_: &[u8], key: &K| range.contains(key)).await
     }
 
     /// Like [`scan`](Self::scan), for the keys that begin with `prefix`: `(account,)` selects all keys
@@ -101,7 +125,26 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
             },
             None => Bound::Included(begins.clone()),
         };
-        self.pages(from, count, move |bytes: &[u8], _: &K| bytes.starts_with(&begins)).await
+        self.pages(from, Order::Ascending, count, move |bytes: &[u8], _: &K| bytes.starts_with(&begins)).await
+    }
+
+    /// Like [`scan_prefix`](Self::scan_prefix), from the highest key down. The page starts below the key `before`.
+    ///
+    /// # Errors
+    ///
+    /// As for `scan`.
+    pub async fn scan_prefix_reverse(
+        &self,
+        prefix: &impl Prefix<K>,
+        before: Option<&K>,
+        count: usize,
+    ) -> Result<Vec<(K, Arc<V>)>, Error> {
+        let begins = self.bytes(prefix)?;
+        let before = before.map(|key| self.bytes(key)).transpose()?;
+        let from =
+            before.into_iter().chain(end_of_prefix(&begins)).min().map_or(Bound::Unbounded, Bound::Excluded);
+        self.pages(from, Order::Descending, count, move |bytes: &[u8], _: &K| bytes.starts_with(&begins))
+            .await
     }
 
     fn bytes(&self, key: &impl Key) -> Result<Vec<u8>, Error> {
@@ -116,6 +159,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     async fn pages(
         &self,
         from: Bound<Vec<u8>>,
+        order: Order,
         count: usize,
         within: impl Fn(&[u8], &K) -> bool,
     ) -> Result<Vec<(K, Arc<V>)>, Error> {
@@ -129,20 +173,21 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if self.cache().log.defers(V::ID) {
             apply_logs(self.cache()).await?;
         }
-        admitted(self.cache(), self.read(self.cache(), from, count, within)).await
+        admitted(self.cache(), self.read(self.cache(), from, order, count, within)).await
     }
 
     async fn read(
         &self,
         cache: &Cache,
         mut from: Bound<Vec<u8>>,
+        order: Order,
         count: usize,
         within: impl Fn(&[u8], &K) -> bool,
     ) -> Result<Vec<(K, Arc<V>)>, Error> {
         let (mut found, mut bytes, mut next) = (Vec::new(), 0, FIRST);
         loop {
             let asked = next.min(count - found.len());
-            let rows = read_page(cache, V::ID, from, asked).await?;
+            let rows = read_page(cache, V::ID, from, order, asked).await?;
             let is_last = rows.len() < asked;
             let last = rows.last().map(|(key, _)| key.to_vec());
             for (key, stored) in rows {
@@ -179,7 +224,23 @@ pub(crate) async fn stored_rows(
     from: Bound<Vec<u8>>,
     count: usize,
 ) -> Result<Rows, Error> {
-    admitted(cache, read_page(cache, table, from, count)).await
+    stored_rows_in_order(cache, table, from, Order::Ascending, count).await
+}
+
+pub(crate) async fn stored_rows_in_order(
+    cache: &Cache,
+    table: TableId,
+    from: Bound<Vec<u8>>,
+    order: Order,
+    count: usize,
+) -> Result<Rows, Error> {
+    admitted(cache, read_page(cache, table, from, order, count)).await
+}
+
+/// Returns the lowest key above all that begin with `prefix`, if there is one.
+pub(crate) fn end_of_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
+    let last = prefix.iter().rposition(|byte| *byte < u8::MAX)?;
+    Some([&prefix[..last], &[prefix[last] + 1]].concat())
 }
 
 /// Writes the rows of all durable commits, so that a scan of a deferred table sees them.
@@ -197,7 +258,7 @@ async fn admitted<T>(cache: &Cache, scan: impl Future<Output = Result<T, Error>>
     let reading = async {
         // The semaphore is never closed.
         let _one = cache.scans.acquire().await;
-        settled(cache).await;
+        cache.settled().await;
         scan.await
     };
     let reading = tokio::time::timeout(RUN_TIMEOUT.into(), reading);
@@ -208,23 +269,18 @@ async fn admitted<T>(cache: &Cache, scan: impl Future<Output = Result<T, Error>>
     }
 }
 
-async fn read_page(cache: &Cache, table: TableId, from: Bound<Vec<u8>>, count: usize) -> Result<Rows, Error> {
+async fn read_page(
+    cache: &Cache,
+    table: TableId,
+    from: Bound<Vec<u8>>,
+    order: Order,
+    count: usize,
+) -> Result<Rows, Error> {
     let (answer, rows) = oneshot::channel();
-    cache.io.scan(Page { table, from, count, answer });
-    Ok(rows.await.map_err(|_| Error::Stopping)??)
-}
-
-/// Waits until all current commits are durable or lost.
-async fn settled(cache: &Cache) {
-    loop {
-        let (batch, losses) = cache.pipeline.latest();
-        if batch <= cache.pipeline.durable() {
-            return;
-        }
-        cache.flush(true);
-        // A lost session discards its unflushed commits; check again for later ones.
-        if cache.pipeline.wait(batch, losses).await.is_ok() {
-            return;
-        }
+    let page = Page { table, from, count, answer };
+    match order {
+        Order::Ascending => cache.io.scan(page),
+        Order::Descending => cache.io.scan_reverse(page),
     }
+    Ok(rows.await.map_err(|_| Error::Stopping)??)
 }

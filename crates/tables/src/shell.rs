@@ -1,6 +1,7 @@
 //! The cache's I/O shell: a thread that reads and writes the storage.
 
 mod flusher;
+mod survey;
 mod write_back;
 
 use std::panic::AssertUnwindSafe;
@@ -103,6 +104,7 @@ enum Job {
     /// Registers all tables that are pending by then.
     Register,
     Scan(Page),
+    ScanReverse(Page),
     ApplyLogs(oneshot::Sender<Result<(), BackendError>>),
 }
 
@@ -144,6 +146,10 @@ impl CacheIo for IoHandle {
 
     fn scan(&self, page: Page) {
         self.job(Job::Scan(page));
+    }
+
+    fn scan_reverse(&self, page: Page) {
+        self.job(Job::ScanReverse(page));
     }
 
     fn apply_logs(&self, answer: oneshot::Sender<Result<(), BackendError>>) {
@@ -202,7 +208,8 @@ impl Work {
         let flusher = run_on(backend.runtime(), flusher);
         let flusher = write_back::beside(flusher, cache.clone(), backend.clone(), shared.clone());
         tokio::pin!(flusher);
-        // Ends with the runtime.
+        // Both end with the runtime.
+        tokio::spawn(survey::respond(cache.clone(), backend.clone()));
         tokio::spawn(probe(backend.clone(), cache.pipeline.node().clone(), shared.clone()));
         let mut looks = tokio::time::interval(LOOK);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -274,12 +281,8 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
             let reading = AssertUnwindSafe(backend.load(load.table, &load.key)).catch_unwind().await;
             cache.loaded(load, reading.unwrap_or_else(|_| panicked()));
         })),
-        Job::Scan(page) => drop(tokio::spawn(async move {
-            let from = page.from.as_ref().map(Vec::as_slice);
-            let reading = AssertUnwindSafe(backend.scan(page.table, from, page.count)).catch_unwind().await;
-            // The caller may have stopped waiting.
-            let _ = page.answer.send(reading.unwrap_or_else(|_| panicked()));
-        })),
+        Job::Scan(page) => drop(tokio::spawn(scan(backend, page, false))),
+        Job::ScanReverse(page) => drop(tokio::spawn(scan(backend, page, true))),
         Job::ApplyLogs(answer) => drop(tokio::spawn(write_back::apply_all(backend, answer))),
         Job::Raise(evicted) => drop(tokio::spawn(async move {
             // A new session learns of every node that was ever evicted. A global raise locks all their rows.
@@ -290,6 +293,10 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
                 }
             }
             write_back::recover(&*backend, &evicted).await;
+            if evicted.iter().any(|one| one.node.as_ref() == Some(cache.pipeline.node())) {
+                // A new session. No survey has included this provider since its last one.
+                survey::check_tables(&cache, &*backend).await;
+            }
             cache.raised();
         })),
         Job::Register => {
@@ -305,6 +312,17 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
             }));
         }
     }
+}
+
+async fn scan(backend: Arc<dyn Backend>, page: Page, is_reverse: bool) {
+    let from = page.from.as_ref().map(Vec::as_slice);
+    let reading = match is_reverse {
+        true => backend.scan_reverse(page.table, from, page.count),
+        false => backend.scan(page.table, from, page.count),
+    };
+    let read = AssertUnwindSafe(reading).catch_unwind().await;
+    // The caller may have stopped waiting.
+    let _ = page.answer.send(read.unwrap_or_else(|_| panicked()));
 }
 
 fn panicked<T>() -> Result<T, BackendError> {

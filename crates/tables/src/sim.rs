@@ -14,6 +14,7 @@ use crate::cell::{CellRef, Waiter};
 use crate::error::Error;
 use crate::flush::pipeline::SealedBatch;
 use crate::global_cache_client::{Evicted, Mode};
+use crate::index::{IndexTables, Indexes};
 use crate::key::Key;
 use crate::record::Record;
 use crate::schema::registration::Registration;
@@ -42,6 +43,15 @@ pub type Wants = Vec<(CellRef, Mode)>;
 /// A table of a cache that has no database around it.
 pub fn table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
     Table::new(cache.clone(), Registration::open())
+}
+
+/// Like [`table`], with indexes that are ready. A cache can have only one such table.
+pub fn indexed_table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
+    let indexes = Indexes::new::<V>(IndexTables { states: table(cache), entries: table(cache) });
+    indexes.set_original(V::INDEXES.iter().map(|index| index.name).collect());
+    let indexed = table(cache);
+    indexed.hook().get_or_init(|| Arc::new(indexes));
+    indexed
 }
 
 /// The cell of a record, to wait for it.

@@ -6,8 +6,8 @@ mod registrar;
 mod removal;
 
 use std::marker::PhantomData;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use papaya::Guard;
@@ -23,7 +23,7 @@ use crate::key::Key;
 use crate::record::Record;
 use crate::schema::registration::Registration;
 use crate::schema::{Graph, shape};
-use crate::tx::Tx;
+use crate::tx::{Tx, WriteHook};
 
 /// The records of one type, by key. Clones share the same table.
 ///
@@ -77,6 +77,8 @@ struct Inner<K> {
     inserts: AtomicU32,
     shape: Graph,
     registration: Arc<Registration>,
+    /// Maintains the indexes. It is set before the registration opens.
+    hook: OnceLock<Arc<dyn WriteHook>>,
     decode: fn(&[u8]) -> Result<Held, prost::DecodeError>,
     listeners: ArcSwap<Vec<Listener<K>>>,
     /// Whether there are listeners. Every commit checks this.
@@ -122,7 +124,7 @@ fn decode<V: Record>(bytes: &[u8]) -> Result<Held, prost::DecodeError> {
 }
 
 /// Downcasts a value. Table registration rules out a type mismatch.
-fn typed<V: Record>(value: &Arc<dyn Value>) -> Option<Arc<V>> {
+pub(crate) fn typed<V: Record>(value: &Arc<dyn Value>) -> Option<Arc<V>> {
     value.clone().any_arc().downcast().ok()
 }
 
@@ -137,6 +139,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
             inserts: AtomicU32::new(0),
             shape: shape::graph::<V>(),
             registration,
+            hook: OnceLock::new(),
             decode: decode::<V>,
             listeners: ArcSwap::default(),
             listened_to: AtomicBool::new(false),
@@ -146,7 +149,6 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
 
     /// Its records can be removed later.
     pub(crate) fn with_removals(mut self, delayed: Arc<dyn RemovalSchedule>) -> Self {
-        delayed.register(self.erased.clone());
         self.later = Some(delayed);
         self
     }
@@ -162,14 +164,30 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         &self.cache
     }
 
+    pub(crate) fn hook(&self) -> &OnceLock<Arc<dyn WriteHook>> {
+        &self.inner.hook
+    }
+
     pub(crate) fn erased(&self) -> &Arc<dyn ErasedTable> {
         &self.erased
     }
 
-    pub(crate) fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
+    #[inline]
+    pub(crate) fn check_open(&self, tx: &mut Tx) -> Result<(), Error> {
         tx.check_cache(&self.cache)?;
-        if !self.inner.registration.is_open() {
-            return Err(tx.wait_for_registration(&self.inner.registration));
+        tx.check_registered(&self.inner.registration)
+    }
+
+    pub(crate) fn registration(&self) -> &Arc<Registration> {
+        &self.inner.registration
+    }
+
+    pub(crate) fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
+        self.check_open(tx)?;
+        if !V::INDEXES.is_empty()
+            && let Some(hook) = self.inner.hook.get()
+        {
+            tx.add_hook(hook);
         }
         self.look_up(key).map_err(|error| tx.refuse(error))
     }

@@ -173,6 +173,10 @@ codes! {
     REENTRANT = 202, Us, Retry::Never, "the call would deadlock with the call that it is nested in", "make the call at commit, or with another hash";
     DEPTH = 203, Us, Retry::Never, "calls are nested too deeply", "make the calls sequentially from the first caller";
 
+    // Indexes.
+    DUPLICATE_VALUE = 220, Client, Retry::Never, "another record has this value in a unique index", "choose another value";
+    INDEX_NOT_READY = 221, Us, Retry::After(Span::secs(5)), "an index is not built yet, or was removed", "retry later; `linkstead record jobs` shows the progress";
+
     // General.
     UNAVAILABLE = 172, Peer, LATER, "the peer is unreachable", "wait for it or check its log";
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use base::Epoch;
 use node::config::BadSetting;
 use tables::arbiter::client::{self, Addresses, Client};
+use tables::jobs::JobStatus;
 use tables::outbox::OutboxStatus;
 use tables::{Backend, Db, OpenError, Settings};
 use tokio_util::sync::CancellationToken;
@@ -197,6 +198,7 @@ impl Records {
             "refused_batches": status.refused,
             "unknown_dropped": status.unknown_dropped,
             "schema": { "revision": status.schema.revision, "tables": status.schema.tables },
+            "jobs": self.db.jobs().iter().map(JobStatus::json).collect::<Vec<_>>(),
             "outboxes": outboxes,
             "outbox_unclaimed": status.unclaimed,
             "removals": {

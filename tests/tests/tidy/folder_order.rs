@@ -15,14 +15,14 @@ type Layers = &'static [&'static [&'static str]];
 
 const TABLES: Layers = &[
     // Keys and schema.
-    &["error", "key", "game_clock", "schema", "record"],
+    &["error", "key", "game_clock", "index_spec", "schema", "record"],
     &["global_cache_client"],
     // The engine.
     &["cell", "history", "flush", "commit_log", "cache", "tx", "shell"],
     // Typed tables.
     &["table", "scan", "auto_key", "groups"],
     // Features.
-    &["delayed", "outbox", "rank", "operator"],
+    &["delayed", "outbox", "rank", "jobs", "index", "migration", "operator"],
     &["db", "sim"],
 ];
 

@@ -2,6 +2,7 @@
 //! number is rounded.
 
 mod input;
+pub(crate) mod jobs;
 pub mod providers;
 
 use std::io::{ErrorKind, Write};
@@ -35,6 +36,14 @@ pub enum Command {
     Scan(Scan),
     /// List a record's changes, oldest first.
     History(History),
+    /// Show the progress of indexes and migrations.
+    Jobs(OpsArgs),
+    /// Compare an index with its table.
+    CheckIndex(jobs::Index),
+    /// Remove an index and free its entries.
+    DropIndex(jobs::Index),
+    /// Start a manual migration, or try any migration with --dry-run.
+    Migrate(jobs::Migrate),
 }
 
 /// A table and the provider that executes the request.
@@ -174,6 +183,10 @@ pub async fn run(command: Command) -> Result<(), Failed> {
         Command::Delete(change) => one(&change.record, change.request(RecordOperation::Delete)).await,
         Command::Scan(options) => scan(options).await,
         Command::History(options) => history(options).await,
+        Command::Jobs(args) => jobs::list(args).await,
+        Command::CheckIndex(index) => jobs::check_index(index).await,
+        Command::DropIndex(index) => jobs::drop_index(index).await,
+        Command::Migrate(options) => jobs::migrate(options).await,
     }
 }
 

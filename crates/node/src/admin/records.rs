@@ -17,6 +17,14 @@ pub enum RecordOperation {
     Scan,
     /// Lists the changes of the record `key`.
     History,
+    /// Compares the next part of the index `key` with its table.
+    CheckIndex,
+    /// Removes the index `key`.
+    DropIndex,
+    /// Starts the manual migration `key`.
+    Migrate,
+    /// Runs the migration `key` on the next records, and discards its changes.
+    DryRun,
 }
 
 impl RecordOperation {
@@ -28,13 +36,18 @@ impl RecordOperation {
             Self::Delete => "delete",
             Self::Scan => "scan",
             Self::History => "history",
+            Self::CheckIndex => "check-index",
+            Self::DropIndex => "drop-index",
+            Self::Migrate => "migrate",
+            Self::DryRun => "dry-run",
         }
     }
 
     /// Returns the operation with this name.
     pub fn parse(name: &str) -> Option<Self> {
         let all = [Self::Get, Self::Set, Self::Delete, Self::Scan, Self::History];
-        all.into_iter().find(|operation| operation.name() == name)
+        let of_jobs = [Self::CheckIndex, Self::DropIndex, Self::Migrate, Self::DryRun];
+        all.into_iter().chain(of_jobs).find(|operation| operation.name() == name)
     }
 }
 
@@ -55,7 +68,7 @@ pub struct RecordRequest {
     pub reason: String,
     /// For `Scan`: the first parts of a tuple key, or the beginning of a text key.
     pub prefix: Option<String>,
-    /// For `Scan` and `History`: the field `next` of the previous reply.
+    /// For operations with several pages: the field `next` of the previous reply.
     pub after: Option<String>,
     /// For `Scan`: the maximum number of records.
     pub count: u32,

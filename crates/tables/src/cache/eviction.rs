@@ -1,10 +1,10 @@
 //! Cache eviction with the CLOCK algorithm. Records that are in use, awaited or unflushed are never evicted.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use super::{Cache, Index};
 use crate::cell::permit::Event;
-use crate::cell::{Cell, CellRef};
+use crate::cell::{Cell, CellRef, address};
 
 /// Maximum number of records examined per call.
 const STEPS: usize = 64;
@@ -79,6 +79,24 @@ impl Cache {
         let count = count.min(self.evictor.lock().ring.len());
         for _ in 0..count {
             let Some(cell) = self.evictor.lock().ring.pop_front() else { return };
+            if !self.try_evict(&cell) {
+                self.evictor.lock().ring.push_back(cell);
+            }
+        }
+    }
+
+    /// Evicts records that were just loaded for a single use, so that a pass over a table displaces no others.
+    pub(crate) fn evict_recent(&self, cells: &[CellRef]) {
+        let wanted: BTreeSet<usize> = cells.iter().map(address).collect();
+        let mut found = Vec::new();
+        {
+            let ring = &mut self.evictor.lock().ring;
+            for cell in ring.split_off(ring.len().saturating_sub(cells.len() + BACKLOG_STEPS)) {
+                if wanted.contains(&address(&cell)) { found.push(cell) } else { ring.push_back(cell) }
+            }
+        }
+        for cell in found {
+            cell.lock().touched = false;
             if !self.try_evict(&cell) {
                 self.evictor.lock().ring.push_back(cell);
             }

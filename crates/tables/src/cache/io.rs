@@ -52,6 +52,10 @@ pub trait CacheIo: Send + Sync {
     fn scan(&self, page: Page) {
         drop(page);
     }
+    /// Like [`scan`](Self::scan), from `page.from` down.
+    fn scan_reverse(&self, page: Page) {
+        drop(page);
+    }
     /// Applies the commit logs of all providers. The default drops the request, which fails the waiting scan.
     fn apply_logs(&self, answer: oneshot::Sender<Result<(), BackendError>>) {
         drop(answer);

@@ -49,6 +49,7 @@ use crate::flush::pipeline::{Pipeline, SealedBatch};
 use crate::game_clock::GameClock;
 use crate::global_cache_client::{Arbiter, Evicted, Mode, ToArbiter};
 use crate::record::Durability;
+use crate::schema::survey::Survey;
 use calls::Calls;
 use effects::PendingEffects;
 use eviction::Evictor;
@@ -73,9 +74,10 @@ pub struct Cache {
     pub(crate) lease: AtomicLease,
     pub(crate) pipeline: Pipeline,
     pub(crate) log: write_back::CommitLog,
+    pub(crate) survey: Survey,
     pub(crate) counts: Counts,
     index: Index,
-    global_cache: Arc<dyn Arbiter>,
+    pub(crate) global_cache: Arc<dyn Arbiter>,
     pub(crate) io: Arc<dyn CacheIo>,
     asked: Mutex<std::collections::BTreeMap<u64, CellRef>>,
     requests: AtomicU64,
@@ -116,6 +118,7 @@ impl Cache {
             lease: AtomicLease::default(),
             pipeline: Pipeline::new(node),
             log: write_back::CommitLog::default(),
+            survey: Survey::default(),
             counts: Counts::default(),
             index: Index::default(),
             global_cache,

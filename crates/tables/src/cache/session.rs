@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use base::{Epoch, Fence, Mono};
 use bytes::Bytes;
+use wire::cache::message::{LogSupport, SchemaSurvey};
 
 use super::{Cache, CellRef};
 use crate::cell::permit::Event;
@@ -162,8 +163,16 @@ impl ArbiterListener for Cache {
         self.changed.notify_waiters();
     }
 
-    fn receive_log_support(&self, sent: Mono, support: &wire::cache::message::LogSupport) {
+    fn receive_log_support(&self, sent: Mono, support: &LogSupport) {
         self.log.update_support(sent, support);
+    }
+
+    fn report_schema(&self) -> SchemaSurvey {
+        self.survey.report(self.pipeline.node().as_str())
+    }
+
+    fn receive_survey(&self, reply: &LogSupport) {
+        self.survey.receive(reply);
     }
 
     fn released(&self) {

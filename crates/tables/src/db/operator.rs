@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Db;
-use crate::operator::{self, RecordFailure, RecordRequest, TableInfo};
+use crate::operator::{self, RecordFailure, RecordOperation, RecordRequest, TableInfo};
 
 impl Db {
     /// Returns the open tables in the order of their ids, including the framework's.
@@ -19,6 +19,8 @@ impl Db {
     /// | set, delete | `key`, `value`, `before`; the write is durable |
     /// | scan | `records`, each with `key` and `value`; `next` |
     /// | history | `key`, `complete`, `changes`, `next` |
+    /// | check-index, dry-run | `counts`; `listed`, with the first findings of each kind; `next` |
+    /// | drop-index, migrate | none |
     ///
     /// If `next` is not null, repeat the request with it as `after`.
     ///
@@ -26,6 +28,11 @@ impl Db {
     ///
     /// Fails if the table is unknown, if the key or the value does not fit it, or if the transaction fails.
     pub async fn operate(&self, request: &RecordRequest) -> Result<Value, RecordFailure> {
+        use RecordOperation::{CheckIndex, DropIndex, DryRun, Migrate};
+        if matches!(request.operation, CheckIndex | DropIndex | Migrate | DryRun) {
+            let declared = self.shared.table_jobs.declared.lock().clone();
+            return operator::jobs::execute(&declared, self.shared.registrar.catalog(), request).await;
+        }
         operator::execute(self.cache_handle(), self.shared.registrar.catalog(), request).await
     }
 }

@@ -58,7 +58,8 @@ impl Db {
     /// Returns why transactions cannot currently use records, or `None` if they can.
     pub fn unavailable(&self) -> Option<String> {
         let unleased = || "no lease from the global cache".to_owned();
-        self.shared.work.failing().or_else(|| (!self.shared.cache.is_leased()).then(unleased))
+        let failing = self.shared.work.failing().or_else(|| self.shared.cache.survey.closed());
+        failing.or_else(|| (!self.shared.cache.is_leased()).then(unleased))
     }
 
     /// Returns the current statistics.

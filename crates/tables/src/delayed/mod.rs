@@ -14,7 +14,6 @@ mod advanced;
 mod run;
 pub mod sweeper;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -26,9 +25,9 @@ use storage::TableId;
 use tokio::sync::{Notify, watch};
 
 use crate::auto_key::{AutoKey, Given};
-use crate::cell::ErasedTable;
 use crate::error::Error;
 use crate::game_clock::GameClock;
+use crate::table::catalog::Catalog;
 use crate::table::{Registrar, RemovalSchedule, Table};
 use crate::tx::{CacheHandle, Tx};
 use sweeper::{Known, Totals, due};
@@ -98,7 +97,7 @@ pub(crate) struct Delayed {
     due: Table<(u64, u128), DueRow>,
     counter: Table<u8, Counter>,
     /// The tables that are known here.
-    tables: Mutex<BTreeMap<TableId, Arc<dyn ErasedTable>>>,
+    catalog: Arc<Catalog>,
     known: watch::Sender<Option<Known>>,
     wanted: AtomicBool,
     begin: Notify,
@@ -125,7 +124,7 @@ impl Delayed {
             scheduled,
             due,
             counter,
-            tables: Mutex::default(),
+            catalog: registrar.catalog().clone(),
             known: watch::Sender::default(),
             wanted: AtomicBool::new(false),
             begin: Notify::new(),
@@ -161,11 +160,6 @@ impl Delayed {
 }
 
 impl RemovalSchedule for Delayed {
-    fn register(&self, erased: Arc<dyn ErasedTable>) {
-        let id = erased.meta().id;
-        self.tables.lock().insert(id, erased);
-    }
-
     fn schedule(
         self: Arc<Self>,
         tx: &mut Tx,

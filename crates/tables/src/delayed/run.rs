@@ -10,7 +10,6 @@ use storage::TableId;
 
 use super::sweeper::{Action, Counted, Event, Row, Sweeper};
 use super::{Counter, Delayed, DueRow};
-use crate::cell::CellRef;
 use crate::error::Error;
 use crate::tx::{Attempt, Options, Tx};
 
@@ -155,13 +154,7 @@ impl Delayed {
 
     pub(super) fn row(&self, (due, record): (u64, u128), what: &DueRow) -> Row {
         let table = TableId(what.table);
-        Row {
-            due,
-            record,
-            table,
-            key: what.key.clone().into(),
-            known: self.tables.lock().contains_key(&table),
-        }
+        Row { due, record, table, key: what.key.clone().into(), known: self.catalog.get(table).is_some() }
     }
 
     async fn remove(&self, rows: Vec<Row>) -> Event {
@@ -182,8 +175,7 @@ impl Delayed {
 
     /// Removes a record if it is still due, by the game time if one is given. Returns whether it was.
     pub(super) async fn remove_one(&self, row: Row, game_unix_micros: Option<u64>) -> Result<bool, Error> {
-        let Some(erased) = self.tables.lock().get(&row.table).cloned() else { return Ok(false) };
-        let cell: CellRef = self.cache_handle.cell(&erased, &row.key);
+        let Some(table) = self.catalog.get(row.table) else { return Ok(false) };
         self.transaction(|tx| {
             self.scheduled.prefetch_mut(tx, &[row.record])?;
             let scheduled = self.scheduled.get(tx, &row.record)?;
@@ -199,7 +191,8 @@ impl Delayed {
                 return Ok(false);
             }
             self.scheduled.remove(tx, &row.record)?;
-            tx.erase(cell.clone(), *erased.meta())?;
+            let cell = table.cell(tx, &row.key)?;
+            tx.erase(cell, *table.erased.meta())?;
             Ok(true)
         })
         .await

@@ -9,6 +9,7 @@ use base::{Epoch, Fence, Generation, Mono, NodeId, Span};
 use global_cache::Arbiter as Core;
 use global_cache::lock_manager::{Action, Event, SessionId, Settings};
 use parking_lot::Mutex;
+use wire::cache::message::{LogSupport, SchemaSurvey};
 
 use super::convert::{event, heard};
 use super::{Arbiter, ArbiterListener, FromArbiter, ToArbiter};
@@ -225,6 +226,18 @@ impl Arbiter for EmbeddedSession {
 
     fn send(&self) {
         self.global_cache.dispatch();
+    }
+
+    fn run_survey(&self) {
+        let listeners: Vec<_> =
+            self.global_cache.inner.lock().listeners.values().filter_map(Weak::upgrade).collect();
+        let reports: Vec<_> = listeners.iter().map(|listener| listener.report_schema()).collect();
+        let reply = LogSupport {
+            all_apply: true,
+            schema: Some(SchemaSurvey::merged(&reports)),
+            ..LogSupport::default()
+        };
+        listeners.iter().for_each(|listener| listener.receive_survey(&reply));
     }
 
     fn abandon(&self) {

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use base::{Epoch, Fence, Mono, Span};
 use bytes::Bytes;
 pub use global_cache::lock_manager::{Evicted, Mode};
+use wire::cache::message::{LogSupport, SchemaSurvey};
 
 /// A message from a provider's record cache to the global cache.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,6 +84,10 @@ pub trait Arbiter: Send + Sync + std::fmt::Debug {
 
     /// Receives the lowest fencing token that the storage accepts, before [`abandon`](Self::abandon).
     fn handle_fenced(&self, _below: Fence) {}
+
+    /// Runs the survey of the schema now, if no lease renewals carry it.
+    #[doc(hidden)]
+    fn run_survey(&self) {}
 }
 
 /// Receives session events and messages. The session task calls these methods sequentially.
@@ -113,7 +118,17 @@ pub trait ArbiterListener: Send + Sync {
 
     /// Reports whether the providers with a session can apply commit logs, in reply to a renewal from `sent`.
     #[doc(hidden)]
-    fn receive_log_support(&self, _sent: Mono, _support: &wire::cache::message::LogSupport) {}
+    fn receive_log_support(&self, _sent: Mono, _support: &LogSupport) {}
+
+    /// Returns this provider's part of the survey of the schema.
+    #[doc(hidden)]
+    fn report_schema(&self) -> SchemaSurvey {
+        SchemaSurvey::default()
+    }
+
+    /// Receives the merged survey.
+    #[doc(hidden)]
+    fn receive_survey(&self, _reply: &LogSupport) {}
 
     /// The lease expired without a renewal. Unflushed commits must be written now.
     fn released(&self);

@@ -8,7 +8,9 @@
 //! | `json` | values as JSON |
 //! | `write` | `set` and `delete` |
 //! | `list` | `scan` and `history` |
+//! | `jobs` | the operations on indexes and migrations |
 
+pub(crate) mod jobs;
 mod json;
 mod key;
 mod list;
@@ -50,18 +52,17 @@ async fn get(
 ) -> Result<Value, RecordFailure> {
     let key = table.key(request)?;
     let mut attempt = Attempt::new(cache.clone(), Options::default());
-    let read = attempt.run(|tx| {
-        let cell = table.entry.cell(tx, &key)?;
-        let at = tx.read(cell)?;
-        Ok::<_, Error>(tx.value(at).clone())
-    });
+    let read = attempt.run(|tx| table.entry.read(tx, &key));
     Ok(json!({ "key": table.key_json(&key), "value": table.value_json(&read.await?)? }))
 }
 
 impl From<Error> for RecordFailure {
     fn from(error: Error) -> Self {
         match error {
-            Error::TooLarge { .. } | Error::Key { .. } => Self::Invalid(error.to_string()),
+            Error::TooLarge { .. }
+            | Error::Key { .. }
+            | Error::Duplicate { .. }
+            | Error::IndexValue { .. } => Self::Invalid(error.to_string()),
             _ => Self::Failed(error.to_string()),
         }
     }

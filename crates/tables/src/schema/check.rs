@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use storage::TableId;
 
+use super::declarations::key_type;
 use super::shape::{Field, Graph, Kind, Schema, TableShape, Value};
 use super::stored;
 
@@ -75,7 +76,8 @@ fn add(merged: &mut Schema, mine: &TableShape, refused: &mut Vec<Refused>) {
         return refused.append(&mut walk.refused);
     }
     let names = joined(before.map_or(&[], |before| &before.names), &mine.names);
-    let table = TableShape { id: mine.id, names, key: mine.key.clone(), graph };
+    let key = before.unwrap_or(mine).key.clone();
+    let table = TableShape { id: mine.id, names, key, graph };
     match position {
         Ok(position) => merged.tables[position] = table,
         Err(position) => merged.tables.insert(position, table),
@@ -104,8 +106,9 @@ fn table_refused(all: &Schema, before: Option<&TableShape>, mine: &TableShape) -
                  \"{known}\"` if `{known}` was renamed"
         ));
     }
-    if before.key != mine.key {
-        let (was, is) = (&before.key, &mine.key);
+    let was = key_type(&before.key);
+    if was != mine.key {
+        let is = &mine.key;
         return Some(format!(
             "the key type cannot change from `{was}` to `{is}`; create a table with a new id and move \
                  the records in a transaction"

@@ -1,5 +1,5 @@
 //! The sessions that may have a commit log. The list is stored with the schema, so that releases which cannot
-//! apply a log refuse the storage exactly as long as the list has an entry.
+//! apply a log refuse the storage as long as the list has an entry. An index that was added to a table has the same effect.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use bytes::Bytes;
 use prost::Message;
 use storage::{Backend, BackendError, HAS_LOGS};
 
+use super::declarations::{self, Declarations};
 use super::{Schema, stored};
 
 pub(crate) type Sessions = BTreeSet<(NodeId, Fence)>;
@@ -38,9 +39,43 @@ pub(crate) fn read(schema: &[u8]) -> Result<Sessions, BackendError> {
     StoredSessions::decode(schema).map_err(damaged)?.sessions.iter().map(session).collect()
 }
 
-/// Encodes `schema` with the sessions of the stored schema `before`.
+/// The whole stored schema.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Document {
+    pub schema: Schema,
+    pub sessions: Sessions,
+    pub added: Declarations,
+}
+
+impl Document {
+    pub fn read(bytes: &[u8]) -> Result<Self, BackendError> {
+        let schema = stored::read(bytes).map_err(damaged)?;
+        Ok(Self { schema, sessions: read(bytes)?, added: declarations::read_added(bytes).map_err(damaged)? })
+    }
+
+    pub fn required(&self) -> Declarations {
+        declarations::required(&self.schema)
+    }
+
+    pub fn write(&self) -> Bytes {
+        let sessions = self.sessions.iter().map(|(node, fence)| StoredSession {
+            node: node.to_string(),
+            epoch: fence.epoch.0,
+            session: fence.session,
+        });
+        let sessions = StoredSessions { sessions: sessions.collect() }.encode_to_vec();
+        // An earlier release may have opened a table before it had an index, so its key type does not keep it out.
+        let excludes_earlier = !self.sessions.is_empty() || !self.added.is_disjoint(&self.required());
+        let end = if excludes_earlier { HAS_LOGS } else { &[] };
+        [&stored::write(&self.schema)[..], &declarations::write_added(&self.added), &sessions, end]
+            .concat()
+            .into()
+    }
+}
+
+/// Encodes `schema` with the lists of the stored schema `before`.
 pub(crate) fn rewrite(before: &[u8], schema: &Schema) -> Result<Bytes, BackendError> {
-    Ok(write(schema, &read(before)?))
+    Ok(Document { schema: schema.clone(), ..Document::read(before)? }.write())
 }
 
 /// Changes the stored list with a compare-and-swap. `change` returns whether to write it.
@@ -50,31 +85,13 @@ pub(crate) async fn update(
 ) -> Result<(), BackendError> {
     loop {
         let (revision, bytes) = backend.schema().await?;
-        let mut sessions = read(&bytes)?;
-        if !change(&mut sessions) {
-            return Ok(());
-        }
-        let schema = stored::read(&bytes).map_err(damaged)?;
-        if backend.register(revision, write(&schema, &sessions)).await? {
+        let mut document = Document::read(&bytes)?;
+        if !change(&mut document.sessions) || backend.register(revision, document.write()).await? {
             return Ok(());
         }
     }
-}
-
-fn write(schema: &Schema, sessions: &Sessions) -> Bytes {
-    let schema = stored::write(schema);
-    if sessions.is_empty() {
-        return schema;
-    }
-    let sessions = sessions.iter().map(|(node, fence)| StoredSession {
-        node: node.to_string(),
-        epoch: fence.epoch.0,
-        session: fence.session,
-    });
-    let sessions = StoredSessions { sessions: sessions.collect() }.encode_to_vec();
-    [&schema[..], &sessions, HAS_LOGS].concat().into()
 }
 
 fn damaged(why: impl std::fmt::Display) -> BackendError {
-    BackendError::Damaged { what: format!("the list of commit logs: {why}") }
+    BackendError::Damaged { what: format!("the lists of the schema: {why}") }
 }

@@ -8,13 +8,16 @@
 //! | [`check`] | checks tables against the registered schema (a core) |
 //! | [`groups`] | checks group counts against the registered schema (a core) |
 //! | [`stored`] | the schema's stored encoding |
-//! | `logs` | the list of commit logs, which is stored with the schema |
+//! | `declarations` | the indexes and migrations that the schema lists |
+//! | `logs` | the schema with its lists, among them that of the commit logs |
+//! | `survey` | which of those the running providers declare |
 //! | `registry` | registers a provider's tables |
 //! | `registration` | whether a table is usable yet |
 //! | `pieces` | a schemaless protobuf parser |
 //! | [`keep`] | preserves unknown fields |
 
 pub mod check;
+pub(crate) mod declarations;
 pub mod groups;
 pub mod keep;
 pub(crate) mod logs;
@@ -23,6 +26,7 @@ pub(crate) mod registration;
 pub(crate) mod registry;
 pub mod shape;
 pub mod stored;
+pub(crate) mod survey;
 mod well_known;
 
 pub use check::{Refused, merge};

@@ -31,10 +31,21 @@ impl Registration {
         self.open.load(Ordering::Acquire)
     }
 
-    /// Publishes the result.
+    /// Publishes the result. A success does not undo an earlier failure.
     pub fn complete(&self, result: Result<(), Error>) {
-        self.open.store(result.is_ok(), Ordering::Release);
-        self.result.send_replace(Some(result));
+        self.result.send_modify(|known| {
+            if result.is_err() || known.is_none() {
+                self.open.store(result.is_ok(), Ordering::Release);
+                *known = Some(result);
+            }
+        });
+    }
+
+    /// Blocks access for good, unless it has already failed.
+    pub fn close(&self, error: Error) {
+        if self.rejection().is_none() {
+            self.complete(Err(error));
+        }
     }
 
     /// Waits for the result.

@@ -8,6 +8,7 @@ use base::backoff::Exponential;
 use futures_util::FutureExt;
 use storage::{Backend, BackendError, StoreError, UNFINISHED};
 
+use super::declarations::{self, Declared};
 use super::groups::{self, GroupMismatch, Grouping};
 use super::registration::Registration;
 use super::shape::TableShape;
@@ -24,7 +25,7 @@ pub(crate) struct Waiting {
 /// The subject of a registration.
 #[derive(Debug)]
 pub(crate) enum Subject {
-    Table(TableShape),
+    Table(TableShape, Declared),
     Groups(Grouping),
 }
 
@@ -58,7 +59,7 @@ pub(crate) async fn register(
         let (mut shapes, mut groupings) = (Vec::new(), Vec::new());
         for one in &waiting {
             match &one.subject {
-                Subject::Table(shape) => shapes.push(shape.clone()),
+                Subject::Table(shape, declared) => shapes.push((shape.clone(), *declared)),
                 Subject::Groups(grouping) => groupings.push(grouping.clone()),
             }
         }
@@ -90,7 +91,7 @@ pub(crate) async fn register(
 
 async fn try_register(
     backend: &dyn Backend,
-    mine: &[TableShape],
+    mine: &[(TableShape, Declared)],
     groupings: &[Grouping],
 ) -> Result<Outcome, BackendError> {
     let (revision, bytes) = backend.schema().await?;
@@ -104,11 +105,13 @@ async fn try_register(
         Err(why) => return Ok(Outcome::Unreadable(why)),
     };
     let (mut merged, mut refused) = (registered.clone(), Vec::new());
-    match check::merge(&registered, mine) {
+    let shapes: Vec<_> = mine.iter().map(|(shape, _)| shape.clone()).collect();
+    match check::merge(&registered, &shapes) {
         Err(all) => refused = all,
         Ok(Some(with_mine)) => merged = with_mine,
         Ok(None) => {}
     }
+    refused.extend(declarations::merge(&registered, &mut merged, mine));
     let mismatches = groups::merge(&mut merged, groupings).err().unwrap_or_default();
     if !refused.is_empty() || !mismatches.is_empty() {
         return Ok(Outcome::Refused(refused, mismatches));
@@ -128,7 +131,7 @@ fn without(waiting: Vec<Waiting>, refused: &[check::Refused], mismatches: &[Grou
     let mut rest = Vec::new();
     for one in waiting {
         let words: Vec<_> = match &one.subject {
-            Subject::Table(shape) => {
+            Subject::Table(shape, _) => {
                 refused.iter().filter(|refused| refused.id == shape.id).map(ToString::to_string).collect()
             }
             Subject::Groups(grouping) => mismatches

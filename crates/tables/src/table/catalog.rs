@@ -7,10 +7,12 @@ use parking_lot::Mutex;
 use storage::TableId;
 
 use super::Table;
-use crate::cell::{CellRef, ErasedTable};
+use crate::cell::{CellRef, ErasedTable, Held};
 use crate::error::Error;
+use crate::index_spec::describe;
 use crate::key::Key;
 use crate::record::{Durability, Record};
+use crate::schema::registration::Registration;
 use crate::tx::Tx;
 
 /// The lowest id of the framework's own tables.
@@ -39,6 +41,9 @@ pub(crate) struct CatalogEntry {
     pub erased: Arc<dyn ErasedTable>,
     /// A key type may accept fewer values than its encoding has, as `Account` does.
     pub is_key: fn(&[u8]) -> bool,
+    /// Formats a key for messages.
+    pub describe_key: fn(&[u8]) -> String,
+    registration: Arc<Registration>,
     find_cell: FindCell,
 }
 
@@ -57,11 +62,19 @@ impl Catalog {
             internal: V::ID.0 >= INTERNAL_ID_MIN,
         };
         let erased = table.erased().clone();
+        let registration = table.registration().clone();
         let find_cell = Box::new(move |tx: &mut Tx, key: &[u8]| {
             let key = decode(key).ok_or(Error::Unfit { table: V::TABLE, what: "the key is invalid" })?;
             table.cell(tx, &key)
         });
-        self.insert(CatalogEntry { info, erased, is_key: |key| decode::<K>(key).is_some(), find_cell });
+        self.insert(CatalogEntry {
+            info,
+            erased,
+            is_key: |key| decode::<K>(key).is_some(),
+            describe_key: describe::<K>,
+            registration,
+            find_cell,
+        });
     }
 
     /// The part of `add` that is compiled once for all tables.
@@ -69,17 +82,32 @@ impl Catalog {
         self.0.lock().entry(entry.info.id).or_insert(Arc::new(entry));
     }
 
+    pub fn get(&self, id: TableId) -> Option<Arc<CatalogEntry>> {
+        self.0.lock().get(&id).cloned()
+    }
+
     pub fn all(&self) -> Vec<Arc<CatalogEntry>> {
         self.0.lock().values().cloned().collect()
     }
 }
 
-fn decode<K: Key>(mut bytes: &[u8]) -> Option<K> {
+pub(crate) fn decode<K: Key>(mut bytes: &[u8]) -> Option<K> {
     K::decode(&mut bytes).filter(|_| bytes.is_empty())
 }
 
 impl CatalogEntry {
     pub fn cell(&self, tx: &mut Tx, key: &[u8]) -> Result<CellRef, Error> {
         (self.find_cell)(tx, key)
+    }
+
+    pub fn check_open(&self, tx: &mut Tx) -> Result<(), Error> {
+        tx.check_registered(&self.registration)
+    }
+
+    /// Returns a record as the transaction sees it.
+    pub fn read(&self, tx: &mut Tx, key: &[u8]) -> Result<Held, Error> {
+        let cell = self.cell(tx, key)?;
+        let at = tx.read(cell)?;
+        Ok(tx.value(at).clone())
     }
 }

@@ -10,6 +10,7 @@ use crate::cache::Cache;
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::{Durability, Record};
+use crate::schema::declarations::Declared;
 use crate::schema::registration::Registration;
 use crate::schema::registry::{Subject, Waiting};
 use crate::schema::{Grouping, TableShape};
@@ -31,7 +32,7 @@ impl Registrar {
     }
 
     /// Returns every table that was created.
-    pub fn catalog(&self) -> &Catalog {
+    pub fn catalog(&self) -> &Arc<Catalog> {
         &self.catalog
     }
 
@@ -42,14 +43,30 @@ impl Registrar {
             Durability::Memory => Registration::open(),
             _ => Registration::pending(),
         };
+        self.table_behind(registration.clone(), registration)
+    }
+
+    /// Creates a table that is unusable until `gate` opens. The result of its registration goes to `registration`.
+    pub fn table_behind<K: Key, V: Record<Key = K>>(
+        &self,
+        registration: Arc<Registration>,
+        gate: Arc<Registration>,
+    ) -> Table<K, V> {
         if !registration.is_open() {
-            self.registrations.lock().push(registration.clone());
-            let subject = Subject::Table(TableShape::of::<V>());
-            self.work.register(Waiting { subject, registration: registration.clone() });
+            let declared = Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES };
+            self.cache.survey.add_table(V::ID, V::TABLE, declared, gate.clone());
+            self.await_too(registration.clone());
+            self.work
+                .register(Waiting { subject: Subject::Table(TableShape::of::<V>(), declared), registration });
         }
-        let table = Table::new(self.cache.clone(), registration);
+        let table = Table::new(self.cache.clone(), gate);
         self.catalog.add(table.clone());
         table
+    }
+
+    /// Makes [`registered`](Self::registered) wait for this too.
+    pub fn await_too(&self, registration: Arc<Registration>) {
+        self.registrations.lock().push(registration);
     }
 
     /// Registers a partitioning, which is unusable until the storage confirms its count.

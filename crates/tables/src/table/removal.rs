@@ -6,7 +6,6 @@ use std::time::Duration;
 use storage::TableId;
 
 use super::Table;
-use crate::cell::ErasedTable;
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::{Durability, Record};
@@ -14,9 +13,6 @@ use crate::tx::Tx;
 
 /// The schedule of delayed removals. It is a trait because the schedule is itself stored in tables.
 pub(crate) trait RemovalSchedule: Send + Sync {
-    /// Enables removals of this table's records on this provider.
-    fn register(&self, erased: Arc<dyn ErasedTable>);
-
     /// Schedules the removal, replacing any earlier schedule. `record` is the id at the global cache.
     fn schedule(
         self: Arc<Self>,

@@ -61,13 +61,19 @@ impl Entry {
 impl Tx {
     /// Ends the attempt. `succeeded` is whether its code returned `Ok`.
     pub(crate) fn finish(&mut self, succeeded: bool) -> Finish {
-        if !self.wants.is_empty() || !self.prerequisites.is_empty() {
+        if self.has_missed() {
             return Finish::NotYet;
         }
         if let Some(error) = &self.refused {
             return Finish::Refused(error.clone());
         }
         let written = succeeded && self.set.is_written();
+        if written
+            && !self.hooks.is_empty()
+            && let Some(finish) = self.run_hooks()
+        {
+            return finish;
+        }
         let finish = match (self.level, written) {
             (Level::Dirty, _) => Finish::Committed(Committed::default()),
             (_, false) => self.finish_read(),
@@ -110,7 +116,7 @@ impl Tx {
         }
     }
 
-    fn finish_read(&mut self) -> Finish {
+    pub(super) fn finish_read(&mut self) -> Finish {
         let mut committed = Committed { losses: self.cache.pipeline.losses(), ..Committed::default() };
         let (level, term) = (self.level, self.cache.lease.current());
         let mut shared = false;

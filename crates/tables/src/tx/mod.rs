@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `set` | the read and write set |
 //! | `savepoint` | partial rollback |
+//! | `hooks` | further writes that a table derives from the attempt's |
 //! | `commit` | validation and atomic commit |
 //! | `inputs` | the time and the IDs that retries share |
 //! | `effects` | closures that run once a commit may be acknowledged |
@@ -15,6 +16,7 @@
 mod commit;
 mod effects;
 mod fast_path;
+mod hooks;
 mod inputs;
 mod pins;
 mod run;
@@ -43,6 +45,7 @@ pub use crate::cache::queue::{Queue, Queued};
 pub use crate::flush::pipeline::Committed;
 pub use commit::Finish;
 pub(crate) use fast_path::{First, first};
+pub(crate) use hooks::{Write, WriteHook};
 use inputs::Inputs;
 pub(crate) use inputs::{SpareIds, Taken};
 pub use run::{Attempt, End, OVERTAKEN_MAX, Options, RUN_TIMEOUT};
@@ -109,6 +112,8 @@ pub struct Tx {
     durability: Durability,
     calls: calls::Registered,
     effects: Vec<calls::Call>,
+    /// The hooks of the tables that it has used.
+    hooks: Vec<Arc<dyn WriteHook>>,
     /// Allocated on first use, since most transactions have none.
     inputs: OnceCell<Box<Inputs>>,
     /// Whether it may have written a table with a history; `by` then names the actor.
@@ -142,6 +147,7 @@ impl Tx {
             durability: Durability::Memory,
             calls: calls::Registered::default(),
             effects: Vec::new(),
+            hooks: Vec::new(),
             inputs: OnceCell::new(),
             recorded: false,
             history_forced: false,

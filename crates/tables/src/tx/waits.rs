@@ -12,6 +12,11 @@ use crate::error::Error;
 use crate::schema::registration::Registration;
 
 impl Tx {
+    #[inline]
+    pub(crate) fn check_registered(&mut self, registration: &Arc<Registration>) -> Result<(), Error> {
+        if registration.is_open() { Ok(()) } else { Err(self.wait_for_registration(registration)) }
+    }
+
     /// Makes the transaction wait for a registration, or fails it if that was rejected.
     pub(crate) fn wait_for_registration(&mut self, registration: &Arc<Registration>) -> Error {
         if let Some(error) = registration.rejection() {
@@ -68,6 +73,21 @@ impl Cache {
             let _ = tokio::time::timeout(Duration::from_millis(100), changed).await;
         }
         Ok(())
+    }
+
+    /// Waits until all current commits are durable or lost.
+    pub(crate) async fn settled(&self) {
+        loop {
+            let (batch, losses) = self.pipeline.latest();
+            if batch <= self.pipeline.durable() {
+                return;
+            }
+            self.flush(true);
+            // A lost session discards its unflushed commits; check again for later ones.
+            if self.pipeline.wait(batch, losses).await.is_ok() {
+                return;
+            }
+        }
     }
 
     /// Waits until a commit is durable enough to be acknowledged.

@@ -336,9 +336,11 @@ impl SessionTask {
     async fn renew(self: Rc<Self>, link: Link, sent: Mono) -> Option<Event> {
         let several = self.member_count.get() > 1;
         let timeout = if several { OVERDUE } else { RENEW_TIMEOUT };
-        match link.call(cache::RENEW, &message::Renewal { applies_logs: true }, timeout).await {
+        let renewal = message::Renewal { applies_logs: true, schema: Some(self.listener.report_schema()) };
+        match link.call(cache::RENEW, &renewal, timeout).await {
             Ok(support) => {
                 self.listener.receive_log_support(sent, &support);
+                self.listener.receive_survey(&support);
                 Some(Event::Renewed { sent })
             }
             Err(CallError::Refused(refusal)) if refusal.code == code::NOT_LOGGED_IN.number => {

@@ -1,0 +1,145 @@
+//! The methods of [`Db`] for indexes and migrations. Their thread and their tables exist only once one is declared.
+
+use std::fmt::Display;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use storage::{Backend, TableId};
+
+use super::Db;
+use crate::error::{Error, OpenError};
+use crate::index::{self, IndexTables, Indexes};
+use crate::jobs::{Job, JobKind, JobStatus, JobThread, Jobs};
+use crate::key::Key;
+use crate::migration::{self, Change, Migration};
+use crate::operator::jobs::Declared;
+use crate::record::{Durability, Record};
+use crate::schema::registration::Registration;
+use crate::table::Table;
+use crate::tx::Tx;
+
+pub(super) struct TableJobs {
+    backend: Weak<dyn Backend>,
+    interval: Duration,
+    jobs: Mutex<Option<Arc<Jobs>>>,
+    thread: Mutex<Option<JobThread>>,
+    index_tables: Mutex<Option<IndexTables>>,
+    pub declared: Mutex<Declared>,
+}
+
+impl TableJobs {
+    pub fn new(backend: &Arc<dyn Backend>, interval: Duration) -> Self {
+        Self {
+            backend: Arc::downgrade(backend),
+            interval,
+            jobs: Mutex::default(),
+            thread: Mutex::default(),
+            index_tables: Mutex::default(),
+            declared: Mutex::default(),
+        }
+    }
+
+    pub async fn stop(&self) {
+        let thread = self.thread.lock().take();
+        if let Some(thread) = thread {
+            thread.stop().await;
+        }
+        // The game's functions may hold references to this database.
+        drop(std::mem::take(&mut *self.declared.lock()));
+    }
+}
+
+impl Db {
+    /// Returns the progress of the indexes and migrations of this provider's tables.
+    pub fn jobs(&self) -> Vec<JobStatus> {
+        self.shared.table_jobs.jobs.lock().as_ref().map(|jobs| jobs.statuses()).unwrap_or_default()
+    }
+
+    /// Declares a migration, which runs `change` once on each record of the table. It begins when every running
+    /// provider with the table declares it, and the table's migrations with lower numbers have ended.
+    ///
+    /// `change` runs in a transaction beside live traffic, so it must also accept a record that the new version of the
+    /// game has written. After an error, the migration retries that record and does not continue.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unfit`] for a memory-only table, or unless the table's migrations are declared in ascending order.
+    pub fn migration<K: Key, V: Record<Key = K>, E: Display>(
+        &self,
+        table: &Table<K, V>,
+        number: u32,
+        change: impl Fn(&mut Tx, &K, &mut V) -> Result<(), E> + Send + Sync + 'static,
+    ) -> Result<(), Error> {
+        self.add_migration(V::ID, number, false, migration::erase(table.clone(), change))
+    }
+
+    /// Like [`migration`](Self::migration), but it also waits for `linkstead record migrate`, which leaves time for
+    /// a dry run.
+    ///
+    /// # Errors
+    ///
+    /// As for `migration`.
+    pub fn manual_migration<K: Key, V: Record<Key = K>, E: Display>(
+        &self,
+        table: &Table<K, V>,
+        number: u32,
+        change: impl Fn(&mut Tx, &K, &mut V) -> Result<(), E> + Send + Sync + 'static,
+    ) -> Result<(), Error> {
+        self.add_migration(V::ID, number, true, migration::erase(table.clone(), change))
+    }
+
+    fn add_migration(&self, id: TableId, number: u32, is_manual: bool, change: Change) -> Result<(), Error> {
+        let table = self.shared.registrar.catalog().get(id);
+        let table =
+            table.ok_or(Error::Unfit { table: "of a migration", what: "it belongs to another database" })?;
+        let unfit = |what| Error::Unfit { table: table.info.name, what };
+        if table.info.durability == Durability::Memory {
+            return Err(unfit("it is in memory only and cannot be migrated"));
+        }
+        let jobs = self.start_jobs().map_err(|_| unfit("failed to start the thread for its migration"))?;
+        let migrations = &mut self.shared.table_jobs.declared.lock().migrations;
+        let previous = migrations.iter().rfind(|one| one.job.table.info.id == id).cloned();
+        if previous.as_ref().is_some_and(|previous| previous.number >= number) {
+            return Err(unfit("declare each of its migrations once, in ascending order of their numbers"));
+        }
+        let job = Job::new(&jobs, table, JobKind::Migration, &number.to_string());
+        let migration = Arc::new(Migration { job, number, is_manual, previous, change });
+        migrations.push(migration.clone());
+        migration.spawn();
+        Ok(())
+    }
+
+    pub(super) fn indexed_table<K: Key, V: Record<Key = K>>(&self) -> Result<Table<K, V>, OpenError> {
+        let jobs = self.start_jobs()?;
+        let registrar = &self.shared.registrar;
+        let new_tables = || IndexTables { states: registrar.table(), entries: registrar.table() };
+        let stored = self.shared.table_jobs.index_tables.lock().get_or_insert_with(new_tables).clone();
+        let indexes = Arc::new(Indexes::new::<V>(stored));
+        let registration = Registration::pending();
+        let gate = Registration::pending();
+        // A removal needs a lease, which a provider does not wait for at its start.
+        if V::REMOVED_INDEXES.is_empty() {
+            registrar.await_too(gate.clone());
+        }
+        let table = registrar.table_behind::<K, V>(registration.clone(), gate.clone());
+        table.hook().get_or_init(|| indexes.clone());
+        let entry = registrar.catalog().get(V::ID).expect("the table was just added");
+        let declared = index::open(&jobs, &entry, &indexes, V::REMOVED_INDEXES, registration, gate);
+        self.shared.table_jobs.declared.lock().indexes.extend(declared);
+        Ok(table)
+    }
+
+    fn start_jobs(&self) -> Result<Arc<Jobs>, OpenError> {
+        let TableJobs { backend, interval, jobs, thread, .. } = &self.shared.table_jobs;
+        let mut jobs = jobs.lock();
+        if let Some(jobs) = &*jobs {
+            return Ok(jobs.clone());
+        }
+        let started =
+            Jobs::start(self.cache_handle().clone(), backend.clone(), &self.shared.registrar, *interval);
+        let (started, running) = started.map_err(OpenError::Thread)?;
+        *thread.lock() = Some(running);
+        Ok(jobs.insert(started).clone())
+    }
+}

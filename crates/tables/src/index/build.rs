@@ -1,0 +1,255 @@
+//! The job that builds an index on a table with records, and removes it again.
+//!
+//! ```text
+//! Empty ──► Building ──► Ready
+//!   ▲          │           │
+//!   └───── Removing ◄──────┘
+//! ```
+//!
+//! The schema requires the index from before `Building` until `Removing`, so every provider that can write the table
+//! reads the state and maintains the entries.
+
+use std::sync::Arc;
+use std::sync::OnceLock;
+
+use futures_util::FutureExt;
+
+use super::entry::value_of;
+use super::{Entry, EntryKey, Indexes, Phase, State};
+use crate::error::Error;
+use crate::index_spec::IndexSpec;
+use crate::jobs::walk::{Keys, Pass, visit_all};
+use crate::jobs::{Duplicate, Failure, Job, JobKind, JobState, Jobs, Next};
+use crate::record::Record;
+use crate::schema::declarations::{name_of, set_required};
+use crate::schema::logs::Document;
+use crate::schema::registration::Registration;
+use crate::table::catalog::CatalogEntry;
+use crate::tx::Tx;
+
+/// The most duplicates that are listed.
+const DUPLICATES_MAX: usize = 100;
+
+pub(crate) struct IndexJob {
+    pub job: Job,
+    pub name: &'static str,
+    pub(super) indexes: Arc<Indexes>,
+    /// `None` for a former index.
+    pub(super) spec: Option<&'static IndexSpec>,
+    /// The number of removals when this provider started. It does not rebuild an index that was removed since.
+    removals: OnceLock<u32>,
+}
+
+/// Opens `gate` once the table is registered and its former indexes are no longer required, and starts its jobs.
+pub(crate) fn open(
+    jobs: &Arc<Jobs>,
+    table: &Arc<CatalogEntry>,
+    indexes: &Arc<Indexes>,
+    removed: &'static [&'static str],
+    registration: Arc<Registration>,
+    gate: Arc<Registration>,
+) -> Vec<Arc<IndexJob>> {
+    let new = |name, spec| {
+        let job = Job::new(jobs, table.clone(), JobKind::Index, name);
+        Arc::new(IndexJob { job, name, indexes: indexes.clone(), spec, removals: OnceLock::new() })
+    };
+    let declared: Vec<_> = indexes.specs.iter().map(|spec| new(spec.name, Some(spec))).collect();
+    let all: Vec<_> = declared.iter().cloned().chain(removed.iter().map(|name| new(name, None))).collect();
+    let opening = async move {
+        if let Err(error) = registration.wait().await {
+            return gate.complete(Err(error));
+        }
+        let Some(first) = all.first() else { return gate.complete(Ok(())) };
+        first.job.repeat(|| first.prepare_table(&all, &gate).boxed()).await;
+        for one in all {
+            one.job.jobs.clone().spawn(async move { one.job.repeat(|| one.step().boxed()).await }.boxed());
+        }
+    };
+    jobs.spawn(opening.boxed());
+    declared
+}
+
+impl IndexJob {
+    async fn prepare_table(&self, all: &[Arc<Self>], gate: &Registration) -> Result<Next, Failure> {
+        let id = self.indexes.id;
+        let (_, schema) = self.job.read_schema().await?;
+        let required = schema.required();
+        for former in all.iter().filter(|one| one.spec.is_none()) {
+            if required.iter().any(|(table, one)| *table == id && name_of(one) == former.name) {
+                former.remove().await?;
+            }
+        }
+        let is_original = |spec: &&IndexSpec| {
+            let listed = (id, spec.declaration.to_owned());
+            required.contains(&listed) && !schema.added.contains(&listed)
+        };
+        self.indexes
+            .set_original(self.indexes.specs.iter().filter(is_original).map(|spec| spec.name).collect());
+        self.job.jobs.cache.survey.end_removals(id);
+        gate.complete(Ok(()));
+        Ok(Next::Never)
+    }
+
+    /// Ends the use of the index on all providers. Its entries are freed later.
+    pub async fn remove(&self) -> Result<(), Failure> {
+        let removing = self.job.transaction(|tx| {
+            let state = self.indexes.state(tx, self.name)?;
+            if state.phase() == Phase::Removing {
+                return Ok(state);
+            }
+            let next = State { phase: Phase::Removing.into(), removals: state.removals + 1 };
+            self.write_state(tx, next).map(|()| next)
+        });
+        let state = removing.await?;
+        self.job.edit_schema(&self.is_in(state), &|schema| self.unlist(schema)).await?;
+        self.job.jobs.wake();
+        Ok(())
+    }
+
+    async fn step(&self) -> Result<Next, Failure> {
+        let state = self.job.transaction(|tx| self.indexes.state(tx, self.name)).await?;
+        let is_wanted = *self.removals.get_or_init(|| state.removals) == state.removals;
+        match (state.phase(), self.spec) {
+            (Phase::Removing, _) => self.free_entries(state).await,
+            (_, None) => Ok(Next::Never),
+            (Phase::Empty, Some(spec)) if is_wanted => self.require(spec, state).await,
+            (Phase::Building, Some(spec)) => self.build(spec, state).await,
+            (phase, Some(_)) => {
+                self.job.set_state(if phase == Phase::Ready { JobState::Done } else { JobState::Removed });
+                Ok(Next::Later)
+            }
+        }
+    }
+
+    fn is_in(&self, state: State) -> impl Fn(&mut Tx) -> Result<bool, Error> + Send + Sync {
+        move |tx| Ok(self.indexes.state(tx, self.name)? == state)
+    }
+
+    fn write_state(&self, tx: &mut Tx, state: State) -> Result<(), Error> {
+        self.job.jobs.progress.remove(tx, &self.job.key)?;
+        self.indexes.stored.states.put(tx, &(self.indexes.id.0, self.name.to_owned()), state)
+    }
+
+    async fn advance(&self, from: State, to: Phase) -> Result<Next, Failure> {
+        let next = State { phase: to.into(), ..from };
+        self.job
+            .transaction(|tx| if self.is_in(from)(tx)? { self.write_state(tx, next) } else { Ok(()) })
+            .await?;
+        self.job.jobs.wake();
+        Ok(Next::Now)
+    }
+
+    /// Waits until all providers declare the index, and keeps out those that do not.
+    async fn require(&self, spec: &IndexSpec, state: State) -> Result<Next, Failure> {
+        self.job.set_state(JobState::Waiting);
+        let listed = (self.indexes.id, spec.declaration.to_owned());
+        let add = |schema: &mut Document| {
+            schema.added.insert(listed.clone());
+        };
+        let require = |schema: &mut Document| {
+            add(schema);
+            let mut required = schema.required();
+            required.insert(listed.clone());
+            set_required(&mut schema.schema, &required);
+        };
+        let guard = self.is_in(state);
+        // Until the first survey ends, earlier versions may still restart. The second finds any that started between.
+        if !self.job.agree(&guard, &add, Some(spec.declaration)).await?
+            || !self.job.agree(&guard, &require, Some(spec.declaration)).await?
+        {
+            return Ok(Next::Now);
+        }
+        self.advance(state, Phase::Building).await
+    }
+
+    async fn build(&self, spec: &IndexSpec, state: State) -> Result<Next, Failure> {
+        let pass = Pass {
+            keys: Keys { table: self.indexes.id, prefix: &[] },
+            state: JobState::Running,
+            guard: &self.is_in(state),
+            declaration: None,
+            visit: &|tx, key| Ok(self.add_entry(tx, spec, key)?),
+        };
+        if !self.job.walk(&pass).await? {
+            return Ok(Next::Now);
+        }
+        // Writes add no duplicates, and those of the pass are durable, so the storage has all of them.
+        let prefix = self.indexes.duplicate_prefix(spec);
+        let keys =
+            self.job.next_keys(&Keys { table: Entry::ID, prefix: &prefix }, &[], DUPLICATES_MAX).await?;
+        if keys.is_empty() {
+            return self.advance(state, Phase::Ready).await;
+        }
+        let resolve = |tx: &mut Tx, key: &[u8]| Ok(self.resolve(tx, spec, key, prefix.len())?);
+        let remaining = self.job.transaction(|tx| match (pass.guard)(tx)? {
+            true => visit_all(tx, &keys, &resolve),
+            false => Ok(Vec::new()),
+        });
+        let duplicates: Vec<_> = remaining.await?.into_iter().flatten().collect();
+        if duplicates.is_empty() {
+            return Ok(Next::Now);
+        }
+        if self.job.status.lock().state != JobState::Duplicates {
+            tracing::warn!(
+                table = self.indexes.table,
+                index = self.name,
+                "a unique index is not ready, because records have the same value; list them with `linkstead record jobs`"
+            );
+        }
+        self.job.status.lock().duplicates = duplicates;
+        self.job.set_state(JobState::Duplicates);
+        Ok(Next::Later)
+    }
+
+    /// Returns whether the record has an entry.
+    fn add_entry(&self, tx: &mut Tx, spec: &IndexSpec, key: &[u8]) -> Result<bool, Error> {
+        let Some(value) = value_of(spec, &self.job.table.read(tx, key)?) else { return Ok(false) };
+        if self.indexes.claim(tx, &self.indexes.new_entry_key(spec, &value, key)?, key)?.is_some() {
+            self.indexes.claim(tx, &self.indexes.duplicate_key(spec, &value, key), key)?;
+        }
+        Ok(true)
+    }
+
+    /// Gives a duplicate the regular entry if that has become free, and otherwise describes it.
+    fn resolve(
+        &self,
+        tx: &mut Tx,
+        spec: &IndexSpec,
+        key: &[u8],
+        prefix_bytes: usize,
+    ) -> Result<Option<Duplicate>, Error> {
+        let entries = &self.indexes.stored.entries;
+        let duplicate = EntryKey(key.to_vec());
+        let Some(entry) = entries.get(tx, &duplicate)? else { return Ok(None) };
+        let value = key.get(prefix_bytes..key.len().saturating_sub(entry.record.len())).unwrap_or_default();
+        let Some(owner) = self.indexes.claim(tx, &self.indexes.entry_key(spec, value, &[]), &entry.record)?
+        else {
+            entries.remove(tx, &duplicate)?;
+            return Ok(None);
+        };
+        let keys = [&owner, &entry.record].map(|key| (self.job.table.describe_key)(key));
+        Ok(Some(Duplicate { value: (spec.describe)(value), keys }))
+    }
+
+    async fn free_entries(&self, state: State) -> Result<Next, Failure> {
+        self.job.set_state(JobState::Removing);
+        let guard = self.is_in(state);
+        // The provider that began the removal may have crashed before this edit.
+        self.job.edit_schema(&guard, &|schema| self.unlist(schema)).await?;
+        let pass = Pass {
+            keys: Keys { table: Entry::ID, prefix: &self.indexes.prefix(self.name) },
+            state: JobState::Removing,
+            guard: &guard,
+            declaration: None,
+            visit: &|tx, key| Ok(self.indexes.stored.entries.remove(tx, &EntryKey(key.to_vec()))?),
+        };
+        if self.job.walk(&pass).await? { self.advance(state, Phase::Empty).await } else { Ok(Next::Now) }
+    }
+
+    fn unlist(&self, schema: &mut Document) {
+        let is_other = |(table, one): &(_, String)| *table != self.indexes.id || name_of(one) != self.name;
+        let required = schema.required().into_iter().filter(is_other).collect();
+        set_required(&mut schema.schema, &required);
+        schema.added.retain(is_other);
+    }
+}

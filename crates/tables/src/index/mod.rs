@@ -1,0 +1,94 @@
+//! Secondary indexes. Their entries and their state are ordinary records, so they commit with the writes that cause
+//! them and work on every backend.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `entry` | the stored entries |
+//! | `maintain` | updates the entries when a transaction commits |
+//! | `query` | lookups and range reads |
+//! | `build` | the job that builds an index, and removes it |
+//! | `check` | compares an index with its table |
+
+mod build;
+mod check;
+mod entry;
+mod maintain;
+mod query;
+
+use std::sync::OnceLock;
+
+use redirect_macros::Record;
+use storage::TableId;
+
+pub(crate) use self::build::{IndexJob, open};
+pub(crate) use self::entry::{Entry, EntryKey};
+pub use self::query::{IndexPage, IndexPrefix, PAGE_RECORDS_MAX, Query};
+use crate::error::Error;
+use crate::index_spec::IndexSpec;
+use crate::table::Table;
+use crate::tx::Tx;
+
+/// The state of an index. The key is the table's id and the index's name.
+#[derive(Clone, Copy, PartialEq, prost::Message, Record)]
+#[record(crate = "crate", table = "_indexes", id = 0xF000_0080, key = (u32, String), durability = "sync")]
+pub(crate) struct State {
+    #[prost(enumeration = "Phase", tag = "1")]
+    phase: i32,
+    /// How often it was removed.
+    #[prost(uint32, tag = "2")]
+    removals: u32,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
+enum Phase {
+    /// It has no entries, and writes add none.
+    Empty = 0,
+    /// Writes maintain it, and a job adds the entries of older records.
+    Building = 1,
+    Ready = 2,
+    /// Writes ignore it, and a job frees its entries.
+    Removing = 3,
+}
+
+/// The tables that all indexes of a database share.
+#[derive(Clone)]
+pub(crate) struct IndexTables {
+    pub states: Table<(u32, String), State>,
+    pub entries: Table<EntryKey, Entry>,
+}
+
+/// The indexes of one table.
+pub(crate) struct Indexes {
+    id: TableId,
+    table: &'static str,
+    specs: &'static [IndexSpec],
+    stored: IndexTables,
+    /// The names of the indexes that were registered together with the table. They are ready without a state record.
+    original: OnceLock<Vec<&'static str>>,
+}
+
+impl Indexes {
+    pub fn new<V: crate::record::Record>(stored: IndexTables) -> Self {
+        Self { id: V::ID, table: V::TABLE, specs: V::INDEXES, stored, original: OnceLock::new() }
+    }
+
+    /// Call it before the table opens.
+    pub fn set_original(&self, names: Vec<&'static str>) {
+        self.original.get_or_init(|| names);
+    }
+
+    fn state(&self, tx: &mut Tx, name: &str) -> Result<State, Error> {
+        let stored = self.stored.states.get(tx, &(self.id.0, name.to_owned()))?;
+        let is_original = || self.original.get().is_some_and(|names| names.contains(&name));
+        let initial = || if is_original() { Phase::Ready } else { Phase::Empty };
+        Ok(stored.map_or_else(|| State { phase: initial().into(), removals: 0 }, |state| *state))
+    }
+
+    fn ready(&self, tx: &mut Tx, spec: &IndexSpec) -> Result<State, Error> {
+        let state = self.state(tx, spec.name)?;
+        match state.phase() {
+            Phase::Ready => Ok(state),
+            _ => Err(Error::IndexNotReady { table: self.table, index: spec.name }),
+        }
+    }
+}

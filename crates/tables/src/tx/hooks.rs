@@ -1,0 +1,82 @@
+//! Write hooks, which derive further writes from an attempt's changes to a table just before it commits.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use storage::TableId;
+
+use super::{Finish, Tx};
+use crate::cell::Held;
+use crate::error::Error;
+
+/// A record that an attempt has written.
+pub(crate) struct Write {
+    pub key: Box<[u8]>,
+    pub before: Held,
+    pub after: Held,
+}
+
+/// A trait, because the indexes that implement it are themselves stored in tables.
+pub(crate) trait WriteHook: std::any::Any + Send + Sync {
+    fn table(&self) -> TableId;
+
+    /// An error other than a cache miss prevents the commit.
+    fn apply(&self, tx: &mut Tx, writes: &[Write]) -> Result<(), Error>;
+}
+
+impl Tx {
+    pub(crate) fn add_hook(&mut self, hook: &Arc<dyn WriteHook>) {
+        if !self.hooks.iter().any(|known| Arc::ptr_eq(known, hook)) {
+            self.hooks.push(hook.clone());
+        }
+    }
+
+    /// Returns whether the attempt will be repeated, because it lacks a record or a prerequisite.
+    pub(crate) fn has_missed(&self) -> bool {
+        !self.wants.is_empty() || !self.prerequisites.is_empty()
+    }
+
+    /// Returns the attempt's writes to a table so far. It omits records that have changed since they were read,
+    /// because those prevent the commit anyway.
+    pub(crate) fn writes_to(&self, table: TableId) -> Vec<Write> {
+        let written = self.set.entries.iter().filter(|entry| entry.written);
+        let writes = written.filter_map(|entry| {
+            let cell = entry.cell.lock();
+            let is_wanted = cell.shelf.meta().id == table && cell.stamp == entry.stamp;
+            is_wanted.then(|| Write {
+                key: cell.key.clone(),
+                before: cell.value.clone(),
+                after: entry.value.clone(),
+            })
+        });
+        writes.collect()
+    }
+
+    /// Runs every hook on the writes so far, and returns the first error.
+    pub(crate) fn apply_hooks(&mut self) -> Result<(), Error> {
+        let mut result = Ok(());
+        for hook in std::mem::take(&mut self.hooks) {
+            let writes = self.writes_to(hook.table());
+            // A hook calls functions of the game.
+            let applied = catch_unwind(AssertUnwindSafe(|| hook.apply(self, &writes)));
+            result = result
+                .and(applied.unwrap_or_else(|_| Err(Error::Panicked("a function of an index".to_owned()))));
+        }
+        result
+    }
+
+    /// Runs the hooks of an attempt that has succeeded. Returns its outcome if it cannot commit.
+    #[cold]
+    pub(super) fn run_hooks(&mut self) -> Option<Finish> {
+        let failure = self.apply_hooks().err();
+        if self.has_missed() {
+            return Some(Finish::NotYet);
+        }
+        let failure = failure?;
+        // The failure counts only if the reads that led to it are valid.
+        Some(match self.finish_read() {
+            Finish::Committed(_) => Finish::Refused(failure),
+            invalid => invalid,
+        })
+    }
+}
