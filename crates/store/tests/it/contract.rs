@@ -21,6 +21,13 @@ pub fn all(store: &dyn Store, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Records {
             ControlFlow::Continue(())
         })
         .unwrap();
+    let mut descending = records.iter().rev();
+    let compare = &mut |key: &[u8], value: &[u8]| {
+        assert_eq!(descending.next(), Some((&key.to_vec(), &value.to_vec())), "in reverse");
+        ControlFlow::Continue(())
+    };
+    store.range_reverse(from, to, compare).unwrap();
+    assert_eq!(descending.next(), None, "in reverse");
     records
 }
 

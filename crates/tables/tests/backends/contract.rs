@@ -187,6 +187,14 @@ pub async fn scan_pages_through_one_table_in_order(world: &World) {
     assert_eq!(page(Bound::Excluded(b"ab"), 9).await, ["b", "c"]);
     assert_eq!(page(Bound::Included(b"ab"), 1).await, ["ab"]);
     assert!(page(Bound::Included(b"d"), 9).await.is_empty());
+    let reverse = async |from: Bound<&[u8]>, count| {
+        let found = backend.scan_reverse(ROLES, from, count).await.unwrap();
+        found.into_iter().map(|(key, _)| String::from_utf8(key.to_vec()).unwrap()).collect::<Vec<_>>()
+    };
+    assert_eq!(reverse(Bound::Unbounded, 9).await, ["c", "b", "ab", "a"]);
+    assert_eq!(reverse(Bound::Excluded(b"b"), 1).await, ["ab"]);
+    assert_eq!(reverse(Bound::Included(b"ab"), 9).await, ["ab", "a"]);
+    assert!(reverse(Bound::Excluded(b"a"), 9).await.is_empty());
 }
 
 pub async fn register_is_a_compare_and_swap(world: &World) {

@@ -13,6 +13,7 @@ mod faulty;
 mod groups;
 mod history;
 mod holds;
+mod indexes;
 mod kill;
 mod operator;
 mod outboxes;

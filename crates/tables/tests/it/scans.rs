@@ -178,3 +178,29 @@ async fn a_storage_that_fails_is_an_error() {
     faulty.set_broken(false);
     assert_eq!(keys(&purses.scan(.., 10).await.unwrap()), [1, 2]);
 }
+
+#[tokio::test]
+async fn reverse_scans_page_down() {
+    let db = alone(&backend(), 1);
+    let purses = db.table::<u64, Purse>().unwrap();
+    let letters = db.table::<(String, u64), Letter>().unwrap();
+    put(&db, &purses, (0..200).chain([u64::MAX])).await;
+    assert_eq!(keys(&purses.scan_reverse(.., 2).await.unwrap()), [u64::MAX, 199]);
+    assert_eq!(keys(&purses.scan_reverse(3..150, 999).await.unwrap()), (3..150).rev().collect::<Vec<_>>());
+    assert_eq!(keys(&purses.scan_reverse(..=1, 9).await.unwrap()), [1, 0]);
+    let all = [("al", 1), ("ann", 1), ("ann", 2), ("ann", u64::MAX), ("anna", 1)];
+    db.run(|tx| {
+        all.iter()
+            .try_for_each(|(to, number)| letters.put(tx, &((*to).to_owned(), *number), Letter::default()))
+    })
+    .await
+    .unwrap();
+    let ann = ("ann".to_owned(),);
+    for (before, expected) in
+        [(None, &[u64::MAX, 2, 1][..]), (Some(("ann", 2)), &[1]), (Some(("bob", 0)), &[u64::MAX, 2, 1])]
+    {
+        let before = before.map(|(to, number)| (to.to_owned(), number));
+        let page = letters.scan_prefix_reverse(&ann, before.as_ref(), 9).await.unwrap();
+        assert_eq!(page.iter().map(|(key, _)| key.1).collect::<Vec<_>>(), expected);
+    }
+}
