@@ -46,6 +46,12 @@ impl Bank {
         self.0.balance(tx, &name)
     }
 
+    /// The live balance of the subscriber.
+    #[view]
+    fn wallet(&self, tx: &mut DbTx, subscriber: &Subscriber, _arguments: Look) -> Result<Balance> {
+        self.0.balance(tx, &subscriber.account().as_str().to_owned())
+    }
+
     /// Explains a balance that operators have changed.
     #[handler]
     async fn grants(&self, tx: &mut Tx, _request: Look) -> Result<Granted> {

@@ -9,8 +9,8 @@
 //! | [`rules`] | game rules: no I/O, tested without a network |
 //! | [`settings`] | the `[game]` section of the configuration |
 //! | [`store`] | tables |
-//! | [`bank`] | module `Bank`: enter, open, balance, transfer |
-//! | [`market`] | module `Market`: offer, take, withdraw, list |
+//! | [`bank`] | module `Bank`: enter, open, balance, transfer, and the view `wallet` |
+//! | [`market`] | module `Market`: offer, take, withdraw, list, search, and the view `prices` |
 //! | [`post`] | module `Post`: send, parcel, and the delivery saga |
 //! | `treasury` | the game-master functions of `Bank`: grant, payout, confiscate |
 //! | [`audit`] | checks that coins and items are conserved |

@@ -6,10 +6,16 @@ use std::sync::Arc;
 use linkstead::prelude::*;
 
 use crate::codes::Refusal;
-use crate::messages::{List, Listed, Listing, MakeOffer, Offered, Sold, Take, Taken, Withdraw, Withdrawn};
+use crate::messages::{
+    Found, List, Listed, Listing, Look, MakeOffer, Offered, Prices, Search, Sold, Take, Taken, Withdraw,
+    Withdrawn,
+};
 use crate::records::Offer;
 use crate::rules;
 use crate::store::{Store, who};
+
+/// Offers per page of a search.
+const PAGE_OFFERS: usize = 20;
 
 pub struct Market(pub(crate) Store);
 
@@ -71,6 +77,33 @@ impl Market {
             price: listing.price,
         });
         Ok(Listing { offers: offers.collect() })
+    }
+
+    /// Reads an index, which is not part of a transaction. `take` checks that the offer is still open.
+    #[handler(level = "sheddable")]
+    async fn search(&self, _cx: &Cx, request: Search) -> Result<Found> {
+        rules::check_kind(&request.kind)?;
+        let price_max = if request.price_max == 0 { u64::MAX } else { request.price_max };
+        let query =
+            self.0.offers.query(Offer::BY_PRICE).range((request.kind.clone(), 0)..=(request.kind, price_max));
+        let page = query.after(&request.cursor).page(PAGE_OFFERS).await?;
+        let offers = page.records.iter().map(|(id, offer)| listed(id, offer)).collect();
+        Ok(Found { offers, next: page.next.unwrap_or_default() })
+    }
+
+    /// A live price list. It is the same for all players, so each provider computes it once.
+    #[view]
+    fn prices(&self, tx: &mut DbTx, _arguments: Look) -> Result<Prices> {
+        let kinds = rules::KINDS.map(str::to_owned);
+        self.0.shelves.prefetch(tx, &kinds)?;
+        let mut prices = Prices::default();
+        for kind in kinds {
+            let shelf = self.0.shelves.get(tx, &kind)?.unwrap_or_default();
+            prices
+                .lowest
+                .extend(shelf.places.iter().map(|offer| offer.price).min().map(|price| (kind, price)));
+        }
+        Ok(prices)
     }
 }
 

@@ -35,6 +35,7 @@ pub struct Bag {
 /// time the offer's record was fetched.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "offer", id = 203, key = (String, u64), durability = "sync")]
+#[record(index(by_price: kind, price))]
 pub struct Offer {
     #[prost(string, tag = "1")]
     pub kind: String,

@@ -52,7 +52,7 @@ impl Store {
     }
 
     /// Returns an account's balance, including this transaction's changes.
-    pub fn balance(&self, tx: &mut Tx, name: &String) -> Result<Balance> {
+    pub fn balance(&self, tx: &mut DbTx, name: &String) -> Result<Balance> {
         let account = self.accounts.get(tx, name)?.ok_or(Refusal::NoAccount)?;
         let bag = self.bags.get(tx, name)?.ok_or(Refusal::NoAccount)?;
         Ok(Balance { coins: account.coins, items: bag.items.clone(), offers: account.offers.clone() })

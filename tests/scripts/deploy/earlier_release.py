@@ -1,4 +1,4 @@
-"""Checks that a provider of release 0.1.1 never uses a database while it has a commit log.
+"""Checks that a provider of release 0.1.1 never uses a database while it has a commit log or an added index.
 
 usage: earlier_release.py CURRENT_PROGRAMS EARLIER_PROGRAMS [URL]
 
@@ -75,6 +75,9 @@ class Cluster:
     def log_status(self, field: str) -> object:
         return json.loads(get(f"http://{self.ops('new')}/status"))["records"]["commit_log"][field]
 
+    def index_job(self) -> str:
+        return json.dumps(json.loads(get(f"http://{self.ops('new')}/status"))["records"]["jobs"])
+
     def write_to_log(self, coins: int) -> None:
         self.write("new", coins - 1)
         wait("the log to be active", lambda: self.log_status("active"))
@@ -101,7 +104,8 @@ def check(cluster: Cluster) -> None:
     cluster.wait_for_line("new", "writing rows directly")
     cluster.expect_coins("old", 20)
     require(not cluster.log_status("active"), "no log may start beside the earlier release")
-    print("a running provider of the earlier release prevents the log")
+    wait("the index to wait", lambda: "old, which runs an earlier release" in cluster.index_job())
+    print("a running provider of the earlier release prevents the log and the index")
 
     processes["old"].send_signal(signal.SIGSTOP)
     cluster.write_to_log(30)
@@ -124,11 +128,19 @@ def check(cluster: Cluster) -> None:
 
     cluster.start_provider("new")
     cluster.expect_coins("new", 30)
+    wait("the index to be ready", lambda: '"done"' in cluster.index_job())
+    cluster.machine.stop({"new": 60})
+    cluster.start_provider("old")
+    require(processes["old"].wait(60) == 2, "the earlier release must exit with 2")
+    print("nor while the index exists")
+
+    cluster.start_provider("new")
     cluster.write_to_log(40)
+    run(cluster.current / "linkstead", "record", "drop-index", "offer", "by_price", f"--ops={cluster.ops('new')}")
     cluster.machine.stop({"new": 60})
     cluster.start_provider("old")
     cluster.expect_coins("old", 40)
-    print("after a clean stop, it starts and finds every commit")
+    print("after drop-index and a clean stop, it starts and finds every commit")
 
 
 def main() -> None:
