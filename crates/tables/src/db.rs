@@ -7,6 +7,7 @@ mod outboxes;
 mod outcome;
 mod release;
 mod status;
+mod watch;
 mod write_back;
 
 use std::collections::BTreeMap;

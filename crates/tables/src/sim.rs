@@ -19,7 +19,7 @@ use crate::key::Key;
 use crate::record::Record;
 use crate::schema::registration::Registration;
 use crate::table::Table;
-use crate::tx::{CacheHandle, Committed, Finish, Level, Tx};
+use crate::tx::{CacheHandle, Committed, Finish, Level, Tx, Watch};
 
 /// The cache's state for one shared record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,6 +62,11 @@ pub fn cell<K: Key, V: Record<Key = K>>(table: &Table<K, V>, key: &K) -> Option<
 /// Begins an attempt.
 pub fn begin(cache: &Arc<Cache>, level: Level) -> Tx {
     Tx::new(CacheHandle::new(cache.clone()), level)
+}
+
+/// Watches the records of an attempt, before [`finish`]. Also returns the commit that makes their values durable.
+pub fn watch(tx: &mut Tx) -> Result<(Watch, Committed), Error> {
+    tx.watch()
 }
 
 /// Finishes an attempt. Also returns its cache misses and all records that it touched.

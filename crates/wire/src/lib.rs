@@ -11,6 +11,7 @@
 //! | linkd | provider | Opened, Dispatch, UserState, LinkBroken | [`link`] |
 //! | client, linkd, provider | each other | resume, reliable pushes, channels, the login queue | [`session`] |
 //! | client, match | each other | tickets, joins, inputs, state deltas, results, refusals | [`arena`], [`game_code`] |
+//! | client, provider | each other | subscriptions to views, and their deltas | [`view`] |
 //! | provider | provider | calls of a module's methods | [`redirect`] |
 //! | provider | global cache | Login, Renew, Acquire, Reduced, Refused, Reassert, Bye | [`cache`] |
 //! | global cache | provider | Grant, Deny, Reduce, Reasserted | [`cache`] |
@@ -43,6 +44,7 @@ pub mod ticket;
 pub mod varint;
 #[cfg(test)]
 mod vectors;
+pub mod view;
 
 /// Messages of `proto/hello.proto`.
 pub mod hello {

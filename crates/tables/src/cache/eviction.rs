@@ -1,4 +1,5 @@
 //! Cache eviction with the CLOCK algorithm. Records that are in use, awaited or unflushed are never evicted.
+//! Watched records stay until the cache has twice its size, since their views would load them again.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -60,15 +61,15 @@ impl Cache {
 
     fn evict_up_to(&self, steps: usize) {
         for _ in 0..steps {
-            let cell = {
+            let (cell, keeps_watched) = {
                 let mut evictor = self.evictor.lock();
                 if evictor.bytes <= evictor.bytes_max {
                     return;
                 }
                 let Some(cell) = evictor.ring.pop_front() else { return };
-                cell
+                (cell, evictor.bytes / 2 <= evictor.bytes_max)
             };
-            if !self.try_evict(&cell) {
+            if keeps_watched && self.watchers.contains(&cell) || !self.try_evict(&cell) {
                 self.evictor.lock().ring.push_back(cell);
             }
         }

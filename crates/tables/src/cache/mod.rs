@@ -12,6 +12,7 @@
 //! | `eviction` | evicts unused records |
 //! | `session` | handles global-cache messages and session events |
 //! | [`waiter`] | waiting for records and pinning them |
+//! | `watchers` | notifies live views of changed records |
 //! | `calls` | commit and abort callbacks |
 //! | `effects` | the effects of commits that are not durable yet |
 //! | `queue` | serializes transactions that conflict repeatedly |
@@ -31,6 +32,7 @@ mod passing;
 pub(crate) mod queue;
 mod session;
 pub mod waiter;
+pub(crate) mod watchers;
 pub(crate) mod write_back;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -58,6 +60,7 @@ use index::Index;
 use lease::AtomicLease;
 use loading::Decoded;
 use queue::Queue;
+use watchers::{Invalidation, Watchers};
 
 #[doc(hidden)]
 pub use crate::cell::{self, ErasedTable, Meta, permit};
@@ -89,6 +92,7 @@ pub struct Cache {
     pub(crate) effects: PendingEffects,
     pub(crate) game_clock: OnceLock<GameClock>,
     pub(crate) queue: Queue,
+    pub(crate) watchers: Watchers,
     /// Notified when commits are possible again: the lease is valid or the flush backlog has shrunk.
     pub(crate) changed: Notify,
     /// Limits concurrent scans.
@@ -132,6 +136,7 @@ impl Cache {
             effects: PendingEffects::default(),
             game_clock: OnceLock::new(),
             queue: Queue::default(),
+            watchers: Watchers::default(),
             changed: Notify::new(),
             scans: Semaphore::new(SCANS_MAX),
             storage,
@@ -211,7 +216,12 @@ impl Cache {
     fn step_with_value(&self, cell: &CellRef, locked: &mut Cell, event: Event, received: Option<Decoded>) {
         let mut actions = Vec::new();
         let facts = self.facts(locked);
+        let was_usable = locked.usable() > Mode::Invalid;
         locked.step(facts, event, &mut actions);
+        if was_usable && locked.usable() == Mode::Invalid {
+            let cause = if event == Event::LetGo { Invalidation::Evicted } else { Invalidation::Revoked };
+            self.watchers.invalidate(cell, cause);
+        }
         let dropped = actions.iter().any(|action| matches!(action, Action::Drop));
         // No provider waits for an evicted record.
         let moves =

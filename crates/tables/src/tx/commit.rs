@@ -9,6 +9,7 @@ use storage::RECORD_BYTES_MAX;
 use super::set::{Entry, Set};
 use super::{Level, Tx};
 use crate::cache::calls::Call;
+use crate::cache::watchers::Invalidation;
 use crate::cell::{Cell, CellRef, Held, address};
 use crate::error::Error;
 use crate::flush::open::Joined;
@@ -251,6 +252,7 @@ impl Tx {
                 let notify: Call = Box::new(move || shelf.tell(&key, &before, &after));
                 cache.calls.push([notify]);
             }
+            cache.watchers.invalidate(&entry.cell, Invalidation::Committed);
             match &mut joined {
                 Some(joined) if !cell.own => first |= write(cell, entry, value, joined),
                 _ => cell.set_own(value),

@@ -12,6 +12,7 @@
 //! | `run` | the retry loop |
 //! | `pins` | acquiring records in order, and pinning them for the next attempt |
 //! | `waits` | waiting for the lease, backpressure and durability |
+//! | `watch` | watching the records of a read-only transaction |
 
 mod commit;
 mod effects;
@@ -23,6 +24,7 @@ mod run;
 mod savepoint;
 mod set;
 mod waits;
+mod watch;
 
 use std::cell::{OnceCell, RefCell};
 use std::pin::Pin;
@@ -42,6 +44,7 @@ use crate::record::Durability;
 pub use crate::cache::calls::Calls;
 pub(crate) use crate::cache::queue::in_order;
 pub use crate::cache::queue::{Queue, Queued};
+pub use crate::cache::watchers::Invalidation;
 pub use crate::flush::pipeline::Committed;
 pub use commit::Finish;
 pub(crate) use fast_path::{First, first};
@@ -51,6 +54,7 @@ pub(crate) use inputs::{SpareIds, Taken};
 pub use run::{Attempt, End, OVERTAKEN_MAX, Options, RUN_TIMEOUT};
 pub use savepoint::Savepoint;
 use set::Set;
+pub use watch::{WATCHED_RECORDS_MAX, Watch};
 
 /// Records that one transaction may touch.
 pub const RECORDS_MAX: usize = 10_000;

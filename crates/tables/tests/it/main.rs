@@ -30,4 +30,5 @@ mod shared;
 mod stopping;
 mod stops;
 mod versions;
+mod watch;
 mod world;
