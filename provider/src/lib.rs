@@ -47,7 +47,7 @@
 extern crate self as linkstead;
 
 // A folder imports only from those before it: bean, shared, records, types, gateway, api, presence, redirect, tx, timers,
-// functions, dispatch, runtime, dev, testing, command_line, topics, old_paths.
+// views, functions, dispatch, runtime, dev, testing, command_line, topics, old_paths.
 mod api;
 pub mod bean;
 mod command_line;
@@ -71,6 +71,7 @@ mod timers;
 mod topics;
 mod tx;
 mod types;
+mod views;
 
 pub use api::cx::Cx;
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
@@ -80,7 +81,7 @@ pub use command_line::run;
 pub use old_paths::*;
 pub use redirect_macros::{
     ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
-    redirect_hash, redirect_to_server,
+    redirect_hash, redirect_to_server, view,
 };
 pub use runtime::setup::Setup;
 pub use runtime::start::Builder;

@@ -12,7 +12,7 @@ pub mod prelude {
     #[doc(no_inline)]
     pub use super::identifiers::{Account, Role};
     #[doc(no_inline)]
-    pub use super::players::{LinkRef, Links, Presence};
+    pub use super::players::{LinkRef, Links, Presence, Subscriber};
     #[doc(no_inline)]
     pub use super::transactions::{Db, DbExt, DbTx, Record, Shape, Table, impl_record};
     #[doc(no_inline)]
@@ -27,7 +27,7 @@ pub mod transactions {
     pub use tables::index::{IndexPage, IndexPrefix, Query};
     pub use tables::jobs::{Duplicate, JobKind, JobState, JobStatus};
     pub use tables::scan::Prefix;
-    pub use tables::tx::{Attempt, Committed, Savepoint};
+    pub use tables::tx::{Attempt, Committed, Invalidation, Savepoint, Watch};
     pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
     pub use tables::{Error as DbError, Level as Isolation, Options as TxOptions, Tx as DbTx};
 
@@ -45,6 +45,7 @@ pub mod players {
     pub use crate::presence::hooks::{LogoutReason, SessionHooks, SessionInfo};
     pub use crate::runtime::setup::OnlineHandle;
     pub use crate::runtime::transmit::Action;
+    pub use crate::views::subscriber::Subscriber;
 }
 
 /// Logins that the game validates. See [`Builder::authenticator_with`](crate::Builder::authenticator_with).

@@ -39,6 +39,12 @@ pub fn block(block: &Block, unread: Option<Error>) -> Result<(), Error> {
     module(block, &mut errors);
     for handler in &block.handlers {
         arguments(handler, &mut errors);
+        if handler.view.is_some() {
+            callable(&handler.method.sig, "view", &mut errors);
+            crate::view::check(block, handler, &mut |at, text| errors.add_at(at, text));
+        } else {
+            common(&handler.method.sig, "handler", &mut errors);
+        }
         signature(handler, &mut errors);
     }
     for redirect in &block.redirects {
@@ -139,8 +145,7 @@ fn arguments(handler: &Handler, errors: &mut Errors) {
 fn signature(handler: &Handler, errors: &mut Errors) {
     let signature = &handler.method.sig;
     let name = handler.ident();
-    common(signature, "handler", errors);
-    let arguments: Vec<_> = signature.inputs.iter().skip(2).collect();
+    let arguments: Vec<_> = signature.inputs.iter().skip(handler.request_position()).collect();
     match arguments.as_slice() {
         [FnArg::Typed(request)] => match &*request.ty {
             Type::Reference(reference) => {
@@ -149,6 +154,7 @@ fn signature(handler: &Handler, errors: &mut Errors) {
             Type::ImplTrait(given) => errors.add(given, "name the message's type"),
             _ => {}
         },
+        [] if handler.view.is_some() => {}
         [] => errors.add(
             name,
             format!("`{name}` takes no request; write `{name}(&self, cx: &Cx, request: Message)`"),
@@ -187,6 +193,20 @@ fn common(signature: &Signature, noun: &str, errors: &mut Errors) {
     if signature.asyncness.is_none() {
         errors.add(signature.fn_token, format!("a {noun} is an `async fn`"));
     }
+    callable(signature, noun, errors);
+    match signature.inputs.iter().nth(1) {
+        Some(FnArg::Typed(cx)) if is_cx(&cx.ty) => {}
+        Some(FnArg::Typed(tx)) if noun != "hook" && crate::parse::is_tx(&tx.ty) => {}
+        Some(other) if noun != "hook" => errors
+            .add(other, "the first parameter after `&self` is `cx: &Cx`, or `tx: &mut Tx` for a transaction"),
+        Some(other) => errors.add(other, "the first parameter after `&self` is `cx: &Cx`"),
+        None => errors.add(name, format!("`{name}` has no `cx: &Cx`")),
+    }
+}
+
+/// Checks that the framework can call the function on a shared module.
+fn callable(signature: &Signature, noun: &str, errors: &mut Errors) {
+    let name = &signature.ident;
     if let syn::Safety::Unsafe(token) = &signature.safety {
         errors.add(token, format!("a {noun} is called by the framework, so it can't be `unsafe`"));
     }
@@ -204,14 +224,6 @@ fn common(signature: &Signature, noun: &str, errors: &mut Errors) {
             errors.add(receiver, text);
         }
         _ => errors.add(name, format!("`{name}` has no `&self`")),
-    }
-    match signature.inputs.iter().nth(1) {
-        Some(FnArg::Typed(cx)) if is_cx(&cx.ty) => {}
-        Some(FnArg::Typed(tx)) if noun != "hook" && crate::parse::is_tx(&tx.ty) => {}
-        Some(other) if noun != "hook" => errors
-            .add(other, "the first parameter after `&self` is `cx: &Cx`, or `tx: &mut Tx` for a transaction"),
-        Some(other) => errors.add(other, "the first parameter after `&self` is `cx: &Cx`"),
-        None => errors.add(name, format!("`{name}` has no `cx: &Cx`")),
     }
 }
 

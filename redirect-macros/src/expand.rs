@@ -100,6 +100,7 @@ fn module(block: &Block) -> TokenStream {
         }
     });
     let (recurring, functions) = (crate::every::registrations(block), crate::gm::registrations(block));
+    let views = crate::view::list(block, handlers);
     let (lifecycle, fields, errors) =
         (lifecycle::registrations(block), fields::method(block), error_codes(block));
     quote! {
@@ -124,6 +125,7 @@ fn module(block: &Block) -> TokenStream {
             }
 
             #movable
+            #views
             #errors
             #fields
             #methods
@@ -181,6 +183,9 @@ fn describe(handler: &Handler, Protocol { name, id, .. }: &Protocol) -> TokenStr
 /// Generates the registration of one handler.
 fn call(index: usize, handler: &Handler) -> TokenStream {
     let name = handler.ident();
+    if let Some(view) = &handler.view {
+        return view.registration(index, name);
+    }
     let rpc = constant(name);
     if handler.is_transaction() {
         let once = fields::tag(handler.args.once.as_ref());
@@ -213,7 +218,8 @@ fn constants(block: &Block) -> TokenStream {
     let constants = block.handlers.iter().zip(&protocols).map(|(handler, Protocol { name, id, span })| {
         let constant = constant(handler.ident());
         let (request, reply) = (handler.request(), handler.reply());
-        let doc = format!("Protocol `{name}`, for `client.request` and `client.notify`.");
+        let other = if handler.view.is_some() { "subscribe" } else { "notify" };
+        let doc = format!("Protocol `{name}`, for `client.request` and `client.{other}`.");
         quote_spanned! {*span=>
             #[doc = #doc]
             pub const #constant: ::linkstead::Rpc<#request, #reply> = ::linkstead::Rpc::new(#module, #id, #name);

@@ -9,6 +9,7 @@
 //! | `expand` | generates the module's items |
 //! | `fields` | request fields of `once` and `route_by` |
 //! | `every` | `#[every]` |
+//! | `view` | `#[view]` |
 //! | `gm` | `#[gm_function]` |
 //! | `lifecycle` | `#[on_start]` and `#[on_stop]` |
 //! | `error_code` | `#[derive(ErrorCode)]` |
@@ -41,6 +42,7 @@ mod prost;
 mod record;
 mod redirect;
 mod shape;
+mod view;
 
 /// Turns a type's `impl` block into a module: a numbered set of protocols that gateways route to a provider.
 ///
@@ -220,6 +222,19 @@ pub fn gm_function(_args: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn handler(_args: TokenStream, item: TokenStream) -> TokenStream {
     misplaced("handler", item.into()).into()
+}
+
+/// Marks a live view inside a [`macro@module`] block: `fn name(&self, tx: &mut DbTx, subscriber: &Subscriber,
+/// arguments: Message) -> Result<Value>`. Its subscribers get a new value whenever a record that it has read changes.
+/// Without the parameter `subscriber`, those with the same arguments share one evaluation per provider.
+///
+/// | argument | meaning | default |
+/// |---|---|---|
+/// | `authorize = method` | `fn(&self, &mut DbTx, &Subscriber, &Message) -> Result<()>`; runs per subscriber and update | none |
+/// | `id = …` | the protocol id | `hash32("Module.view")` |
+#[proc_macro_attribute]
+pub fn view(_args: TokenStream, item: TokenStream) -> TokenStream {
+    misplaced("view", item.into()).into()
 }
 
 /// Marks the hook that runs when a session has ended, inside a [`macro@module`] block.

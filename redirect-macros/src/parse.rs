@@ -65,10 +65,11 @@ pub struct HandlerArgs {
     pub once: Option<SpannedValue<Field>>,
 }
 
-/// One function under `#[handler]`.
+/// One function under `#[handler]` or `#[view]`.
 pub struct Handler {
     pub args: HandlerArgs,
     pub method: ImplItemFn,
+    pub view: Option<crate::view::View>,
 }
 
 /// An `i32` that may be negative, as protocol ids often are.
@@ -134,9 +135,14 @@ impl Handler {
         }
     }
 
-    /// The type of the third parameter, if there is one.
+    /// Returns the position of the parameter for the request.
+    pub fn request_position(&self) -> usize {
+        self.view.as_ref().map_or(2, crate::view::View::arguments_position)
+    }
+
+    /// The type of the request, if there is one.
     pub fn request(&self) -> Option<&Type> {
-        match self.method.sig.inputs.iter().nth(2) {
+        match self.method.sig.inputs.iter().nth(self.request_position()) {
             Some(FnArg::Typed(arg)) => Some(&arg.ty),
             _ => None,
         }
@@ -239,13 +245,14 @@ pub fn block(args: TokenStream, item: &mut ItemImpl) -> (Block, Option<syn::Erro
         recurring.extend(errors.handle(crate::every::take(method)).flatten());
         functions.extend(errors.handle(crate::gm::take(method)).flatten());
         redirects.extend(errors.handle(crate::redirect::take(method)).flatten());
+        handlers.extend(errors.handle(crate::view::take(method)).flatten());
         if let Some(attr) = handler {
             let tokens = match &attr.meta {
                 Meta::List(list) => list.tokens.clone(),
                 _ => TokenStream::new(),
             };
             let args = errors.handle(attribute(tokens, "handler")).unwrap_or_default();
-            handlers.push(Handler { args, method: method.clone() });
+            handlers.push(Handler { args, method: method.clone(), view: None });
         }
     }
     let name = args.name.as_ref().map_or_else(|| type_name(&item.self_ty), |name| name.as_ref().0.clone());
@@ -270,6 +277,7 @@ fn no_function(entry: &mut ImplItem) -> Result<()> {
 /// The framework's attributes for functions in the block.
 const OURS: &[&str] = &[
     "handler",
+    "view",
     "on_broken",
     "on_start",
     "on_stop",

@@ -6,6 +6,7 @@ use crate::lock::Lock;
 
 mod gm;
 mod redirect;
+mod view;
 
 fn errors(args: &str, block: &str) -> Vec<String> {
     with_lock(args, block, None)

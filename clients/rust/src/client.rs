@@ -1,5 +1,7 @@
 //! The client handle: requests, notifications and events of one player's connection.
 
+mod state;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -15,15 +17,15 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::payload::Head;
 use wire::{Notify, Rpc};
 
+pub(crate) use self::state::{Shared, State};
 use crate::arena::Routes;
 use crate::calls::Waiting;
 use crate::connector::Connector;
-use crate::event::Queue;
-use crate::held::{Held, Sent};
+use crate::held::Sent;
 use crate::link::{Link, Outgoing};
 pub(crate) use crate::stats::Counters;
 pub use crate::stats::Stats;
-use crate::{Cause, Error, Events, Options, Pushes};
+use crate::{Cause, Error, Events, Options, Pushes, subscription};
 
 /// One player's connection to the cluster. A clone is the same connection; it closes when the last clone is dropped.
 #[derive(Debug, Clone)]
@@ -35,83 +37,6 @@ struct Handle {
     cancel: CancellationToken,
     /// Stops the connection task when the last handle is dropped.
     _closes: DropGuard,
-}
-
-/// State shared by the client's handles and its connection task.
-#[derive(Debug)]
-pub(crate) struct Shared {
-    pub options: Options,
-    pub counters: Arc<Counters>,
-    pub matches: Arc<Routes>,
-    /// The connection task has ended.
-    pub ended: CancellationToken,
-    /// The id of the cluster-wide session, or 0.
-    pub session: AtomicU64,
-    state: Mutex<State>,
-    first_account: OnceLock<String>,
-    account: Mutex<String>,
-    /// Ends the backoff between two attempts to reconnect.
-    dial_now: tokio::sync::Notify,
-    /// The code and the retry time of the latest temporary refusal, if it had a time.
-    retry: Mutex<Option<(i64, Duration)>>,
-    events: Queue,
-}
-
-#[derive(Debug)]
-pub(crate) enum State {
-    /// The link, the address it leads to, and the messages that wait during a move.
-    Open(Arc<Link>, String, Option<Held>),
-    Reconnecting,
-    Closed(Cause),
-}
-
-impl Shared {
-    pub fn set(&self, state: State) {
-        *self.state.lock() = state;
-        self.matches.connection_changed();
-    }
-
-    pub fn set_account(&self, account: String) {
-        self.first_account.get_or_init(|| account.clone());
-        *self.account.lock() = account;
-    }
-
-    pub async fn back_off(&self, delay: Duration) {
-        let _ = timeout(delay, self.dial_now.notified()).await;
-    }
-
-    /// Holds new messages until the next change of the state.
-    pub fn hold(&self) {
-        if let State::Open(_, _, held) = &mut *self.state.lock() {
-            held.get_or_insert_default();
-        }
-    }
-
-    /// Sends the held messages on `link`, and all later ones.
-    pub fn open(&self, link: &Arc<Link>, addr: &str) {
-        // The lock keeps new messages behind the held ones.
-        let mut state = self.state.lock();
-        let before = std::mem::replace(&mut *state, State::Open(link.clone(), addr.to_owned(), None));
-        if let State::Open(_, _, Some(held)) = before {
-            held.release(link, &self.options);
-        }
-        drop(state);
-        self.matches.connection_changed();
-    }
-
-    fn link(&self) -> Result<Arc<Link>, Error> {
-        Ok(self.state.lock().open()?.0.clone())
-    }
-}
-
-impl State {
-    fn open(&mut self) -> Result<(&Arc<Link>, Option<&mut Held>), Error> {
-        match self {
-            State::Open(link, _, held) => Ok((link, held.as_mut())),
-            State::Reconnecting => Err(Error::Reconnecting),
-            State::Closed(cause) => Err(Error::Closed(cause.clone())),
-        }
-    }
 }
 
 /// A request that the client has accepted.
@@ -150,6 +75,7 @@ impl Client {
             options,
             counters: counters.clone(),
             matches: Arc::default(),
+            subscriptions: Arc::default(),
             ended: CancellationToken::new(),
             session: AtomicU64::new(0),
             state: Mutex::new(State::Reconnecting),
@@ -297,6 +223,10 @@ impl Client {
 
     pub(crate) fn matches(&self) -> &Routes {
         &self.0.shared.matches
+    }
+
+    pub(crate) fn subscriptions(&self) -> &subscription::Routes {
+        &self.0.shared.subscriptions
     }
 
     pub(crate) fn options(&self) -> &Options {

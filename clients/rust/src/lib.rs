@@ -33,6 +33,7 @@
 //! | [`once`] | numbered requests, which run at most once |
 //! | [`session`] | resume, reliable pushes and the login queue |
 //! | [`arena`] | authoritative matches |
+//! | `subscription` | live views |
 //! | `calls` | in-flight requests of one connection |
 //! | `reader` | decodes incoming frames |
 //! | `link` | the lifecycle of one connection |
@@ -62,6 +63,7 @@ mod probe;
 mod reader;
 pub mod session;
 mod stats;
+mod subscription;
 pub mod token;
 
 pub use ban::Ban;
@@ -72,5 +74,6 @@ pub use game_code::{ErrorCode, GameCode};
 pub use once::Numbered;
 pub use options::{Options, Reconnect};
 pub use session::Queued;
+pub use subscription::Subscription;
 pub use token::Token;
 pub use wire::{Notify, Rpc, code};

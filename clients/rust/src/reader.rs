@@ -9,7 +9,7 @@ use base::TypeId;
 use bytes::{Bytes, BytesMut};
 use prost::Message;
 use tokio::sync::oneshot;
-use wire::code::{SESSION_ENDED, SESSION_REPLACED};
+use wire::code::{PROVIDER_BROKEN, SESSION_ENDED, SESSION_REPLACED};
 use wire::frame::{self, Decoded, Frame};
 use wire::handshake;
 use wire::payload::{self, Family, Head};
@@ -20,7 +20,7 @@ use wire::varint::{read_long, read_uint};
 use crate::arena::Routes;
 use crate::client::{Counters, Shared};
 use crate::link::Link;
-use crate::{Cause, Event, Push, Report};
+use crate::{Cause, Event, Push, Report, subscription};
 
 /// The state of one connection's receiving side.
 #[derive(Debug)]
@@ -28,6 +28,7 @@ pub(crate) struct Reader {
     link: Arc<Link>,
     counters: Arc<Counters>,
     matches: Arc<Routes>,
+    subscriptions: Arc<subscription::Routes>,
     /// The server has greeted.
     pub greeted: bool,
     /// Undelivered events of the last read; bounded by its size.
@@ -50,6 +51,7 @@ impl Reader {
             link,
             counters: shared.counters.clone(),
             matches: shared.matches.clone(),
+            subscriptions: shared.subscriptions.clone(),
             greeted: false,
             events: Vec::new(),
             last_report: None,
@@ -148,6 +150,9 @@ impl Reader {
                         return Err(Cause::Broken("the session has left this connection".into()));
                     }
                     self.replaced |= report.code() == Some(&SESSION_REPLACED);
+                    if report.code() == Some(&PROVIDER_BROKEN) {
+                        self.subscriptions.provider_lost();
+                    }
                     self.last_report = Some(report.clone());
                     self.events.push(Event::Report(report));
                 }
@@ -164,6 +169,7 @@ impl Reader {
                 self.counters.unexpected.fetch_add(1, Ordering::Relaxed);
                 tracing::debug!(target: "client", type_id = %framework, "ignoring an unknown framework message");
             }
+            _ if self.subscriptions.push(type_id, body)? => {}
             _ if self.matches.push(type_id, body) => {}
             _ => {
                 self.events.push(Event::Push(Push { type_id, body: Bytes::copy_from_slice(body) }));

@@ -12,3 +12,4 @@ mod ranges;
 pub(crate) mod reader;
 mod session_module;
 pub(crate) mod table;
+mod views;

@@ -41,6 +41,9 @@ pub trait Module: Send + Sync + Sized + 'static {
     /// state of the session that exists only in this provider's memory. Applies to static modules.
     const MOVABLE: bool = false;
 
+    /// The ids of the protocols that are [views](macro@crate::view).
+    const VIEWS: &'static [i32] = &[];
+
     /// Registers the handlers.
     fn handlers(handlers: &mut Handlers<Self>);
 
@@ -95,6 +98,8 @@ pub struct Handlers<M> {
     pub(crate) deduplicated: Vec<i32>,
     /// The ids of the protocols that are transactions.
     pub(crate) transactions: Vec<i32>,
+    /// The handler of each view's Subscribe, by the view's id.
+    pub(super) views: Vec<(i32, Start)>,
     pub(super) interceptors: Option<Arc<Interceptors>>,
     /// Some handlers are transactions.
     pub(crate) transactional: bool,
@@ -113,6 +118,7 @@ impl<M: Module> Handlers<M> {
             fields: M::request_fields(),
             deduplicated: Vec::new(),
             transactions: Vec::new(),
+            views: Vec::new(),
             interceptors,
             transactional: false,
         };
@@ -219,7 +225,7 @@ impl<M: Module> Handlers<M> {
         self.transactions.push(protocol.id);
     }
 
-    fn add(&mut self, protocol: &'static Protocol, start: Start) {
+    pub(super) fn add(&mut self, protocol: &'static Protocol, start: Start) {
         let type_id = TypeId::new(ModuleId(M::DESCRIPTOR.id), ProtocolId(protocol.id));
         let start = match self.interceptors.clone() {
             Some(interceptors) => interceptors.wrap(protocol, M::ERROR_CODES, start),

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use prost::Message;
-use wire::Level;
 use wire::session::{self, message};
+use wire::{Level, code};
 
 use super::module::{Entry, Start};
 use super::table::type_id;
@@ -13,7 +13,7 @@ use crate::gateway::commit_queue::ReplyOrder;
 use crate::gateway::reply::Answer;
 use crate::presence::service::Service;
 use crate::shared::descriptor::{Descriptor, Protocol};
-use crate::shared::error::Result;
+use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
 
 /// It is parallel, so that the game's requests do not wait for its durable write.
@@ -87,6 +87,15 @@ pub(super) fn fenced(service: Arc<Service>, entry: Entry) -> Entry {
 }
 
 pub(super) async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, result: Result<()>) {
+    // A client stops subscribing after EXCEPTION, but here it means that the storage has failed a check.
+    let result = result.map_err(|error| match error {
+        Error::Framework { code, text }
+            if protocol.id == wire::view::SUBSCRIBE && *code == code::EXCEPTION =>
+        {
+            Error::framework(&code::UNAVAILABLE, text)
+        }
+        other => other,
+    });
     if let Some(session) = cx.session() {
         ReplyOrder::new(answer, protocol.parallel, false).wait(session).await;
     }

@@ -96,6 +96,7 @@ impl Table {
             transactional,
             transactions,
             module,
+            views,
             ..
         } = Handlers::of(module, self.interceptors.clone());
         for field in fields {
@@ -110,6 +111,9 @@ impl Table {
         if !deduplicated.is_empty() {
             let entry = ranges::entry(descriptor.id, deduplicated);
             self.insert(entry);
+        }
+        if !views.is_empty() {
+            super::views::entries(descriptor.id, views).into_iter().for_each(|entry| self.insert(entry));
         }
         for entry in entries {
             let index = HandlerIndex(self.names.len() as u32);

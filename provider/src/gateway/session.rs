@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU64;
 
 use base::{Account, AppVersion, Generation, LinkSid, Role};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use wire::code;
 
 use super::connection::Conn;
@@ -29,6 +30,7 @@ pub(crate) struct Session {
     /// When a request must next read the account's ban, in microseconds of the provider's clock.
     pub ban_check_due: AtomicU64,
     login: Mutex<Login>,
+    role_changes: Notify,
 }
 
 #[derive(Default)]
@@ -66,6 +68,7 @@ impl Session {
             one_way: OneWayCount::default(),
             ban_check_due: AtomicU64::new(0),
             login,
+            role_changes: Notify::new(),
         });
         let gateways = &session.conn.gateways;
         gateways.online.open(session.account.clone(), generation, session.link());
@@ -83,6 +86,17 @@ impl Session {
 
     pub fn role(&self) -> Option<Role> {
         self.login.lock().role
+    }
+
+    /// Waits until the session's role is not `role`.
+    pub async fn role_differs(&self, role: Option<Role>) {
+        loop {
+            let changed = self.role_changes.notified();
+            if self.role() != role {
+                return;
+            }
+            changed.await;
+        }
     }
 
     pub fn end(&self) -> Option<i32> {
@@ -117,6 +131,7 @@ impl Session {
             online.play(role, self.generation, self.link());
         }
         login.role = role;
+        self.role_changes.notify_waiters();
     }
 
     /// Unregisters the session. No role can be set on it afterwards.

@@ -56,6 +56,7 @@ mod host;
 mod matches;
 mod network;
 mod player;
+mod views;
 
 use std::fmt;
 use std::time::Duration;
@@ -64,6 +65,7 @@ pub use arena::MatchTester;
 pub use builder::ClusterBuilder;
 pub use cluster::Cluster;
 pub use player::Player;
+pub use views::{expect_ended, expect_value};
 
 /// How long a test waits for something that should happen.
 pub const PATIENCE: Duration = Duration::from_secs(10);

@@ -20,4 +20,5 @@ mod sessions;
 mod settings;
 mod setup;
 mod timers;
+mod views;
 mod zeze;

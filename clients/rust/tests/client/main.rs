@@ -17,3 +17,4 @@ mod reconnect;
 mod requests;
 mod resume;
 mod retry_time;
+mod subscriptions;

@@ -1,0 +1,97 @@
+//! The task of one subscription: takes each new value, authorises the subscriber, and sends it.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::sync::Arc;
+
+use base::Role;
+use bytes::Bytes;
+
+use super::feed::Feeds;
+use super::subscriber::Subscriber;
+use super::updates::Updates;
+use super::view::{self, Compute, Reads, View};
+use crate::gateway::session::Session;
+use crate::shared::error::{Error, Result};
+
+/// The inputs of a subscription.
+pub(crate) struct Subscription {
+    pub session: Arc<Session>,
+    pub view: Arc<View>,
+    pub feeds: Arc<Feeds>,
+    pub arguments: Bytes,
+}
+
+/// The inputs of the last evaluation for one subscriber.
+struct Inputs {
+    reads: Reads,
+    role: Option<Role>,
+}
+
+impl Subscription {
+    /// Sends updates, and returns the error that ends them.
+    pub(super) async fn run(&self, mut updates: Updates) -> Error {
+        let Err(error) = match self.view.compute {
+            Compute::PerSubscriber(_) => self.evaluate(&mut updates).await,
+            Compute::Shared(_) => self.follow_feed(&mut updates).await,
+        };
+        error
+    }
+
+    async fn evaluate(&self, updates: &mut Updates) -> Result<Infallible> {
+        let common = &self.session.conn.gateways.common;
+        loop {
+            updates.ready().await;
+            let subscriber = Subscriber::of(&self.session);
+            // Boxed, so that an idle subscription does not hold the memory of a transaction.
+            let (bytes, reads) = Box::pin(self.view.evaluate(common, &subscriber, &self.arguments)).await;
+            let bytes = bytes?;
+            if updates.is_new(&bytes) {
+                updates.send(bytes).await;
+            }
+            self.outdated(Some(&Inputs { reads, role: subscriber.role() })).await;
+        }
+    }
+
+    /// The value and the authorisation are separate transactions. The subscriber is therefore authorised both before
+    /// a value is read and after it, and sees nothing from before joining or after leaving.
+    async fn follow_feed(&self, updates: &mut Updates) -> Result<Infallible> {
+        let mut authorized = self.authorize().await?;
+        let feed = self.feeds.join(&self.view, &self.session.conn.gateways.common, &self.arguments);
+        let mut snapshots = feed.current().await;
+        loop {
+            updates.ready().await;
+            let latest = snapshots.borrow_and_update().as_ref().map(|snapshot| snapshot.value.clone());
+            let is_known = matches!(&latest, Some(Ok(value)) if !updates.is_new(&value.bytes));
+            if let Some(value) = latest.filter(|_| !is_known) {
+                authorized = self.authorize().await?;
+                updates.send_shared(&*value?).await;
+            }
+            tokio::select! {
+                biased;
+                () = self.outdated(authorized.as_ref()) => authorized = self.authorize().await?,
+                // The sender is a part of the feed, so it is still there.
+                _ = snapshots.changed() => {}
+            }
+        }
+    }
+
+    /// Returns `None` if the view has no `authorize`.
+    async fn authorize(&self) -> Result<Option<Inputs>> {
+        let Some(authorize) = &self.view.authorize else { return Ok(None) };
+        let subscriber = Subscriber::of(&self.session);
+        let code = |tx: &mut tables::Tx| authorize(tx, &subscriber, &self.arguments);
+        let (result, reads) = Box::pin(view::run(&self.session.conn.gateways.common, &code)).await;
+        result.map(|()| Some(Inputs { reads, role: subscriber.role() }))
+    }
+
+    /// Waits until the evaluation with these inputs must be repeated.
+    async fn outdated(&self, inputs: Option<&Inputs>) {
+        let Some(Inputs { reads, role }) = inputs else { return pending().await };
+        tokio::select! {
+            biased;
+            () = reads.outdated(&self.session.conn.gateways.common) => {}
+            () = self.session.role_differs(*role) => {}
+        }
+    }
+}

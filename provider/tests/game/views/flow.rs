@@ -1,0 +1,72 @@
+//! The updates on the wire, as a client without the SDK's subscriptions receives them.
+
+use base::{ProtocolId, TypeId};
+use linkstead::client::Event;
+use linkstead::testing::{self, PATIENCE, Player, expect_value};
+use prost::Message;
+use wire::view::{ACKNOWLEDGE, Acknowledge, SUBSCRIBE, Subscribe, UPDATE, Update, delta};
+
+use super::{Board, Town, start};
+
+fn reserved(protocol: i32) -> TypeId {
+    TypeId::new(Town::BOARD.type_id.module(), ProtocolId(protocol))
+}
+
+async fn subscribe(player: &Player) -> testing::Result {
+    let view = Town::BOARD.type_id.protocol().0;
+    let request = Subscribe { subscription: 1, view, arguments: 1u64.encode_to_vec().into() };
+    Ok(player.call(reserved(SUBSCRIBE), &request, PATIENCE).await.map(drop)?)
+}
+
+async fn next_update(player: &Player) -> testing::Result<Update> {
+    match player.expect_event(|event| matches!(event, Event::Push(_))).await? {
+        Event::Push(push) if push.type_id == reserved(UPDATE) => Ok(Update::decode(push.body)?),
+        other => Err(testing::Failure::new(format_args!("expected an update, but received {other:?}"))),
+    }
+}
+
+/// Returns about 50 kB that have nothing in common with those of another seed.
+fn large_board(seed: u64) -> Board {
+    Board { lines: (0..3_000).map(|line| format!("{:x}", base::hash::mix(seed << 32 | line))).collect() }
+}
+
+#[tokio::test]
+async fn a_small_change_of_a_large_value_is_a_delta() -> testing::Result {
+    let (cluster, _) = start(1).await?;
+    let mut board = large_board(1);
+    cluster.put_record(1u64, board.clone()).await?;
+    let ann = cluster.player("ann").await?;
+    subscribe(&ann).await?;
+    let first = delta::apply(&[], &next_update(&ann).await?.pieces).unwrap();
+    board.lines.remove(0);
+    board.lines.push("new".to_owned());
+    cluster.put_record(1u64, board.clone()).await?;
+    let update = next_update(&ann).await?;
+    assert!(update.encoded_len() < 50, "{} bytes", update.encoded_len());
+    assert_eq!(Board::decode(delta::apply(&first, &update.pieces).unwrap())?, board);
+    Ok(())
+}
+
+/// Bob acknowledges and gets all eight values. Ann does not, so her third update skips to the last one.
+#[tokio::test]
+async fn a_slow_client_skips_to_the_latest_value() -> testing::Result {
+    let (cluster, _) = start(1).await?;
+    cluster.put_record(1u64, large_board(1)).await?;
+    let ann = cluster.player("ann").await?;
+    subscribe(&ann).await?;
+    let mut bob = cluster.player("bob").await?.subscribe(Town::BOARD, 1).await?;
+    let mut value = delta::apply(&[], &next_update(&ann).await?.pieces).unwrap();
+    for seed in 2..=8 {
+        let board = large_board(seed);
+        cluster.put_record(1u64, board.clone()).await?;
+        expect_value(&mut bob, |seen| *seen == board).await?;
+    }
+    let second = next_update(&ann).await?;
+    assert!(second.acknowledge && second.sequence == 2);
+    value = delta::apply(&value, &second.pieces).unwrap();
+    ann.call(reserved(ACKNOWLEDGE), &Acknowledge { subscription: 1, sequence: 2 }, PATIENCE).await?;
+    let third = next_update(&ann).await?;
+    assert_eq!(third.sequence, 3);
+    assert!(Board::decode(delta::apply(&value, &third.pieces).unwrap())? == large_board(8));
+    Ok(())
+}
