@@ -11,6 +11,7 @@
 //! (the observed history), then `invariants`. `calls` has the mesh and the calls between providers, for the
 //! settings of that name. `shard` is one global cache shard. `moves` and `second_shard` add a second shard,
 //! on the server and the provider side. `commit_log` runs write-back and recovery, as `tasks`.
+//! `views` adds subscriptions.
 //!
 //! Not simulated: wire encoding, thread interleavings, and the waits of the transaction runner in `tables`.
 
@@ -37,6 +38,7 @@ mod stale_leader;
 mod steps;
 mod storage;
 mod tasks;
+mod views;
 mod work;
 mod world;
 

@@ -60,6 +60,7 @@ impl World {
             Phase::Rest(until) if self.now >= until => {
                 self.look_around();
                 self.see(&Seen::Rests);
+                self.check_final_views();
                 self.phase = Phase::Leaving(self.now + REST);
                 for who in 0..self.providers.len() {
                     let pid = self.providers[who].pid();

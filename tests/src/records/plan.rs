@@ -11,6 +11,7 @@ use servers::Rng;
 
 pub use self::fault::Fault;
 use super::storage::StorageFault;
+use super::views::VIEWS;
 
 /// The latest start of a fault, in milliseconds.
 const FAULTS_UNTIL: u64 = 26_000;
@@ -65,10 +66,12 @@ pub enum Setting {
     Moves,
     /// One of the other settings, by seed, where each process defers a random set of tables.
     WriteBack,
+    /// One of the other settings, by seed, where each provider has subscriptions to live views.
+    Views,
 }
 
 impl Setting {
-    pub const EACH: [Self; 22] = [
+    pub const EACH: [Self; 23] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -91,8 +94,9 @@ impl Setting {
         Self::CallsAll,
         Self::Moves,
         Self::WriteBack,
+        Self::Views,
     ];
-    /// The settings that `WriteBack` takes turns with.
+    /// The settings that `WriteBack` and `Views` take turns with.
     const DEFERRED: [Self; 8] = [
         Self::Crashes,
         Self::Disk,
@@ -191,7 +195,7 @@ impl Setting {
             Self::Stuck => {
                 Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 9_000) }
             }
-            Self::All | Self::Moves | Self::WriteBack => {
+            Self::All | Self::Moves | Self::WriteBack | Self::Views => {
                 let kind = rng.pick(&Self::WRONG).unwrap_or(Self::Pauses);
                 kind.fault(rng, providers)
             }
@@ -251,6 +255,8 @@ pub struct Plan {
     pub setting: Setting,
     pub providers: usize,
     pub workers: usize,
+    /// How many of the workers are subscriptions.
+    pub views: usize,
     pub keys: usize,
     /// Maximum think time between a worker's transactions.
     pub think: Span,
@@ -269,11 +275,22 @@ pub struct Plan {
 
 impl Plan {
     pub fn draw(setting: Setting, seed: u64) -> Self {
-        if setting == Setting::WriteBack {
-            let plan = Self::draw(Setting::DEFERRED[seed as usize % Setting::DEFERRED.len()], seed);
-            // With more records, they stay in a log for longer before they move.
-            return Self { setting, keys: 2 * plan.keys, ..plan };
+        let borrowed = || Self::draw_own(Setting::DEFERRED[seed as usize % Setting::DEFERRED.len()], seed);
+        match setting {
+            Setting::WriteBack => {
+                let plan = borrowed();
+                // With more records, they stay in a log for longer before they move.
+                Self { setting, keys: 2 * plan.keys, ..plan }
+            }
+            Setting::Views => {
+                let plan = borrowed();
+                Self { setting, workers: plan.workers + VIEWS, views: VIEWS, ..plan }
+            }
+            _ => Self::draw_own(setting, seed),
         }
+    }
+
+    fn draw_own(setting: Setting, seed: u64) -> Self {
         let mut rng = Rng::new(base::hash::mix(seed ^ 0x7265_636f_7264) ^ setting as u64);
         let rng = &mut rng;
         let providers = rng.between(2, 3) as usize + usize::from(setting.has_calls());
@@ -318,6 +335,7 @@ impl Plan {
             setting,
             providers,
             workers,
+            views: 0,
             keys,
             think,
             cache_bytes,

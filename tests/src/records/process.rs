@@ -42,6 +42,7 @@ impl World {
             self.watch.ledger.book.looks(process.rpc.view(pid, clock.here(self.now)));
         }
         self.see(&Seen::LocalStates);
+        self.check_quiet_views(&process);
         if process.left {
             return self.left(pid);
         }

@@ -6,6 +6,7 @@ use super::invariants::Seen;
 use super::item::{Event, Item};
 use super::phase::Phase;
 use super::provider::Process;
+use super::views;
 use super::work::{Ended, Op, State, Worker};
 use super::world::World;
 
@@ -34,7 +35,12 @@ impl World {
             if process.is_of_calls(at) {
                 return None;
             }
-            let op = self.next_op(pid).filter(|_| !process.stopping)?;
+            let op = if at >= self.plan.views {
+                self.next_op(pid)
+            } else {
+                (!self.view_waits(process, worker, at)).then(|| views::op(&self.keys, at))
+            };
+            let op = op.filter(|_| !process.stopping)?;
             worker.begin(op, self.rng.one_in(6), self.now);
         } else if matches!(worker.state, State::Ran { .. }) {
             let (committed, over) = worker.finish(process, &self.keys);
@@ -108,6 +114,14 @@ impl World {
             }
         } else {
             self.say(|| format!("{pid}: {ended:?}"));
+        }
+        if at < self.plan.views {
+            if let Ended::Acked(id) = ended {
+                worker.view.sent = Some(*id);
+                self.watch.tally.views_sent += 1;
+                return self.see(&Seen::ViewSent { id: *id });
+            }
+            worker.view.watch = None;
         }
         if worker.call.is_some() {
             return;

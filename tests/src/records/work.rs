@@ -15,6 +15,7 @@ use tables::{Error, Level, Tx, sim};
 use super::keys::{Keys, Once, Seen as Record, Tables};
 use super::ledger::Run;
 use super::provider::Process;
+use super::views::View;
 
 /// Timeout of a transaction, including retries.
 const TIMEOUT: Span = Span::secs(5);
@@ -42,6 +43,10 @@ pub enum Op {
     Look {
         keys: Vec<usize>,
         level: Level,
+    },
+    /// Reads all of these for a subscription.
+    View {
+        keys: Vec<usize>,
     },
     /// Increments the in-memory counter.
     Scratch,
@@ -115,6 +120,7 @@ pub struct Worker {
     pub call: Option<linkstead::sim::Ticket>,
     /// The transaction that already executed the call.
     pub before: Option<u64>,
+    pub view: View,
 }
 
 /// How a transaction ended.
@@ -188,7 +194,7 @@ impl Op {
                     notes.writes.push((*key, None));
                 }
             }
-            Self::Look { keys, .. } => {
+            Self::Look { keys, .. } | Self::View { keys } => {
                 for key in keys {
                     notes.reads.push((*key, tables.get(tx, *key)?));
                 }
@@ -226,6 +232,7 @@ impl Worker {
             called: false,
             call: None,
             before: None,
+            view: View::default(),
         }
     }
 
@@ -246,6 +253,7 @@ impl Worker {
             State::Waiting(turn) => turn.waiter.outcome().is_some(),
             State::Lease => process.cache.is_leased(),
             State::Durable { committed, .. } => sim::durable(&process.cache, *committed).is_some(),
+            State::Idle => self.view.is_outdated(),
             _ => false,
         }
     }
@@ -262,6 +270,9 @@ impl Worker {
         }
         let mut notes = Notes::default();
         let succeeded = self.op.run(&process.tables, &mut tx, id, &mut notes).is_ok();
+        if matches!(self.op, Op::View { .. }) {
+            (self.view.watch, self.view.read_from) = sim::watch(&mut tx).ok().unzip();
+        }
         self.state = State::Ran { tx, id, notes, succeeded };
     }
 
@@ -276,6 +287,7 @@ impl Worker {
         self.leave(process);
         match finish {
             Finish::Committed(committed) => {
+                let committed = self.view.read_from.unwrap_or(committed);
                 self.before = notes.before;
                 let sync = self.sync || notes.writes.iter().any(|(key, _)| all.all[*key].sync);
                 let sync = sync && !notes.writes.is_empty();

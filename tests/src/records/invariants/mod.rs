@@ -10,6 +10,7 @@ mod coins;
 mod every_wait_ends;
 mod fences;
 mod holders_write;
+mod live_views;
 mod modify_excludes;
 mod nothing_left;
 mod numbers_grow;
@@ -74,6 +75,10 @@ pub enum Seen<'a> {
     Refused { pid: ProcessId, fence: Fence, why: &'a BackendError },
     /// A caller received the result of its call.
     CallEnd { call: u64 },
+    /// The value of a view's transaction is sent to its subscriber.
+    ViewSent { id: u64 },
+    /// A subscriber expects no update. `sent` is the transaction of its value.
+    ViewIsCurrent { sent: Option<u64> },
     /// The system is quiescent.
     Rests,
     /// All providers have exited. Holds the global cache's final status.
@@ -142,6 +147,9 @@ pub struct Tally {
     /// Applied write-backs; `overtaken` counts those that the storage ignored or rejected.
     pub write_backs: u64,
     pub overtaken: u64,
+    /// Values sent to subscribers, and evaluations that followed the eviction of a record from a cache.
+    pub views_sent: u64,
+    pub views_evicted: u64,
 }
 
 impl Tally {
@@ -151,6 +159,8 @@ impl Tally {
         self.moved += other.moved;
         self.write_backs += other.write_backs;
         self.overtaken += other.overtaken;
+        self.views_sent += other.views_sent;
+        self.views_evicted += other.views_evicted;
         self.answered += other.answered;
         self.unknown += other.unknown;
         self.denied += other.denied;
@@ -201,6 +211,7 @@ impl Watch {
             Box::<serializable::Serializable>::default(),
             Box::new(acked::Acked::new(sync)),
             Box::<holders_write::HoldersWrite>::default(),
+            Box::<live_views::LiveViews>::default(),
             Box::<coins::Coins>::default(),
             Box::<calls_one_owner::OneOwner>::default(),
             Box::<calls_done_once::DoneOnce>::default(),

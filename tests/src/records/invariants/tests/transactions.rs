@@ -174,3 +174,21 @@ fn log_after_a_clean_stop_is_rejected() {
         history.event(Seen::LogLeft { entries })
     });
 }
+
+#[test]
+fn view_of_an_unwritten_commit_is_rejected() {
+    check("live views", "not durable", [true, false], |history, flushed| {
+        history.write(0, flushed);
+        history.commit(transaction(2, &[(0, WRITTEN)], &[]));
+        history.event(Seen::ViewSent { id: 2 });
+    });
+}
+
+#[test]
+fn view_that_misses_a_change_is_rejected() {
+    check("live views", "missed a change", [1, 0], |history, written| {
+        history.commit(transaction(2, &[(0, INITIAL)], &[]));
+        history.write(written, true);
+        history.event(Seen::ViewIsCurrent { sent: Some(2) });
+    });
+}
