@@ -52,6 +52,8 @@ mod pages {
     struct Matches;
     #[doc = include_str!("../../docs/guides/timers.md")]
     struct Timers;
+    #[doc = include_str!("../../docs/guides/views.md")]
+    struct Views;
     #[doc = include_str!("../../docs/guides/restarts.md")]
     struct Restarts;
     #[doc = include_str!("../../docs/guides/modules.md")]
