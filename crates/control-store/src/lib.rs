@@ -172,6 +172,15 @@ impl Store {
         Self(Engine::Records(backend))
     }
 
+    /// Returns the chunks of an online backup, or `None` if the store is on a server.
+    pub fn backup(&self) -> Option<storage::BackupSource> {
+        match &self.0 {
+            Engine::Records(backend) => backend.backup(),
+            #[cfg(feature = "redis")]
+            Engine::Redis(_) => None,
+        }
+    }
+
     /// Returns the server settings that put acknowledged writes at risk.
     pub fn warnings(&self) -> Vec<String> {
         match &self.0 {

@@ -1,5 +1,5 @@
 //! The operator API of a node, over tonic: status, topology, kick, drain, lookup, stop, locks, record, table,
-//! call and group. It is served on the ops port and accepts loopback callers, and others that have a
+//! call, group and backup. It is served on the ops port and accepts loopback callers, and others that have a
 //! certificate with the role `control`.
 
 use std::future::Future;
@@ -10,10 +10,12 @@ use serde_json::Value;
 
 use crate::discovery::{self, NodeInfo};
 
+pub use backup::Backup;
 pub use client::{AdminError, Client};
 pub use records::{RecordFailure, RecordOperation, RecordRequest};
 pub(crate) use server::service;
 
+mod backup;
 mod client;
 mod records;
 mod server;
@@ -187,6 +189,12 @@ pub trait Operate: Send + Sync + 'static {
     /// Changes this node's Raft group and returns the group's status afterwards.
     fn group(&self, _change: Change) -> impl Future<Output = Result<Value, OperateError>> + Send {
         std::future::ready(Err(OperateError::NoGroup))
+    }
+
+    /// Returns a backup of this node's embedded store. Must not block.
+    fn backup(&self) -> Result<Backup, OperateError> {
+        let why = "only a provider or a control instance has a store that can be backed up online";
+        Err(OperateError::Refused(why.to_owned()))
     }
 
     /// Begins the stop, skipping its waits if `now` is set. Returns whether it had already begun.

@@ -44,6 +44,7 @@ pub use open::{
 #[doc(hidden)]
 pub use over::Over;
 // Needed to implement a backend.
+pub use store::backup::Source as BackupSource;
 pub use store::{StoreError, StoreId};
 
 /// Maximum size of a record's key, in bytes.
@@ -239,6 +240,11 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
     /// Returns the runtime that drives the backend's connections. A task that runs there needs no thread wake-up to
     /// call the backend, and must not block.
     fn runtime(&self) -> Option<tokio::runtime::Handle> {
+        None
+    }
+
+    /// Returns the chunks of an online backup, or `None` if the storage is not embedded in this process.
+    fn backup(&self) -> Option<BackupSource> {
         None
     }
 

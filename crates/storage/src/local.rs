@@ -10,6 +10,7 @@ use std::thread::JoinHandle;
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use crossbeam::channel::{Sender, TrySendError, bounded};
+use store::backup::{Source, Tracked};
 use store::{Kind, Memory, Opened, Store, StoreError, StoreId};
 use tokio::sync::oneshot;
 
@@ -29,6 +30,8 @@ pub struct Local {
     name: &'static str,
     id: StoreId,
     store: Arc<dyn Store>,
+    /// The same store, as the writer thread uses it.
+    tracked: Arc<Tracked>,
     readers: Readers,
     jobs: Option<Sender<Job>>,
     thread: Option<JoinHandle<()>>,
@@ -70,10 +73,19 @@ impl Local {
     /// Fails if a thread cannot be spawned.
     pub fn over(name: &'static str, id: StoreId, store: Arc<dyn Store>) -> std::io::Result<Self> {
         let (jobs, receiver) = bounded(WAITING_MAX);
-        let writer = Writer::new(store.clone());
+        let tracked = Tracked::new(store.clone());
+        let writer = Writer::new(tracked.clone());
         let work = move || writer.run(&receiver);
         let thread = std::thread::Builder::new().name("backend-writer".into()).spawn(work)?;
-        Ok(Self { name, id, store, readers: Readers::start()?, jobs: Some(jobs), thread: Some(thread) })
+        Ok(Self {
+            name,
+            id,
+            store,
+            tracked,
+            readers: Readers::start()?,
+            jobs: Some(jobs),
+            thread: Some(thread),
+        })
     }
 
     fn ask<T: Send + 'static>(
@@ -190,6 +202,10 @@ impl Backend for Local {
     /// Reads a few entries on the calling thread, so the result is ready at once.
     fn newest_epoch(&self) -> Answer<'_, Option<Epoch>> {
         Box::pin(std::future::ready(layout::newest_epoch(&*self.store).map(Some)))
+    }
+
+    fn backup(&self) -> Option<Source> {
+        Some(self.tracked.backup(self.id, self.name))
     }
 
     fn schema(&self) -> Answer<'_, (u64, Bytes)> {

@@ -115,6 +115,10 @@ impl<T: Over> Backend for T {
         self.over().newest_epoch()
     }
 
+    fn backup(&self) -> Option<super::BackupSource> {
+        self.over().backup()
+    }
+
     fn write_connections(&self) -> u64 {
         self.over().write_connections()
     }

@@ -259,7 +259,7 @@ pub fn kind(dir: &Path) -> Result<Option<Kind>, StoreError> {
 }
 
 /// Takes the directory lock, held while the store is open. The OS releases it when the process exits.
-fn lock(dir: &Path) -> Result<File, StoreError> {
+pub(crate) fn lock(dir: &Path) -> Result<File, StoreError> {
     let path = dir.join(LOCK);
     let file = File::options().create(true).truncate(false).write(true).open(&path);
     let file = file.map_err(|error| StoreError::io(&path, &error))?;
@@ -368,9 +368,7 @@ pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> 
     let mut part = path.as_os_str().to_owned();
     part.push(".part");
     let written = || {
-        if fs::symlink_metadata(path).is_ok_and(|there| !there.is_file()) {
-            return Err(io::Error::other("exists and is not a regular file; use another path"));
-        }
+        check_replaceable(path)?;
         let mut file = File::create(&part)?;
         write(&mut file)?;
         file.sync_all()?;
@@ -382,6 +380,15 @@ pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> 
         let _ = fs::remove_file(&part);
         StoreError::io(path, &error)
     })
+}
+
+pub(crate) fn check_replaceable(path: &Path) -> io::Result<()> {
+    match fs::symlink_metadata(path) {
+        Ok(there) if !there.is_file() => {
+            Err(io::Error::other("exists and is not a regular file; use another path"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Syncs the parent directory, which makes a rename durable.

@@ -9,7 +9,9 @@
 //! | [`seal`] | per-record checksums |
 //! | [`writer`] | a group-commit writer thread |
 //! | [`dump`] | a whole store as one checksummed file: export, import, verify |
+//! | [`backup`] | a consistent copy of a store that is being written |
 
+pub mod backup;
 mod batch;
 pub mod data_dir;
 pub mod dump;

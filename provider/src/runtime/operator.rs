@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use node::Directory;
 use node::admin::{
-    Call, CallFailure, Drained, Operate, OperateError, RecordFailure, RecordRequest, topology_json,
+    Backup, Call, CallFailure, Drained, Operate, OperateError, RecordFailure, RecordRequest, topology_json,
 };
 use serde_json::Value;
 
@@ -57,6 +57,13 @@ impl Operate for Operator {
 
     async fn table(&self, request: RecordRequest) -> Result<Value, RecordFailure> {
         self.status.record(request).await
+    }
+
+    fn backup(&self) -> Result<Backup, OperateError> {
+        let why = "this provider has no embedded store; back up a database server with its own tools";
+        let chunks =
+            self.status.parts.records.get().and_then(|records| records.backend().upgrade()?.backup());
+        chunks.map(Backup::new).ok_or_else(|| OperateError::Refused(why.to_owned()))
     }
 
     fn stop(&self, now: bool) -> bool {

@@ -55,9 +55,15 @@ pub fn export(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Coun
 
 pub fn import(settings: &DatabaseSettings, file: &Path) -> Result<(StoreId, Counted), Failed> {
     // Verify the whole file before importing any of it.
-    dump::inspect(file).map_err(failed)?;
+    super::inspect(file)?;
     let (runtime, database, id) = open(settings)?;
-    let mut import = runtime.block_on(database.import()).map_err(refused)?;
+    let mut import = runtime.block_on(database.import()).map_err(|error| match error {
+        // The settings have worked, so the cause is the database's content.
+        BackendError::Database { trouble: FailureKind::Setting, text } => {
+            Failed::Usage(format!("failed to import into the database: {text}"))
+        }
+        error => refused(error),
+    })?;
     let mut unwritten = None;
     let read = dump::read(file, |key, value| {
         runtime.block_on(import.put(key, value)).map_err(|error| {

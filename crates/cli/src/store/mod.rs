@@ -1,10 +1,12 @@
-//! `linkstead store`: verifies, exports and imports a stopped node's store or a record database.
+//! `linkstead store`: backs up a running game, and verifies, exports and imports a stopped node's store or a record
+//! database.
 
 use std::path::{Path, PathBuf};
 
+use ::store::backup::Contents;
 use ::store::dump::{self, Counted};
 use ::store::{Kind, Opened, Options, StoreError};
-use anyhow::Context;
+use anyhow::anyhow;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -12,12 +14,18 @@ pub use self::database::refused;
 pub use self::location::{Access, Location};
 use crate::Failed;
 
+mod backup;
 mod database;
 mod location;
+mod restore;
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Read and verify every record of a store or export file.
+    /// Copy the embedded stores of a running game to one file.
+    Backup(backup::Backup),
+    /// Create the stores of a backup file.
+    Restore(restore::Restore),
+    /// Read and verify every record of a store, a backup or an export file.
     Verify(Verify),
     /// Export a whole store to one file.
     Export(Export),
@@ -27,7 +35,7 @@ pub enum Command {
 
 #[derive(Debug, Args)]
 pub struct Verify {
-    /// The data_dir of a stopped node, or an export file.
+    /// The data_dir of a stopped node, a backup or an export file.
     pub path: PathBuf,
     /// Print one JSON object.
     #[arg(long)]
@@ -66,6 +74,8 @@ pub struct Import {
 
 pub fn run(command: Command) -> Result<(), Failed> {
     let (Command::Verify(Verify { path: file, .. })
+    | Command::Backup(backup::Backup { file, .. })
+    | Command::Restore(restore::Restore { file, .. })
     | Command::Export(Export { file, .. })
     | Command::Import(Import { file, .. })) = &command;
     location::check_path(file)?;
@@ -73,12 +83,14 @@ pub fn run(command: Command) -> Result<(), Failed> {
         Command::Verify(Verify { path, json }) if path.is_dir() => {
             let opened = open(&path)?;
             let counted = dump::verify(&*opened.store).map_err(failed)?;
-            report(json, "good", opened.id, counted)
+            report(json, "good", opened.id, counted, None);
         }
         Command::Verify(Verify { path, json }) => {
-            let (id, counted) = dump::inspect(&path).map_err(failed)?;
-            report(json, "good", id, counted)
+            let contents = inspect(&path)?;
+            report(json, "good", contents.id, contents.main, contents.control);
         }
+        Command::Backup(options) => backup::run(&options)?,
+        Command::Restore(options) => restore::run(options)?,
         Command::Export(Export { from, file, access, json }) => {
             let (id, counted) = match from {
                 Location::Dir(dir) => {
@@ -87,12 +99,13 @@ pub fn run(command: Command) -> Result<(), Failed> {
                 }
                 Location::Database(url) => database::export(&access.settings(url)?, &file)?,
             };
-            report(json, "exported", id, counted)
+            report(json, "exported", id, counted, None);
         }
         Command::Import(Import { file, to, kind, access, json }) => {
             let (id, counted) = match (to, kind) {
                 (Location::Dir(dir), Some(kind)) => {
-                    let counted = dump::import(&file, &dir, kind, &Options::default()).map_err(failed)?;
+                    let counted =
+                        dump::import(&file, &dir, kind, &Options::default()).map_err(not_created)?;
                     (open(&dir)?.id, counted)
                 }
                 (Location::Dir(_), None) => {
@@ -105,9 +118,10 @@ pub fn run(command: Command) -> Result<(), Failed> {
                 }
                 (Location::Database(url), None) => database::import(&access.settings(url)?, &file)?,
             };
-            report(json, "imported", id, counted)
+            report(json, "imported", id, counted, None);
         }
     }
+    Ok(())
 }
 
 /// Opens an existing store; never creates one.
@@ -125,13 +139,34 @@ fn failed(error: StoreError) -> Failed {
     }
 }
 
-fn report(json: bool, done: &str, id: store::StoreId, counted: Counted) -> Result<(), Failed> {
-    let Counted { records, bytes } = counted;
-    if json {
-        let line = json!({ "store": id.to_string(), "records": records, "bytes": bytes });
-        println!("{}", serde_json::to_string(&line).context("printing")?);
-    } else {
-        println!("{done}: store {id}, {records} records, {bytes} bytes");
+/// Verifies a backup or an export.
+fn inspect(file: &Path) -> Result<Contents, Failed> {
+    ::store::backup::inspect(file).map_err(|error| match error {
+        StoreError::Damaged { path, what } => {
+            Failed::Running(anyhow!("{} is damaged: {what}; use another backup or export", path.display()))
+        }
+        error => failed(error),
+    })
+}
+
+/// Converts an error of an import or a restore into a directory.
+fn not_created(error: StoreError) -> Failed {
+    match error {
+        StoreError::OtherKind { path, found, .. } => Failed::Usage(format!(
+            "failed to create a store in {}: it already contains {found}; use an empty directory, or move this one away",
+            path.display()
+        )),
+        error => failed(error),
     }
-    Ok(())
+}
+
+fn report(json: bool, done: &str, id: store::StoreId, main: Counted, control: Option<Counted>) {
+    let Counted { records, bytes } = main;
+    let mut object = json!({ "store": id.to_string(), "records": records, "bytes": bytes });
+    let mut line = format!("{done}: store {id}, {records} records, {bytes} bytes");
+    if let Some(Counted { records, bytes }) = control {
+        object["control"] = json!({ "records": records, "bytes": bytes });
+        line += &format!("; control plane, {records} records, {bytes} bytes");
+    }
+    println!("{}", if json { object.to_string() } else { line });
 }

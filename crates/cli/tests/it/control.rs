@@ -88,6 +88,33 @@ fn single_instance_persists_and_can_be_recovered() {
 }
 
 #[test]
+fn operators_are_restored_from_a_backup() {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, live, restored] =
+        ["backup", "live", "restored"].map(|name| format!("{}/{name}", dir.path().display()));
+    let up = |data: &str| {
+        let plan = ["up", "--base-port", "0", "--game", "bazaar", "--controls", "1", "--data-dir", data];
+        let mut up = Process::spawn(linkstead(&plan));
+        up.wait_for("console:");
+        let line =
+            |node: &str| up.seen.iter().find(|line| line.starts_with(node) && line.contains("ops ")).unwrap();
+        let ops = ["service-manager", "control"].map(|node| addr_after(line(node), "ops "));
+        (addr_after(line("control"), "http "), ops, up)
+    };
+    let (http, [ops, control], mut original) = up(&live);
+    let session = Session::set_up(&http, &original.wait_for("#setup="));
+    let (code, _, err) = output(&["store", "backup", &file, "--ops", &ops]);
+    assert!(code == 2 && err.contains("--control") && err.contains("--no-control"), "{code}: {err}");
+    let (code, out, err) = output(&["store", "backup", &file, "--ops", &ops, "--control", &control]);
+    assert!(code == 0 && out.contains("control plane"), "{code}: {out}{err}");
+    original.kill();
+
+    assert_eq!(output(&["store", "restore", &file, &restored]).0, 0);
+    let (http, _, _copy) = up(&restored);
+    assert!(session.send(&http, "GET", "/operators").to_string().contains("ann"));
+}
+
+#[test]
 fn audit_verifies_the_store_and_its_export() {
     let dir = tempfile::tempdir().unwrap();
     let config = config(dir.path());

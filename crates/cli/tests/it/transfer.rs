@@ -72,6 +72,7 @@ async fn records_go_from_one_storage_to_the_next() {
             code == 2 && text.contains("it already contains records; import into an empty database"),
             "{code}: {text}"
         );
+        assert!(!text.contains("misconfigured"), "{text}");
     }
     run(&["store", "import", &path("2"), &path("redb"), "--kind", "redb"]);
     let opened = store::open(&dir.path().join("redb"), store::Kind::Redb, &Options::default()).unwrap();

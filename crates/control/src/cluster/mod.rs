@@ -147,6 +147,10 @@ impl Cluster {
         self.0.ports.mesh.as_ref().map(Mesh::addr)
     }
 
+    pub(crate) fn store(&self) -> &Store {
+        &self.0.store
+    }
+
     pub fn security(&self) -> &Security {
         &self.0.ports.security
     }

@@ -1,10 +1,10 @@
-//! The ops port's view of an instance: its status, and its stop.
+//! The ops port's view of an instance: its status, its backup and its stop.
 
 use std::sync::Arc;
 
 use net::hello::Role;
 use node::Shutdown;
-use node::admin::Operate;
+use node::admin::{Backup, Operate, OperateError};
 use serde_json::{Value, json};
 
 use super::Instance;
@@ -33,6 +33,12 @@ impl Operate for Operator {
             "warnings": cluster.warnings(),
             "lifecycle": node::ops::lifecycle_json(self.shutdown.statistics()),
         })
+    }
+
+    fn backup(&self) -> Result<Backup, OperateError> {
+        let why = "the control plane's store is on a server; back it up with that server's tools, and pass --no-control";
+        let chunks = self.instance.cluster().store().backup();
+        chunks.map(Backup::new).ok_or_else(|| OperateError::Refused(why.to_owned()))
     }
 
     fn stop(&self, now: bool) -> bool {

@@ -26,6 +26,9 @@ const TABLE_DEADLINE: Duration = Duration::from_secs(20);
 /// Size limit of a reply with records, whose JSON can be many times as large as their encoding.
 const TABLE_REPLY_BYTES_MAX: usize = 256 * 1024 * 1024;
 
+/// Size limit of a backup's chunk, which has up to 64 MiB of writes and a page of records.
+const BACKUP_CHUNK_BYTES_MAX: usize = 80 * 1024 * 1024;
+
 /// Why a call to a node failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AdminError {
@@ -170,6 +173,23 @@ impl Client {
                 Err(AdminError::BadAnswer { addr: self.addr.clone(), why })
             }
         }
+    }
+
+    /// Backs up the node's embedded store, and passes each chunk to `each`. It has no time limit; a node that stops
+    /// responding fails the connection's pings.
+    pub async fn backup<E>(
+        &mut self,
+        mut each: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<Result<(), E>, AdminError> {
+        let mut stub = self.stub.clone().max_decoding_message_size(BACKUP_CHUNK_BYTES_MAX);
+        let reply = stub.backup(msg::BackupRequest {}).await;
+        let mut replies = reply.map_err(|status| self.refused(&status))?.into_inner();
+        while let Some(reply) = replies.message().await.map_err(|status| self.refused(&status))? {
+            if let Err(error) = each(&reply.chunk) {
+                return Ok(Err(error));
+            }
+        }
+        Ok(Ok(()))
     }
 
     /// Changes this node's Raft group and returns the group's status afterwards.

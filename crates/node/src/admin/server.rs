@@ -183,6 +183,14 @@ impl<O: Operate> Admin for Server<O> {
         Ok(Response::new(msg::TableReply { outcome: Some(outcome) }))
     }
 
+    async fn backup(
+        &self,
+        request: Request<msg::BackupRequest>,
+    ) -> Result<Response<tonic::codegen::BoxStream<msg::BackupReply>>, Status> {
+        authorize(&request)?;
+        self.serving()?.backup().map_err(refused)?.stream(caller_name(&request)).map(Response::new)
+    }
+
     async fn move_slots(
         &self,
         request: Request<msg::MoveSlotsRequest>,
@@ -278,6 +286,20 @@ mod tests {
                 .insert(ConnectInfo(Caller { addr: "192.0.2.1:1".parse().unwrap(), proof }));
             assert_eq!(caller_name(&request), "ann");
             assert_eq!(server.table(request).await.err().map(|status| status.code()), expected);
+        }
+    }
+
+    /// No connection is made. This node has no store, so an authorized caller gets another error.
+    #[tokio::test]
+    async fn backup_needs_a_control_certificate() {
+        let server = Server { role: Arc::new(RoleSlot::there(Arc::new(Idle))) };
+        for (role, is_denied) in [(Role::Provider, true), (Role::Control, false)] {
+            let identity = Identity::new("isles", role, NodeId::new("ann").unwrap()).unwrap();
+            let caller = Caller { addr: "192.0.2.1:1".parse().unwrap(), proof: Proof::Certificate(identity) };
+            let mut request = Request::new(msg::BackupRequest {});
+            request.extensions_mut().insert(ConnectInfo(caller));
+            let code = server.backup(request).await.err().unwrap().code();
+            assert_eq!(code == tonic::Code::PermissionDenied, is_denied);
         }
     }
 

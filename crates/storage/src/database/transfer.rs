@@ -68,7 +68,9 @@ impl Database {
         let written = self.writers().await?.into_iter().any(|writer| writer.node.is_some());
         if revision > 0 || written || !self.tables().await?.is_empty() {
             let what = if *schema == *UNFINISHED { "an unfinished import" } else { "records" };
-            let text = format!("it already contains {what}; import into an empty database");
+            let text = format!(
+                "it already contains {what}; import into an empty database that no provider has used"
+            );
             return Err(BackendError::Database { trouble: FailureKind::Setting, text });
         }
         if !self.register(0, Bytes::from_static(UNFINISHED)).await? {

@@ -1,6 +1,7 @@
 //! The deployment of `examples/configs` as processes: in every order of starting, with kills under load, to the end.
 
 mod availability;
+mod backup;
 mod bazaar;
 mod configs;
 mod database;

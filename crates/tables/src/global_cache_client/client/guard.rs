@@ -153,6 +153,10 @@ impl Backend for GuardedBackend {
         })
     }
 
+    fn backup(&self) -> Option<storage::BackupSource> {
+        self.inner.backup()
+    }
+
     fn supports_write_back(&self) -> bool {
         self.inner.supports_write_back()
     }

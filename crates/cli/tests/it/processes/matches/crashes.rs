@@ -56,6 +56,24 @@ async fn match_survives_kill_and_restart_on_sled() {
     restart_resumes("sled").await;
 }
 
+/// The provider's disk is lost right after a backup.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_continues_from_a_backup() {
+    let mut site = Site::single("redb", &[]);
+    let [file, records] = ["backup", "records"].map(|name| format!("{}/{name}", site.dir.path().display()));
+    let mut players = Players::seat(&site).await;
+    players.hit().await;
+    site.json(&["store", "backup", &file]);
+    let id = players.id;
+    drop(players);
+    site.game("game-1").kill();
+    std::fs::remove_dir_all(&records).unwrap();
+    assert_eq!(crate::process::output(&["store", "restore", &file, &records]).0, 0);
+    site.start("game-1");
+    let has_new_owner = async || (site.show(id)["head"]["epoch"] == 2).then_some(());
+    POLL.until("the restored provider recovers the match", has_new_owner).await;
+}
+
 /// An input reaches the frozen owner and is never resent. The checker also finds it absent from the result.
 /// Holds: M-01, M-24, M-34.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
