@@ -7,6 +7,9 @@ pub const SOURCE: &str = include_str!("linkstead.js");
 /// The text of `match.js`, the client of authoritative matches. It imports `./linkstead.js`.
 pub const MATCH_SOURCE: &str = include_str!("match.js");
 
+/// The text of `view.js`, the client of live views. It imports `./linkstead.js`.
+pub const VIEW_SOURCE: &str = include_str!("view.js");
+
 /// The components that the playground and the console share: path, content type and content. They are no part
 /// of the client's API.
 #[doc(hidden)]

@@ -35,7 +35,7 @@ const client = readFileSync(join(here, "linkstead.js"), "utf8");
 /** The copy, laid out as the repository. */
 const copy = mkdtempSync(join(tmpdir(), "linkstead-planted-"));
 const needed = [
-  ...["clients/js/test", "clients/js/package.json", "clients/js/match.js", "examples/tavern/web/tavern.js"],
+  ...["clients/js/test", "clients/js/package.json", "clients/js/match.js", "clients/js/view.js", "examples/tavern/web/tavern.js"],
   ...["crates/wire/src/vectors.txt", "crates/wire/src/arena"],
 ];
 for (const path of needed) {

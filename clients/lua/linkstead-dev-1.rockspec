@@ -34,6 +34,7 @@ build = {
     ["linkstead.reconnect"] = "linkstead/reconnect.lua",
     ["linkstead.scalars"] = "linkstead/scalars.lua",
     ["linkstead.session"] = "linkstead/session.lua",
+    ["linkstead.subscription"] = "linkstead/subscription.lua",
     ["linkstead.tagged"] = "linkstead/tagged.lua",
   },
 }

@@ -21,7 +21,7 @@
  * @property {number} module
  * @property {number} id
  * @property {string} name `Module.handler`
- * @property {"request" | "notify" | "push"} kind
+ * @property {"request" | "notify" | "push" | "view"} kind
  * @property {string} message the full name of its message, or the Rust name if the descriptors lack it
  * @property {string} reply the same for the reply; empty if there is none
  * @property {number} once the tag of the request id; 0 if requests are not deduplicated

@@ -8,6 +8,7 @@ import { LinksteadError, connect, findCode } from "./linkstead.js";
 import { Log, entry } from "./log.js";
 import { MatchError } from "./match.js";
 import { Matches } from "./matches.js";
+import { Views } from "./views.js";
 
 /** @import { Game, Protocol } from "./game.js" */
 /** @import { Numbered, StateEvent } from "./linkstead.js" */
@@ -35,6 +36,7 @@ export class Player {
   #toggle;
   #log;
   #matches;
+  #views = new Views((error) => explain(this.#game, error));
 
   /**
    * Logs in.
@@ -64,7 +66,7 @@ export class Player {
     });
     const head = el("header", {}, el("h3", {}, visible(account)), this.#state, this.#toggle, remove);
     const foot = el("footer", {}, this.#totals, clear);
-    this.node = el("article", { class: "card", "aria-label": `Player ${account}` }, head, this.#log.node, foot);
+    this.node = el("article", { class: "card", "aria-label": `Player ${account}` }, head, this.#views.node, this.#log.node, foot);
   }
 
   /** Switches to the description of a rebuilt game. @param {Game} game */
@@ -74,13 +76,14 @@ export class Player {
   }
 
   /**
-   * Sends a request or a one-way message, and logs it with its outcome.
+   * Sends a request or a one-way message, and logs it with its outcome. For a view, it subscribes.
    * @param {Protocol} protocol
    * @param {Record<string, unknown>} message without a request id
    * @param {Numbered} [numbered] the `once` request to repeat
    */
   async send(protocol, message, numbered) {
     const [game, client] = [this.#game, this.#client];
+    if (protocol.kind === "view") return this.#watch(protocol, message);
     const sent = el("div", {}, folded(formatMessage(game, protocol.message, message)));
     const outcome = el("div", { class: "outcome" }, el("span", { class: "muted" }, "waiting"));
     const node = entry(protocol.kind, protocol.name, new Date(), sent, outcome);
@@ -124,6 +127,15 @@ export class Player {
     }
   }
 
+  /** @param {Protocol} protocol @param {Record<string, unknown>} message */
+  #watch(protocol, message) {
+    try {
+      this.#views.add(this.#game, this.#client, protocol, message);
+    } catch (error) {
+      this.#event(`Failed to subscribe: ${messageOf(error)}`);
+    }
+  }
+
   #connect() {
     const { account, token } = this;
     const client = connect({ url: this.#game.gateways, account, token, triesMax: 0, waitMaxMs: RETRY_MS });
@@ -148,6 +160,7 @@ export class Player {
 
   #subscribe() {
     const game = this.#game;
+    this.#views.follow(game, this.#client);
     for (const unsubscribe of this.#subscriptions) unsubscribe();
     const pushes = game.modules.flatMap((module) => module.protocols).filter(({ kind }) => kind === "push");
     this.#subscriptions = pushes.map((push) =>

@@ -118,6 +118,7 @@ export class RequestPanel {
     const hint = byId("hint", HTMLElement);
     fill(hint, ...prose(game.hint || (protocol?.problem ?? "")));
     hint.hidden = !hint.textContent;
+    fill(byId("submit", HTMLButtonElement), protocol?.kind === "view" ? "Subscribe" : "Send");
     form.hidden = !protocol?.described || protocol.kind === "push";
     fill(byId("about", HTMLElement), protocol && about(game, protocol));
     fill(byId("reference", HTMLElement), ...(protocol ? reference(game, protocol) : []));
@@ -163,9 +164,10 @@ function navigate(event) {
 
 /** @param {Game} game @param {Protocol} protocol */
 function about(game, { name, kind, message, reply, module, id, described }) {
-  const result = { request: ` → ${shortName(reply) || "()"}`, notify: ", no reply", push: ", sent by the server" }[kind];
-  const comment = described && game.messages[message].comment;
-  const signature = el("p", { class: "type", title: `protocol id ${module}:${id}` }, shortName(message) + result);
+  const returns = ` → ${shortName(reply) || "()"}`;
+  const result = { request: returns, view: `${returns}, live`, notify: ", no reply", push: ", sent by the server" }[kind];
+  const comment = described && game.messages[message]?.comment;
+  const signature = el("p", { class: "type", title: `protocol id ${module}:${id}` }, (shortName(message) || "()") + result);
   return el("header", {}, el("h2", {}, name), signature, comment && el("p", {}, comment));
 }
 
@@ -180,10 +182,11 @@ function reference(game, protocol) {
     return rows.length > 0 ? [el("h3", {}, title), el("dl", {}, ...items)] : [];
   };
   const push = protocol.kind === "push";
+  const heading = protocol.kind === "view" ? "Value" : "Reply";
   const received = fieldsOf(game, push ? protocol.message : protocol.reply);
   const errors = push ? [] : (game.modules.find(({ id }) => id === protocol.module)?.errors ?? []);
   return [
-    ...section(push ? "Fields" : "Reply", received.map((field) => [field.name, typeName(field), field.comment])),
+    ...section(push ? "Fields" : heading, received.map((field) => [field.name, typeName(field), field.comment])),
     ...section("Errors of the module", errors.map(({ name, code, text }) => [name, String(code), text])),
   ];
 }

@@ -175,7 +175,9 @@ impl Driver {
             self.record(line)?;
         }
         ensure!(self.pending.is_empty(), "the commands {:?} never completed", self.pending);
-        if let Some(line) = self.unread.iter().find(|line| line.starts_with("push")) {
+        if let Some(line) =
+            self.unread.iter().find(|line| line.starts_with("push") || line.starts_with("value"))
+        {
             bail!("unexpected `{line:.200}`");
         }
         let poll = Poll::every_ms(5).within(deadline - Instant::now());

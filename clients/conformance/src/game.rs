@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use linkstead::arena::{Arena, Hooks, MatchRequest};
+use linkstead::prelude::{DbTx, Subscriber};
 use linkstead::{
     Account, AuthRequest, Authenticator, Builder, Cx, Error, Record, Result, Table, Tx, code, module,
 };
@@ -29,7 +30,20 @@ struct Purse {
     coins: u64,
 }
 
+/// A record that the scenarios write directly.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "board", id = 2, key = String, durability = "sync")]
+pub(crate) struct Board {
+    #[prost(string, tag = "1")]
+    pub text: String,
+    #[prost(uint64, tag = "2")]
+    pub number: u64,
+    #[prost(bool, tag = "3")]
+    pub is_private: bool,
+}
+
 pub struct Probe {
+    boards: Table<String, Board>,
     purses: Table<String, Purse>,
     arena: Arena<Tally>,
 }
@@ -83,6 +97,24 @@ impl Probe {
         Ok(Note::new("", purse.coins))
     }
 
+    /// The account's total.
+    #[view]
+    fn purse(&self, tx: &mut DbTx, subscriber: &Subscriber, _arguments: ()) -> Result<Note> {
+        let purse = self.purses.get(tx, &subscriber.account().to_string())?;
+        Ok(Note::new("", purse.map_or(0, |purse| purse.coins)))
+    }
+
+    /// The board whose key is the argument's text.
+    #[view]
+    fn board(&self, tx: &mut DbTx, arguments: Note) -> Result<Note> {
+        let board = self.boards.get(tx, &arguments.text)?.cloned().unwrap_or_default();
+        if board.is_private {
+            Err(Refusal::NotAllowed.into())
+        } else {
+            Ok(Note::new(&board.text, board.number))
+        }
+    }
+
     /// Starts a match with one seat.
     #[handler]
     async fn start(&self, tx: &mut Tx, request: Note) -> Result<Note> {
@@ -111,6 +143,6 @@ pub(crate) fn without_sessions() -> Builder {
     linkstead::provider("conformance")
         .descriptors(DESCRIPTORS)
         .authenticator(Password)
-        .module(|setup| Ok(Probe { purses: setup.table()?, arena: setup.arena()? }))
+        .module(|setup| Ok(Probe { boards: setup.table()?, purses: setup.table()?, arena: setup.arena()? }))
         .matches::<Tally>(|_| Ok(Hooks::new()))
 }

@@ -61,10 +61,19 @@ impl Setup {
     }
 
     pub async fn start_game(sdk: &Sdk, config: &str, game: fn() -> linkstead::Builder) -> Result<Self> {
+        Self::with_providers(sdk, config, game, 1).await
+    }
+
+    pub async fn with_providers(
+        sdk: &Sdk,
+        config: &str,
+        game: fn() -> linkstead::Builder,
+        providers: usize,
+    ) -> Result<Self> {
         // An empty file would be an error.
         let config = file(if config.is_empty() { "linkd.auth = 'open'" } else { config })?;
-        let starting =
-            Cluster::builder(game).linkds(2).set("provider.control.bans", true).config(config.path()).start();
+        let builder = Cluster::builder(game).providers(providers).linkds(2);
+        let starting = builder.set("provider.control.bans", true).config(config.path()).start();
         let cluster =
             Box::pin(starting).await.map_err(|error| anyhow!("failed to start the cluster: {error}"))?;
         let gateways = match sdk.transport {

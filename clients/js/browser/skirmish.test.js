@@ -11,8 +11,9 @@ import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { Cluster, LINKSTEAD, PATIENCE, Process, SKIRMISH, after as wordAfter, browser, freePort } from "./cluster.js";
+import { Cluster, PATIENCE, Process, SKIRMISH, after as wordAfter, browser, freePort } from "./cluster.js";
 import { startPostgres } from "./postgres.js";
+import { startServices } from "./processes.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -68,25 +69,10 @@ async function startDev(env) {
 async function startCluster() {
   const postgres = await startPostgres();
   cleanups.push(postgres.stop);
-  /** @type {(program: string, role: string, settings: string[]) => Process} */
-  const node = (program, role, settings) => {
-    const all = ["node.insecure=true", "node.ops=127.0.0.1:0", ...settings];
-    return run(program, [role, "--profile", "low-latency", ...all.flatMap((setting) => ["--set", setting])]);
-  };
-  const manager = node(LINKSTEAD, "service-manager", ["service_manager.listen=127.0.0.1:0"]);
-  const directory = `node.directory=["${wordAfter(await manager.line("service-manager ready"), "ready on ")}"]`;
-  node(LINKSTEAD, "global-cache", [directory, "global_cache.listen=127.0.0.1:0"]);
-  const ports = ["listen", "ws_listen", "provider_listen"].map((port) => `linkd.${port}=127.0.0.1:0`);
-  const linkd = node(LINKSTEAD, "linkd", [directory, "node.id=linkd-1", ...ports]);
+  const { linkd, provider } = await startServices(run, postgres.url);
   const ops = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
-  const providers = ops.map((address, index) =>
-    node(SKIRMISH, "run", [
-      ...[directory, `node.id=game-${index + 1}`, `node.ops=${address}`],
-      ...[`provider.server_id=${index + 1}`, "provider.mesh.listen=127.0.0.1:0"],
-      ...["backend=postgres", `url=${postgres.url}`, "global_cache=service_manager"].map((it) => `provider.records.${it}`),
-      ...["kills_max=1", `ammunition=${BULLETS}`, "match_length=10m", "fill_wait=100ms"].map((it) => `game.${it}`),
-    ]),
-  );
+  const game = ["kills_max=1", `ammunition=${BULLETS}`, "match_length=10m", "fill_wait=100ms"].map((it) => `game.${it}`);
+  const providers = ops.map((address, index) => provider(SKIRMISH, index + 1, [`node.ops=${address}`, ...game]));
   await Promise.all(providers.map((provider) => provider.line(" ready")));
   /** Returns the provider that runs the only match. */
   async function findHost() {

@@ -9,6 +9,8 @@ local Probe, messages = game.protocols.Probe, game.messages
 ---@type linkstead.Client?, linkstead.Match?
 local client, match
 local retry_first_login = false
+---@type table<string, linkstead.Subscription>
+local subscriptions = {}
 
 ---@type fun(bytes: string): string
 local function hex(bytes)
@@ -121,6 +123,22 @@ function commands.input(id, body)
     if applied.code == game.matches.Tally.rejections.NOT_ALLOWED then return "rejected NOT_ALLOWED" end
     return encoded(messages.Amount, applied.reply)
   end))
+end
+
+function commands.subscribe(id, name, body)
+  local subscription = assert(game.calls.Probe[name](client, assert(linkstead.decode(Probe[name].request, unhex(body)))))
+  subscriptions[id] = subscription
+  subscription:on("change", function(note) lines.print("value", id, encoded(messages.Note, note)) end)
+  subscription:on("ended", function(err) print_error(id, err) end)
+end
+
+function commands.current(id, subscription)
+  subscriptions[subscription]:ready():on_done(printer(id, function(note) return encoded(messages.Note, note) end))
+end
+
+function commands.unsubscribe(id)
+  subscriptions[id]:close()
+  lines.print("reply", id, "-")
 end
 
 function commands.retry_first_login() retry_first_login = true end

@@ -2,6 +2,7 @@
 
 local Events = require("linkstead.events")
 local Loop = require("linkstead.loop")
+local Subscription = require("linkstead.subscription")
 local errors = require("linkstead.errors")
 local frame = require("linkstead.frame")
 local once = require("linkstead.once")
@@ -33,7 +34,7 @@ local EVENTS = { state = true, closed = true, report = true, error = true, queue
 function Client.new(settings)
   local self = setmetatable({
     settings = settings, state = "connecting", index = settings.first, address = settings.addresses[settings.first],
-    connections = {}, push_types = {}, matches = {}, account = settings.account,
+    connections = {}, push_types = {}, matches = {}, account = settings.account, last_subscription = 0,
   }, Client)
   self.loop = Loop.new(settings.transport.clock, function(problem)
     self:fault(errors.new("handler", "a callback failed: " .. tostring(problem)))
@@ -109,6 +110,12 @@ function Client:request_numbered(numbered, options)
   local body, timeout_ms, err = self:prepare(numbered.protocol, nil, options)
   if not body then return self.loop:future():settle(nil, err) end
   return self.loop:spawn(function() return once.send(self, numbered, timeout_ms) end)
+end
+
+---Subscribes to a view once the client is open. Returns the subscription, or nil and an error.
+---@type fun(self, view: linkstead.View, arguments: table?): linkstead.Subscription?, linkstead.Error?
+function Client:subscribe(view, arguments)
+  return Subscription.new(self, view, arguments)
 end
 
 ---Queues a one-way message. Returns true, or nil and an error.

@@ -69,8 +69,13 @@ end
 function errors.refusal(result, body)
   local ok, fields = pcall(tagged.decode, body)
   if not ok then fields = {} end
+  return errors.of_result(result, fields[NAME_FIELD], fields[RETRY_FIELD])
+end
+
+---Converts a result code. An invalid name or delay is ignored.
+---@type fun(result: integer, name: any, delay_ms: any): linkstead.Error
+function errors.of_result(result, name, delay_ms)
   if result >= 1 << 32 then
-    local name = fields[NAME_FIELD]
     if type(name) ~= "string" or #name > 64 or name:find("[^A-Za-z0-9_]") then name = "" end
     local game = { module = result >> 32, code = (result & 0xffffffff ~ 0x80000000) - 0x80000000 }
     local message = ("module %d returned its code %d %s"):format(game.module, game.code, name)
@@ -78,7 +83,7 @@ function errors.refusal(result, body)
   end
   local row = codes.by_result[result]
   if not row then return errors.new("refused", "the server returned the unknown code " .. result) end
-  local err, delay_ms = errors.of_code("refused", row), fields[RETRY_FIELD]
+  local err = errors.of_code("refused", row)
   if row.retry == "after" and math.type(delay_ms) == "integer" and delay_ms > 0 then
     err.retry_after_ms = math.min(delay_ms, RETRY_MAX_MS)
   end

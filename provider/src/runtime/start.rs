@@ -150,6 +150,7 @@ impl Builder {
             id: M::DESCRIPTOR.id,
             codes: M::ERROR_CODES,
             fields: M::request_fields(),
+            views: M::VIEWS,
         });
         self.makes.push(Box::new(move |setup, table| {
             let name = M::DESCRIPTOR.name;

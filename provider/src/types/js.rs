@@ -6,7 +6,7 @@ use std::fmt::{Display, Write};
 use super::matches::{MatchMessages, ROLES};
 use super::shapes::{Field, Kind, Shapes};
 use super::syntax::{Property, Syntax};
-use super::{ModuleDetails, TypesError, last, named};
+use super::{ModuleDetails, TypesError, last, named, views_of};
 use crate::shared::descriptor::{Descriptor, Protocol};
 
 /// The generated module's own exports, and JavaScript's reserved words.
@@ -114,7 +114,7 @@ pub fn module_in(
     }
     write(&"]);\n");
     for module in own() {
-        write(&protocols(syntax, module, shapes)?);
+        write(&protocols(syntax, module, views_of(details, module), shapes)?);
     }
     let exports = [
         ("matches", matches(syntax, match_types, shapes)?),
@@ -316,7 +316,12 @@ fn shape_of(shapes: &Shapes, field: &Field) -> String {
     out
 }
 
-fn protocols(syntax: Syntax, module: &Descriptor, shapes: &Shapes) -> Result<String, TypesError> {
+fn protocols(
+    syntax: Syntax,
+    module: &Descriptor,
+    views: &[i32],
+    shapes: &Shapes,
+) -> Result<String, TypesError> {
     let name = module.name.replace('.', "_");
     let fine = name.is_ascii() && !name.starts_with(|c: char| c.is_ascii_digit());
     if !fine || TAKEN.contains(&name.as_str()) {
@@ -328,6 +333,24 @@ fn protocols(syntax: Syntax, module: &Descriptor, shapes: &Shapes) -> Result<Str
         |message: &str, protocol: &str| shapes.find(message, protocol).map(|full| local(shapes, full));
     for protocol in module.protocols {
         let Protocol { id, name, request, reply, notify, .. } = *protocol;
+        if views.contains(&id) {
+            let [arguments, value] = [request, reply].map(|message| match message {
+                "" => Ok(("object".to_owned(), "{ name: \"()\", fields: [] }".to_owned())),
+                message => local(message, name).map(|it| (it.clone(), format!("messages.{it}"))),
+            });
+            let (arguments, request) = arguments?;
+            let (value, reply) = value?;
+            let ty = format!("{}<{arguments}, {value}>", syntax.view());
+            out += &line(
+                syntax,
+                module.id,
+                name,
+                id,
+                &ty,
+                &format!("request: {request}, reply: {reply}, view: true"),
+            );
+            continue;
+        }
         let request = local(request, name)?;
         let (ty, rest) = if notify {
             (format!("Notify<{request}>"), format!("notify: messages.{request}"))
@@ -340,7 +363,7 @@ fn protocols(syntax: Syntax, module: &Descriptor, shapes: &Shapes) -> Result<Str
                 format!("request: messages.{request}, reply: messages.{reply}"),
             )
         };
-        out += &line(syntax, module.id, name, id, &ty, &rest);
+        out += &line(syntax, module.id, name, id, &format!("{}{ty}", syntax.client()), &rest);
     }
     for &(name, id) in module.pushes {
         let message = local(last(name), name)?;
@@ -349,7 +372,7 @@ fn protocols(syntax: Syntax, module: &Descriptor, shapes: &Shapes) -> Result<Str
             module.id,
             name,
             id,
-            &format!("Push<{message}>"),
+            &format!("{}Push<{message}>", syntax.client()),
             &format!("push: messages.{message}"),
         );
     }
@@ -359,5 +382,5 @@ fn protocols(syntax: Syntax, module: &Descriptor, shapes: &Shapes) -> Result<Str
 
 fn line(syntax: Syntax, module: i32, name: &str, id: i32, ty: &str, rest: &str) -> String {
     let value = format!("{{ name: \"{name}\", module: {module}, protocol: {id}, {rest} }}");
-    syntax.member(last(name), &format!("{}{ty}", syntax.client()), &value)
+    syntax.member(last(name), ty, &value)
 }

@@ -19,6 +19,13 @@ pub(crate) struct ModuleDetails {
     pub id: i32,
     pub codes: GameCodes,
     pub fields: Vec<RequestField>,
+    /// The IDs of the protocols that are views.
+    pub views: &'static [i32],
+}
+
+/// Returns the IDs of a module's views.
+pub(crate) fn views_of(details: &[ModuleDetails], module: &Descriptor) -> &'static [i32] {
+    details.iter().find(|it| it.id == module.id).map_or(&[], |it| it.views)
 }
 
 /// Why types could not be generated. The game programmer must fix it.

@@ -55,6 +55,10 @@ impl Syntax {
         self.pick("import(\"./match.js\").MatchType", "import(\"linkstead/match.js\").MatchType")
     }
 
+    pub(super) fn view(self) -> &'static str {
+        self.pick("import(\"./view.js\").View", "import(\"linkstead/view.js\").View")
+    }
+
     /// Returns a typed member of an object literal.
     pub(super) fn member(self, key: &str, ty: &str, value: &str) -> String {
         match self {

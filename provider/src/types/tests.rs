@@ -122,10 +122,24 @@ fn protocols_and_the_messages_they_use_are_written() {
 }
 
 #[test]
+fn view_is_marked_and_may_lack_arguments() {
+    const WALLET: Protocol = Protocol { id: 6, name: "Rooms.wallet", request: "", reply: "Say", ..SAY };
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    let details = [super::ModuleDetails { id: 2, codes: &[], fields: Vec::new(), views: &[6] }];
+    let text = module(&[Descriptor { protocols: &[SAY, WALLET], ..ROOMS }], &details, &[], &shapes).unwrap();
+    assert!(text.contains(r#"/** @type {import("./view.js").View<object, Say>} */"#), "{text}");
+    assert!(
+        text.contains(r#"request: { name: "()", fields: [] }, reply: messages.Say, view: true }"#),
+        "{text}"
+    );
+    assert_eq!(text.matches("view: true").count(), 1);
+}
+
+#[test]
 fn error_codes_are_written_with_escaped_texts() {
     const CODES: &[client::GameCode] = &[client::GameCode::new(3, "NO_ROOM", "Say \"hi\" first.")];
     let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
-    let details = [super::ModuleDetails { id: 2, codes: &[CODES], fields: Vec::new() }];
+    let details = [super::ModuleDetails { id: 2, codes: &[CODES], fields: Vec::new(), views: &[] }];
     let text = module(&[ROOMS], &details, &[], &shapes).unwrap();
     expect![[r#"
         errors = Object.freeze({

@@ -1,21 +1,25 @@
 //! The driver of the Rust client.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
 use client::arena::MatchClient;
-use client::{Ban, Cause, Client, Error, Event, Options, Reconnect, Rpc};
+use client::{Ban, Cause, Client, Error, Event, Options, Reconnect, Rpc, Subscription};
 use conformance::game::{Probe, Refusal};
 use conformance::hex;
 use conformance::messages::{Amount, Everything, Note, Piece};
 use conformance::tally::Tally;
 use linkstead::arena::Match;
 use prost::Message;
+use tokio::task::JoinHandle;
 
 #[derive(Default)]
 struct Driver {
     client: Option<Client>,
     seat: Option<MatchClient>,
+    /// By command id, each with the task that prints its values.
+    subscriptions: BTreeMap<String, (Subscription<Note>, JoinHandle<()>)>,
     first_retries_max: u32,
     /// The ban that refused the first login.
     ban: Option<Ban>,
@@ -75,6 +79,15 @@ impl Driver {
                     _ => println!("error {id} other - 0"),
                 }
             }
+            ["subscribe", id, name, body] => self.subscribe(id, name, body).await?,
+            ["current", id, of] => {
+                let (subscription, _) = self.subscriptions.get(of).context("no such subscription")?;
+                println!("reply {id} {}", hex::encode_message(&subscription.current()?));
+            }
+            ["unsubscribe", id] => {
+                self.subscriptions.remove(id).context("no such subscription")?.1.abort();
+                println!("reply {id} -");
+            }
             ["retry_first_login"] => self.first_retries_max = 20,
             ["probe"] => self.client()?.probe(),
             ["reconnect"] => _ = self.client()?.reconnect(),
@@ -82,6 +95,22 @@ impl Driver {
             ["ban", id] => println!("reply {id} {}", self.describe_ban()?),
             ["close"] => self.client()?.close().await,
             _ => bail!("unknown command {words:?}"),
+        }
+        Ok(())
+    }
+
+    async fn subscribe(&mut self, id: &str, name: &str, body: &str) -> Result<()> {
+        let client = self.client()?.clone();
+        let subscribed = match name {
+            "purse" => client.subscribe(Probe::PURSE, ()).await,
+            _ => client.subscribe(Probe::BOARD, hex::decode_message(body)?).await,
+        };
+        match subscribed {
+            Ok(subscription) => {
+                let printer = tokio::spawn(print_values(client, id.to_owned(), subscription.clone()));
+                self.subscriptions.insert(id.to_owned(), (subscription, printer));
+            }
+            Err(error) => println!("error {id} {}", describe(&client, &error)),
         }
         Ok(())
     }
@@ -184,6 +213,17 @@ async fn print_events(events: client::Events) {
             },
             _ => {}
         }
+    }
+}
+
+async fn print_values(client: Client, id: String, mut subscription: Subscription<Note>) {
+    let mut next = subscription.current();
+    loop {
+        match next {
+            Ok(note) => println!("value {id} {}", hex::encode_message(&note)),
+            Err(error) => return println!("error {id} {}", describe(&client, &error)),
+        }
+        next = subscription.changed().await;
     }
 }
 

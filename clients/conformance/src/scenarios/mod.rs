@@ -8,6 +8,7 @@ mod matches;
 mod network;
 mod requests;
 mod sessions;
+mod views;
 
 use futures_util::future::LocalBoxFuture;
 
@@ -35,6 +36,7 @@ pub const ALL: &[Scenario] = scenarios! {
         stalled_process;
     requests: concurrent, out_of_order, deadline, typed_errors, busy_retry_time, pushes, close_fails_pending;
     sessions: keep_alive, silent_server, replaced, reconnect, resume, once, drain_hint;
+    views: changes, deltas, refused, resume, reconnect, drained_gateway, provider_loss, restarts;
     matches: state_deltas, rejoin, silent_connection, named_rejection;
     frames: fragmented, coalesced, largest, oversized, empty, unknown_family, truncated_head, disconnect_in_frame,
         undecodable_bodies;

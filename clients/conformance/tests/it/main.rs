@@ -38,6 +38,7 @@ fn faulty_sdks_fail_the_suite() {
         ("frames::oversized", "s/protocol/lost/", "expected `closed protocol"),
         ("requests::pushes", "/^connected/q", "the driver"),
         ("matches::state_deltas", "/^state/s/ 3:[^ ]*//", "never had the state"),
+        ("views::resume", "/^value/p", "expected `value"),
         ("codec::numbers", "s/9007199254740993/9007199254740992/", "expected the fields"),
         ("codec::random", "/^reply/s/$/0801/", "seed 0"),
     ] {

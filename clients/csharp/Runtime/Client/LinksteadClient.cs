@@ -82,6 +82,7 @@ namespace Linkstead
             Dispatcher.Expire(State == ClientState.Closed ? Clock.Never : Clock.Now);
             Dispatcher.Run();
             PollMatches();
+            PollViews();
             Dispatcher.Run();
         }
 

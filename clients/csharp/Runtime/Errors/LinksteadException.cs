@@ -83,13 +83,17 @@ namespace Linkstead
         internal static LinksteadException Refusal(long result, ArraySegment<byte> body)
         {
             var fields = Tagged.ReadOrEmpty(body);
+            return Refusal(result, (long)fields.Number(RetryField), fields.Text(NameField));
+        }
+
+        internal static LinksteadException Refusal(long result, long retryAfterMs, string name)
+        {
             var (module, number) = ((int)(result >> 32), unchecked((int)result));
             if (module <= 0)
             {
-                return CodeInfo.OfResult(result)?.ToException(ErrorKind.Refused, Math.Min((long)fields.Number(RetryField), RetryMaxMs))
+                return CodeInfo.OfResult(result)?.ToException(ErrorKind.Refused, Math.Min(retryAfterMs, RetryMaxMs))
                     ?? new(ErrorKind.Refused, $"the server refused with the unknown result {result}; update the SDK");
             }
-            var name = fields.Text(NameField);
             name = name.Length <= 64 && name.All(c => c == '_' || (c < 128 && char.IsLetterOrDigit(c))) ? name : "";
             return new(ErrorKind.Refused, $"module {module} refused with its code {number} {name}".TrimEnd())
             {

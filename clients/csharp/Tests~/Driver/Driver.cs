@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Concurrent;
+using System.Collections.Generic;
 using System.Diagnostics;
 using System.Globalization;
 using System.IO;
@@ -16,6 +17,7 @@ namespace Tests
     /// <summary>Executes the commands of the conformance suite in clients/conformance.</summary>
     internal static class Driver
     {
+        private static readonly Dictionary<string, Subscription<Note>> Subscriptions = new();
         private static int _mainThread;
         private static bool _retryFirstLogin;
         private static DirectoryInfo? _store;
@@ -52,6 +54,12 @@ namespace Tests
                 case "fields": Complete(words[1], () => Task.FromResult(Fields(Everything.Codec.Decode(Bytes(words[2]))))); break;
                 case "join": Complete(words[1], Join); break;
                 case "input": Complete(words[1], () => Input(Bytes(words[2]))); break;
+                case "subscribe": Subscribe(words[1], words[2], Bytes(words[3])); break;
+                case "current": Complete(words[1], async () => Hex(await Subscriptions[words[2]].ReadyAsync())); break;
+                case "unsubscribe":
+                    Subscriptions[words[1]].Dispose();
+                    Print($"reply {words[1]} -");
+                    break;
                 case "retry_first_login": _retryFirstLogin = true; break;
                 case "probe": _client!.Probe(); break;
                 case "reconnect": _client!.Reconnect(); break;
@@ -111,6 +119,14 @@ namespace Tests
             if (name == "add") return Hex(await _client!.RequestOnceAsync(Probe.Add, Add.Codec.Decode(body), timeout));
             var protocols = new[] { Probe.Who, Probe.Sleep, Probe.Fail, Probe.Notify, Probe.Mail, Probe.Start };
             return Hex(await _client!.RequestAsync(protocols.Single(it => it.Name == $"Probe.{name}"), Note.Codec.Decode(body), timeout));
+        }
+
+        private static void Subscribe(string id, string name, byte[] body)
+        {
+            var subscription = name == "purse" ? _client!.Subscribe(Probe.Purse, new Empty()) : _client!.Subscribe(Probe.Board, Note.Codec.Decode(body));
+            Subscriptions[id] = subscription;
+            subscription.Changed += note => Print($"value {id} {Hex(note)}");
+            subscription.Ended += error => Complete(id, () => Task.FromException<string>(error));
         }
 
         private static async Task<string> Join()

@@ -6,13 +6,16 @@ import { LinksteadError, connect, decodeMessage, encodeMessage } from "linkstead
 import type { Cause, Client, Input, MessageType, Rpc } from "linkstead";
 import { joinMatch } from "linkstead/match.js";
 import type { Match } from "linkstead/match.js";
+import { subscribe } from "linkstead/view.js";
+import type { Subscription } from "linkstead/view.js";
 
 import { Probe, errors, matches, messages, rejections } from "./conformance.js";
-import type { Amount, Piece } from "./conformance.js";
+import type { Amount, Note, Piece } from "./conformance.js";
 
 let client: Client;
 let retryFirstLogin = false;
 let match: Match<Amount, Amount, Piece, Amount>;
+const subscriptions = new Map<string, Subscription<Note>>();
 
 const print = (...words: unknown[]) => console.log(words.join(" "));
 const hex = (data: Uint8Array | string) => Buffer.from(data).toString("hex") || "-";
@@ -74,10 +77,19 @@ async function join(): Promise<string> {
   return "-";
 }
 
+function watch([id, name, body]: string[]) {
+  const subscription =
+    name === "purse" ? subscribe(client, Probe.purse) : subscribe(client, Probe.board, decodeMessage(messages.Note, bytes(body)));
+  subscriptions.set(id, subscription);
+  subscription.on("change", (note) => print("value", id, encode(messages.Note, note)));
+  subscription.on("ended", (error) => print("error", id, describe(error)));
+}
+
 const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
   request,
   join,
   account: async () => hex(client.account),
+  current: async ([id]) => encode(messages.Note, await subscriptions.get(id)!.ready()),
   async ban() {
     const ban = client.closed?.ban;
     return ban ? `${(ban.until?.getTime() ?? 0) / 1000} ${hex(ban.reason)}` : "-";
@@ -99,7 +111,11 @@ const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
 for await (const line of createInterface({ input: process.stdin })) {
   const [command, ...args] = line.split(" ");
   if (command === "connect") open(args);
-  else if (command === "retry_first_login") retryFirstLogin = true;
+  else if (command === "subscribe") watch(args);
+  else if (command === "unsubscribe") {
+    subscriptions.get(args[0])!.close();
+    print("reply", args[0], "-");
+  } else if (command === "retry_first_login") retryFirstLogin = true;
   else if (command === "close" || command === "probe" || command === "reconnect") client![command]();
   else {
     withOutcome[command](args.slice(1)).then(

@@ -1,6 +1,7 @@
 /** Each marked line must fail to compile, which shows that the declarations are not `any`. */
 
 import type { Client } from "linkstead";
+import { subscribe } from "linkstead/view.js";
 
 import { Probe } from "./conformance.js";
 
@@ -13,5 +14,10 @@ export async function misuse(client: Client) {
   const number: number = (await client.request(Probe.who, {})).number;
   // @ts-expect-error The push has no such field.
   client.on(Probe.Note, (note) => note.txet);
+  // @ts-expect-error A request is not a view.
+  subscribe(client, Probe.who);
+  // @ts-expect-error The view's value has no such field.
+  subscribe(client, Probe.board, { text: "" }).on("change", (note) => note.txet);
+  await client.request(Probe.board, { text: "" });
   return number;
 }

@@ -5,9 +5,9 @@ use serde_json::{Map, Value, json};
 
 use crate::runtime::start::Builder;
 use crate::shared::descriptor::Descriptor;
-use crate::types::TypesError;
 use crate::types::matches::{MatchMessages, ROLES};
 use crate::types::shapes::{Field, Kind, Shapes};
+use crate::types::{TypesError, views_of};
 
 const NO_DESCRIPTORS: &str = "This game has no message descriptors, so there are no forms. Define its \
     messages in a `.proto` file and pass the compiled file to `.descriptors(…)` on the builder. \
@@ -58,7 +58,8 @@ fn module(game: &Builder, module: &Descriptor, shapes: Option<&Shapes>) -> Value
         })
     };
     let handlers = module.protocols.iter().map(|one| {
-        protocol(one.name, one.id, if one.notify { "notify" } else { "request" }, [one.request, one.reply])
+        let with_reply = if views_of(&game.details, module).contains(&one.id) { "view" } else { "request" };
+        protocol(one.name, one.id, if one.notify { "notify" } else { with_reply }, [one.request, one.reply])
     });
     let pushes = module
         .pushes

@@ -32,8 +32,10 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/records.js", SCRIPT, include_str!("../../../playground/records.js")),
     ("/request.js", SCRIPT, include_str!("../../../playground/request.js")),
     ("/scalars.js", SCRIPT, include_str!("../../../playground/scalars.js")),
+    ("/views.js", SCRIPT, include_str!("../../../playground/views.js")),
     ("/linkstead.js", SCRIPT, js_client::SOURCE),
     ("/match.js", SCRIPT, js_client::MATCH_SOURCE),
+    ("/view.js", SCRIPT, js_client::VIEW_SOURCE),
 ];
 
 /// The playground of one game.

@@ -9,7 +9,7 @@ use self::messages::Types;
 use self::names::{Scope, literal, summary};
 use super::matches::MatchMessages;
 use super::shapes::Shapes;
-use super::{ModuleDetails, TypesError, last, named};
+use super::{ModuleDetails, TypesError, last, named, views_of};
 use crate::shared::descriptor::Descriptor;
 
 const NAMESPACE: &str = "Linkstead.Generated";
@@ -47,7 +47,7 @@ pub fn module(
     for (module, class) in classes {
         let about = summary("    ", &format!("The protocols of the module {}.", module.name));
         let _ = writeln!(out, "\n{about}    public static class {class}\n    {{");
-        protocols(&mut out, module, &class, shapes, &types)?;
+        protocols(&mut out, module, views_of(details, module), &class, shapes, &types)?;
         if let Some(details) = details.iter().find(|it| it.id == module.id && !it.codes.is_empty()) {
             errors(&mut out, details);
         }
@@ -71,14 +71,16 @@ fn constant(out: &mut String, ty: &str, name: &str, arguments: &str, messages: &
 fn protocols(
     out: &mut String,
     module: &Descriptor,
+    views: &[i32],
     class: &str,
     shapes: &Shapes,
     types: &Types<'_>,
 ) -> Result<(), TypesError> {
     let mut scope = Scope::new(&[class, "Errors"]);
     let handlers = module.protocols.iter().map(|it| {
+        let with_reply = if views.contains(&it.id) { "View" } else { "Rpc" };
         let (ty, messages) =
-            if it.notify { ("Notify", vec![it.request]) } else { ("Rpc", vec![it.request, it.reply]) };
+            if it.notify { ("Notify", vec![it.request]) } else { (with_reply, vec![it.request, it.reply]) };
         (ty, it.name, it.id, messages)
     });
     let pushes = module.pushes.iter().map(|&(name, id)| ("Push", name, id, vec![last(name)]));

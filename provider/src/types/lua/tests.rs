@@ -61,7 +61,7 @@ fn shapes() -> Shapes {
 #[test]
 fn keywords_and_equal_names_become_keys() {
     const CODES: &[client::GameCode] = &[client::GameCode::new(3, "NO_ROOM", "Say \"hi\"\n\\ first.")];
-    let details = [ModuleDetails { id: 2, codes: &[CODES], fields: Vec::new() }];
+    let details = [ModuleDetails { id: 2, codes: &[CODES], fields: Vec::new(), views: &[] }];
     let duel = MatchMessages {
         module: 20,
         name: "My.Duel",
