@@ -88,8 +88,8 @@ pub use shared::error::{Error, Result};
 #[cfg(feature = "cluster")]
 pub use topics::named_services;
 pub use topics::{
-    authentication, embedding, identifiers, players, prelude, ranks, redirects, requests, scheduling,
-    transactions,
+    authentication, collections, embedding, identifiers, players, prelude, ranks, redirects, requests,
+    scheduling, transactions,
 };
 pub use tx::Tx;
 pub use wire::code;

@@ -31,6 +31,12 @@ pub mod transactions {
     pub use crate::api::db::DbExt;
 }
 
+/// Large maps and queues. See [`Setup::ordered_map`](crate::Setup::ordered_map).
+pub mod collections {
+    pub use tables::collections::{ENTRY_BYTES_MAX, RANGE_BYTES_MAX, RANGE_ENTRIES_MAX, TRIM_ENTRIES_MAX};
+    pub use tables::collections::{EntryPage, OrderedMap, Queue};
+}
+
 /// Connected players: pushes, broadcasts, and cluster-wide sessions with their hooks.
 pub mod players {
     pub use crate::api::links::Links;

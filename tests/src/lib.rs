@@ -22,6 +22,8 @@ mod pages {
     struct Tls;
     #[doc = include_str!("../../docs/guides/records.md")]
     struct Records;
+    #[doc = include_str!("../../docs/guides/collections.md")]
+    struct Collections;
     #[doc = include_str!("../../docs/guides/schema.md")]
     struct Schema;
     #[doc = include_str!("../../docs/guides/gm-functions.md")]

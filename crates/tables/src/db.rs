@@ -1,5 +1,6 @@
 //! A provider's database: its tables, record cache, storage backend and global-cache session.
 
+mod collections;
 mod groups;
 mod operator;
 mod outboxes;
@@ -22,6 +23,7 @@ use self::groups::Partitionings;
 pub use self::status::Status;
 use crate::auto_key::{AutoKey, Given};
 use crate::cache::Cache;
+use crate::collections::Collections;
 use crate::delayed::Delayed;
 use crate::error::{Error, OpenError};
 use crate::flush::open::{PLACES, place};
@@ -103,6 +105,7 @@ struct Shared {
     delayed: Arc<Delayed>,
     outboxes: Arc<Outboxes>,
     partitionings: Partitionings,
+    collections: Collections,
     write_back: write_back::Selection,
     work: Arc<shell::Shared>,
     stop: Arc<Notify>,
@@ -242,6 +245,7 @@ impl Db {
             delayed,
             outboxes,
             partitionings: Partitionings::default(),
+            collections: Collections::default(),
             write_back,
             work: shared,
             stop,

@@ -20,6 +20,7 @@
 //! | | `auto_key`, [`groups`] | ID sequences and hash partitioning |
 //! | features | [`delayed`] | delayed removal |
 //! | | [`outbox`] | the transactional outbox |
+//! | | [`collections`] | large maps and queues |
 //! | | [`rank`] | leaderboards |
 //! | | [`operator`] | operators' access to records, as JSON |
 //! | assembly | `db` | [`Db`], which connects all of these |
@@ -27,6 +28,7 @@
 mod auto_key;
 pub mod cache;
 pub mod cell;
+pub mod collections;
 pub mod commit_log;
 mod db;
 pub mod delayed;

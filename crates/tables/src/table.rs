@@ -117,7 +117,7 @@ impl<K: Key> ErasedTable for Inner<K> {
     }
 }
 
-fn decode<V: Record>(bytes: &[u8]) -> Result<Held, prost::DecodeError> {
+pub(crate) fn decode<V: Record>(bytes: &[u8]) -> Result<Held, prost::DecodeError> {
     Ok(Some(Arc::new(V::decode(bytes)?)))
 }
 
@@ -364,7 +364,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
 }
 
 /// Copy-on-write access to a value.
-fn own<V: Record>(value: &mut Arc<dyn Value>) -> Option<&mut V> {
+pub(crate) fn own<V: Record>(value: &mut Arc<dyn Value>) -> Option<&mut V> {
     if Arc::get_mut(value).is_none() {
         let copy: V = value.any().downcast_ref::<V>()?.clone();
         *value = Arc::new(copy);

@@ -64,6 +64,6 @@ impl Setup {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "`map_err` passes it by value")]
-fn refused(error: OpenError) -> Error {
+pub(super) fn refused(error: OpenError) -> Error {
     Error::framework(&code::EXCEPTION, error.to_string())
 }

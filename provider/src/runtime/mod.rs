@@ -3,6 +3,7 @@
 pub(crate) mod client_types;
 #[cfg(feature = "cluster")]
 pub(crate) mod cluster;
+mod collections;
 pub(crate) mod dial;
 pub(crate) mod discovery;
 pub(crate) mod functions;

@@ -22,7 +22,7 @@ const TABLES: Layers = &[
     // Typed tables.
     &["table", "scan", "auto_key", "groups"],
     // Features.
-    &["delayed", "outbox", "rank", "operator"],
+    &["delayed", "outbox", "collections", "rank", "operator"],
     &["db", "sim"],
 ];
 

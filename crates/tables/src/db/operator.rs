@@ -11,7 +11,8 @@ impl Db {
         self.shared.registrar.catalog().all().iter().map(|entry| entry.info.clone()).collect()
     }
 
-    /// Executes an operator's request. Every reply has the field `table`.
+    /// Executes an operator's request. Every reply has the field `table`. A collection appears as a table of its
+    /// entries.
     ///
     /// | operation | other fields of the reply |
     /// |---|---|
@@ -26,6 +27,12 @@ impl Db {
     ///
     /// Fails if the table is unknown, if the key or the value does not fit it, or if the transaction fails.
     pub async fn operate(&self, request: &RecordRequest) -> Result<Value, RecordFailure> {
-        operator::execute(self.cache_handle(), self.shared.registrar.catalog(), request).await
+        operator::execute(
+            self.cache_handle(),
+            self.shared.registrar.catalog(),
+            &self.shared.collections,
+            request,
+        )
+        .await
     }
 }

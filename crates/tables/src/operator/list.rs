@@ -1,5 +1,5 @@
 //! An operator's listings: a page of a table's records, or of one record's history. Both read the storage and
-//! acquire no records.
+//! acquire no records, except for the pages of a large collection.
 
 use std::ops::Bound;
 use std::time::{Duration, SystemTime};
@@ -9,6 +9,7 @@ use prost::Message;
 use serde_json::{Value, json};
 use storage::{KEY_BYTES_MAX, TableId};
 
+use super::entries::{self, Pairs};
 use super::key::{bytes_of, hex};
 use super::write::operator_and_reason;
 use super::{JsonTable, KeyCodec, RecordFailure, RecordRequest};
@@ -18,6 +19,7 @@ use crate::history::{Position, Row, RowChange, RowKey};
 use crate::key::Key;
 use crate::record::{Durability, Record};
 use crate::scan::{self, Rows, SCAN_RECORDS_MAX};
+use crate::tx::CacheHandle;
 
 /// A reply ends once its records have this many stored bytes.
 const REPLY_BYTES_MAX: usize = 1024 * 1024;
@@ -54,6 +56,19 @@ impl<'a> Cursor<'a> {
         self.count = (READ_BYTES / largest.unwrap_or(1).max(1)).clamp(1, READ_MAX);
         Ok(Some(rows))
     }
+
+    /// Returns the next records of a table, or the next entries of a collection.
+    async fn next_of(
+        &mut self,
+        cache: &CacheHandle,
+        table: &JsonTable,
+        prefix: &[u8],
+    ) -> Result<Option<Pairs>, Error> {
+        if let Some(collection) = &table.collection {
+            return entries::next(cache, collection, prefix, &mut self.from).await;
+        }
+        Ok(self.next().await?.map(|rows| rows.into_iter().map(|(key, stored)| (key, stored.value)).collect()))
+    }
 }
 
 fn check_stored(table: &JsonTable) -> Result<(), RecordFailure> {
@@ -68,7 +83,7 @@ fn check_stored(table: &JsonTable) -> Result<(), RecordFailure> {
 
 /// Returns the next records of a table.
 pub(super) async fn scan(
-    cache: &Cache,
+    cache: &CacheHandle,
     table: &JsonTable,
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
@@ -99,15 +114,15 @@ pub(super) async fn scan(
     let mut cursor = Cursor::new(cache, table.entry.info.id, from);
     let mut records = Vec::<Value>::new();
     let mut bytes = 0;
-    while let Some(rows) = cursor.next().await? {
-        for (key, stored) in rows {
+    while let Some(rows) = cursor.next_of(cache, table, &prefix).await? {
+        for (key, value) in rows {
             let is_within = key.starts_with(&prefix);
             if !is_within || records.len() == count || bytes >= REPLY_BYTES_MAX {
                 let next = records.last().filter(|_| is_within).map(|last| KeyCodec::display(&last["key"]));
                 return Ok(json!({ "records": records, "next": next }));
             }
-            bytes += key.len() + stored.value.len();
-            records.push(json!({ "key": table.key_json(&key), "value": table.stored_json(&stored.value)? }));
+            bytes += key.len() + value.len();
+            records.push(json!({ "key": table.key_json(&key), "value": table.stored_json(&value)? }));
         }
     }
     Ok(json!({ "records": records, "next": null }))
@@ -136,12 +151,18 @@ pub(super) async fn history(
         for (id, stored) in rows {
             let damaged = || RecordFailure::Failed(format!("failed to decode history row {}", hex(&id)));
             let row = Row::decode(stored.value).map_err(|_| damaged())?;
-            for change in
-                row.changes.iter().filter(|change| change.table() == table.entry.info.id && change.key == key)
-            {
+            for change in &row.changes {
+                let value = match &table.collection {
+                    Some(collection) => {
+                        entries::written(collection, &key, change).map(|written| written.value)
+                    }
+                    None => (change.table() == table.entry.info.id && change.key == key)
+                        .then(|| change.value.clone()),
+                };
+                let Some(value) = value else { continue };
                 let row_key = RowKey::decode(&mut &id[..]).ok_or_else(damaged)?;
-                bytes += id.len() + row.handler.len() + change.value.as_ref().map_or(0, Vec::len);
-                changes.push(change_json(table, &row_key, &row, change)?);
+                bytes += id.len() + row.handler.len() + value.as_ref().map_or(0, Vec::len);
+                changes.push(change_json(table, &row_key, &row, change, value.as_deref())?);
             }
             if bytes >= REPLY_BYTES_MAX || cursor.cache.now() >= until {
                 next = Some(hex(&id));
@@ -160,6 +181,7 @@ fn change_json(
     key: &RowKey,
     row: &Row,
     change: &RowChange,
+    value: Option<&[u8]>,
 ) -> Result<Value, RecordFailure> {
     let Position { granted, fence, number } = Position::of(key, change);
     let position = [granted.epoch.0, granted.seq, fence.epoch.0, fence.session, number];
@@ -175,6 +197,6 @@ fn change_json(
         "handler": present(&row.handler).filter(|_| operator.is_none()),
         "operator": operator,
         "reason": reason,
-        "value": change.value.as_deref().map(|value| table.stored_json(value)).transpose()?,
+        "value": value.map(|value| table.stored_json(value)).transpose()?,
     }))
 }

@@ -6,9 +6,11 @@
 //! | `table` | an open table with its codecs |
 //! | `key` | keys as JSON |
 //! | `json` | values as JSON |
+//! | `entries` | a collection as a table of its entries |
 //! | `write` | `set` and `delete` |
 //! | `list` | `scan` and `history` |
 
+mod entries;
 mod json;
 mod key;
 mod list;
@@ -20,6 +22,7 @@ use serde_json::{Value, json};
 
 pub use self::key::KeyCodec;
 use self::table::JsonTable;
+use crate::collections::Collections;
 use crate::error::Error;
 use crate::table::catalog::Catalog;
 pub use crate::table::catalog::TableInfo;
@@ -29,9 +32,10 @@ use crate::tx::{Attempt, CacheHandle, Options};
 pub(crate) async fn execute(
     cache: &CacheHandle,
     catalog: &Catalog,
+    collections: &Collections,
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
-    let table = JsonTable::find(catalog, &request.table)?;
+    let table = JsonTable::find(catalog, collections, &request.table)?;
     let mut reply = match request.operation {
         RecordOperation::Get => get(cache, &table, request).await?,
         RecordOperation::Set | RecordOperation::Delete => write::write(cache, &table, request).await?,
@@ -51,9 +55,12 @@ async fn get(
     let key = table.key(request)?;
     let mut attempt = Attempt::new(cache.clone(), Options::default());
     let read = attempt.run(|tx| {
+        if let Some(collection) = &table.collection {
+            return table.decode(entries::get(tx, collection, &key)?.as_deref());
+        }
         let cell = table.entry.cell(tx, &key)?;
         let at = tx.read(cell)?;
-        Ok::<_, Error>(tx.value(at).clone())
+        Ok(tx.value(at).clone())
     });
     Ok(json!({ "key": table.key_json(&key), "value": table.value_json(&read.await?)? }))
 }

@@ -8,18 +8,25 @@ use super::json::ValueCodec;
 use super::key::{KeyCodec, hex};
 use super::{RecordFailure, RecordRequest};
 use crate::cell::Held;
+use crate::collections::{Collection, Collections};
 use crate::table::catalog::{Catalog, CatalogEntry, TableInfo};
 
 /// The table of one request, with its codecs.
 pub(super) struct JsonTable {
     pub entry: Arc<CatalogEntry>,
+    /// Present if the records are the entries of a collection.
+    pub collection: Option<Arc<Collection>>,
     pub keys: KeyCodec,
     values: OnceLock<ValueCodec>,
 }
 
 impl JsonTable {
     /// Finds a table by its name, or else by its id.
-    pub(super) fn find(catalog: &Catalog, name: &str) -> Result<Self, RecordFailure> {
+    pub(super) fn find(
+        catalog: &Catalog,
+        collections: &Collections,
+        name: &str,
+    ) -> Result<Self, RecordFailure> {
         let all = catalog.all();
         let by_id = || all.iter().find(|entry| name.parse() == Ok(entry.info.id.0));
         let found = all.iter().find(|entry| entry.info.name == name).or_else(by_id);
@@ -29,7 +36,8 @@ impl JsonTable {
             let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             RecordFailure::Invalid(format!("failed to find table {name:?}; known tables: {known}"))
         })?;
-        Ok(Self { keys: KeyCodec::new(&entry.info.key), values: OnceLock::new(), entry })
+        let collection = collections.open.lock().get(&entry.info.id).cloned();
+        Ok(Self { collection, keys: KeyCodec::new(&entry.info.key), values: OnceLock::new(), entry })
     }
 
     pub(super) fn values(&self) -> &ValueCodec {
@@ -65,7 +73,12 @@ impl JsonTable {
     }
 
     pub(super) fn stored_json(&self, stored: &[u8]) -> Result<Value, RecordFailure> {
-        self.value_json(&self.entry.erased.decode(stored).map_err(|error| self.damaged(&error.to_string()))?)
+        self.value_json(&self.decode(Some(stored))?)
+    }
+
+    pub(super) fn decode(&self, stored: Option<&[u8]>) -> Result<Held, RecordFailure> {
+        let Some(stored) = stored else { return Ok(None) };
+        self.entry.erased.decode(stored).map_err(|error| self.damaged(&error.to_string()))
     }
 
     fn damaged(&self, why: &str) -> RecordFailure {

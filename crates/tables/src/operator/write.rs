@@ -4,8 +4,8 @@
 use serde_json::{Value, json};
 
 use super::json::Parsed;
-use super::{JsonTable, KeyCodec, RecordFailure, RecordOperation, RecordRequest};
-use crate::cell::{CellRef, Held};
+use super::{JsonTable, KeyCodec, RecordFailure, RecordOperation, RecordRequest, entries};
+use crate::cell::Held;
 use crate::history::By;
 use crate::record::Durability;
 use crate::schema::keep;
@@ -28,15 +28,30 @@ pub(super) async fn write(
     let given = (request.operation == RecordOperation::Set).then(parse).transpose()?;
     let shown = table.key_json(&key);
     let mut attempt = Attempt::new(cache.clone(), Options::default());
+    // Returns the new value and the reply. `kept` is the stored value, if it may have unknown fields.
+    let apply = |before: &Held, kept: Option<&[u8]>| {
+        let base = if request.merge { before } else { &None };
+        let after = given.as_ref().map_or(Ok(None), |given| new_value(table, kept, base, given))?;
+        let reply =
+            json!({ "key": shown, "before": table.value_json(before)?, "value": table.value_json(&after)? });
+        Ok::<_, RecordFailure>((after, reply))
+    };
     let written = attempt.run(|tx| {
+        if let Some(collection) = &table.collection {
+            let before = entries::get(tx, collection, &key)?;
+            let (after, reply) = apply(&table.decode(before.as_deref())?, before.as_deref())?;
+            if before.is_some() || after.is_some() {
+                entries::write(tx, collection, &key, after.map(|after| after.encode().into()))?;
+                record(tx, table, request, KeyCodec::display(&shown));
+            }
+            return Ok(reply);
+        }
         let cell = table.entry.cell(tx, &key)?;
         // Unlike a blind `put`, a write after a read preserves the fields of newer game versions.
         let at = tx.read_to_write(cell.clone())?;
         let before = tx.value(at).clone();
-        let base = if request.merge { &before } else { &None };
-        let after = given.as_ref().map_or(Ok(None), |given| new_value(table, &cell, base, given))?;
-        let reply =
-            json!({ "key": shown, "before": table.value_json(&before)?, "value": table.value_json(&after)? });
+        let kept = cell.lock().kept.clone();
+        let (after, reply) = apply(&before, kept.as_ref().map(|kept| &kept[..]))?;
         if before.is_some() || after.is_some() {
             tx.begin_write(at, *table.entry.erased.meta())?;
             *tx.value_mut(at) = after;
@@ -65,15 +80,19 @@ fn bad_value(table: &JsonTable, why: &str) -> RecordFailure {
 }
 
 /// Returns `base` with the given fields replaced.
-fn new_value(table: &JsonTable, cell: &CellRef, base: &Held, given: &Parsed) -> Result<Held, RecordFailure> {
+fn new_value(
+    table: &JsonTable,
+    kept: Option<&[u8]>,
+    base: &Held,
+    given: &Parsed,
+) -> Result<Held, RecordFailure> {
     let base = base.as_ref().map(|base| base.encode()).unwrap_or_default();
     let base = pieces(&base).map_err(|_| bad_value(table, "the stored record is malformed"))?;
     let others = base.iter().filter(|piece| !given.tags.contains(&piece.tag)).map(|piece| piece.whole);
     let bytes = others.chain([&given.bytes[..]]).collect::<Vec<_>>().concat();
     let value = table.entry.erased.decode(&bytes).map_err(|error| bad_value(table, &error.to_string()))?;
-    let kept = cell.lock().kept.clone();
     if let (Some(kept), Some(value)) = (kept, &value)
-        && keep::merged(table.entry.erased.shape(), &kept, &value.encode()).dropped > 0
+        && keep::merged(table.entry.erased.shape(), kept, &value.encode()).dropped > 0
     {
         let why = "it would drop list elements that have fields of a newer game version; write it at a provider \
                    of that version";

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use storage::TableId;
 
 use super::Table;
-use crate::cell::{CellRef, ErasedTable};
+use crate::cell::{CellRef, ErasedTable, Meta};
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::{Durability, Record};
@@ -65,7 +65,7 @@ impl Catalog {
     }
 
     /// The part of `add` that is compiled once for all tables.
-    fn insert(&self, entry: CatalogEntry) {
+    pub fn insert(&self, entry: CatalogEntry) {
         self.0.lock().entry(entry.info.id).or_insert(Arc::new(entry));
     }
 
@@ -74,11 +74,20 @@ impl Catalog {
     }
 }
 
-fn decode<K: Key>(mut bytes: &[u8]) -> Option<K> {
+/// Decodes a whole key.
+pub(crate) fn decode<K: Key>(mut bytes: &[u8]) -> Option<K> {
     K::decode(&mut bytes).filter(|_| bytes.is_empty())
 }
 
 impl CatalogEntry {
+    /// Describes the entries of a collection, which have no cells of their own.
+    pub fn of_collection(erased: Arc<dyn ErasedTable>, key: String, is_key: fn(&[u8]) -> bool) -> Self {
+        let Meta { id, name, durability, history, .. } = *erased.meta();
+        let info = TableInfo { name, id, key, durability, history, internal: id.0 >= INTERNAL_ID_MIN };
+        let refusal = Error::Unfit { table: name, what: "it is a collection" };
+        Self { info, erased, is_key, find_cell: Box::new(move |_, _| Err(refusal.clone())) }
+    }
+
     pub fn cell(&self, tx: &mut Tx, key: &[u8]) -> Result<CellRef, Error> {
         (self.find_cell)(tx, key)
     }

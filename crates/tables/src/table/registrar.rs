@@ -52,6 +52,14 @@ impl Registrar {
         table
     }
 
+    /// Registers the shape of a collection's entries.
+    pub fn shape(&self, shape: TableShape) -> Arc<Registration> {
+        let registration = Registration::pending();
+        self.registrations.lock().push(registration.clone());
+        self.work.register(Waiting { subject: Subject::Table(shape), registration: registration.clone() });
+        registration
+    }
+
     /// Registers a partitioning, which is unusable until the storage confirms its count.
     pub fn groups(&self, grouping: Grouping) -> Arc<Registration> {
         let registration = Registration::pending();

@@ -161,6 +161,10 @@ impl Tx {
         *self.inputs.get_or_init(Box::default).now.get_or_init(|| self.cache.game_unix_micros())
     }
 
+    pub(crate) fn level(&self) -> Level {
+        self.level
+    }
+
     pub(crate) fn inputs(&mut self) -> &mut Inputs {
         self.inputs.get_or_init(Box::default);
         self.inputs.get_mut().expect("the cell was just filled")

@@ -6,6 +6,7 @@ mod alone;
 mod batch_time;
 mod calls;
 mod client;
+mod collections;
 mod delayed;
 mod effects;
 mod faults;
