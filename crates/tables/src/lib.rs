@@ -21,6 +21,7 @@
 //! | | `auto_key`, [`groups`] | ID sequences and hash partitioning |
 //! | features | [`delayed`] | delayed removal |
 //! | | [`outbox`] | the transactional outbox |
+//! | | [`collections`] | large maps and queues |
 //! | | [`rank`] | leaderboards |
 //! | | [`jobs`] | passes over a table beside live traffic |
 //! | | [`index`], `migration` | secondary indexes and data migrations |
@@ -30,6 +31,7 @@
 mod auto_key;
 pub mod cache;
 pub mod cell;
+pub mod collections;
 pub mod commit_log;
 mod db;
 pub mod delayed;

@@ -11,7 +11,8 @@ impl Db {
         self.shared.registrar.catalog().all().iter().map(|entry| entry.info.clone()).collect()
     }
 
-    /// Executes an operator's request. Every reply has the field `table`.
+    /// Executes an operator's request. Every reply has the field `table`. A collection appears as a table of its
+    /// entries.
     ///
     /// | operation | other fields of the reply |
     /// |---|---|
@@ -31,8 +32,20 @@ impl Db {
         use RecordOperation::{CheckIndex, DropIndex, DryRun, Migrate};
         if matches!(request.operation, CheckIndex | DropIndex | Migrate | DryRun) {
             let declared = self.shared.table_jobs.declared.lock().clone();
-            return operator::jobs::execute(&declared, self.shared.registrar.catalog(), request).await;
+            return operator::jobs::execute(
+                &declared,
+                self.shared.registrar.catalog(),
+                &self.shared.collections,
+                request,
+            )
+            .await;
         }
-        operator::execute(self.cache_handle(), self.shared.registrar.catalog(), request).await
+        operator::execute(
+            self.cache_handle(),
+            self.shared.registrar.catalog(),
+            &self.shared.collections,
+            request,
+        )
+        .await
     }
 }

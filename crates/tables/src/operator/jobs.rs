@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::key::{bytes_of, hex};
 use super::{JsonTable, RecordFailure, RecordOperation, RecordRequest};
+use crate::collections::Collections;
 use crate::error::Error;
 use crate::index::IndexJob;
 use crate::jobs::{Failure, Job};
@@ -31,9 +32,10 @@ pub(crate) struct Declared {
 pub(crate) async fn execute(
     declared: &Declared,
     catalog: &Catalog,
+    collections: &Collections,
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
-    let table = JsonTable::find(catalog, &request.table)?;
+    let table = JsonTable::find(catalog, collections, &request.table)?;
     let cursor = request.after.as_deref().map_or(Some(Vec::new()), bytes_of);
     let cursor = cursor
         .ok_or_else(|| RecordFailure::Invalid("`after` must be the `next` of an earlier reply".to_owned()))?;

@@ -6,10 +6,12 @@
 //! | `table` | an open table with its codecs |
 //! | `key` | keys as JSON |
 //! | `json` | values as JSON |
+//! | `entries` | a collection as a table of its entries |
 //! | `write` | `set` and `delete` |
 //! | `list` | `scan` and `history` |
 //! | `jobs` | the operations on indexes and migrations |
 
+mod entries;
 pub(crate) mod jobs;
 mod json;
 mod key;
@@ -22,6 +24,7 @@ use serde_json::{Value, json};
 
 pub use self::key::KeyCodec;
 use self::table::JsonTable;
+use crate::collections::Collections;
 use crate::error::Error;
 use crate::table::catalog::Catalog;
 pub use crate::table::catalog::TableInfo;
@@ -31,9 +34,10 @@ use crate::tx::{Attempt, CacheHandle, Options};
 pub(crate) async fn execute(
     cache: &CacheHandle,
     catalog: &Catalog,
+    collections: &Collections,
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
-    let table = JsonTable::find(catalog, &request.table)?;
+    let table = JsonTable::find(catalog, collections, &request.table)?;
     let mut reply = match request.operation {
         RecordOperation::Get => get(cache, &table, request).await?,
         RecordOperation::Set | RecordOperation::Delete => write::write(cache, &table, request).await?,
@@ -52,7 +56,10 @@ async fn get(
 ) -> Result<Value, RecordFailure> {
     let key = table.key(request)?;
     let mut attempt = Attempt::new(cache.clone(), Options::default());
-    let read = attempt.run(|tx| table.entry.read(tx, &key));
+    let read = attempt.run(|tx| match &table.collection {
+        Some(collection) => table.decode(entries::get(tx, collection, &key)?.as_deref()),
+        None => Ok(table.entry.read(tx, &key)?),
+    });
     Ok(json!({ "key": table.key_json(&key), "value": table.value_json(&read.await?)? }))
 }
 

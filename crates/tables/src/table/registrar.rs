@@ -69,6 +69,17 @@ impl Registrar {
         self.registrations.lock().push(registration);
     }
 
+    /// Registers the shape of a collection's entries.
+    pub fn shape(&self, shape: TableShape) -> Arc<Registration> {
+        let registration = Registration::pending();
+        self.registrations.lock().push(registration.clone());
+        self.work.register(Waiting {
+            subject: Subject::Table(shape, Declared::default()),
+            registration: registration.clone(),
+        });
+        registration
+    }
+
     /// Registers a partitioning, which is unusable until the storage confirms its count.
     pub fn groups(&self, grouping: Grouping) -> Arc<Registration> {
         let registration = Registration::pending();
