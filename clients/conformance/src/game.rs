@@ -107,7 +107,7 @@ impl Probe {
     /// The board whose key is the argument's text.
     #[view]
     fn board(&self, tx: &mut DbTx, arguments: Note) -> Result<Note> {
-        let board = self.boards.get(tx, &arguments.text)?.cloned().unwrap_or_default();
+        let board = self.boards.get(tx, &arguments.text)?.unwrap_or_default();
         if board.is_private {
             Err(Refusal::NotAllowed.into())
         } else {
