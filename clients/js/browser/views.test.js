@@ -65,7 +65,8 @@ async function submit(page, name, values = {}) {
 /** Waits until a live view shows a value other than its present one. @param {Locator} view */
 async function changes(view) {
   await view.locator("[data-state=open]").waitFor();
-  await view.getByText(/^\d+ values?$/).filter({ hasNotText: new RegExp(`^${await view.getByText(/^\d+ values?$/).innerText()}$`) }).waitFor();
+  const value = view.getByRole("group", { name: "Value" });
+  await value.filter({ hasNotText: await value.innerText() }).waitFor();
 }
 
 it("a wallet and a price list stay live when their provider is killed", { timeout: 300_000 }, async () => {
@@ -91,11 +92,11 @@ it("a wallet and a price list stay live when their provider is killed", { timeou
   await submit(page, "Bank.open");
   await ann.getByText("OK", { exact: true }).waitFor();
   await submit(page, WALLET);
-  await submit(page, PRICES, { kind: "apple" });
+  await submit(page, PRICES);
   const [wallet, prices] = [WALLET, PRICES].map((name) => ann.getByRole("region", { name: `View ${name}` }));
   await wallet.getByText("coins: 100,").waitFor();
   await submit(page, "Market.offer", { kind: "apple", count: "1", price: "7" });
-  await prices.getByText("price: 7").waitFor();
+  await prices.getByText('"apple": 7').waitFor();
 
   await provider(BAZAAR, 2).line(" ready");
   run(BAZAAR, ["bots", "--addrs", wordAfter(addresses, "ready on "), "--bots", "8", "--seconds", "300"]);
