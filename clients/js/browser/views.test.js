@@ -99,7 +99,7 @@ it("a wallet and a price list stay live when their provider is killed", { timeou
   await prices.getByText('"apple": 7').waitFor();
 
   await provider(BAZAAR, 2).line(" ready");
-  run(BAZAAR, ["bots", "--addrs", wordAfter(addresses, "ready on "), "--bots", "8", "--seconds", "300"]);
+  run(BAZAAR, ["bots", "--addrs", wordAfter(addresses, "clients on "), "--bots", "8", "--seconds", "300"]);
   await wallet.getByText("coins: 107,").waitFor();
   await changes(prices);
   await page.screenshot({ path: join(pictures, "views-before.png") });
