@@ -370,6 +370,9 @@ describe("the console of the bazaar", { timeout: 600_000 }, () => {
     await press("Dismiss");
     await submit("Dismiss");
     await see("No task has failed all its attempts.");
+    await open("records");
+    await see("Index by_price");
+    await picture("table-jobs");
     await open("records?table=account&key=zoe");
     await press("Delete");
     await submit("Delete", { Reason: "testing" });

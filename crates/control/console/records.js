@@ -3,6 +3,7 @@
 import { code } from "./code.js";
 import { el } from "./dom.js";
 import { confirm, field, form, input, reasonField, required, select, show, submitButton } from "./forms.js";
+import { tableJobs } from "./jobs.js";
 import { keyText, stringify } from "./json.js";
 import { t } from "./language.js";
 import { live, pager } from "./live.js";
@@ -184,5 +185,6 @@ export async function records(page) {
       ? [recordCard(page, address, await valueOf(page, address), refresh, !chosen.internal)]
       : scan(page, chosen),
   );
-  return [query, chosen.internal && hint(t("internalTable")), result];
+  const showsJobs = !address.key && !page.refusal("provider.status");
+  return [query, chosen.internal && hint(t("internalTable")), result, showsJobs && tableJobs(page)];
 }

@@ -153,6 +153,16 @@ export type Lock = {
 
 export type Table = { name: string; key: string; durability: string; history: boolean; internal: boolean };
 export type Stored = { key: unknown; value: unknown; omitted?: boolean };
+export type TableJob = {
+  table: string;
+  kind: string;
+  name: string;
+  state: string;
+  records: number;
+  waiting_for: string | null;
+  error: string | null;
+  duplicates: { value: string; keys: [string, string] }[];
+};
 export type Change = {
   time: string;
   position: string;

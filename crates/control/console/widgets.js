@@ -12,7 +12,7 @@ const TOAST_MS = 6_000;
 
 /** The colour of each state. Other states are grey. */
 const TONES = {
-  good: ["ok", "succeeded", "live", "ready", "online", "leader", "open", "normal", "active", "read"],
+  good: ["ok", "done", "succeeded", "live", "ready", "online", "leader", "open", "normal", "active", "read"],
   warn: [
     "pending",
     "write",
@@ -35,6 +35,7 @@ const TONES = {
     "overloaded",
     "banned",
     "drift",
+    "duplicates",
     "dead_letter",
     "disconnected",
   ],

@@ -21,6 +21,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/language.js", SCRIPT, include_str!("../console/language.js")),
     ("/live.js", SCRIPT, include_str!("../console/live.js")),
     ("/load.js", SCRIPT, include_str!("../console/load.js")),
+    ("/jobs.js", SCRIPT, include_str!("../console/jobs.js")),
     ("/login.js", SCRIPT, include_str!("../console/login.js")),
     ("/matches.js", SCRIPT, include_str!("../console/matches.js")),
     ("/overview.js", SCRIPT, include_str!("../console/overview.js")),

@@ -1,0 +1,37 @@
+/** The progress of the game's indexes and migrations. */
+
+import { el } from "./dom.js";
+import { number, t } from "./language.js";
+import { POLL_MS, live } from "./live.js";
+import { badge, card, mono, table, text } from "./widgets.js";
+
+/** @import { Page } from "./page.js" */
+/** @import { TableJob } from "./types.js" */
+
+/** @param {TableJob} job */
+function details({ error, waiting_for, duplicates }) {
+  const lines = duplicates.map(({ keys, value }) => t("sameValue", ...keys, value));
+  if (waiting_for) lines.unshift(t("waitingFor", waiting_for));
+  if (error) lines.unshift(error);
+  return el("div", {}, ...lines.map((line) => el("p", { class: "comment" }, text(line))));
+}
+
+/** Returns a region that is empty for a game without indexes and migrations. @param {Page} page */
+export const tableJobs = (page) =>
+  live(
+    page.signal,
+    async () => {
+      /** @type {{ records?: { jobs?: TableJob[] } }} */
+      const status = await page.read("provider.status");
+      const jobs = status.records?.jobs ?? [];
+      const list = table(jobs, (it) => `${it.table} ${it.kind} ${it.name}`, "", [
+        [t("table"), (it) => mono(it.table)],
+        [t("tableJob"), (it) => t(it.kind === "index" ? "indexNamed" : "migrationNumbered", it.name)],
+        [t("state"), (it) => badge(it.state)],
+        [t("visitedRecords"), (it) => (Number(it.records) > 0 ? number(it.records) : "–")],
+        [t("jobDetails"), details],
+      ]);
+      return jobs.length > 0 ? [card(t("tableJobs"), null, list)] : [];
+    },
+    POLL_MS,
+  );
