@@ -103,6 +103,9 @@ pub fn module(args: TokenStream, block: TokenStream) -> TokenStream {
 /// | `durability = "…"` | when a commit is durable: `memory`, `grouped`, `sync` (`linkstead::transactions::Durability`) | `grouped` |
 /// | `write_back = true` | on a database server, commits go to a log and the rows are written later | `false` |
 /// | `was = "points"` | the table's former name; repeat it or use commas for several | never renamed |
+/// | `index(by_price: item, price)` | an index of these fields, as the constant `BY_PRICE`; see `Table::query` | none |
+/// | `unique(by_name: str::to_lowercase(name))` | a unique index, here of a normalised field; see `Table::find` | none |
+/// | `removed_index = "by_name"` | a former index, whose entries are to be freed | none |
 ///
 /// On a field, `#[record(was = "…")]` gives its former name. Nested messages derive [`macro@Shape`].
 #[proc_macro_derive(Record, attributes(record, prost))]

@@ -22,6 +22,10 @@ mod pages {
     struct Tls;
     #[doc = include_str!("../../docs/guides/records.md")]
     struct Records;
+    #[doc = include_str!("../../docs/guides/indexes.md")]
+    struct Indexes;
+    #[doc = include_str!("../../docs/guides/migrations.md")]
+    struct Migrations;
     #[doc = include_str!("../../docs/guides/collections.md")]
     struct Collections;
     #[doc = include_str!("../../docs/guides/schema.md")]
