@@ -299,7 +299,7 @@ long_lane() {
     stage kills rounds 1000 acknowledged_entries_survive_kill_9
     stage power rounds 100 survives_power_loss survive_power_loss
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
-    for setting in leads reclaims moves writeback views; do
+    for setting in leads reclaims moves writeback views indexes; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
     # Not through nextest, which ends a test after five minutes.

@@ -178,6 +178,13 @@ fn live_views_hold_with_crashes_and_evictions() {
     assert!(tally.views_sent > 1_000 && tally.views_evicted > 0 && tally.evicted > 0, "{tally:?}");
 }
 
+#[test]
+fn indexes_hold_with_crashes_and_evictions() {
+    let mut tally = Tally::default();
+    (0..8).for_each(|seed| tally.add(&check_seed(Setting::Indexes, seed)));
+    assert!(tally.entries_checked > 1_000 && tally.evicted > 0, "{tally:?}");
+}
+
 /// The same seed gives the same run, byte for byte; another seed another one.
 #[test]
 fn a_seed_of_records_is_always_the_same_run() {

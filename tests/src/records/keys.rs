@@ -10,6 +10,7 @@ use tables::sim::Wants;
 use tables::{Error, Hold, Key, Mode, Record, Table, TableId, Tx};
 
 use super::calls;
+use super::indexes::{Badge, take_badge};
 
 /// Coins in a table with group commit.
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -132,6 +133,8 @@ pub struct Tables {
     scratches: Table<u64, Scratch>,
     locks: Table<u32, PartitionLock>,
     dones: Table<(u64, u32, u64), Done>,
+    /// Present if the run has indexes.
+    pub badges: Option<Table<u64, Badge>>,
 }
 
 /// An exactly-once call.
@@ -159,6 +162,7 @@ impl Tables {
             scratches: table(cache),
             locks: table(cache),
             dones: table(cache),
+            badges: None,
         }
     }
 
@@ -201,6 +205,9 @@ impl Tables {
     /// Writes a record.
     pub fn put(&self, tx: &mut Tx, at: usize, coins: i64, writer: u64) -> Result<(), Error> {
         let key = at as u64;
+        if let Some(badges) = &self.badges {
+            take_badge(badges, tx, key, coins)?;
+        }
         if is_vault(at) {
             self.vaults.put(tx, &key, Vault { coins, writer })
         } else {

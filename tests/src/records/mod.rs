@@ -11,7 +11,7 @@
 //! (the observed history), then `invariants`. `calls` has the mesh and the calls between providers, for the
 //! settings of that name. `shard` is one global cache shard. `moves` and `second_shard` add a second shard,
 //! on the server and the provider side. `commit_log` runs write-back and recovery, as `tasks`.
-//! `views` adds subscriptions.
+//! `views` adds subscriptions, and `indexes` an indexed table.
 //!
 //! Not simulated: wire encoding, thread interleavings, and the waits of the transaction runner in `tables`.
 
@@ -19,6 +19,7 @@ mod cache_server;
 mod calls;
 mod commit_log;
 mod faults;
+mod indexes;
 mod invariants;
 mod io;
 mod item;

@@ -68,10 +68,12 @@ pub enum Setting {
     WriteBack,
     /// One of the other settings, by seed, where each provider has subscriptions to live views.
     Views,
+    /// One of the other settings, by seed, where each write also changes an indexed table.
+    Indexes,
 }
 
 impl Setting {
-    pub const EACH: [Self; 23] = [
+    pub const EACH: [Self; 24] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -95,8 +97,9 @@ impl Setting {
         Self::Moves,
         Self::WriteBack,
         Self::Views,
+        Self::Indexes,
     ];
-    /// The settings that `WriteBack` and `Views` take turns with.
+    /// The settings that `WriteBack`, `Views` and `Indexes` take turns with.
     const DEFERRED: [Self; 8] = [
         Self::Crashes,
         Self::Disk,
@@ -195,7 +198,7 @@ impl Setting {
             Self::Stuck => {
                 Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 9_000) }
             }
-            Self::All | Self::Moves | Self::WriteBack | Self::Views => {
+            Self::All | Self::Moves | Self::WriteBack | Self::Views | Self::Indexes => {
                 let kind = rng.pick(&Self::WRONG).unwrap_or(Self::Pauses);
                 kind.fault(rng, providers)
             }
@@ -286,6 +289,7 @@ impl Plan {
                 let plan = borrowed();
                 Self { setting, workers: plan.workers + VIEWS, views: VIEWS, ..plan }
             }
+            Setting::Indexes => Self { setting, ..borrowed() },
             _ => Self::draw_own(setting, seed),
         }
     }

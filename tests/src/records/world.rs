@@ -12,6 +12,7 @@ use crate::sim::queue::Queue;
 use crate::sim::trace::Trace;
 
 use super::calls::{self, HASHES, Wires};
+use super::indexes;
 use super::invariants::{Seen, Watch};
 use super::item::{Event, Item, name};
 use super::keys::{Keys, Seen as Record};
@@ -19,7 +20,7 @@ use super::ledger::Ledger;
 use super::link::{Direction, Links};
 use super::messages::{ConnId, Down, ProcessId, Up};
 use super::phase::Phase;
-use super::plan::{HEAL, Plan};
+use super::plan::{HEAL, Plan, Setting};
 use super::provider::{Clock, Process, Provider};
 use super::shard::{self, Shard};
 use super::storage::{Storage, failure};
@@ -191,6 +192,10 @@ impl World {
             return Err(failure());
         }
         let result = self.storage.apply(batch);
+        match indexes::check(&self.storage) {
+            Ok(entries) => self.watch.tally.entries_checked += entries as u64,
+            Err(why) => self.watch.fail("an index matches its table", self.now, why),
+        }
         self.say(|| {
             let (fence, first, last) = (batch.fence, batch.first.0, batch.last.0);
             format!("{pid}: batch {first}-{last} under {fence}: {result:?}")
@@ -257,7 +262,10 @@ impl World {
         provider.life += 1;
         (provider.paused, provider.backlog) = (false, VecDeque::new());
         let pid = provider.pid();
-        provider.process = Some(Process::new(pid, keys, cache_bytes, workers));
+        let process = provider.process.insert(Process::new(pid, keys, cache_bytes, workers));
+        if self.plan.setting == Setting::Indexes {
+            process.tables.badges = Some(tables::sim::indexed_table(&process.cache));
+        }
         self.say(|| format!("{pid} starts"));
         self.defer_tables(who);
         let span = self.rng.millis(0, 20);

@@ -150,6 +150,8 @@ pub struct Tally {
     /// Values sent to subscribers, and evaluations that followed the eviction of a record from a cache.
     pub views_sent: u64,
     pub views_evicted: u64,
+    /// Index entries that were compared with their records, summed over all batches.
+    pub entries_checked: u64,
 }
 
 impl Tally {
@@ -161,6 +163,7 @@ impl Tally {
         self.overtaken += other.overtaken;
         self.views_sent += other.views_sent;
         self.views_evicted += other.views_evicted;
+        self.entries_checked += other.entries_checked;
         self.answered += other.answered;
         self.unknown += other.unknown;
         self.denied += other.denied;
