@@ -189,7 +189,8 @@ benchmarks() {
         "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1" \
         "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1" \
         "memory --accounts 10000 --seconds 1" "capacity --workload 2x1000 --seconds 1" \
-        "scale --sessions 20000 --seconds 0.5" "fanout --baseline colyseus --seconds 0.5"; do
+        "scale --sessions 20000 --seconds 0.5" "fanout --baseline colyseus --seconds 0.5" \
+        "query --count 10000 --seconds 0.5"; do
         "$target/release/linkstead" bench $benchmark --json || status=1
     done
     return $status

@@ -24,6 +24,7 @@ mod node_echo;
 mod overload;
 mod parts;
 mod process;
+mod query;
 mod raft;
 mod rank;
 mod rank_load;
@@ -113,6 +114,8 @@ enum Bench {
     Capacity(transfer::capacity::Options),
     /// Measure one linkd's costs with 200,000 sessions on simulated sockets, and with a tenth of them.
     Scale(scale::Options),
+    /// Measure large collections and indexes on PostgreSQL with two providers.
+    Query(query::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -146,15 +149,16 @@ pub enum Baseline {
 
 fn main() -> ExitCode {
     cli::memory::give_back_soon();
-    // Some benchmarks start this program as the nodes of a cluster.
+    // Some benchmarks start this program as the nodes of a cluster, or as an operator's command.
     let mut arguments = std::env::args_os();
     let (program, first) = (arguments.next().unwrap_or_default(), arguments.next().unwrap_or_default());
     let provide = |game: linkstead::Builder| block_on(async { Ok(game.run().await?) });
     let ran = match (Path::new(&program).file_name().and_then(OsStr::to_str), first.to_str()) {
-        (Some(cluster::CONTROL), _) | (_, Some("service-manager" | "global-cache" | "linkd")) => {
+        (Some(cluster::CONTROL), _) | (_, Some("service-manager" | "global-cache" | "linkd" | "record")) => {
             return cli::main();
         }
         _ if let Some(game) = sessions::game::provider(&program) => provide(game),
+        _ if let Some(game) = query::provider(&program) => provide(game),
         (_, Some(test_cluster::PROVIDER)) => provide(test_cluster::provider()),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
@@ -196,6 +200,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Memory(options) => block_on(transfer::memory::run(&options)),
         Bench::Capacity(options) => block_on(transfer::capacity::run(&options)),
         Bench::Scale(options) => scale::run(&options),
+        Bench::Query(options) => block_on(query::run(&options)),
         Bench::Part(part) => parts::run(part),
     }
 }

@@ -52,3 +52,25 @@ fn scale_serves_sessions_without_sockets() {
         "{rows:?}"
     );
 }
+
+/// The workload itself checks the index or the migrated records, and that no acknowledged write is lost.
+fn disturb_table_job(workload: &str) -> Value {
+    let mut rows = run(&format!("query --workload {workload} --count 5000 --json"));
+    assert!(rows.len() == 1 && rows[0]["writes"].as_u64() > Some(0), "{rows:?}");
+    rows.remove(0)
+}
+
+#[test]
+fn index_build_resumes_after_kills() {
+    assert_eq!(disturb_table_job("index-kill")["killed_at"].as_array().map(Vec::len), Some(2));
+}
+
+#[test]
+fn migration_changes_each_record_once_despite_kills() {
+    assert_eq!(disturb_table_job("migration-kill")["killed_at"].as_array().map(Vec::len), Some(2));
+}
+
+#[test]
+fn rolling_upgrade_adds_an_index_under_load() {
+    assert_eq!(disturb_table_job("index-rollout")["errors"], 0);
+}

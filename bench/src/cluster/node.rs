@@ -30,7 +30,8 @@ pub struct Node {
     pub environment: &'static [(&'static str, &'static str)],
     /// The lines that its latest start printed, up to the ready line.
     pub banner: Vec<String>,
-    ops: String,
+    /// The address of its ops port.
+    pub ops: String,
     settings: Vec<String>,
     child: Option<Process>,
     is_starting: bool,
