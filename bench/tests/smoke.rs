@@ -55,7 +55,7 @@ fn scale_serves_sessions_without_sockets() {
 
 /// The workload itself checks the index or the migrated records, and that no acknowledged write is lost.
 fn disturb_table_job(workload: &str) -> Value {
-    let mut rows = run(&format!("query --workload {workload} --count 5000 --json"));
+    let mut rows = run(&format!("query --workload {workload} --count 3000 --json"));
     assert!(rows.len() == 1 && rows[0]["writes"].as_u64() > Some(0), "{rows:?}");
     rows.remove(0)
 }

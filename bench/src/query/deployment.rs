@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use client::Client;
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 
 use super::game::{Home, MODULE};
 use crate::cluster::{Cluster, Node, Plan};
@@ -43,6 +43,12 @@ impl Deployment {
     pub async fn clients(&self, count: usize) -> Result<Vec<Client>> {
         self.linkd.routes(MODULE, 2).await?;
         try_join_all((0..count).map(|number| self.client(number))).await
+    }
+
+    /// Replaces the clients, which a rolling restart has moved to one provider.
+    pub async fn spread(&self, clients: Vec<Client>) -> Result<Vec<Client>> {
+        join_all(clients.iter().map(Client::close)).await;
+        self.clients(clients.len()).await
     }
 
     async fn client(&self, number: usize) -> Result<Client> {

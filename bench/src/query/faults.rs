@@ -36,7 +36,13 @@ pub async fn run(options: &Options, workload: &str, scenario: Scenario) -> Resul
     let upgrading = async {
         jobs::upgrade(&mut deployment, 0, program).await?;
         jobs::until(&deployment, "the job waits for the old provider", |jobs| jobs[0].is_blocked).await?;
-        jobs::upgrade(&mut deployment, 1, program).await?;
+        jobs::upgrade(&mut deployment, 1, program).await
+    };
+    let live = Live { clients: &clients, per_second: PER_SECOND, write: &write };
+    let (upgrade, acknowledged_before, ()) = live.during(upgrading).await?;
+
+    let clients = deployment.spread(clients).await?;
+    let running = async {
         let killed_at = match scenario {
             Scenario::RollingUpgrade => Vec::new(),
             _ => kill_twice(&mut deployment, count.into()).await?,
@@ -45,7 +51,9 @@ pub async fn run(options: &Options, workload: &str, scenario: Scenario) -> Resul
         Ok(killed_at)
     };
     let live = Live { clients: &clients, per_second: PER_SECOND, write: &write };
-    let (measured, acknowledged, killed_at) = live.during(upgrading).await?;
+    let (mut measured, acknowledged_since, killed_at) = live.during(running).await?;
+    measured.errors += upgrade.errors;
+    let acknowledged = acknowledged_before + acknowledged_since;
 
     let totals = offers::totals(&clients[0], count).await?;
     // A write that failed may have committed.

@@ -1,4 +1,4 @@
-//! The workloads `index-write` and `index-build`: what an index costs the writers, and what its build costs.
+//! The workloads `index-write` and `index-build`: the cost of an index to writers, and of its build.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use base::hash;
 use client::Client;
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 use serde_json::json;
 
 use super::deployment::Deployment;
@@ -110,9 +110,7 @@ pub async fn build(options: &Options) -> Result<()> {
         jobs::upgrade(&mut deployment, provider, INDEXED).await?;
     }
     let began = Instant::now();
-    // New sessions, since the restarts have moved the others to one provider.
-    join_all(clients.iter().map(Client::close)).await;
-    let clients = deployment.clients(sessions as usize).await?;
+    let clients = deployment.spread(clients).await?;
     warm(&clients, LIVE_RECORDS, &write).await?;
     jobs::until(&deployment, "the build has begun", |jobs| {
         jobs.iter().any(|job| job.records > 0 || job.is_done)

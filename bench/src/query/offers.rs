@@ -83,7 +83,7 @@ pub struct Totals {
     pub migrated_once: u32,
 }
 
-/// A table of offers, whatever their version.
+/// A table of offers of any version.
 trait Stock: Send + Sync {
     fn create(&self, tx: &mut DbTx, keys: &[u32]) -> Result<()>;
     fn write(&self, tx: &mut DbTx, write: Write) -> Result<()>;

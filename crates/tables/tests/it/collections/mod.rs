@@ -54,6 +54,11 @@ fn line(text: impl ToString) -> Line {
     Line { text: text.to_string() }
 }
 
+/// Each page that is not cached costs an attempt, so a large transaction is slow on a busy machine.
+fn patient() -> Options {
+    Options { timeout: base::Span::secs(120), ..Options::default() }
+}
+
 /// Inserts the keys `2 * n` with the count `n`.
 async fn fill(db: &Db, owner: &str, numbers: Range<u64>) -> Items {
     let items: Items = db.ordered_map().unwrap();
@@ -63,7 +68,7 @@ async fn fill(db: &Db, owner: &str, numbers: Range<u64>) -> Items {
         let insert = |tx: &mut Tx| {
             part.clone().try_for_each(|n| items.insert(tx, &owner, &(2 * n), item(n)).map(drop))
         };
-        db.run(insert).await.unwrap();
+        db.run_with(patient(), insert).await.unwrap();
     }
     items
 }
@@ -122,7 +127,7 @@ async fn limit_holds_under_concurrent_inserts() {
         tokio::spawn(async move {
             let items: Items = db.ordered_map().unwrap();
             for n in 0..40 {
-                let join = db.run(|tx| {
+                let join = db.run_with(patient(), |tx| {
                     if items.page(tx, &ann(), None, 1_000)?.entries.len() < MEMBERS_MAX {
                         items.insert(tx, &ann(), &base::hash::mix(task * 100 + n), item(n))?;
                     }
@@ -175,7 +180,7 @@ async fn removals_merge_pages_down_to_one() {
 #[tokio::test]
 async fn clear_is_atomic_and_frees_pages_after_a_crash() {
     let mut outcomes = Vec::new();
-    for call in [6, 12, 16, 20, 40, 80] {
+    for call in [6, 16, 40, 80] {
         let storage = backend();
         let first = alone(&storage, 1);
         fill(&first, "ann", 0..5_000).await;

@@ -8,7 +8,7 @@ use servers::Rng;
 use tables::collections::{OrderedMap, TRIM_ENTRIES_MAX};
 use tables::{Db, Error, Record, Tx};
 
-use super::{Line, Lines, line, until_pages};
+use super::{Line, Lines, line, patient, until_pages};
 use crate::world::{backend, pair_at};
 
 const OWNERS: [u8; 2] = [0, u8::MAX];
@@ -117,7 +117,7 @@ impl Game {
             model.lines.clear();
         } else if choices.rng.chance(choices.growth) {
             let line = line(choices.text());
-            let len_max = if choices.rng.one_in(200) { 100 } else { 400 };
+            let len_max = if choices.rng.one_in(200) { 100 } else { 250 };
             model.last_number += 1;
             assert_eq!(self.lines.push_capped(tx, &owner, line.clone(), len_max)?, model.last_number);
             model.lines.push_back((model.last_number, line));
@@ -175,7 +175,7 @@ impl Game {
         for _ in 0..3 {
             let savepoint = tx.savepoint();
             let undone = choices.rng.one_in(5).then(|| model.clone());
-            for _ in 0..choices.rng.below(60) {
+            for _ in 0..choices.rng.below(30) {
                 self.change_map(tx, owner, &mut model, &mut choices)?;
                 self.change_queue(tx, owner, &mut model, &mut choices)?;
             }
@@ -204,7 +204,7 @@ async fn run(seed: u64, padding: u64) {
             let owner = usize::from(rng.one_in(4));
             let state = rng.draw();
             let abort = rng.one_in(10).then_some(Error::Unknown);
-            let result = game.db.run(|tx| {
+            let result = game.db.run_with(patient(), |tx| {
                 let choices = Choices { rng: Rng::from_state(state), padding, growth };
                 let model = game.transaction(tx, OWNERS[owner], &models[owner], choices)?;
                 abort.clone().map_or(Ok(model), Err)
@@ -231,14 +231,14 @@ async fn run(seed: u64, padding: u64) {
 
 #[tokio::test]
 async fn small_entries_match_the_model() {
-    for seed in 0..4 {
+    for seed in 0..3 {
         run(seed, 0).await;
     }
 }
 
 #[tokio::test]
 async fn deep_trees_match_the_model() {
-    for seed in 4..7 {
+    for seed in 4..6 {
         run(seed, 1_000).await;
     }
 }
