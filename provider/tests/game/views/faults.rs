@@ -44,6 +44,8 @@ async fn a_commit_that_is_lost_is_never_sent() -> testing::Result {
     assert_eq!(subscription.current()?, board(&["stored"]));
     cluster.kill_provider(0).await?;
     cluster.resume_database();
+    // Its next login frees the record, without the wait for its lease.
+    cluster.restart_provider(0).await?;
     cluster.put_record(1u64, board(&["next"])).await?;
     assert_eq!(subscription.changed().await?, board(&["next"]));
     Ok(())
