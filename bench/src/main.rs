@@ -160,6 +160,7 @@ fn main() -> ExitCode {
         _ if let Some(game) = sessions::game::provider(&program) => provide(game),
         _ if let Some(game) = query::provider(&program) => provide(game),
         (_, Some(test_cluster::PROVIDER)) => provide(test_cluster::provider()),
+        (Some(query::views::PROVIDER), _) => provide(query::views::provider()),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
         (Some(matches::PROVIDER), _) => provide(skirmish::provider()),

@@ -1,4 +1,4 @@
-//! `bench query`: collections and indexes on PostgreSQL with two providers, from clients over TCP through a linkd.
+//! `bench query`: collections, indexes and live views on PostgreSQL with two providers, from clients over TCP through a linkd.
 //! Each baseline is the same load without the feature, or on little data.
 
 mod deployment;
@@ -9,6 +9,7 @@ mod jobs;
 mod live;
 mod maps;
 mod offers;
+pub mod views;
 
 use anyhow::{Context, Result};
 use clap::builder::PossibleValuesParser;
@@ -22,7 +23,7 @@ use crate::report::{self, Row, Target};
 use crate::tally::Pace;
 
 const BENCH: &str = "query";
-const WORKLOADS: &[&str] = &["map", "index-write", "index-build"];
+const WORKLOADS: &[&str] = &["map", "index-write", "index-build", "view-wallets", "view-shared"];
 /// These run only on request.
 const FAULTS: &[&str] = &["index-kill", "migration-kill", "index-rollout"];
 
@@ -35,7 +36,8 @@ pub struct Options {
     /// Only this workload; may be given more than once.
     #[arg(long, value_parser = PossibleValuesParser::new(WORKLOADS.iter().chain(FAULTS)))]
     workload: Vec<String>,
-    /// Entries of the large map, and records of the table that gets an index.
+    /// Entries of the large map, and records of the table that gets an index. A view has at most this many
+    /// subscribers.
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u32).range(1_000..=10_000_000))]
     count: u32,
     /// Client sessions that send requests, half of them to each provider.
@@ -54,6 +56,8 @@ pub async fn run(options: &Options) -> Result<()> {
             "map" => maps::run(options).await,
             "index-write" => indexes::write(options).await,
             "index-build" => indexes::build(options).await,
+            "view-wallets" => views::run(options, views::WALLETS).await,
+            "view-shared" => views::run(options, views::SHARED).await,
             "index-kill" => faults::run(options, name, Scenario::KillDuringBuild).await,
             "migration-kill" => faults::run(options, name, Scenario::KillDuringMigration).await,
             "index-rollout" => faults::run(options, name, Scenario::RollingUpgrade).await,
