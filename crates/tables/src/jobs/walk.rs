@@ -79,7 +79,7 @@ impl Job {
                     continue;
                 }
             };
-            self.show(&progress);
+            self.show(&progress, pass.state);
             if progress.is_done {
                 return Ok(true);
             }
@@ -91,7 +91,6 @@ impl Job {
             } else {
                 tokio::time::sleep(self.poll_interval()).await;
             }
-            self.set_state(pass.state);
         }
     }
 
@@ -99,10 +98,16 @@ impl Job {
         self.jobs.cache.pipeline.node().as_str()
     }
 
-    pub fn show(&self, progress: &Progress) {
+    fn show(&self, progress: &Progress, state: JobState) {
         let mut status = self.status.lock();
+        // An error stays until the pass has moved on.
+        let has_moved = status.records != progress.records || status.state != state;
         status.records = progress.records;
         status.changed = progress.changed;
+        drop(status);
+        if has_moved && !progress.is_done {
+            self.set_state(state);
+        }
     }
 
     /// Creates the progress record, once the storage has every key that the pass must visit.
