@@ -14,7 +14,7 @@ use crate::cell::{CellRef, Waiter};
 use crate::error::Error;
 use crate::flush::pipeline::SealedBatch;
 use crate::global_cache_client::{Evicted, Mode};
-use crate::index::{IndexTables, Indexes};
+use crate::index::{Entry, IndexTables, Indexes};
 use crate::key::Key;
 use crate::record::Record;
 use crate::schema::registration::Registration;
@@ -44,6 +44,9 @@ pub type Wants = Vec<(CellRef, Mode)>;
 pub fn table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
     Table::new(cache.clone(), Registration::open())
 }
+
+/// The table of all index entries.
+pub const INDEX_ENTRIES: TableId = Entry::ID;
 
 /// Like [`table`], with indexes that are ready. A cache can have only one such table.
 pub fn indexed_table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {

@@ -9,6 +9,7 @@ mod functions;
 mod generated;
 mod guild;
 mod http;
+mod indexes;
 mod login_queue;
 mod matches;
 mod pairs;

@@ -6,11 +6,10 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use prost::Message;
-use tables::{Error, Record, Table, TableId, Tx};
+use tables::{Error, Record, Table, Tx};
 
 use super::storage::Storage;
 
-const ENTRIES: TableId = TableId(0xF000_0082);
 /// Few, so that transactions on different records compete for them.
 const NUMBERS: u64 = 6;
 
@@ -38,7 +37,7 @@ pub fn check(storage: &Storage) -> Result<usize, String> {
     let rows = |table| storage.scan(table, Bound::Included(Bytes::new()));
     compare(
         rows(Badge::ID).map(|(key, row)| (key, row.value)),
-        rows(ENTRIES).map(|(key, row)| (key, row.value)),
+        rows(tables::sim::INDEX_ENTRIES).map(|(key, row)| (key, row.value)),
     )
 }
 

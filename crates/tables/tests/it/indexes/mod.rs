@@ -15,11 +15,10 @@ use servers::Poll;
 use tables::global_cache_client::embedded::Embedded;
 use tables::jobs::{JobState, JobStatus};
 use tables::operator::{RecordFailure, RecordOperation, RecordRequest};
-use tables::{Backend, Db, Error, Record, Settings, Table, TableId};
+use tables::sim::INDEX_ENTRIES as ENTRIES;
+use tables::{Backend, Db, Error, Record, Settings, Table};
 
 use crate::world::{backend, settings};
-
-const ENTRIES: TableId = TableId(0xF000_0082);
 
 macro_rules! version {
     ($name:ident $(, $($argument:tt)*)?) => {
