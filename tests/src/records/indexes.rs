@@ -1,5 +1,5 @@
 //! An indexed table that changes with each record. The storage holds a prefix of each provider's commits, so its
-//! entries must match its rows after every batch, whatever has crashed.
+//! entries must match its rows after every batch, also across crashes.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;

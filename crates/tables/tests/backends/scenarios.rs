@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use ::servers::{Kind, Server};
+use ::servers::{Kind, Poll, Server};
 use base::{Epoch, NodeId};
 use tables::backend::{Database, DatabaseSettings};
 use tables::global_cache_client::embedded::Embedded;
+use tables::jobs::JobState;
 use tables::{Backend, Db, Error, Record, Settings, Table};
 
 use crate::game::{Book, Game, PATIENCE, Purse};
@@ -63,6 +64,49 @@ struct Wallet {
     coins: u64,
     #[prost(string, tag = "2")]
     owner: String,
+}
+
+/// The purse of a version with an index and a commit log.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "purse", id = 1, key = u64, durability = "sync", write_back = true)]
+#[record(unique(by_coins: coins))]
+struct Ranked {
+    #[prost(uint64, tag = "1")]
+    coins: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "receipt", id = 77, key = (u64, u64))]
+struct Receipt {}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn index_and_map_work_on_every_server() {
+    for kind in Kind::selected() {
+        let server = Server::start(kind).unwrap();
+        let url = server.create("game").unwrap();
+        let db = Db::embedded(settings("game-1"), backend(&url).await, Epoch(1)).unwrap();
+        let wallets: Table<u64, Wallet> = db.table().unwrap();
+        let wallet = |key| Wallet { coins: 1_000 - key, ..Wallet::default() };
+        db.run(|tx| (0..100).try_for_each(|key| wallets.put(tx, &key, wallet(key)))).await.unwrap();
+        db.stop().await;
+        let db = Db::embedded(settings("game-1"), backend(&url).await, Epoch(2)).unwrap();
+        let ranked: Table<u64, Ranked> = db.table().unwrap();
+        let receipts = db.ordered_map::<u64, u64, Receipt>().unwrap();
+        Poll::every_ms(20).until("the index is built", async || db.jobs()[0].state == JobState::Done).await;
+        db.run(|tx| ranked.put(tx, &99, Ranked { coins: 2_000 })).await.unwrap();
+        let taken = db.run(|tx| ranked.put(tx, &98, Ranked { coins: 2_000 })).await;
+        assert_eq!(taken, Err(Error::Duplicate { table: "purse", index: "by_coins" }));
+        let richest = ranked.query(Ranked::BY_COINS).reverse().page(3).await.unwrap();
+        assert_eq!(richest.records.iter().map(|(key, _)| *key).collect::<Vec<_>>(), [99, 0, 1]);
+        db.run(|tx| (0..200).try_for_each(|number| receipts.insert(tx, &7, &number, Receipt {}).map(drop)))
+            .await
+            .unwrap();
+        db.stop().await;
+        let db = Db::embedded(settings("game-1"), backend(&url).await, Epoch(3)).unwrap();
+        let receipts = db.ordered_map::<u64, u64, Receipt>().unwrap();
+        assert_eq!(db.run(|tx| receipts.page(tx, &7, None, 999)).await.unwrap().entries.len(), 200);
+        db.stop().await;
+    }
 }
 
 /// Reuses the purse's first tag with another type.

@@ -118,7 +118,7 @@ impl Progress {
     }
 }
 
-/// Tells the refusals that a test expects from those that fail it.
+/// Returns whether a test expects a refusal.
 type MayRetry = fn(&Error) -> bool;
 
 /// Two accounts that send parcels only to each other, so their final balances follow from what was sent.

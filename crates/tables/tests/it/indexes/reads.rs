@@ -165,3 +165,28 @@ async fn check_finds_entries_that_were_changed_in_the_storage() {
     assert_eq!(listed(&pages, "differences"), expected);
     assert_eq!(find(&db, &heroes, "bob").await, Ok(None));
 }
+
+#[derive(Clone, PartialEq, prost::Message, tables::Record)]
+#[record(crate = "tables", table = "member", id = 2, key = (u64, u64))]
+struct Member {}
+
+/// Neither the name nor the entry exists when the view reads it.
+#[tokio::test]
+async fn view_follows_a_lookup_and_a_range() {
+    let cluster = Cluster::new();
+    let [(viewer, heroes), (writer, written)] = ["game-1", "game-2"].map(|node| cluster.join::<Hero>(node));
+    let [members, joined] = [&viewer, &writer].map(|db| db.ordered_map::<u64, u64, Member>().unwrap());
+    let view = |tx: &mut tables::Tx| {
+        let ann = heroes.find(tx, Hero::BY_NAME, &"ann".to_owned())?;
+        Ok::<_, Error>((ann.is_some(), members.page(tx, &7, None, 9)?.entries.len()))
+    };
+    let (value, watch) = viewer.watch(view).await.unwrap();
+    assert_eq!(value, Ok((false, 0)));
+    writer.run(|tx| written.put(tx, &1, hero("Ann", None, 0))).await.unwrap();
+    assert!(!watch.is_current());
+    let (value, watch) = viewer.watch(view).await.unwrap();
+    assert_eq!(value, Ok((true, 0)));
+    writer.run(|tx| joined.insert(tx, &7, &1, Member {})).await.unwrap();
+    assert!(!watch.is_current());
+    assert_eq!(viewer.watch(view).await.unwrap().0, Ok((true, 1)));
+}
