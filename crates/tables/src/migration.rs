@@ -82,7 +82,7 @@ impl Migration {
         Ok(self.job.jobs.progress.get(tx, &self.job.key)?.is_some_and(|progress| progress.is_done))
     }
 
-    /// Returns what must happen before the migration begins.
+    /// Returns the migration or the command that must come first.
     fn obstacle(&self, tx: &mut Tx) -> Result<Option<String>, Error> {
         let progress = &self.job.jobs.progress;
         // This waits until the table is registered.

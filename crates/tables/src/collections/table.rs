@@ -32,7 +32,7 @@ pub(crate) enum Kind {
     Queue,
 }
 
-/// What the types of a collection declare. The code that uses it is compiled once for all collections.
+/// The declaration of a collection, without its types. The code that uses it is compiled once for all collections.
 pub(crate) struct Declaration {
     pub kind: Kind,
     pub meta: Meta,

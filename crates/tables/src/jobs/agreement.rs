@@ -83,7 +83,7 @@ impl Job {
     }
 }
 
-/// Returns what the survey still waits for.
+/// Returns the provider or the report that the survey still needs.
 fn obstacle(reply: &LogSupport, revision: u64, table: TableId, declaration: Option<&str>) -> Option<String> {
     if !reply.earlier_provider.is_empty() {
         return Some(format!("{}, which runs an earlier release of Linkstead", reply.earlier_provider));

@@ -57,7 +57,7 @@ pub(crate) struct Pass<'a> {
     /// The state that operators see meanwhile.
     pub state: JobState,
     pub guard: Guard<'a>,
-    /// What all providers with the table must declare before the pass begins.
+    /// The declaration that all providers with the table need before the pass begins.
     pub declaration: Option<&'a str>,
     /// Returns whether it changed anything.
     pub visit: Visit<'a, bool>,
