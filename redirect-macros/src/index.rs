@@ -57,15 +57,17 @@ fn parse_inner(input: ParseStream<'_>, is_unique: bool) -> syn::Result<Index> {
 
 fn parse_field(input: ParseStream<'_>) -> syn::Result<Field> {
     let path = input.call(Path::parse_mod_style)?;
-    let (name, normalize) = if input.peek(token::Paren) {
-        let inner;
-        parenthesized!(inner in input);
-        (inner.parse()?, Some(path))
-    } else {
-        (path.require_ident()?.clone(), None)
-    };
-    let ty = input.parse::<Option<Token![as]>>()?.map(|_| input.parse()).transpose()?;
-    Ok(Field { name, normalize, ty })
+    let parse_type =
+        |input: ParseStream<'_>| input.parse::<Option<Token![as]>>()?.map(|_| input.parse()).transpose();
+    if !input.peek(token::Paren) {
+        return Ok(Field { name: path.require_ident()?.clone(), normalize: None, ty: parse_type(input)? });
+    }
+    let inner;
+    parenthesized!(inner in input);
+    let name = inner.parse()?;
+    // The type may be on either side of the parenthesis.
+    let ty = parse_type(&inner)?.or(parse_type(input)?);
+    Ok(Field { name, normalize: Some(path), ty })
 }
 
 /// Validates the indexes, and takes their fields' types from the struct, if there is one.
@@ -162,7 +164,9 @@ impl Index {
             } else {
                 quote!(&record.#name)
             };
-            quote!(#root::Key::encode(#value, out);)
+            // With the declared type, so that one which differs from the field's does not compile.
+            let ty = field.value_type();
+            quote!(<#ty as #root::Key>::encode(#value, out);)
         });
         let normalize = self.fields.iter().map(|field| {
             let ty = field.value_type();

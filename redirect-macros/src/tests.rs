@@ -186,6 +186,15 @@ fn mistakes_in_an_index_are_named() {
     }
 }
 
+#[test]
+fn index_field_is_encoded_as_its_declared_type() {
+    for field in ["lower(a as u32)", "lower(a) as u32"] {
+        let input = format!("A, table = \"a\", id = 1, key = u8, index(by_a: {field})");
+        let expanded = crate::record::declared(input.parse().unwrap()).to_string().replace(' ', "");
+        assert!(expanded.contains("<u32as::linkstead::Key>::encode(&record.a,out)"), "{expanded}");
+    }
+}
+
 fn shaped(item: &str) -> String {
     crate::shape::derived(item.parse().expect("the test is Rust")).to_string().replace(' ', "")
 }

@@ -104,7 +104,7 @@ impl Migration {
         if let Some(obstacle) = self.job.transaction(|tx| self.obstacle(tx)).await? {
             self.job.set_state(JobState::Waiting);
             self.job.status.lock().waiting_for = Some(obstacle);
-            return Ok(Next::Later);
+            return Ok(Next::Soon);
         }
         let pass = Pass {
             keys: Keys { table: self.job.table.info.id, prefix: &[] },

@@ -136,7 +136,8 @@ def check(cluster: Cluster) -> None:
 
     cluster.start_provider("new")
     cluster.write_to_log(40)
-    run(cluster.current / "linkstead", "record", "drop-index", "offer", "by_price", f"--ops={cluster.ops('new')}")
+    drop = ["record", "drop-index", "offer", "by_price", f"--ops={cluster.ops('new')}"]
+    run(cluster.current / "linkstead", *drop)
     cluster.machine.stop({"new": 60})
     cluster.start_provider("old")
     cluster.expect_coins("old", 40)

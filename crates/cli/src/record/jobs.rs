@@ -16,6 +16,8 @@ use crate::operate::{OpsArgs, nodes, text};
 
 /// The most findings of one kind that a command lists.
 const LISTED_MAX: usize = 20;
+/// Providers that agree on these fields of a job share a line. Their counts differ by when they last read them.
+const STATE_FIELDS: [&str; 6] = ["table", "kind", "name", "state", "waiting_for", "error"];
 
 #[derive(Debug, Args)]
 pub struct Index {
@@ -156,8 +158,14 @@ pub async fn list(args: OpsArgs) -> Result<(), Failed> {
             }
         };
         for job in jobs(status) {
-            match all.iter_mut().find(|(known, _)| *known == job) {
-                Some((_, nodes)) => nodes.push(&provider.node),
+            let is_same = |known: &Value| STATE_FIELDS.iter().all(|field| known[field] == job[field]);
+            match all.iter_mut().find(|(known, _)| is_same(known)) {
+                Some((known, nodes)) => {
+                    if job["records"].as_u64() > known["records"].as_u64() {
+                        *known = job;
+                    }
+                    nodes.push(&provider.node);
+                }
                 None => all.push((job, vec![&provider.node])),
             }
         }
@@ -200,7 +208,7 @@ fn describe(job: &Value) -> String {
         line += &format!("{} for {obstacle}", if state == "waiting" { "" } else { ", waiting" });
     }
     if let Some(error) = job["error"].as_str() {
-        line += &format!("; retrying after {error:?}");
+        line += &format!("; retrying after an error: {}", error.replace(char::is_control, " "));
     }
     line
 }

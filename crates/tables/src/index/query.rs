@@ -218,6 +218,18 @@ impl EntryRange {
     }
 }
 
+/// Encodes an entry's key without the index's prefix. Its hash exposes a cursor that is damaged or of another index.
+fn write_cursor(key: &[u8], prefix_bytes: usize) -> String {
+    URL_SAFE_NO_PAD.encode([&key[prefix_bytes..], &base::hash::bytes(key).to_be_bytes()].concat())
+}
+
+fn read_cursor(prefix: &[u8], cursor: &str) -> Option<Vec<u8>> {
+    let bytes = URL_SAFE_NO_PAD.decode(cursor).ok()?;
+    let (rest, hash) = bytes.split_last_chunk()?;
+    let key = EntryKey([prefix, rest].concat());
+    (key.fits() && base::hash::bytes(&key.0) == u64::from_be_bytes(*hash)).then(|| rest.to_vec())
+}
+
 /// A record with its encoded key.
 type Found = (Bytes, Held);
 type Read<'a> = &'a (dyn Fn(&mut Tx, &[u8]) -> Result<Held, Error> + Sync);
@@ -264,16 +276,15 @@ impl Indexes {
         if let Some(what) = range.error.or(bad_count.then_some("a query must request 1 to 1,000 records")) {
             return Err(Error::Unfit { table: self.table, what });
         }
+        let prefix = self.regular_prefix(spec);
         if !range.cursor.is_empty() {
-            let cursor = URL_SAFE_NO_PAD.decode(&range.cursor).ok().map(EntryKey).filter(EntryKey::fits);
-            range.skip_to(cursor.ok_or(Error::Cursor { table: self.table, index: spec.name })?.0);
+            let cursor = read_cursor(&prefix, &range.cursor);
+            range.skip_to(cursor.ok_or(Error::Cursor { table: self.table, index: spec.name })?);
         }
         let attempt = || Attempt::new(cache.clone(), Options::default());
         let state = attempt().run(|tx| self.ready(tx, spec)).await?;
-        let prefix = self.regular_prefix(spec);
         let mut entries = self.stored_entries(cache, &prefix, &range, count + 1).await?;
-        let next =
-            (entries.len() > count).then(|| URL_SAFE_NO_PAD.encode(&entries[count - 1].0[prefix.len()..]));
+        let next = (entries.len() > count).then(|| write_cursor(&entries[count - 1].0, prefix.len()));
         entries.truncate(count);
         let reread = |tx: &mut Tx| {
             if self.ready(tx, spec)? != state {

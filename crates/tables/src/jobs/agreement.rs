@@ -67,7 +67,11 @@ impl Job {
         cache.survey.want(revision);
         loop {
             cache.global_cache.run_survey();
-            let obstacle = obstacle(&replies.borrow_and_update(), revision, self.table.info.id, declaration);
+            let last = replies.borrow_and_update().clone();
+            let obstacle = match &last {
+                Some(reply) => obstacle(reply, revision, self.table.info.id, declaration),
+                None => Some("the first reply of the global cache".to_owned()),
+            };
             self.status.lock().waiting_for.clone_from(&obstacle);
             if obstacle.is_none() {
                 return Ok(true);
@@ -76,7 +80,6 @@ impl Job {
                 return Ok(false);
             }
             // Only another reply ends the wait early, or two jobs on an embedded global cache would wake each other.
-            let last = replies.borrow().clone();
             let changed = replies.wait_for(|reply| *reply != last);
             let _ = tokio::time::timeout(self.poll_interval(), changed).await;
         }

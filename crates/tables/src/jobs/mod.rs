@@ -53,6 +53,7 @@ pub(crate) type Guard<'a> = &'a (dyn Fn(&mut Tx) -> Result<bool, Error> + Send +
 /// When the next step of a job runs.
 pub(crate) enum Next {
     Now,
+    Soon,
     Later,
     Never,
 }
@@ -150,6 +151,7 @@ impl Job {
             let pause = match step().await {
                 Ok(Next::Never) | Err(Failure::Db(Error::Stopping)) => return,
                 Ok(Next::Now) => continue,
+                Ok(Next::Soon) => self.poll_interval(),
                 Ok(Next::Later) => self.jobs.interval,
                 Err(failure) => {
                     self.report_failure(&failure);
@@ -181,6 +183,10 @@ impl Job {
                 "a table job is now {}",
                 state.name()
             );
+        }
+        if matches!(state, JobState::Waiting | JobState::Removed) {
+            status.records = 0;
+            status.changed = 0;
         }
         status.error = None;
         status.waiting_for = None;

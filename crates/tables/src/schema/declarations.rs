@@ -116,8 +116,8 @@ pub(super) fn merge(
 pub(super) fn undeclared(id: TableId, table: &str, declaration: &str) -> Refused {
     let name = name_of(declaration);
     let why = format!(
-        "it has the index `{declaration}`, which this version of the game does not declare in that form; start a \
-         version that does, or first remove the index with `removed_index = \"{name}\"` or `linkstead record \
+        "it has the index `{declaration}`, which this version of the game does not declare in that form; declare it, \
+         or remove it with `removed_index = \"{name}\"`, or start a version that has it and run `linkstead record \
          drop-index {table} {name}`; a changed index needs a new name"
     );
     Refused { id, table: table.to_owned(), field: None, why }

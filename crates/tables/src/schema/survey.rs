@@ -22,8 +22,8 @@ pub(crate) struct Survey {
     state: Mutex<State>,
     /// Notified when the schema must be read again.
     pub outdated: Notify,
-    /// The latest reply.
-    pub reply: watch::Sender<LogSupport>,
+    /// The latest reply, once there is one.
+    pub reply: watch::Sender<Option<LogSupport>>,
 }
 
 #[derive(Default)]
@@ -99,7 +99,7 @@ impl Survey {
         if reply.schema.as_ref().is_some_and(|all| all.wanted_revision > self.state.lock().revision) {
             self.outdated.notify_one();
         }
-        self.reply.send_replace(reply.clone());
+        self.reply.send_replace(Some(reply.clone()));
     }
 
     /// Reports this revision from now on. The commits from before it was read must be durable.

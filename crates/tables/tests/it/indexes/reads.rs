@@ -117,7 +117,12 @@ async fn bad_input_is_named() {
     assert!(matches!(refused, Err(Error::IndexValue { index: "by_name", .. })), "{refused:?}");
     assert_eq!(find(&db, &heroes, &long).await, Ok(None));
     let query = || heroes.query(Hero::BY_GUILD);
-    assert_eq!(query().after("?").page(1).await, Err(Error::Cursor { table: "hero", index: "by_guild" }));
+    for cursor in ["?", "oops", "AAAAAAAAAAAAAAAA"] {
+        assert_eq!(
+            query().after(cursor).page(1).await,
+            Err(Error::Cursor { table: "hero", index: "by_guild" })
+        );
+    }
     assert!(matches!(query().page(0).await, Err(Error::Unfit { .. })));
     assert!(matches!(query().starts_with(&("red".to_owned(), 1)).page(1).await, Err(Error::Unfit { .. })));
     let unknown = operate(&db, RecordOperation::CheckIndex, "by_age").await.unwrap_err();
