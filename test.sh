@@ -223,12 +223,13 @@ through_pgbouncer() {
     LINKSTEAD_TEST_PGBOUNCER=1 backend_tests --skip mariadb --skip local:: --skip faults:: --skip tls::
 }
 
-# The tests that need MongoDB, and those that run on any database server. A cluster has up to eleven processes.
+# The tests that need MongoDB, and those that run on any database server. The faults need eleven processes each.
 mongodb() {
     local -x LINKSTEAD_TEST_MONGODB="${LINKSTEAD_TEST_MONGODB:-$(from_conda mongodb-8 mongodb=8.0)}"
     build "${selection[@]}" --lib --bins --tests &&
-        rounds 1 --test-threads 2 _needs_mongodb scenarios:: unfinished_import different_database \
+        rounds 1 --test-threads 2 --skip cluster_faults _needs_mongodb scenarios:: unfinished_import different_database \
             visible_to_other_processes from_one_storage_to_the_next &&
+        rounds 1 --test-threads 1 cluster_faults &&
         "$target/debug/linkstead-bench" transfer --backend mongodb --workload uniform --accounts 2000 --seconds 1 --json
 }
 

@@ -65,7 +65,9 @@ impl Member {
             let log = std::fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
             format!("the last lines of its log: {:#?}", log.lines().rev().take(30).collect::<Vec<_>>())
         })?;
-        self.hello().map(drop)
+        // A thawed primary closes its connections when it steps down.
+        POLL.try_blocking_until("MongoDB responds", || self.hello().map_err(|error| format!("{error:#}")))
+            .map(drop)
     }
 
     pub fn address(&self) -> String {
