@@ -136,6 +136,8 @@ export const CODES = Object.freeze([
   code("VERSION_MISMATCH", 201, "peer", "never", 0, "caller and callee share no version of the method", "deploy versions that differ by at most one"),
   code("REENTRANT", 202, "us", "never", 0, "the call would deadlock with the call that it is nested in", "make the call at commit, or with another hash"),
   code("DEPTH", 203, "us", "never", 0, "calls are nested too deeply", "make the calls sequentially from the first caller"),
+  code("DUPLICATE_VALUE", 220, "client", "never", 0, "another record has this value in a unique index", "choose another value"),
+  code("INDEX_NOT_READY", 221, "us", "after", 5000, "an index is not built yet, or was removed", "retry later; `linkstead record jobs` shows the progress"),
   code("UNAVAILABLE", 172, "peer", "after", 1000, "the peer is unreachable", "wait for it or check its log"),
   // codes: end
 ]);

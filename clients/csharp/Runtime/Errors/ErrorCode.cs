@@ -179,6 +179,10 @@ namespace Linkstead
         Reentrant = 202,
         /// <summary>calls are nested too deeply; make the calls sequentially from the first caller</summary>
         Depth = 203,
+        /// <summary>another record has this value in a unique index; choose another value</summary>
+        DuplicateValue = 220,
+        /// <summary>an index is not built yet, or was removed; retry later; `linkstead record jobs` shows the progress</summary>
+        IndexNotReady = 221,
         /// <summary>the peer is unreachable; wait for it or check its log</summary>
         Unavailable = 172,
     }
@@ -273,6 +277,8 @@ namespace Linkstead
             new(ErrorCode.VersionMismatch, "VERSION_MISMATCH", Retry.Never, 0, "caller and callee share no version of the method; deploy versions that differ by at most one"),
             new(ErrorCode.Reentrant, "REENTRANT", Retry.Never, 0, "the call would deadlock with the call that it is nested in; make the call at commit, or with another hash"),
             new(ErrorCode.Depth, "DEPTH", Retry.Never, 0, "calls are nested too deeply; make the calls sequentially from the first caller"),
+            new(ErrorCode.DuplicateValue, "DUPLICATE_VALUE", Retry.Never, 0, "another record has this value in a unique index; choose another value"),
+            new(ErrorCode.IndexNotReady, "INDEX_NOT_READY", Retry.After, 5000, "an index is not built yet, or was removed; retry later; `linkstead record jobs` shows the progress"),
             new(ErrorCode.Unavailable, "UNAVAILABLE", Retry.After, 1000, "the peer is unreachable; wait for it or check its log"),
         };
     }
