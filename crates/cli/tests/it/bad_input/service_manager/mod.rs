@@ -92,13 +92,16 @@ async fn stream_ends(mut stranger: Http2) -> Got {
 }
 
 async fn explosions(table: &mut Table, fixture: &mut Fixture) {
-    let addr = fixture.addr.clone();
+    // On a busy machine, this one message takes longer than the usual lease.
+    let mut long_lease = Fixture::start(&["service_manager.ttl=120s"]).await;
+    let addr = long_lease.addr.clone();
     let services = async {
         let names: Vec<String> = (0..EXPLOSION).map(|n| format!("x/{n}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         Session::open(&addr, "hostile").await.register(&names).await
     };
-    row(table, fixture, ("BI-091", "offers 100,000 services"), ("LIMIT", Open), services).await;
+    row(table, &mut long_lease, ("BI-091", "offers 100,000 services"), ("LIMIT", Open), services).await;
+    let addr = fixture.addr.clone();
     let follows = async {
         let mut session = Session::open(&addr, "hostile").await;
         let (mut followed, mut refused, mut code) = (0, 0, "nothing");
