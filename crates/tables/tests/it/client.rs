@@ -283,7 +283,8 @@ async fn session_resumes_after_disconnect() {
 
 #[tokio::test]
 async fn grants_are_reasserted_after_restart() {
-    let config = patient();
+    // The reassertions take two seconds of CPU time, which on a busy machine outlasts the default lease.
+    let config = Config { self_release: Time::secs(15), eviction: Time::secs(30), ..patient() };
     let before = global_cache(&config, 7).await;
     let addr = before.addr;
     let mut a = Provider::start(addr, "game-1", 1);
@@ -293,7 +294,7 @@ async fn grants_are_reasserted_after_restart() {
     let word = |record| ToArbiter::Reassert { record, mode: Mode::Modify };
     *a.recorder.held.lock() = (0..5_000).map(|n| word(record.wrapping_add(n))).collect();
     before.stop().await;
-    let after = global_cache(&Config { listen: addr, grace: Some(Time::secs(10)), ..config }, 8).await;
+    let after = global_cache(&Config { listen: addr, grace: Some(Time::secs(30)), ..config }, 8).await;
     assert_eq!(a.call().await, Call::Reopened(Fence::new(Epoch(8), 1)));
     for n in 0..5_000 {
         match within(a.calls.recv()).await.unwrap() {
