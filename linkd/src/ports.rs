@@ -1,5 +1,6 @@
 //! Binds the ports of a linkd, and starts the tasks that accept on them.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -12,6 +13,9 @@ use crate::admission::AdmissionControl;
 use crate::config::{Config, Extra, Net, ProxyProtocol};
 use crate::pool::WorkerPool;
 use crate::worker::Transport;
+
+/// The setting that opens the UDP port.
+const QUIC_KEY: &str = "quic.enabled";
 
 /// A bound listener.
 pub(crate) struct Open<N: NetIo> {
@@ -73,7 +77,8 @@ impl<N: NetIo> Ports<N> {
         const ATTEMPTS_MAX: usize = 8;
         for _ in 1..ATTEMPTS_MAX {
             match Self::open_once(net, config, extra, tls).await {
-                Err(StartError::Listen { key: "quic.enabled", .. }) if config.listen.port() == 0 => {}
+                Err(StartError::Listen { key: QUIC_KEY, error })
+                    if config.listen.port() == 0 && error.kind() == ErrorKind::AddrInUse => {}
                 opened => return opened,
             }
         }
@@ -102,7 +107,7 @@ impl<N: NetIo> Ports<N> {
                 .enabled
                 .then(|| crate::quic::Port::bind(clients.addr, config, tls))
                 .transpose())
-            .map_err(|error| StartError::Listen { key: "quic.enabled", error })?,
+            .map_err(|error| StartError::Listen { key: QUIC_KEY, error })?,
             clients,
             websockets,
             port: acceptor::Port { transport: Transport::Tcp, balancers, tls: tls.is_some() },

@@ -116,6 +116,9 @@ impl Options {
     /// Refuses the flags that need a game, if there is none.
     fn check(&self) -> Result<(), Failed> {
         let why = match self {
+            Self { quic: true, .. } if !cfg!(feature = "quic") => {
+                "--quic: this program was built without QUIC; build it with `--features quic`"
+            }
             _ if self.game().is_some() => return Ok(()),
             Self { bots: Some(_), .. } => {
                 "--bots: `--game none` has no bots; run your game's with `GAME bots`"
