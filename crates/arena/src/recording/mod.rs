@@ -84,6 +84,11 @@ impl Recording {
     pub fn build(&self) -> &str {
         &self.0.head.build
     }
+
+    /// Returns the number of its seats, including the open ones.
+    pub fn seat_count(&self) -> usize {
+        self.0.spec.seats.len()
+    }
 }
 
 /// Reads the stored matches of one type. It needs no host, and writes nothing.

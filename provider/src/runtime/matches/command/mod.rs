@@ -94,6 +94,10 @@ impl MatchArgs {
             }
             Action::Frames { file, seat, .. } => {
                 let recording = files::read(&file).map_err(|why| format!("{}: {why}", file.display()))?;
+                let seats = recording.seat_count();
+                if seat.is_some_and(|seat| seat as usize >= seats) {
+                    return Err(format!("--seat: the match has {seats} seats, numbered from 0"));
+                }
                 let viewer = seat.map_or(Viewer::Spectator, Viewer::Seat);
                 Rules::load(catalog, &game, &sources)?.print_frames(&recording, viewer)
             }
