@@ -12,12 +12,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::games::{Crowd, ENTITIES, Hall, PROVIDER, Turns};
-use super::trial::{all_available, operate};
+use super::trial::{all_available, one_host, operate};
 use super::{BENCH, Options};
-use crate::cluster::{Cluster, Node, POLL, Plan};
+use crate::cluster::{Cluster, Node, POLL};
 use crate::load::Measured;
 use crate::process;
-use crate::records::Storage;
 use crate::report::{self, Row};
 use crate::transfer::LINKD_SETTINGS;
 
@@ -93,16 +92,7 @@ pub async fn crowd(options: &Options) -> Result<()> {
 
 impl Site {
     async fn start(options: &Options) -> Result<Self> {
-        let plan = Plan {
-            program: PROVIDER,
-            module: "Hall",
-            providers: 1,
-            storage: Storage::Postgres,
-            node_settings: &format!("node.log.level={}", options.log),
-            provider_settings: "provider.matches.capacity=10000",
-            provider_environment: &[],
-        };
-        let mut cluster = Cluster::start(&plan).await?;
+        let mut cluster = one_host(options, PROVIDER, "Hall").await?;
         let addr = process::free_addr()?;
         let linkd = cluster.linkd("linkd", &addr, LINKD_SETTINGS).await?;
         all_available(&cluster.providers).await?;

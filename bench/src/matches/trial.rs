@@ -177,6 +177,20 @@ async fn list(host: &Node) -> Result<Value> {
     Ok(operate(host, "list", json!({})).await?[0].take())
 }
 
+/// Starts a game's only host, on PostgreSQL and without a linkd.
+pub async fn one_host(options: &Options, program: &'static str, module: &'static str) -> Result<Cluster> {
+    let plan = Plan {
+        program,
+        module,
+        providers: 1,
+        storage: Storage::Postgres,
+        node_settings: &format!("node.log.level={}", options.log),
+        provider_settings: "provider.matches.capacity=10000",
+        provider_environment: &[],
+    };
+    Cluster::start(&plan).await
+}
+
 /// Waits until every host lists every host as available.
 pub async fn all_available(hosts: &[Node]) -> Result<()> {
     POLL.try_until("every match host is available", async || {

@@ -18,11 +18,10 @@ use tempfile::NamedTempFile;
 
 use self::gallery::{Fair, PROVIDER};
 use self::shooters::{Log, Route, SHOT_PERIOD};
-use super::trial::all_available;
+use super::trial::{all_available, one_host};
 use super::{BENCH, Options};
-use crate::cluster::{Cluster, POLL, Plan};
+use crate::cluster::POLL;
 use crate::process;
-use crate::records::Storage;
 use crate::report::{self, Row};
 
 const ONE_WAY_MS: u32 = 50;
@@ -36,16 +35,7 @@ pub async fn run(options: &Options) -> Result<()> {
     link.args(["-c", include_str!("link.py"), &ONE_WAY_MS.to_string(), &LOSS.to_string()]);
     let link = process::start(link)
         .context("failed to create the lossy link, which needs root, `ip` and /dev/net/tun")?;
-    let plan = Plan {
-        program: PROVIDER,
-        module: "Fair",
-        providers: 1,
-        storage: Storage::Postgres,
-        node_settings: &format!("node.log.level={}", options.log),
-        provider_settings: "",
-        provider_environment: &[],
-    };
-    let mut cluster = Cluster::start(&plan).await?;
+    let mut cluster = one_host(options, PROVIDER, "Fair").await?;
     let identity = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
     let certificate = file(&identity.cert.pem())?;
     let key = file(&identity.signing_key.serialize_pem())?;
