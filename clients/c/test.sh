@@ -107,6 +107,6 @@ cards=$address
 run_programs gcc
 run_programs clang
 run_duel
-"$bin/conformance" --transport tcp -- "$scratch/gcc/driver"
-"$bin/conformance" --transport tls -- "$scratch/clang/driver"
-"$bin/conformance" --transport quic -- "$scratch/clang/driver"
+"$bin/conformance" --row "C and C++" --transport tcp -- "$scratch/gcc/driver"
+"$bin/conformance" --row "C and C++" --transport tls -- "$scratch/clang/driver"
+"$bin/conformance" --row "C and C++" --transport quic -- "$scratch/clang/driver"

@@ -198,9 +198,9 @@ for runtime in dotnet mono; do
     SSL_CERT_FILE=$out/system.pem XDG_CONFIG_HOME=$out $runtime "$out/Unit.exe" "$root/crates/wire/src/vectors.txt"
     for transport in tcp tls ws; do
         echo "conformance on $runtime over $transport"
-        "$bin/conformance" --transport $transport -- "$(command -v $runtime)" "$out/Driver.exe"
+        "$bin/conformance" --row "C#" --transport $transport -- "$(command -v $runtime)" "$out/Driver.exe"
     done
     check_webgl_limits $runtime
     echo "conformance on $runtime over the WebGL transport"
-    "$bin/conformance" --transport ws -- "${player[@]}" node $runtime "$WEBGL_DIR/Driver.exe"
+    "$bin/conformance" --row "C#" --transport ws -- "${player[@]}" node $runtime "$WEBGL_DIR/Driver.exe"
 done

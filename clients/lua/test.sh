@@ -123,7 +123,7 @@ for run in luajit:tls lua5.1:tcp lua5.3:tcp lua5.4:tls; do
     timeout 300 "$lua" test/run.lua
     run_quick_start "$lua"
     run_guide "$lua"
-    "$bin/conformance" --socket --transport "${run#*:}" -- "$(command -v "$lua")" "$PWD/conformance/driver.lua"
+    "$bin/conformance" --row Lua --socket --transport "${run#*:}" -- "$(command -v "$lua")" "$PWD/conformance/driver.lua"
 done
 run_love_quick_start
 run_love_duel

@@ -2,6 +2,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <cmath>
 #include <fstream>
 #include <iostream>
 #include <linkstead/linkstead.hpp>
@@ -93,6 +94,76 @@ void fields(const Words& words) {
           it.a_fixed64, it.an_sfixed64, hex(it.text));
 }
 
+std::string row_word(const DataItemsRow& item) {
+    std::string levels;
+    for (const std::int32_t level : item.levels)
+        levels += (levels.empty() ? "" : ",") + std::to_string(level);
+    return std::to_string(item.id) + ':' + hex(item.name) + ':' + levels;
+}
+
+/// A joined match. Its buffer and its predictor hold the sum.
+class Seat {
+public:
+    Seat(Match<decltype(Matches::Tally)> match, const std::string& id) : match_(std::move(match)) {
+        match_.on_joined([this, id](const linkstead_seat& seat) {
+            clock_ = ServerClock(seat.tick_rate);
+            print("reply", id, "-");
+        });
+        match_.on_state([this](const State<Piece>& state) { receive(state); });
+        match_.on_end([this, id](const Result<Outcome<Amount>>& end) {
+            if (end) return print("ended", hex(encode(end->summary)));
+            if (!match_.seat()) print("error", id, describe(end.error()));
+        });
+    }
+
+    /// Returns false for a command that does not concern a match.
+    bool run(const Words& words) {
+        const std::string& command = words[0];
+        const std::string& id = words[1];
+        if (command == "input") {
+            input(id, parse<Amount>(words[2]), std::nullopt);
+        } else if (command == "predict") {
+            predictor_.predict(input(id, {number(words[2])}, number(words[3])), number(words[2]));
+        } else if (command == "predicted") {
+            print("reply", id, predictor_.state());
+        } else if (command == "elapsed") {
+            print("reply", id, clock_.estimate(std::chrono::steady_clock::now()).elapsed_ms);
+        } else if (command == "sample") {
+            const auto sample = buffer_.sample(std::stod(words[2])).value();
+            print("reply", id, sample.from, sample.to, std::lround(100 * sample.fraction));
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+private:
+    void receive(const State<Piece>& state) {
+        const std::uint64_t sum = state.entities.at(0).second.value;
+        clock_.observe(std::chrono::steady_clock::now(), state);
+        buffer_.add(state, sum);
+        predictor_.reconcile(sum, state.processed);
+        std::cout << "state";
+        for (const auto& [key, piece] : state.entities) std::cout << ' ' << key << ':' << hex(encode(piece));
+        std::cout << std::endl;
+    }
+
+    std::uint64_t input(const std::string& id, const Amount& amount, std::optional<std::uint64_t> seen_tick) {
+        const auto done = [id](const Result<Applied<Amount>>& applied) {
+            if (!applied) return print("error", id, describe(applied.error()));
+            const bool is_rejected = applied->rejection == Matches::TallyRejections::NotAllowed;
+            print("reply", id, is_rejected ? "rejected NOT_ALLOWED" : hex(encode(applied->reply)));
+        };
+        return match_.input(amount, done, seen_tick);
+    }
+
+    Match<decltype(Matches::Tally)> match_;
+    ServerClock clock_{0};
+    InterpolationBuffer<std::uint64_t> buffer_;
+    Predictor<std::uint64_t, std::uint64_t> predictor_{0,
+                                                       [](auto& sum, const auto& amount) { sum += amount; }};
+};
+
 class Driver {
 public:
     void poll() {
@@ -123,8 +194,12 @@ private:
         if (command == "close") return static_cast<void>(client_->close());
         const std::string& id = words.at(1);
         if (command == "request") return request(words);
-        if (command == "join") return join(id);
-        if (command == "input") return input(id, parse<Amount>(words[2]));
+        if (command == "rows") return rows(id);
+        if (command == "join") return static_cast<void>(seat_.emplace(client_->join(Matches::Tally), id));
+        if (command == "join_turns")
+            return static_cast<void>(
+                seat_.emplace(client_->join(Matches::Turns, {std::stoull(words[2])}), id));
+        if (seat_ && seat_->run(words)) return;
         if (command == "subscribe") return subscribe(words);
         if (command == "current")
             return print("reply", id, hex(encode(subscriptions_.at(words[2]).value().value())));
@@ -192,31 +267,26 @@ private:
         added.on_end([id](const Error& error) { print("error", id, describe(error)); });
     }
 
-    void join(const std::string& id) {
-        match_ = client_->join(Matches::Tally);
-        match_.on_joined([id](const linkstead_seat& /*seat*/) { print("reply", id, "-"); });
-        match_.on_state([](const State<Piece>& state) {
-            std::cout << "state";
-            for (const auto& [key, piece] : state.entities)
-                std::cout << ' ' << key << ':' << hex(encode(piece));
-            std::cout << std::endl;
-        });
-        match_.on_end([this, id](const Result<Outcome<Amount>>& end) {
-            if (end) return print("ended", hex(encode(end->summary)));
-            if (!match_.seat()) print("error", id, describe(end.error()));
+    /// Requests the pages one after the other, and prints their rows after those in `words`.
+    void fetch(const std::string& id, const DataVersion& version, std::uint32_t page,
+               const std::string& words) {
+        if (page == version.pages) return print("reply", id + words);
+        client_->request(GameData::Fetch, {version.hash, page}, [=](const Result<DataPage>& rows) {
+            if (!rows) return print("error", id, describe(rows.error()));
+            std::string longer = words;
+            for (const auto& item : rows->items) longer += ' ' + row_word(item);
+            fetch(id, version, page + 1, longer);
         });
     }
 
-    void input(const std::string& id, const Amount& amount) {
-        match_.input(amount, [id](const Result<Applied<Amount>>& applied) {
-            if (!applied) return print("error", id, describe(applied.error()));
-            const bool is_rejected = applied->rejection == Matches::TallyRejections::NotAllowed;
-            print("reply", id, is_rejected ? "rejected NOT_ALLOWED" : hex(encode(applied->reply)));
-        });
+    void rows(const std::string& id) {
+        version_ = client_->subscribe(GameData::Current);
+        version_.on_change([this, id](const DataVersion& version) { fetch(id, version, 0, ""); });
     }
 
     std::optional<Client> client_;
-    Match<decltype(Matches::Tally)> match_;
+    std::optional<Seat> seat_;
+    Subscription<DataVersion> version_;
     std::map<std::string, Subscription<Note>> subscriptions_;
     Words credential_;
     std::uint32_t first_retries_max_ = 0;

@@ -8,9 +8,10 @@ use linkstead::{
     Account, AuthRequest, Authenticator, Builder, Cx, Error, Record, Result, Table, Tx, code, module,
 };
 
+use crate::items;
 use crate::messages::{Add, DESCRIPTORS, Everything, Note};
 use crate::setup::ACCOUNT;
-use crate::tally::Tally;
+use crate::tally::{Tally, Turns};
 
 /// The token that the game's authenticator accepts.
 pub(crate) const PASSWORD: &str = "sésame 芝麻";
@@ -45,7 +46,8 @@ pub(crate) struct Board {
 pub struct Probe {
     boards: Table<String, Board>,
     purses: Table<String, Purse>,
-    arena: Arena<Tally>,
+    tallies: Arena<Tally>,
+    turns: Arena<Turns>,
 }
 
 #[module(id = 1, movable, pushes(Note), errors(Refusal))]
@@ -115,11 +117,15 @@ impl Probe {
         }
     }
 
-    /// Starts a match with one seat.
+    /// Starts a match with one seat. It is turn-based unless `number` is 0.
     #[handler]
     async fn start(&self, tx: &mut Tx, request: Note) -> Result<Note> {
-        let request = MatchRequest::new(request.text, &()).player(tx.account());
-        Ok(Note::new("", self.arena.allocate(tx, &request)?.id))
+        let account = tx.account().clone();
+        let allocation = match request.number {
+            0 => self.tallies.allocate(tx, &MatchRequest::new(request.text, &()).player(&account))?,
+            _ => self.turns.allocate(tx, &MatchRequest::new(request.text, &()).player(&account))?,
+        };
+        Ok(Note::new("", allocation.id))
     }
 }
 
@@ -139,10 +145,23 @@ pub fn provider() -> Builder {
     without_sessions().sessions(|_| Ok(()))
 }
 
+/// Reading the table takes time, so most scenarios do without it.
+pub fn with_data() -> Builder {
+    provider().data(items::PATH, items::schema())
+}
+
 pub(crate) fn without_sessions() -> Builder {
     linkstead::provider("conformance")
         .descriptors(DESCRIPTORS)
         .authenticator(Password)
-        .module(|setup| Ok(Probe { boards: setup.table()?, purses: setup.table()?, arena: setup.arena()? }))
+        .module(|setup| {
+            Ok(Probe {
+                boards: setup.table()?,
+                purses: setup.table()?,
+                tallies: setup.arena()?,
+                turns: setup.arena()?,
+            })
+        })
         .matches::<Tally>(|_| Ok(Hooks::new()))
+        .matches::<Turns>(|_| Ok(Hooks::new()))
 }

@@ -5,8 +5,10 @@
 
 mod accounts;
 mod driver;
+pub mod features;
 pub mod game;
 pub mod hex;
+pub mod items;
 pub mod messages;
 mod proxy;
 mod random;

@@ -63,6 +63,8 @@ pub(crate) struct State {
     pub is_fragmenting: bool,
     /// Frames of this protocol are recorded, but do not reach the client.
     pub withheld: Option<TypeId>,
+    /// Frames of this protocol are recorded, but do not reach the gateway.
+    pub lost: Option<TypeId>,
     pub from_client: Vec<Frame>,
     pub from_server: Vec<Frame>,
     pub open_connections: usize,
@@ -108,6 +110,10 @@ impl Proxy {
 
     pub fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock()
+    }
+
+    pub fn count_from_client(&self, type_id: TypeId) -> usize {
+        self.state().from_client.iter().filter(|it| it.type_id == type_id).count()
     }
 
     /// Sends bytes to the client, between two frames of the gateway.
@@ -177,8 +183,10 @@ async fn forward(
             deliver(frame, &mut client, state).await?;
         }
         while let Some(frame) = Frame::take(&mut upstream)? {
-            // The gateway's last frames are still delivered after it has closed.
-            let _ = server.send(&frame.encode()).await;
+            if state.lock().lost != Some(frame.type_id) {
+                // The gateway's last frames are still delivered after it has closed.
+                let _ = server.send(&frame.encode()).await;
+            }
             state.lock().from_client.push(frame);
         }
     }

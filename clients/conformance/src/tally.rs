@@ -1,4 +1,6 @@
-//! The game's match type: inputs add to a sum, the input 0 ends the match, and the largest is rejected.
+//! The game's match types: inputs add to a sum, the input 0 ends the match, and one amount is rejected.
+
+use std::time::Duration;
 
 use linkstead::arena::{Context, Match, Rejection, Seat, View};
 use linkstead::{ErrorCode, GameCode};
@@ -6,7 +8,14 @@ use linkstead::{ErrorCode, GameCode};
 use crate::game::Refusal;
 use crate::messages::{Amount, Piece};
 
-pub struct Tally(u64);
+pub(crate) const REJECTED: u64 = 13;
+
+/// The real-time match.
+pub type Tally = Sum<false>;
+/// The event-driven match. Its input 0 only sets the deadline that ends it.
+pub type Turns = Sum<true>;
+
+pub struct Sum<const IS_TURN_BASED: bool>(u64);
 
 /// Returns the entities for a sum. A change of the sum needs each of the four delta operations.
 pub(crate) fn pieces(sum: u64) -> Vec<(u32, Piece)> {
@@ -20,9 +29,11 @@ pub(crate) fn pieces(sum: u64) -> Vec<(u32, Piece)> {
     ]
 }
 
-impl Match for Tally {
-    const MODULE: i32 = 2;
-    const NAME: &'static str = "Tally";
+impl<const IS_TURN_BASED: bool> Match for Sum<IS_TURN_BASED> {
+    const MODULE: i32 = if IS_TURN_BASED { 3 } else { 2 };
+    const NAME: &'static str = if IS_TURN_BASED { "Turns" } else { "Tally" };
+    const EVENT_DRIVEN: bool = IS_TURN_BASED;
+    const MATCHES_PER_PLAYER: u32 = if IS_TURN_BASED { 2 } else { 1 };
     const BUILD: &'static str = "1";
     const REJECTIONS: &'static [GameCode] = Refusal::CODES;
 
@@ -39,14 +50,20 @@ impl Match for Tally {
     }
 
     fn apply(&mut self, cx: &mut Context<Self>, _: u32, input: Amount) -> Result<Amount, Rejection> {
-        if input.value == u64::MAX {
+        if input.value == REJECTED {
             return Err(Refusal::NotAllowed.into());
         }
         self.0 = self.0.saturating_add(input.value);
-        if input.value == 0 {
-            cx.finish(Amount { value: self.0 });
+        match input.value {
+            0 if IS_TURN_BASED => cx.set_deadline(0, Duration::from_millis(100)),
+            0 => cx.finish(Amount { value: self.0 }),
+            _ => {}
         }
         Ok(Amount { value: self.0 })
+    }
+
+    fn deadline_passed(&mut self, cx: &mut Context<Self>, _: u32) {
+        cx.finish(Amount { value: self.0 });
     }
 
     fn tick(&mut self, _: &mut Context<Self>) {}

@@ -41,7 +41,7 @@ after(() => rmSync(project, { recursive: true, force: true }));
 
 it("the packed client passes the conformance suite", () => {
   const driver = [process.execPath, "--experimental-websocket", "--no-warnings", "out/driver.js"];
-  console.log(run(join(programs, "conformance"), ["--transport", "ws", "--", ...driver]));
+  console.log(run(join(programs, "conformance"), ["--transport", "ws", "--row", "TypeScript", "--", ...driver]));
 });
 
 it("the guide builds with Vite, chats and keeps its guest", async (test) => {

@@ -26,5 +26,5 @@ it("a mini game passes the conformance suite", (test) => {
   run(join(client, "node_modules/.bin/tsc"), ["--noCheck", "--target", "es2022", "--module", "esnext", "driver.ts"]);
   const node = [process.execPath, "--experimental-websocket", "--no-warnings"];
   const driver = [...node, join(client, "release/mini-game-driver.js"), directory];
-  console.log(run(join(programs, "conformance"), ["--transport", "ws", "--jobs", "1", "--", ...driver]));
+  console.log(run(join(programs, "conformance"), ["--transport", "ws", "--jobs", "1", "--row", "TypeScript", "--", ...driver]));
 });

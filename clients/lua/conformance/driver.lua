@@ -5,10 +5,15 @@ local game = require("conformance_game")
 local lines = require("conformance.lines")
 local linkstead = require("linkstead")
 local matches = require("linkstead.match")
+local prediction = require("linkstead.prediction")
+local socket = require("socket")
 
 local Probe, messages = game.protocols.Probe, game.messages
 ---@type linkstead.Client?, linkstead.Match?
 local client, match
+---The buffer and the predictor hold the match's sum.
+---@type linkstead.ServerClock?, linkstead.InterpolationBuffer?, linkstead.Predictor?
+local clock, buffer, predictor
 local retry_first_login = false
 local login = {}
 ---@type table<string, linkstead.Subscription>
@@ -104,8 +109,25 @@ function commands.fields(id, body)
   end)(linkstead.decode(messages.Everything, unhex(body)))
 end
 
+function commands.rows(id)
+  client:spawn(function()
+    local GameData, words = game.protocols.GameData, {}
+    local version = assert(client:request(GameData.current, {}):await())
+    for page = 0, version.pages - 1 do
+      for _, item in ipairs(assert(client:request(GameData.fetch, { hash = version.hash, page = page }):await()).items) do
+        words[#words + 1] = linkstead.uint64.tostring(item.id) .. ":" .. hex(item.name) .. ":" .. table.concat(item.levels, ",")
+      end
+    end
+    lines.print("reply", id, table.concat(words, " "))
+  end)
+end
+
 ---@param state linkstead.MatchState
 local function print_state(state)
+  local sum = tonumber(linkstead.uint64.tostring(state.entities[1].value))
+  clock:observe(1000 * socket.gettime(), state)
+  buffer:add(state, sum)
+  predictor:reconcile(sum, state.processed)
   local words = {}
   for id in pairs(state.entities) do words[#words + 1] = id end
   table.sort(words)
@@ -113,10 +135,14 @@ local function print_state(state)
   lines.print("state", compat.unpack(words))
 end
 
-function commands.join(id)
-  matches.join(client, game.matches.Tally):on_done(function(joined, err)
+---@type fun(id: string, match_type: linkstead.MatchType, match_id: integer?)
+local function join(id, match_type, match_id)
+  matches.join(client, match_type, { match_id = match_id }):on_done(function(joined, err)
     if err then return print_error(id, err) end
     match = joined
+    clock = prediction.ServerClock.new(match.tick_rate)
+    buffer = prediction.InterpolationBuffer.new()
+    predictor = prediction.Predictor.new(0, function(sum, amount) return sum + amount end)
     lines.print("reply", id, "-")
     if match.state then print_state(match.state) end
     match:on("state", print_state)
@@ -126,12 +152,32 @@ function commands.join(id)
   end)
 end
 
+function commands.join(id) join(id, game.matches.Tally) end
+
+function commands.join_turns(id, match_id) join(id, game.matches.Turns, tonumber(match_id)) end
+
+---@type fun(applied: table): string
+local function describe_input(applied)
+  if applied.code == game.matches.Tally.rejections.NOT_ALLOWED then return "rejected NOT_ALLOWED" end
+  return encoded(messages.Amount, applied.reply)
+end
+
 function commands.input(id, body)
-  local future = match:input(assert(linkstead.decode(messages.Amount, unhex(body))))
-  future:on_done(printer(id, function(applied)
-    if applied.code == game.matches.Tally.rejections.NOT_ALLOWED then return "rejected NOT_ALLOWED" end
-    return encoded(messages.Amount, applied.reply)
-  end))
+  match:input(assert(linkstead.decode(messages.Amount, unhex(body)))):on_done(printer(id, describe_input))
+end
+
+function commands.predict(id, amount, seen_tick)
+  match:input({ value = tonumber(amount) }, tonumber(seen_tick)):on_done(printer(id, describe_input))
+  predictor:predict(match.sequence, tonumber(amount))
+end
+
+function commands.predicted(id) lines.print("reply", id, predictor.state) end
+
+function commands.elapsed(id) lines.print("reply", id, ("%.0f"):format(clock:elapsed_ms(1000 * socket.gettime()))) end
+
+function commands.sample(id, tick)
+  local sample = buffer:sample(tonumber(tick))
+  lines.print("reply", id, sample.from, sample.to, ("%.0f"):format(100 * sample.fraction))
 end
 
 function commands.subscribe(id, name, body)
@@ -165,7 +211,7 @@ end
 
 function commands.close()
   client:close()
-  while client:poll() do require("socket").sleep(0.002) end
+  while client:poll() do socket.sleep(0.002) end
 end
 
 repeat

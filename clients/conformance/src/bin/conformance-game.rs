@@ -2,5 +2,5 @@
 
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
-    linkstead::run(conformance::game::provider).await
+    linkstead::run(conformance::game::with_data).await
 }

@@ -10,13 +10,13 @@ use crate::driver::Driver;
 use crate::messages::{Amount, Note, Piece};
 use crate::proxy::{Frame, State};
 use crate::setup::{Login, Setup};
-use crate::tally::{Tally, pieces};
+use crate::tally::{REJECTED, Tally, pieces};
 use crate::{PATIENCE, Sdk, hex};
 
 const STATE: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(101));
-const INPUT: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(3));
+pub(super) const INPUT: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(3));
 
-async fn joined(sdk: &Sdk) -> Result<Setup> {
+pub(super) async fn joined(sdk: &Sdk) -> Result<Setup> {
     let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
     let id = setup.driver.request("start", &Note::new("match", 0))?;
     setup.driver.reply(&id).await?;
@@ -30,7 +30,7 @@ fn input(driver: &mut Driver, value: u64) -> Result<String> {
 }
 
 /// Checks every state up to the first with this sum.
-async fn expect_sum(driver: &mut Driver, expected: u64) -> Result<()> {
+pub(super) async fn expect_sum(driver: &mut Driver, expected: u64) -> Result<()> {
     let began = std::time::Instant::now();
     loop {
         let line = driver.event("state").await?;
@@ -48,7 +48,14 @@ async fn expect_sum(driver: &mut Driver, expected: u64) -> Result<()> {
     }
 }
 
-async fn end(mut setup: Setup, sum: u64) -> Result<()> {
+/// Sends an input, and waits for its reply and its state.
+pub(super) async fn add(driver: &mut Driver, value: u64, sum: u64) -> Result<()> {
+    let id = input(driver, value)?;
+    driver.expect_reply(&id, &Amount { value: sum }).await?;
+    expect_sum(driver, sum).await
+}
+
+pub(super) async fn end(mut setup: Setup, sum: u64) -> Result<()> {
     let id = input(&mut setup.driver, 0)?;
     setup.driver.expect_event("ended", &hex::encode_message(&Amount { value: sum })).await?;
     // The end of the match may overtake the reply.
@@ -65,9 +72,7 @@ pub async fn state_deltas(sdk: &Sdk) -> Result<()> {
     let mut sum = 0;
     for value in [1, 2, 30, 1 << 60, 7] {
         sum += value;
-        let id = input(&mut setup.driver, value)?;
-        setup.driver.expect_reply(&id, &Amount { value: sum }).await?;
-        expect_sum(&mut setup.driver, sum).await?;
+        add(&mut setup.driver, value, sum).await?;
     }
     end(setup, sum).await
 }
@@ -81,9 +86,7 @@ pub async fn rejoin(sdk: &Sdk) -> Result<()> {
     setup.proxy.state().withheld = None;
     setup.proxy.disconnect();
     setup.driver.expect_reply(&id, &Amount { value: 5 }).await?;
-    let id = input(&mut setup.driver, 2)?;
-    setup.driver.expect_reply(&id, &Amount { value: 7 }).await?;
-    expect_sum(&mut setup.driver, 7).await?;
+    add(&mut setup.driver, 2, 7).await?;
     end(setup, 7).await
 }
 
@@ -93,15 +96,13 @@ pub async fn silent_connection(sdk: &Sdk) -> Result<()> {
     expect_sum(&mut setup.driver, 0).await?;
     setup.proxy.silence();
     setup.driver.event("connected").await?;
-    let id = input(&mut setup.driver, 2)?;
-    setup.driver.expect_reply(&id, &Amount { value: 2 }).await?;
-    expect_sum(&mut setup.driver, 2).await?;
+    add(&mut setup.driver, 2, 2).await?;
     end(setup, 2).await
 }
 
 pub async fn named_rejection(sdk: &Sdk) -> Result<()> {
     let mut setup = joined(sdk).await?;
-    let id = input(&mut setup.driver, u64::MAX)?;
+    let id = input(&mut setup.driver, REJECTED)?;
     let words = setup.driver.reply(&id).await?;
     ensure!(words == "rejected NOT_ALLOWED", "expected a rejection, got `{words}`");
     end(setup, 0).await

@@ -3,12 +3,15 @@
 mod accounts;
 mod bans;
 mod codec;
+mod data;
 mod frames;
 mod login;
 mod matches;
 mod network;
+mod prediction;
 mod requests;
 mod sessions;
+mod turns;
 mod views;
 
 use futures_util::future::LocalBoxFuture;
@@ -40,6 +43,9 @@ pub const ALL: &[Scenario] = scenarios! {
     sessions: keep_alive, silent_server, replaced, reconnect, resume, once, drain_hint;
     views: changes, deltas, refused, resume, reconnect, drained_gateway, provider_loss, restarts;
     matches: state_deltas, rejoin, silent_connection, named_rejection;
+    turns: several_matches, idle_clock;
+    prediction: replay, interpolation;
+    data: pages;
     frames: fragmented, coalesced, largest, oversized, empty, unknown_family, truncated_head, disconnect_in_frame,
         undecodable_bodies;
     codec: random_messages, unknown_fields, merged_messages, malformed_messages, numbers_and_unicode;

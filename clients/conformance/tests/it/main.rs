@@ -1,6 +1,7 @@
 //! The Rust client's conformance, its quick start, and the suite's ability to fail.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod features;
 mod guest;
 mod quic;
 mod quick_start;
@@ -19,13 +20,13 @@ fn suite(args: &[&str]) -> (bool, String) {
 
 #[test]
 fn rust_client_conforms_over_tcp() {
-    let (passed, output) = suite(&["--", DRIVER]);
+    let (passed, output) = suite(&["--row", "Rust", "--", DRIVER]);
     assert!(passed, "{output}");
 }
 
 #[test]
 fn rust_client_conforms_over_quic() {
-    let (passed, output) = suite(&["--transport", "quic", "--", DRIVER]);
+    let (passed, output) = suite(&["--transport", "quic", "--row", "Rust", "--", DRIVER]);
     assert!(passed, "{output}");
 }
 
@@ -46,6 +47,8 @@ fn faulty_sdks_fail_the_suite() {
         ("frames::oversized", "s/protocol/lost/", "expected `closed protocol"),
         ("requests::pushes", "/^connected/q", "the driver"),
         ("matches::state_deltas", "/^state/s/ 3:[^ ]*//", "never had the state"),
+        ("prediction::replay", "/^reply/s/ 7$/ 20/", "expected the predicted `7`"),
+        ("data::pages", "s/:-1,0 /:-1 /", "expected the rows"),
         ("views::resume", "/^value/p", "expected `value"),
         ("codec::numbers", "s/9007199254740993/9007199254740992/", "expected the fields"),
         ("codec::random", "/^reply/s/$/0801/", "seed 0"),

@@ -10,6 +10,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using Linkstead;
 using Linkstead.Generated;
+using Linkstead.Prediction;
 
 namespace Tests
 {
@@ -19,6 +20,7 @@ namespace Tests
         private const int FrameMs = 4;
 
         private static readonly Dictionary<string, Subscription<Note>> Subscriptions = new();
+        private static readonly Stopwatch Watch = Stopwatch.StartNew();
         private static int _mainThread;
         private static bool _retryFirstLogin;
         private static LoginCredential? _credential;
@@ -26,6 +28,11 @@ namespace Tests
         private static DirectoryInfo? _store;
         private static LinksteadClient? _client;
         private static Match<Amount, Amount, Piece, Amount>? _match;
+        private static ServerClock? _clock;
+
+        /// <summary>It and the predictor hold the match's sum.</summary>
+        private static InterpolationBuffer<ulong>? _buffer;
+        private static Predictor<ulong, ulong>? _predictor;
 
         private static void Main()
         {
@@ -68,8 +75,20 @@ namespace Tests
                 case "request": Complete(words[1], () => Request(words[2], Milliseconds(words[3]), Bytes(words[4]))); break;
                 case "recode": Complete(words[1], () => Task.FromResult(Hex(Everything.Codec.Decode(Bytes(words[2]))))); break;
                 case "fields": Complete(words[1], () => Task.FromResult(Fields(Everything.Codec.Decode(Bytes(words[2]))))); break;
-                case "join": Complete(words[1], Join); break;
-                case "input": Complete(words[1], () => Input(Bytes(words[2]))); break;
+                case "rows": Complete(words[1], Rows); break;
+                case "join": Complete(words[1], () => Join(Matches.Tally, 0)); break;
+                case "join_turns": Complete(words[1], () => Join(Matches.Turns, Number(words[2]))); break;
+                case "input": Complete(words[1], () => Describe(_match!.SendInputAsync(Amount.Codec.Decode(Bytes(words[2]))))); break;
+                case "predict":
+                    Complete(words[1], () => Describe(_match!.SendInputAsync(new Amount { Value = Number(words[2]) }, Number(words[3]))));
+                    _predictor!.Predict(_match!.Sequence, Number(words[2]));
+                    break;
+                case "predicted": Print($"reply {words[1]} {_predictor!.State}"); break;
+                case "elapsed": Print($"reply {words[1]} {(long)_clock!.Elapsed(Watch.Elapsed).TotalMilliseconds}"); break;
+                case "sample":
+                    var sample = _buffer!.Sample(double.Parse(words[2], CultureInfo.InvariantCulture))!.Value;
+                    Print($"reply {words[1]} {sample.From} {sample.To} {(int)Math.Round(100 * sample.Fraction)}");
+                    break;
                 case "subscribe": Subscribe(words[1], words[2], Bytes(words[3])); break;
                 case "current": Complete(words[1], async () => Hex(await Subscriptions[words[2]].ReadyAsync())); break;
                 case "unsubscribe":
@@ -155,9 +174,23 @@ namespace Tests
             subscription.Ended += error => Complete(id, () => Task.FromException<string>(error));
         }
 
-        private static async Task<string> Join()
+        private static async Task<string> Rows()
         {
-            _match = await _client!.JoinMatchAsync(Matches.Tally);
+            var version = await _client!.RequestAsync(GameData.Current.Request, new Empty());
+            var items = new List<DataItemsRow>();
+            for (var page = 0u; page < version.Pages; page++)
+            {
+                items.AddRange((await _client.RequestAsync(GameData.Fetch, new DataFetch { Hash = version.Hash, Page = page })).Items);
+            }
+            return string.Join(" ", items.Select(it => $"{it.Id}:{Hex(Encoding.UTF8.GetBytes(it.Name))}:{string.Join(",", it.Levels)}"));
+        }
+
+        private static async Task<string> Join(MatchType<Amount, Amount, Piece, Amount> type, ulong matchId)
+        {
+            _match = await _client!.JoinMatchAsync(type, matchId);
+            _clock = new ServerClock(_match.TickRate);
+            _buffer = new InterpolationBuffer<ulong>();
+            _predictor = new Predictor<ulong, ulong>(0, (sum, amount) => sum + amount);
             _match.StateReceived += PrintState;
             if (_match.State != null) PrintState(_match.State);
             _ = _match.Ended.ContinueWith(
@@ -168,17 +201,22 @@ namespace Tests
             return "-";
         }
 
-        private static async Task<string> Input(byte[] body)
+        private static async Task<string> Describe(Task<InputReply<Amount>> input)
         {
-            var applied = await _match!.SendInputAsync(Amount.Codec.Decode(body));
+            var applied = await input;
             return applied.Code == Matches.TallyRejections.NotAllowed ? "rejected NOT_ALLOWED" : Hex(applied.Reply!);
         }
 
         private static string Describe(AccountBan? ban) =>
             ban == null ? "-" : $"{ban.Until?.ToUnixTimeSeconds() ?? 0} {Hex(Encoding.UTF8.GetBytes(ban.Reason))}";
 
-        private static void PrintState(MatchState<Piece> state) =>
+        private static void PrintState(MatchState<Piece> state)
+        {
+            _clock!.Observe(Watch.Elapsed, state);
+            _buffer!.Add(state.Epoch, state.Tick, state.Entities[1].Value);
+            _predictor!.Reconcile(state.Entities[1].Value, state.Processed);
             Print("state" + string.Concat(state.Entities.OrderBy(it => it.Key).Select(it => $" {it.Key}:{Hex(it.Value)}")));
+        }
 
         /// <summary>It is <c>async void</c> so that any other exception crashes the driver.</summary>
         private static async void Complete(string id, Func<Task<string>> work)
@@ -209,6 +247,8 @@ namespace Tests
 
         private static string Fields(Everything it) => FormattableString.Invariant(
             $"{it.AnInt32} {it.AnInt64} {it.AUint32} {it.AUint64} {it.ASint32} {it.ASint64} {it.AFixed64} {it.AnSfixed64} {Hex(Encoding.UTF8.GetBytes(it.Text))}");
+
+        private static ulong Number(string word) => ulong.Parse(word, CultureInfo.InvariantCulture);
 
         private static TimeSpan Milliseconds(string word) => TimeSpan.FromMilliseconds(int.Parse(word, CultureInfo.InvariantCulture));
 

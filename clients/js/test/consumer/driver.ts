@@ -8,16 +8,21 @@ import type { Cause, Client, Input, Login, MessageType, Rpc } from "linkstead";
 import { credential, guest } from "linkstead/login.js";
 import { joinMatch } from "linkstead/match.js";
 import type { Match } from "linkstead/match.js";
+import { InterpolationBuffer, Predictor, ServerClock } from "linkstead/prediction.js";
 import { subscribe } from "linkstead/view.js";
 import type { Subscription } from "linkstead/view.js";
 
-import { Probe, errors, matches, messages, rejections } from "./conformance.js";
+import { GameData, Probe, errors, matches, messages, rejections } from "./conformance.js";
 import type { Amount, Note, Piece } from "./conformance.js";
 
 let client: Client;
 let login: Login | undefined;
 let retryFirstLogin = false;
 let match: Match<Amount, Amount, Piece, Amount>;
+let clock: ServerClock;
+/** It and the predictor hold the match's sum. */
+let buffer: InterpolationBuffer<bigint>;
+let predictor: Predictor<bigint, bigint>;
 const subscriptions = new Map<string, Subscription<Note>>();
 
 const print = (...words: unknown[]) => console.log(words.join(" "));
@@ -82,14 +87,39 @@ async function request([name, timeout, body]: string[]): Promise<string> {
   return call(Probe[name as "who" | "sleep" | "fail" | "notify" | "mail" | "start"], "request");
 }
 
-async function join(): Promise<string> {
-  match = await joinMatch(client, matches.Tally);
-  match.on("state", ({ entities }) => {
-    const sorted = [...entities].sort(([a], [b]) => a - b);
-    print("state", ...sorted.map(([id, piece]) => `${id}:${encode(messages.Piece, piece)}`));
-  });
-  match.ended().then(({ summary }) => summary && print("ended", encode(messages.Amount, summary)));
+async function rows(): Promise<string> {
+  const { hash, pages } = await client.request(GameData.current);
+  const items = [];
+  for (let page = 0; page < pages; page++) items.push(...(await client.request(GameData.fetch, { hash, page })).items);
+  return items.map(({ id, name, levels }) => `${id}:${hex(name)}:${levels.join(",")}`).join(" ");
+}
+
+async function join(type: typeof matches.Tally, matchId: bigint): Promise<string> {
+  match = await joinMatch(client, type, { matchId });
+  clock = new ServerClock(match.tickRate);
+  buffer = new InterpolationBuffer();
+  predictor = new Predictor(0n, (sum, amount: bigint) => sum + amount);
+  match.on("state", printState);
+  if (match.state) printState(match.state);
+  // A later join ends this one with an error.
+  match.ended().then(({ summary }) => summary && print("ended", encode(messages.Amount, summary)), () => {});
   return "-";
+}
+
+function printState(state: NonNullable<typeof match.state>) {
+  const sorted = [...state.entities].sort(([a], [b]) => a - b);
+  const sum = sorted[0][1].value;
+  // A mini game has no `performance`.
+  clock.observe(Date.now(), state);
+  buffer.add(state, sum);
+  predictor.reconcile(sum, state.processed);
+  print("state", ...sorted.map(([id, piece]) => `${id}:${encode(messages.Piece, piece)}`));
+}
+
+function describeInput({ code, reply }: Awaited<ReturnType<typeof match.input>>): string {
+  if (code === rejections.Tally.NOT_ALLOWED) return "rejected NOT_ALLOWED";
+  if (!reply) throw new Error("the match rejected the input");
+  return encode(messages.Amount, reply);
 }
 
 function watch([id, name, body]: string[]) {
@@ -102,7 +132,9 @@ function watch([id, name, body]: string[]) {
 
 const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
   request,
-  join,
+  rows,
+  join: () => join(matches.Tally, 0n),
+  join_turns: ([matchId]) => join(matches.Turns, BigInt(matchId)),
   account: async () => hex(client.account),
   is_new: async () => String(client.isNewAccount),
   current: async ([id]) => encode(messages.Note, await subscriptions.get(id)!.ready()),
@@ -116,11 +148,17 @@ const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
     const numbers = [it.anInt32, it.anInt64, it.aUint32, it.aUint64, it.aSint32, it.aSint64, it.aFixed64, it.anSfixed64];
     return [...numbers, hex(it.text)].join(" ");
   },
-  async input([body]) {
-    const { code, reply } = await match.input(decodeMessage(messages.Amount, bytes(body)));
-    if (code === rejections.Tally.NOT_ALLOWED) return "rejected NOT_ALLOWED";
-    if (!reply) throw new Error("the match rejected the input");
-    return encode(messages.Amount, reply);
+  input: ([body]) => match.input(decodeMessage(messages.Amount, bytes(body))).then(describeInput),
+  predict([amount, seenTick]) {
+    const reply = match.input({ value: BigInt(amount) }, { seenTick: BigInt(seenTick) });
+    predictor.predict(match.sequence, BigInt(amount));
+    return reply.then(describeInput);
+  },
+  predicted: async () => String(predictor.state),
+  elapsed: async () => clock.elapsedMs(Date.now()).toFixed(0),
+  async sample([tick]) {
+    const { from, to, fraction } = buffer.sample(Number(tick))!;
+    return `${from} ${to} ${(100 * fraction).toFixed(0)}`;
   },
 };
 

@@ -1,5 +1,7 @@
 //! The driver of the Rust client.
 
+mod seat;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -10,16 +12,20 @@ use client::{
 };
 use conformance::game::{Probe, Refusal};
 use conformance::hex;
-use conformance::messages::{Amount, Everything, Note, Piece};
-use conformance::tally::Tally;
+use conformance::items::Item;
+use conformance::messages::{Everything, Note};
+use conformance::tally::{Tally, Turns};
 use linkstead::arena::Match;
+use linkstead::data::GameData;
 use prost::Message;
 use tokio::task::JoinHandle;
+
+use crate::seat::Seat;
 
 #[derive(Default)]
 struct Driver {
     client: Option<Client>,
-    seat: Option<MatchClient>,
+    seat: Option<Seat>,
     /// By command id, each with the task that prints its values.
     subscriptions: BTreeMap<String, (Subscription<Note>, JoinHandle<()>)>,
     first_retries_max: u32,
@@ -57,21 +63,11 @@ impl Driver {
             ["fields", id, body] => {
                 println!("reply {id} {}", hex::decode_message::<Everything>(body)?.fields())
             }
-            ["join", id] => {
-                let seat = MatchClient::join_current(self.client()?, Tally::MODULE).await?;
-                println!("reply {id} -");
-                tokio::spawn(print_states(seat.clone()));
-                self.seat = Some(seat);
-            }
-            ["input", id, body] => {
-                let seat = self.seat.as_ref().context("no match is joined")?;
-                match seat.input::<Amount>(&hex::decode_message::<Amount>(body)?).await.map(|it| it.outcome) {
-                    Ok(Ok(reply)) => println!("reply {id} {}", hex::encode_message(&reply)),
-                    Ok(Err(code)) if code == Refusal::NotAllowed as i32 => {
-                        println!("reply {id} rejected NOT_ALLOWED")
-                    }
-                    _ => println!("error {id} other - 0"),
-                }
+            ["rows", id] => println!("reply {id} {}", rows(self.client()?).await?),
+            ["join", id] => self.join(id, Tally::MODULE, 0).await?,
+            ["join_turns", id, match_id] => self.join(id, Turns::MODULE, match_id.parse()?).await?,
+            ["input" | "predict" | "predicted" | "elapsed" | "sample", ..] => {
+                self.seat.as_ref().context("no match is joined")?.run(words)?;
             }
             ["subscribe", id, name, body] => self.subscribe(id, name, body).await?,
             ["current", id, of] => {
@@ -111,6 +107,15 @@ impl Driver {
                 }
             }
         }
+        Ok(())
+    }
+
+    async fn join(&mut self, id: &str, module: i32, match_id: u64) -> Result<()> {
+        let client = self.client()?;
+        let ticket = MatchClient::ticket(client, module, match_id).await?;
+        let game = MatchClient::join(client, module, ticket).await?;
+        println!("reply {id} -");
+        self.seat = Some(Seat::new(game));
         Ok(())
     }
 
@@ -253,11 +258,10 @@ async fn print_values(client: Client, id: String, mut subscription: Subscription
     }
 }
 
-async fn print_states(seat: MatchClient) -> Result<()> {
-    while let Some(state) = seat.next_state().await {
-        let word = |(id, piece): &(u32, Piece)| format!("{id}:{}", hex::encode_message(piece));
-        println!("state {}", state.decode()?.iter().map(word).collect::<Vec<_>>().join(" "));
+async fn rows(client: &Client) -> Result<String> {
+    let mut items: Vec<Item> = Vec::new();
+    for request in client.request(GameData::CURRENT, ()).await?.requests() {
+        items.extend(client.request(GameData::FETCH, request).await?.rows()?);
     }
-    println!("ended {}", hex::encode(seat.ended().await?.summary));
-    Ok(())
+    Ok(items.iter().map(Item::word).collect::<Vec<_>>().join(" "))
 }
