@@ -76,6 +76,7 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
         return Ok(());
     }
     if let count @ 1.. = matches(&last) {
+        let count = crate::matches::count_matches(count);
         let why = match moves {
             true => {
                 "A match moves only to a provider of its region that runs or continues its build and has free capacity"
@@ -83,7 +84,7 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
             false => "Only --move hands matches over",
         };
         return Err(Failed::Unreachable(format!(
-            "timed out after {limit:?} draining {}: {count} matches and {left} sessions remain; it stays closed to \
+            "timed out after {limit:?} draining {}: {count} and {left} sessions remain; it stays closed to \
              new players. {why}; the others must finish there. Wait longer, or stop or undrain the node",
             drain.node
         )));

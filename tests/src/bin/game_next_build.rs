@@ -10,6 +10,8 @@ impl<const KEEPS_BUILD: bool> Match for Release<KEEPS_BUILD> {
     const MODULE: i32 = 32;
     const NAME: &'static str = "Skirmish";
     const BUILD: &'static str = if KEEPS_BUILD { "1" } else { "next" };
+    /// It also follows `game_turns`, whose unloaded matches only such a build finds.
+    const EVENT_DRIVEN: bool = !KEEPS_BUILD;
 
     type Setup = ();
     type Input = ();

@@ -77,6 +77,11 @@ pub fn hosted(status: &Value) -> u64 {
     types(status).iter().filter_map(|it| it["matches"].as_u64()).sum()
 }
 
+/// Formats a number of matches with its noun.
+pub fn count_matches(count: u64) -> String {
+    format!("{count} {}", if count == 1 { "match" } else { "matches" })
+}
+
 pub fn items(array: &Value) -> &[Value] {
     array.as_array().map_or(&[], Vec::as_slice)
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::items;
+use super::{count_matches, items};
 
 const PHASES: [&str; 7] = ["wait", "queue", "simulate", "serialise", "commit", "send", "total"];
 
@@ -21,13 +21,14 @@ pub fn printable(text: &str) -> String {
 pub fn list(types: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     for listed in items(types) {
-        let [name, module, total] = ["type", "module", "total"].map(|key| cell(&listed[key]));
+        let [name, module] = ["type", "module"].map(|key| cell(&listed[key]));
+        let total = count_matches(listed["total"].as_u64().unwrap_or(0));
         let (hosts, matches) = (items(&listed["hosts"]), items(&listed["matches"]));
         let unloaded = match matches.iter().filter(|it| it["state"] == "unloaded").count() {
             0 => String::new(),
             count => format!(", and at least {count} unloaded"),
         };
-        lines.push(format!("{name} (module {module}): {total} matches{unloaded}"));
+        lines.push(format!("{name} (module {module}): {total}{unloaded}"));
         let host = |it| {
             [cells(it, &["node", "build", "region", "matches", "capacity"]), vec![condition(it)]].concat()
         };
@@ -127,7 +128,8 @@ pub fn entities(view: &Value) -> Vec<String> {
     let [id, tick, total] = ["id", "tick", "total"].map(|key| cell(&view[key]));
     let viewer = view["seat"].as_u64().map_or("a spectator".to_owned(), |seat| format!("seat {seat}"));
     let entities = items(&view["entities"]);
-    let mut lines = vec![format!("match {id} at tick {tick}: {viewer} sees {total} entities")];
+    let noun = if view["total"] == 1 { "entity" } else { "entities" };
+    let mut lines = vec![format!("match {id} at tick {tick}: {viewer} sees {total} {noun}")];
     lines.extend(entities.iter().map(|it| format!("  {:<6} {}", cell(&it["id"]), it["value"])));
     if view["total"] != entities.len() {
         lines.push(format!("  only the first {} fit in a reply", entities.len()));

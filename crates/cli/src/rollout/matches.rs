@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::capacity::Strategy;
 use super::survey::Node;
-use crate::matches::{SERVICE, items, types};
+use crate::matches::{SERVICE, count_matches, items, types};
 use crate::operate::text;
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -66,7 +66,12 @@ pub fn remaining(node: &Node, nodes: &[Node]) -> Option<String> {
                 .to_owned()
         }
     };
-    Some(format!("{} has {} matches of {}; {state}", node.name, own["matches"], text(own, "type")))
+    Some(format!(
+        "{} has {} of {}; {state}",
+        node.name,
+        count_matches(own["matches"].as_u64().unwrap_or(0)),
+        text(own, "type")
+    ))
 }
 
 /// Returns the entries of the other available hosts of the type of `own`.
@@ -102,7 +107,7 @@ impl<'a> LastBuilds<'a> {
     }
 
     /// Describes an unloaded match of these builds. A provider lists only the first unloaded matches.
-    pub async fn find_unloaded(&self, mut provider: Client) -> Result<Option<String>> {
+    pub async fn find_unloaded(&self, provider: &mut Client) -> Result<Option<String>> {
         let call =
             Call { service: SERVICE.into(), method: "list".into(), json: "{}".into(), timeout: LIST_TIMEOUT };
         let listed = provider.call(call).await?.map_err(|failure| anyhow!(failure.text))?;

@@ -194,25 +194,32 @@ impl Rollout<'_> {
                 return Ok(());
             } else if Instant::now() >= end {
                 let waited = humantime::format_duration(*match_deadline);
-                bail!("after {waited}, {why}. It stays drained; --retire-old-version restarts it regardless");
+                bail!(
+                    "after {waited}, {why}. It stays drained, and loads no unloaded match until an undrain; \
+                     --retire-old-version restarts it regardless"
+                );
             }
             reported = why;
             sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Fails without waiting, because an unloaded match may stay open for days.
+    /// Fails without waiting, because an unloaded match may stay open for days. It reopens the provider first, since
+    /// a drained one loads no match.
     async fn check_unloaded_matches(&self, node: &Node, nodes: &[Node]) -> Result<()> {
         let Some(builds) = matches::LastBuilds::of(node, nodes) else { return Ok(()) };
-        let provider = self.options.scope.credentials.connect(&node.ops).await?;
-        match builds.find_unloaded(provider).await.context("failed to list the matches")? {
-            None => Ok(()),
-            Some(lost) => bail!(
-                "{} is the last host for {lost}; add that build to Match::CONTINUES, or undrain it until they \
-                 have ended. --retire-old-version restarts it regardless",
-                node.name
-            ),
-        }
+        let name = &node.name;
+        let mut provider = self.options.scope.credentials.connect(&node.ops).await?;
+        let found = builds.find_unloaded(&mut provider).await.context("failed to list the matches")?;
+        let Some(lost) = found else { return Ok(()) };
+        let cause = format!("{name} is the last host for {lost}");
+        let undrained = provider.drain(false).await;
+        undrained
+            .with_context(|| format!("{cause}, and stays drained; undrain it, so that they can load"))?;
+        bail!(
+            "{cause}, so it is open again. Resume when they have ended, or abandon the rollout and start one with \
+             that build in Match::CONTINUES. --retire-old-version restarts it regardless"
+        )
     }
 
     /// Probes until the observation window is over. No node may fail or restart meanwhile.

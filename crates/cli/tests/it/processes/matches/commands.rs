@@ -1,10 +1,12 @@
 //! `match`, `drain` and `rollout run` while a match is played.
 
+use client::arena::MatchClient;
 use servers::Kind;
+use wire::Rpc;
 
 use super::players::Players;
 use super::recordings::assert_game_prints;
-use super::site::Site;
+use super::site::{POLL, Site};
 use crate::process::{Process, linkstead};
 
 fn assert_prints(site: &Site, args: &[&str], wanted_code: i32, text: &str) {
@@ -32,7 +34,7 @@ async fn match_commands_list_show_move_and_replay() {
         hosts.len() == 2 && ticks(owner)["p99_us"].as_u64() > Some(0) && ticks(other)["count"] == 0,
         "{listed}"
     );
-    assert_prints(&site, &["match", "list"], 0, "Skirmish (module 32): 1 matches");
+    assert_prints(&site, &["match", "list"], 0, "Skirmish (module 32): 1 match\n");
     assert_prints(&site, &["match", "list", "--limit=0"], 0, "and 1 more");
     assert_prints(&site, &["status"], 0, "matches 1");
     assert_prints(&site, &["match", "show", id], 0, "fay");
@@ -69,7 +71,7 @@ async fn drain_keeps_matches_unless_it_moves_them() {
     let site = Site::shared(Kind::Postgres, &[]).await;
     let mut players = Players::start(&site).await;
     let (owner, other) = site.owner(players.id);
-    assert_prints(&site, &["drain", owner, "--deadline=500ms"], 3, "1 matches and");
+    assert_prints(&site, &["drain", owner, "--deadline=500ms"], 3, "1 match and");
     players.play_on().await;
     assert_eq!(site.owner(players.id).0, owner);
     assert_eq!(site.json(&["drain", owner, "--move"])["matches"], 0);
@@ -130,11 +132,32 @@ async fn rollout_waits_for_a_match_of_the_old_build() {
     let lines = rollout(&mut site, &["--match-deadline=1s"]);
     assert_has(
         &lines,
-        "paused: after 1s, game-2 has 1 matches of Skirmish; no other provider runs their build",
+        "paused: after 1s, game-2 has 1 match of Skirmish; no other provider runs their build",
     );
 
     // The other build has no lobby, and the checker needs one.
     assert_prints(&site, &["undrain", "game-2"], 0, "game-2 is open");
     players.finish(&site, 1).await;
     assert_has(&rollout(&mut site, &[]), "the rollout has restarted 2 nodes");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn paused_rollout_leaves_an_unloaded_match_playable() {
+    let mut site = Site::shared(Kind::Postgres, &[]).await;
+    site.cluster.game = "game_turns";
+    for name in ["game-1", "game-2"] {
+        site.game(name).stop();
+        site.start(name);
+    }
+    site.until_connected().await;
+    let client = site.cluster.login("ann").await;
+    let open = Rpc::<(), u64>::new(1, 1, "open");
+    POLL.until("a match is allocated", async || client.request(open, ()).await.ok()).await;
+    let is_unloaded = || site.run(&["match", "list"]).1.contains("1 unloaded");
+    POLL.until("the match is unloaded", async || is_unloaded().then_some(())).await;
+
+    site.cluster.game = "game_next_build";
+    assert_has(&rollout(&mut site, &[]), "paused: game-2 is the last host for unloaded matches");
+    let game = MatchClient::join_current(&client, 32).await.unwrap();
+    assert_eq!(game.input::<()>(&()).await.unwrap().outcome, Ok(()));
 }

@@ -38,7 +38,7 @@ async fn exported_match_verifies_only_under_its_own_rules() {
     let frames = skirmish(&["frames", &file], 0, &format!(r#"{{"match":"{id}","type":"Skirmish""#));
     assert_eq!(result["tick"], frames.lines().count() - 1);
     assert_ne!(frames, skirmish(&["frames", &file, "--seat=0"], 0, r#"{"tick":1,"#));
-    skirmish(&["frames", &file, "--seat=500"], 1, "seats, numbered from 0");
+    skirmish(&["frames", &file, "--seat=499"], 1, "seats, numbered from 0");
 
     let bytes = std::fs::read(site.dir.path().join(&file)).unwrap();
     std::fs::write(site.dir.path().join(&file), &bytes[..bytes.len() / 2]).unwrap();
