@@ -49,6 +49,26 @@ async fn child_process_gets_the_version_of_its_match() -> Result {
         .await
 }
 
+#[tokio::test]
+async fn verify_names_other_tables_than_the_recorded() -> Result {
+    let world = World::start(&[("provider.matches.keep_log", "true")]).await?;
+    let (_ann, seat) = start(&world, "ann").await?;
+    bid(&seat).await?;
+    let verify = async || {
+        let mut command = std::process::Command::new(PROGRAM);
+        let ops = world.cluster.ops_addr().unwrap().to_string();
+        command.current_dir(&world.dir).args(["match", "verify", "--ops", &ops]);
+        let output = tokio::task::spawn_blocking(move || command.output().unwrap()).await.unwrap();
+        (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    };
+    let (passed, printed) = verify().await;
+    assert!(passed && !printed.contains("data tables"), "{printed}");
+    save(world.dir.path(), 11);
+    let (passed, printed) = verify().await;
+    assert!(!passed && printed.contains("it ran with the data tables"), "{printed}");
+    Ok(())
+}
+
 #[test]
 fn tester_takes_data_from_files() -> Result {
     let dir = tempfile::tempdir()?;

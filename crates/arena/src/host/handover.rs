@@ -92,7 +92,12 @@ impl Shared {
             hosts.retain(|host| has_space(host) && fits(host, &head, true));
             hosts.sort_by_cached_key(|host| preference(id, &head, host));
         }
-        let mut refusal = Error::Refused(Refusal::NoCapacity, format!("no other host fits match {id}"));
+        let why = format!(
+            "no other host fits match {id}; it needs free capacity, the match's region, and build {:?} as its own or in \
+             Match::CONTINUES",
+            self.game.build
+        );
+        let mut refusal = Error::Refused(Refusal::NoCapacity, why);
         {
             let mut failed = inbox.failed_trials.lock();
             failed.retain(|_, trial| trial.at.elapsed() < TRIAL_BACKOFF);

@@ -141,11 +141,8 @@ impl Allocator {
         ids.iter().try_for_each(|id| self.remove_party(tx, *id).map(drop))?;
 
         let too_few = || {
-            Error::invalid(format!(
-                "queue {:?} needs {} players in even teams",
-                rules.name,
-                rules.players.start()
-            ))
+            let teams = if rules.teams > 1 { " in even teams" } else { "" };
+            Error::invalid(format!("queue {:?} needs {} players{teams}", rules.name, rules.players.start()))
         };
         let mut seats = teams::seats(rules, &parties, rules.bots_after.is_some()).ok_or_else(too_few)?;
         let backfill = (rules.backfill.is_some() && first.lobby.is_empty()).then(|| {

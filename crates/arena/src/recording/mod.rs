@@ -85,6 +85,16 @@ impl Recording {
         &self.0.head.build
     }
 
+    /// Returns the hash of the data tables that the match ran with; empty for none.
+    pub fn data_hash(&self) -> &str {
+        &self.0.head.data
+    }
+
+    /// Returns whether its log has been cut, which `provider.matches.keep_log` prevents.
+    pub fn is_truncated(&self) -> bool {
+        self.0.head.truncated && self.0.head.migration_of(self.0.head.snapshot).is_none()
+    }
+
     /// Returns the number of its seats, including the open ones.
     pub fn seat_count(&self) -> usize {
         self.0.spec.seats.len()

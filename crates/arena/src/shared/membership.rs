@@ -174,9 +174,12 @@ pub(crate) async fn heartbeats(shared: Arc<Shared>) {
         shared.stats.slow.set(u8::from(record.slow));
         // The provider logs it if the cause is its records.
         let is_late = record.slow && shared.condition() != Condition::WithoutRecords;
+        let reply_delay = shared.reply_delay();
+        let path_delay = *shared.load.path_delay.lock();
+        let is_saturated = shared.load.is_saturated.load(Ordering::Relaxed);
         match (std::mem::replace(&mut was_late, is_late), is_late, &shared.node) {
             (false, true, node) => tracing::warn!(
-                %node, path_delay = ?*shared.load.path_delay.lock(), limit = %shared.config.tick_delay_max,
+                %node, ?reply_delay, ?path_delay, is_saturated, limit = %shared.config.tick_delay_max,
                 "match replies are too late for provider.matches.tick_delay_max; this host takes no new matches"
             ),
             (true, false, node) if !record.slow => tracing::info!(%node, "match replies are on time again"),

@@ -55,14 +55,18 @@ pub(crate) async fn for_match(parts: &Weak<Parts>, hash: Option<&str>) -> MatchD
 }
 
 impl Builder {
-    /// Reads the game's own data files for a replay, if it declares any.
-    pub(crate) fn read_match_data(&self, sources: &SourceArgs) -> Result<Option<LoadedData>, String> {
+    /// Reads the game's own data files for a replay, if it declares any. Returns them with their hash.
+    pub(crate) fn read_match_data(
+        &self,
+        sources: &SourceArgs,
+    ) -> Result<Option<(LoadedData, String)>, String> {
         let Ok(files) = self.program.data.files() else { return Ok(None) };
         let config = self.read_data_config(sources.clone()).map_err(|error| error.to_string())?;
         let options = config.options().map_err(|bad| bad.why)?;
+        let built = files.schema.build(files.path(&config), &options);
         let built =
-            files.schema.build(files.path(&config), &options).map_err(|problems| problems.to_string())?;
-        Ok(Some(Arc::new(built.data)))
+            built.map_err(|problems| format!("failed to read the tables in game.data.path:\n{problems}"))?;
+        Ok(Some((Arc::new(built.data), built.bundle.hash().to_owned())))
     }
 
     pub(crate) fn serve_match_process(&self, game: &MatchType, instance: u64) -> std::io::Result<()> {

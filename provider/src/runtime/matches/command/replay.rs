@@ -22,16 +22,24 @@ const KEEP_LOG: &str = "set provider.matches.keep_log = true to record whole mat
 pub(super) struct Rules {
     catalog: Catalog,
     data: Option<LoadedData>,
+    data_hash: Option<String>,
 }
 
 impl Rules {
     #[cfg_attr(not(feature = "data"), allow(unused_variables, reason = "only data tables need them"))]
     pub fn load(catalog: Catalog, game: &Builder, sources: &SourceArgs) -> Result<Self, String> {
         #[cfg(feature = "data")]
-        let data = game.read_match_data(sources)?;
+        let (data, data_hash) = game.read_match_data(sources)?.unzip();
         #[cfg(not(feature = "data"))]
-        let data = None;
-        Ok(Self { catalog, data })
+        let (data, data_hash) = (None, None);
+        Ok(Self { catalog, data, data_hash })
+    }
+
+    /// Describes other data tables than the recording's, which may be the cause of a difference.
+    fn other_data(&self, recording: &Recording) -> Option<String> {
+        let recorded = printable(recording.data_hash());
+        let own = self.data_hash.as_ref().filter(|own| !recorded.is_empty() && **own != recorded)?;
+        Some(format!("it ran with the data tables {recorded:.12}, and game.data.path has {own:.12}"))
     }
 
     fn type_of(&self, recording: &Recording) -> Result<DeclaredMatch, String> {
@@ -63,10 +71,12 @@ impl Rules {
             return Err(format!("failed to replay match {id}: {}", printable(failure)));
         }
         if report.from_tick > 0 {
-            warn(&format!("warning: the log begins after tick {}; {KEEP_LOG}", report.from_tick));
+            let remedy = if recording.is_truncated() { KEEP_LOG } else { "the match migrated there" };
+            warn(&format!("warning: the log begins after tick {}; {remedy}", report.from_tick));
         }
         if !report.is_identical() {
-            warn(&format!("warning: this program replays the match differently: {report}"));
+            let data = self.other_data(recording).map(|it| format!("; {it}")).unwrap_or_default();
+            warn(&format!("warning: this program replays the match differently: {report}{data}"));
         }
         printed
     }
@@ -129,7 +139,7 @@ impl Verifier {
         };
         let label = format!("{label} ({}, build {})", declared.game.name, recording.build());
         let report = recording.replay(&declared.game, rules.data.clone(), None);
-        counts.truncated += u64::from(report.from_tick > 0);
+        counts.truncated += u64::from(report.from_tick > 0 && recording.is_truncated());
         if report.from_tick == report.to_tick && report.failure.is_none() {
             counts.empty += 1;
             return print(&format!("{label}: its log has no tick after {}", report.from_tick));
@@ -140,6 +150,9 @@ impl Verifier {
             () => counts.changed += 1,
         }
         print(&format!("{label}: {report}"))?;
+        if let Some(data) = rules.other_data(&recording).filter(|_| !report.is_identical()) {
+            print(&format!("  {data}"))?;
+        }
         if report.failure.is_none() { rules.print_changes(&declared, &report) } else { Ok(()) }
     }
 
@@ -154,7 +167,7 @@ impl Verifier {
              unreadable, {empty} without ticks"
         ))?;
         let why = match () {
-            () if changed > 0 => "this program changes the outcome of a match",
+            () if changed > 0 => "this program or its data change the outcome of a match",
             () if unreadable > 0 => "a match is unreadable",
             () if same_outcome > 0 && !self.compares_only_outcomes => {
                 "states or replies differ; if that is intended, change Match::BUILD and add --outcomes"
