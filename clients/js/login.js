@@ -152,7 +152,7 @@ class Keyring {
 /** @param {string} text @returns {Saved} */
 function parse(text) {
   const damaged = "the saved login is damaged; restore or delete it";
-  if (!/^([0-9a-f]{2})*$/i.test(text.trim())) throw new Error(damaged);
+  if (typeof text !== "string" || !/^([0-9a-f]{2})*$/i.test(text.trim())) throw new Error(damaged);
   try {
     return decodeMessage(SAVED, Uint8Array.from(text.match(/\w\w/g) ?? [], (digits) => parseInt(digits, 16)));
   } catch (cause) {

@@ -71,7 +71,17 @@ export function wxRandomBytes(wx) {
  * @returns {LoginStorage}
  */
 export function wxStorage(wx, key) {
-  return { load: () => wx.getStorageSync(key), save: (text) => wx.setStorageSync(key, text) };
+  return { load: () => withErrors(() => wx.getStorageSync(key)), save: (text) => withErrors(() => wx.setStorageSync(key, text)) };
+}
+
+/** WeChat may throw a plain object, whose text would be lost in a message. @template T @param {() => T} work */
+function withErrors(work) {
+  try {
+    return work();
+  } catch (error) {
+    const { errMsg } = Object(error);
+    throw errMsg ? new Error(errMsg, { cause: error }) : error;
+  }
 }
 
 /** A `SocketTask` with the interface of a WebSocket. */

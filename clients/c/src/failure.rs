@@ -88,7 +88,20 @@ impl From<&Error> for Failure {
             Error::Timeout(_) => plain(ErrorKind::Timeout),
             Error::BadReply { .. } => plain(ErrorKind::Decode),
         };
-        Self { retry: error.retry(), message: error.to_string(), ..failure }
+        Self { retry: error.retry(), message: describe(error), ..failure }
+    }
+}
+
+/// A Rust program looks a refusal's packed number up in the registry, which a C program cannot.
+fn describe(error: &Error) -> String {
+    match (error, error.code(), error.game_code()) {
+        (Error::Refused { .. }, Some(code), _) => {
+            format!("refused with {} ({}): {}; {}", code.name, code.number, code.what, code.remedy)
+        }
+        (Error::Refused { name, .. }, None, Some((module, code))) => {
+            format!("module {} refused with its code {code}: {name}", module.0)
+        }
+        _ => error.to_string(),
     }
 }
 
@@ -135,5 +148,21 @@ impl From<MatchError> for Failure {
             _ => (0, ""),
         };
         Self::new(ErrorKind::Match, error.to_string()).with_code(code, name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusal_has_its_own_number_and_remedy() {
+        let message = |code, name| Failure::from(&Error::Refused { code, name }).message;
+        let framework = message(client::code::NO_PROVIDER.result(), "NO_PROVIDER");
+        assert!(
+            framework.contains("NO_PROVIDER (2)") && framework.contains("start a provider"),
+            "{framework}"
+        );
+        assert_eq!(message(7 << 32 | 3, "NO_GOLD"), "module 7 refused with its code 3: NO_GOLD");
     }
 }

@@ -130,11 +130,14 @@ impl<'a> Settings<'a> {
             ("", _) => return Err(invalid("the URLs have different hosts; set server_name")),
             (name, _) => name,
         };
-        let tls = match self.ca_pem {
-            "" => ClientTls::https(None, name),
-            roots => ClientTls::player(roots.as_bytes(), name),
-        };
-        tls.map_err(|error| invalid(&error.to_string()))
+        match self.ca_pem {
+            "" => ClientTls::https(None, name).map_err(|error| invalid(&error.to_string())),
+            roots => ClientTls::player(roots.as_bytes(), name).map_err(|error| {
+                invalid(&format!(
+                    "failed to use ca_pem, which is PEM text and not a path, for {name}: {error}"
+                ))
+            }),
+        }
     }
 }
 

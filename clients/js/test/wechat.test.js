@@ -150,6 +150,14 @@ it("wxStorage replaces the missing localStorage", async () => {
   assert.deepEqual(["game", "other"].map((key) => wxStorage(wx, key).load()), ["0a", ""]);
 });
 
+it("a faulty storage names its cause", async () => {
+  const { guest } = await context.load("login.js");
+  const full = { errMsg: "the storage is full" };
+  const wx = { getStorageSync: () => /** @type {never} */ ({}), setStorageSync: () => assert.fail(Object.assign(new Error(), full)) };
+  assert.throws(() => wxStorage(wx, "game").save("0a"), { message: full.errMsg });
+  await assert.rejects(guest(wxStorage(wx, "game")).token(""), { message: /damaged/ });
+});
+
 it("a signal without throwIfAborted ends a join", async () => {
   const { joinMatch } = await context.load("match.js");
   await assert.rejects(joinMatch(dial().client, { module: 5 }, { signal: { aborted: true } }), { name: "AbortError" });

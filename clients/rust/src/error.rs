@@ -37,7 +37,10 @@ pub enum Error {
         reason: String,
     },
     /// Dial, handshake and login did not finish in time.
-    #[error("timed out after {within:?} connecting to {addr}; retry or use another address")]
+    #[error(
+        "timed out after {within:?} connecting to {addr}; check that this is a linkd's TCP port and whether it \
+         uses TLS, or retry"
+    )]
     ConnectTimeout {
         /// The address that was dialled.
         addr: String,

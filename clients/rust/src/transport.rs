@@ -1,5 +1,6 @@
 //! Opens the byte stream to a gateway over TCP, with TLS if it is configured.
 
+use net::tls::Cause;
 use net::{NetIo, Secured};
 use tokio::time::{Instant, timeout_at};
 
@@ -44,8 +45,13 @@ pub(crate) async fn open_tcp<N: NetIo>(
         stream.map_err(|error| Error::Unreachable { addr: addr.to_owned(), reason: error.to_string() })?;
     let Some(tls) = &options.tls else { return Ok(Secured::Plain(stream)) };
     let left = give_up.saturating_duration_since(Instant::now());
-    tls.connect(stream, left).await.map_err(|error| match error.cause {
-        net::tls::Cause::Deadline => late(),
-        _ => Error::Unproven { addr: addr.to_owned(), reason: error.to_string() },
+    tls.connect(stream, left).await.map_err(|error| {
+        let remedy = match error.cause {
+            Cause::Deadline => return late(),
+            Cause::UnknownAuthority => "; give the client the certificate of the linkd's CA",
+            Cause::NotTls => "; check the port and whether the linkd uses TLS",
+            _ => "",
+        };
+        Error::Unproven { addr: addr.to_owned(), reason: format!("{error}{remedy}") }
     })
 }

@@ -55,7 +55,8 @@ impl ClusterConfig {
             linkd.per_address_max = linkd.connections_max;
         }
         if is_set("linkd.tls") {
-            let why = "a development cluster serves plaintext on loopback; move this section to a profile";
+            let why = "`dev` serves only plaintext on loopback; keep this section in a profile that `dev` does not \
+                       use, and test TLS with a separate `linkstead linkd`";
             return Err(StartError::Config(vec![loaded.problem("linkd.tls", why)]));
         }
         services.cluster.clone_from(&loaded.config.node.cluster);

@@ -26,17 +26,8 @@ impl FileStorage {
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self(path.into())
     }
-}
 
-impl LoginStorage for FileStorage {
-    fn load(&self) -> io::Result<Option<String>> {
-        match fs::read_to_string(&self.0) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            read => read.map(Some),
-        }
-    }
-
-    fn save(&self, text: &str) -> io::Result<()> {
+    fn replace(&self, text: &str) -> io::Result<()> {
         let mut temporary = self.0.clone().into_os_string();
         temporary.push(".new");
         let mut options = OpenOptions::new();
@@ -46,6 +37,23 @@ impl LoginStorage for FileStorage {
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         fs::rename(temporary, &self.0)
+    }
+
+    fn with_path(&self, error: &io::Error) -> io::Error {
+        io::Error::new(error.kind(), format!("{}: {error}", self.0.display()))
+    }
+}
+
+impl LoginStorage for FileStorage {
+    fn load(&self) -> io::Result<Option<String>> {
+        match fs::read_to_string(&self.0) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => read.map(Some).map_err(|error| self.with_path(&error)),
+        }
+    }
+
+    fn save(&self, text: &str) -> io::Result<()> {
+        self.replace(text).map_err(|error| self.with_path(&error))
     }
 }
 
