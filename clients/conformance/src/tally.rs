@@ -30,7 +30,7 @@ pub(crate) fn pieces(sum: u64) -> Vec<(u32, Piece)> {
 }
 
 impl<const IS_TURN_BASED: bool> Match for Sum<IS_TURN_BASED> {
-    const MODULE: i32 = if IS_TURN_BASED { 3 } else { 2 };
+    const MODULE: i32 = if IS_TURN_BASED { 4 } else { 2 };
     const NAME: &'static str = if IS_TURN_BASED { "Turns" } else { "Tally" };
     const EVENT_DRIVEN: bool = IS_TURN_BASED;
     const MATCHES_PER_PLAYER: u32 = if IS_TURN_BASED { 2 } else { 1 };
