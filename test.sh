@@ -273,6 +273,12 @@ chat() {
             LUA_PATH="clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/chat.test.js
 }
 
+# A C++ program, a LÖVE game and a browser duel in a rolling restart. It also uses the files of the SDKs' scripts.
+duel() {
+    npm --prefix clients/js ci --no-progress &&
+        CPP_DUEL="$target/c/duel" LUA_PATH="$PWD/clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/duel.test.js
+}
+
 # The JavaScript client without the web's globals, over a mock of WeChat.
 mini_game() {
     cargo_linted build --profile test --workspace --bins --examples &&
@@ -293,10 +299,12 @@ release_lane() {
     stage deploy deploy_files
     stage earlier earlier_release
     stage c sdk c
+    stage cbench clients/c/bench/run.sh "$target/debug"
     stage csharp sdk csharp
     stage lua sdk lua
     stage minigame mini_game
     stage chat chat
+    stage duel duel
     stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
     stage install tests/scripts/install.sh
 }

@@ -163,8 +163,8 @@ export class Cluster {
   }
 }
 
-/** Chromium with a fresh profile, that calls nobody. */
-export async function browser() {
+/** Chromium with a fresh profile, that calls nobody. @param {string[]} flags further ones */
+export async function browser(...flags) {
   const program = process.env.CHROMIUM ?? "/usr/bin/chromium";
   const profile = mkdtempSync(join(tmpdir(), "linkstead-chromium-"));
   const context = await chromium.launchPersistentContext(profile, {
@@ -172,6 +172,7 @@ export async function browser() {
     args: [
       ...["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"],
       ...["--disable-background-networking", "--disable-component-update", "--disable-sync"],
+      ...flags,
     ],
   });
   return {

@@ -16,8 +16,8 @@ import { createInterface } from "node:readline";
 import { it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { browser, freePort, root } from "../browser/cluster.js";
-import { startTavern, until } from "./rolling.js";
+import { TAVERN, browser, freePort, root } from "../browser/cluster.js";
+import { deferrer, startGame, until } from "./rolling.js";
 
 /** @typedef {import("./rolling.js").Defer} Defer */
 /** @typedef {{ account: string, events: string[], say: (text: string) => unknown }} Guest */
@@ -92,14 +92,10 @@ async function programGuest(defer, account, url) {
 }
 
 it("three SDKs lose no line in a rolling restart", async (test) => {
-  /** @type {(() => unknown)[]} */
-  const cleanups = [];
-  /** @type {Defer} */
-  const defer = (undo) => void cleanups.unshift(undo);
-  test.after(async () => {
-    for (const undo of cleanups) await undo();
-  });
-  const { tcp, ws, nodes } = await startTavern(defer);
+  const defer = deferrer(test);
+  const { nodes, ...ports } = await startGame(defer, TAVERN);
+  const tcp = `tcp://127.0.0.1:${ports.tcp}`;
+  const ws = `ws://127.0.0.1:${ports.ws}`;
   const guests = [await programGuest(defer, "csharp", tcp), await programGuest(defer, "lua", tcp), await browserGuest(defer, ws)];
   await until("the guests to enter", () => guests.every(({ events }) => events.includes("ready")));
 

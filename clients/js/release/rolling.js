@@ -1,15 +1,26 @@
 // @ts-check
-/** A tavern of two gateways and two providers on PostgreSQL, behind a load balancer, whose processes restart in turn. */
+/** A game of two gateways and two providers on PostgreSQL, behind a load balancer, whose processes restart in turn. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { LINKSTEAD, PATIENCE, Process, TAVERN, after, freePort } from "../browser/cluster.js";
+import { LINKSTEAD, PATIENCE, Process, after, freePort } from "../browser/cluster.js";
 import { startPostgres } from "../browser/postgres.js";
 
+/** @import { TestContext } from "node:test" */
 /** @typedef {(undo: () => unknown) => void} Defer */
+
+/** Returns a function that collects the steps to run after a test, last first. @param {TestContext} test @returns {Defer} */
+export function deferrer(test) {
+  /** @type {(() => unknown)[]} */
+  const cleanups = [];
+  test.after(async () => {
+    for (const undo of cleanups) await undo();
+  });
+  return (undo) => void cleanups.unshift(undo);
+}
 
 /** Waits for a condition. @param {string} what @param {() => unknown} holds */
 export async function until(what, holds) {
@@ -61,8 +72,13 @@ async function balance(defer, pick) {
   return /** @type {import("node:net").AddressInfo} */ (server.address()).port;
 }
 
-/** Returns the balancer's URLs, and the nodes in the order of a rolling restart. @param {Defer} defer */
-export async function startTavern(defer) {
+/**
+ * Returns the balancer's ports, and the nodes in the order of a rolling restart.
+ * @param {Defer} defer
+ * @param {string} game its program
+ * @param {{ gateway?: string[], provider?: (id: number) => string[] }} [extra] further settings
+ */
+export async function startGame(defer, game, extra = {}) {
   const postgres = await startPostgres();
   defer(postgres.stop);
   /** @type {(program: string, role: string, settings: string[]) => Promise<Node>} */
@@ -80,18 +96,20 @@ export async function startTavern(defer) {
   const startGateway = async (/** @type {number} */ id) => {
     const [tcp, ws] = [await freePort(), await freePort()];
     const ports = [`listen=127.0.0.1:${tcp}`, `ws_listen=127.0.0.1:${ws}`, "provider_listen=127.0.0.1:0"];
-    const node = await start(LINKSTEAD, "linkd", [directory, `node.id=linkd-${id}`, ...ports.map((it) => `linkd.${it}`)]);
+    const own = [`node.id=linkd-${id}`, ...ports.map((it) => `linkd.${it}`)];
+    const node = await start(LINKSTEAD, "linkd", [directory, ...own, ...(extra.gateway ?? [])]);
     return { node, tcp, ws };
   };
   const startProvider = (/** @type {number} */ id) => {
     const own = [`server_id=${id}`, "mesh.listen=127.0.0.1:0", ...records.map((it) => `records.${it}`)];
-    return start(TAVERN, "run", [directory, `node.id=tavern-${id}`, ...own.map((it) => `provider.${it}`)]);
+    const settings = [directory, `node.id=game-${id}`, ...own.map((it) => `provider.${it}`)];
+    return start(game, "run", [...settings, ...(extra.provider?.(id) ?? [])]);
   };
   const [gateways, providers] = await Promise.all([Promise.all([1, 2].map(startGateway)), Promise.all([1, 2].map(startProvider))]);
   const gateway = () => gateways.find(({ node }) => node.isReady) ?? gateways[0];
   return {
-    tcp: `tcp://127.0.0.1:${await balance(defer, () => gateway().tcp)}`,
-    ws: `ws://127.0.0.1:${await balance(defer, () => gateway().ws)}`,
+    tcp: await balance(defer, () => gateway().tcp),
+    ws: await balance(defer, () => gateway().ws),
     nodes: [...providers, ...gateways.map(({ node }) => node)],
   };
 }
