@@ -7,10 +7,11 @@ use linkstead::arena::Match;
 use linkstead::{ModuleId, ProtocolId, TypeId};
 
 use super::matches::{add, end, expect_sum};
-use crate::Sdk;
+use crate::driver::Driver;
 use crate::messages::Note;
 use crate::setup::{Login, Setup};
 use crate::tally::Turns;
+use crate::{PATIENCE, Sdk};
 
 const JOIN: TypeId = TypeId::new(ModuleId(Turns::MODULE), ProtocolId(2));
 /// Longer than a client waits for a real-time state, and than a match without viewers stays loaded.
@@ -60,9 +61,20 @@ pub async fn idle_clock(sdk: &Sdk) -> Result<()> {
     ensure!(setup.proxy.count_from_client(JOIN) == joins, "the client rejoined an idle match");
 
     join(&mut setup, match_id, 5).await?;
-    let id = setup.driver.begin("elapsed", "")?;
-    let elapsed = Duration::from_millis(setup.driver.reply(&id).await?.parse()?);
+    let elapsed = first_estimate(&mut setup.driver).await?;
     let possible = IDLE - CLOCK_ERROR..began.elapsed() + CLOCK_ERROR;
     ensure!(possible.contains(&elapsed), "expected a clock in {possible:?}, got {elapsed:?}");
     end(setup, 5).await
+}
+
+/// A printed state may be that of the earlier join, and a clock is 0 until it has had its own.
+async fn first_estimate(driver: &mut Driver) -> Result<Duration> {
+    let began = Instant::now();
+    loop {
+        let id = driver.begin("elapsed", "")?;
+        let elapsed = Duration::from_millis(driver.reply(&id).await?.parse()?);
+        if !elapsed.is_zero() || began.elapsed() > PATIENCE {
+            return Ok(elapsed);
+        }
+    }
 }
