@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Context, Result, anyhow, bail};
 use node::admin::{Call, Client};
 use serde::Serialize;
 use serde_json::Value;
@@ -106,8 +106,23 @@ impl<'a> LastBuilds<'a> {
         (!last.is_empty()).then_some(Self(last))
     }
 
+    /// Fails without waiting if these builds have an unloaded match, which may stay open for days. It first reopens
+    /// the provider `name`, because a drained one loads no match.
+    pub async fn check_unloaded(&self, name: &str, mut provider: Client) -> Result<()> {
+        let found = self.find_unloaded(&mut provider).await.context("failed to list the matches")?;
+        let Some(lost) = found else { return Ok(()) };
+        let cause = format!("{name} is the last host for {lost}");
+        let undrained = provider.drain(false).await;
+        undrained
+            .with_context(|| format!("{cause}, and stays drained; undrain it, so that they can load"))?;
+        bail!(
+            "{cause}, so it is open again. Resume when they have ended, or abandon the rollout and start one with \
+             that build in Match::CONTINUES. --retire-old-version restarts it regardless"
+        )
+    }
+
     /// Describes an unloaded match of these builds. A provider lists only the first unloaded matches.
-    pub async fn find_unloaded(&self, provider: &mut Client) -> Result<Option<String>> {
+    async fn find_unloaded(&self, provider: &mut Client) -> Result<Option<String>> {
         let call =
             Call { service: SERVICE.into(), method: "list".into(), json: "{}".into(), timeout: LIST_TIMEOUT };
         let listed = provider.call(call).await?.map_err(|failure| anyhow!(failure.text))?;

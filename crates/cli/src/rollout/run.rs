@@ -183,7 +183,11 @@ impl Rollout<'_> {
             let remaining = |node: &Node| Some((node.name.clone(), matches::remaining(node, &nodes)?));
             let Some((name, why)) = nodes.iter().filter(is_host).find_map(remaining) else {
                 for node in nodes.iter().filter(is_host).filter(|_| !*retire_old_version) {
-                    self.check_unloaded_matches(node, &nodes).await?;
+                    if let Some(builds) = matches::LastBuilds::of(node, &nodes) {
+                        builds
+                            .check_unloaded(&node.name, scope.credentials.connect(&node.ops).await?)
+                            .await?;
+                    }
                 }
                 return Ok(());
             };
@@ -202,24 +206,6 @@ impl Rollout<'_> {
             reported = why;
             sleep(POLL_INTERVAL).await;
         }
-    }
-
-    /// Fails without waiting, because an unloaded match may stay open for days. It reopens the provider first, since
-    /// a drained one loads no match.
-    async fn check_unloaded_matches(&self, node: &Node, nodes: &[Node]) -> Result<()> {
-        let Some(builds) = matches::LastBuilds::of(node, nodes) else { return Ok(()) };
-        let name = &node.name;
-        let mut provider = self.options.scope.credentials.connect(&node.ops).await?;
-        let found = builds.find_unloaded(&mut provider).await.context("failed to list the matches")?;
-        let Some(lost) = found else { return Ok(()) };
-        let cause = format!("{name} is the last host for {lost}");
-        let undrained = provider.drain(false).await;
-        undrained
-            .with_context(|| format!("{cause}, and stays drained; undrain it, so that they can load"))?;
-        bail!(
-            "{cause}, so it is open again. Resume when they have ended, or abandon the rollout and start one with \
-             that build in Match::CONTINUES. --retire-old-version restarts it regardless"
-        )
     }
 
     /// Probes until the observation window is over. No node may fail or restart meanwhile.
