@@ -20,7 +20,8 @@ import { deferrer, startGame, until } from "./rolling.js";
 
 const GUILD = "Lanterns";
 /** The programs talk for about as long as the restart takes. */
-const [PROGRAM_LINES, PAUSE_MS] = [20, 1100];
+const PROGRAM_LINES = 20;
+const PAUSE_MS = 1100;
 /** One line per node and a last one, so that all lines fit in the page's 50. */
 const TAB_LINES = 5;
 const ALL_LINES = 2 * (PROGRAM_LINES + TAB_LINES);

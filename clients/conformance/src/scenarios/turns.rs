@@ -32,7 +32,7 @@ pub(super) async fn join(setup: &mut Setup, match_id: u64, sum: u64) -> Result<(
     expect_sum(&mut setup.driver, sum).await
 }
 
-/// The player returns to the older of two matches after it has been unloaded, and its deadline ends it.
+/// The player returns to the older of two matches after an absence, and its deadline ends it.
 pub async fn several_matches(sdk: &Sdk) -> Result<()> {
     let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
     let older = start(&mut setup, "older").await?;
@@ -41,7 +41,7 @@ pub async fn several_matches(sdk: &Sdk) -> Result<()> {
     add(&mut setup.driver, 5, 5).await?;
     join(&mut setup, newer, 0).await?;
     add(&mut setup.driver, 30, 30).await?;
-    // Sleep: the time until the older match is unloaded.
+    // Sleep: the absence, in which the host may unload the older match.
     tokio::time::sleep(IDLE).await;
     join(&mut setup, older, 5).await?;
     add(&mut setup.driver, 2, 7).await?;
