@@ -1,6 +1,6 @@
 # The bazaar with three providers and a control plane. The release lane renders these values and
 # starts the result as processes.
-image: { repository: registry.example/linkstead, tag: "0.1.2" }
+image: { repository: registry.example/linkstead, tag: "0.1.3" }
 
 linkd:
   tlsSecret: clients-tls
@@ -11,7 +11,7 @@ linkd:
 
 providers:
   game:
-    image: { repository: registry.example/bazaar, tag: "0.1.2" }
+    image: { repository: registry.example/bazaar, tag: "0.1.3" }
     replicas: 3
     firstServerId: 1
     config: |
