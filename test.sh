@@ -4,12 +4,13 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 
-usage="usage: ./test.sh [all | quick | release | long] [STAGE...]
+usage="usage: ./test.sh [all | static | quick | release | long] [STAGE...]
        ./test.sh PACKAGE [FILTER...]
 
-  all        the default: format, lints, all tests, doctests, the project template, the commands of the docs, the browser test,
-             the manual and the API reference
-  quick      the same without the script lints, the docs, the site and the browser
+  all        the default: the static checks and, if they pass, Clippy, all tests, doctests, the project template, the
+             commands of the docs, the browser test, the manual and the API reference
+  static     only the static checks, which need no build of the framework: format, script lints, repository rules
+  quick      the default without the script lints, the docs, the site and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
   release    the release build, every benchmark, MySQL 8, PgBouncer and MongoDB, other feature sets, a new project,
              the files in deploy/, the C, C# and Lua clients, the install checks
@@ -21,8 +22,10 @@ export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin |
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
 source tests/scripts/stages.sh
 
-# A linker, the tools of the docs' commands, the servers that tests start, and the tools that confine and kill them.
-common_packages=(build-essential:cc git:git curl:curl python3:python3 postgresql:postgres mariadb-server:mariadbd
+# A linker, and the interpreters of the scripts and their linters.
+static_packages=(build-essential:cc git:git python3:python3 nodejs:node npm:npm)
+# Also the tools of the docs' commands, the servers that tests start, and the tools that confine and kill them.
+common_packages=("${static_packages[@]}" curl:curl postgresql:postgres mariadb-server:mariadbd
     mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill openssl:openssl)
 browser_packages=(nodejs:node npm:npm chromium:chromium)
 # The browser test, wrong clocks, network namespaces with packet loss, and power cuts on a loop device.
@@ -45,6 +48,8 @@ declare -A needs_root=(
 
 # The packages under test. No package can depend on the benchmarks, and so enable their features.
 selection=(--workspace --features linkstead-bench/mongodb,linkstead-bench/quic)
+# The tests among them that nextest runs. The static checks have run the others.
+filterset="not package(linkstead-tidy)"
 
 # Clippy is the compiler of the workspace's packages, so nothing is built a second time to be linted.
 cargo_linted() {
@@ -88,7 +93,7 @@ run_tests() {
         list_skipped || status=1
     fi
     if cargo nextest --version > /dev/null 2>&1; then
-        cargo_linted nextest run "${selection[@]}" --no-fail-fast -- "${filters[@]}" || status=1
+        cargo_linted nextest run "${selection[@]}" --no-fail-fast -E "$filterset" -- "${filters[@]}" || status=1
     else
         cargo_linted test "${selection[@]}" --tests --no-fail-fast -- "${filters[@]}" || status=1
     fi
@@ -122,9 +127,25 @@ site() {
     finish && npm --prefix clients/js ci --no-progress && node --test docs/site/tests/site.test.mjs
 }
 
-quick_lane() {
-    stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
+# The repository rules. The profile and the compiler are those of `build`, which reuses the result.
+tidy() {
+    cargo_linted test -q -p linkstead-tidy --tests --no-fail-fast
+}
+
+rust_checks() {
+    stage tools install_packages "${static_packages[@]}"
     stage fmt cargo fmt --all --check
+    stage tidy tidy
+}
+
+static_lane() {
+    rust_checks
+    stage lint tests/lint/run.sh
+}
+
+build_and_test() {
+    stop_if_failed
+    stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
     stage build build "${selection[@]}" --lib --bins --tests
     stage clippy no_warnings
     stage tests run_tests
@@ -132,10 +153,15 @@ quick_lane() {
     stage template tests/scripts/new_game.sh "$target/debug/linkstead" prebuilt
 }
 
+quick_lane() {
+    rust_checks
+    build_and_test
+}
+
 default_lane() {
-    quick_lane
+    static_lane
+    build_and_test
     start site docs/site/build.sh --profile test
-    stage lint tests/lint/run.sh
     stage browser browser
     stage docs docs
     stage site site
@@ -149,6 +175,7 @@ package_lane() {
     fi
     # With the second package, dependencies keep the features of the workspace build and are not rebuilt.
     selection=(--package "$package" --package linkstead-workspace-hack)
+    filterset="all()"
     case $package in
         # These tests start the programs of other packages. `--examples` selects the features of a test build.
         linkstead-cli | linkstead-tests | linkstead-compat-tests) stage programs build --workspace --bins --examples ;;
@@ -349,7 +376,7 @@ fi
 case "${1:-all}" in
     -h | --help) echo "$usage" && exit ;;
     all) run_lane default_lane "${@:2}" ;;
-    quick | release | long) run_lane "$1_lane" "${@:2}" ;;
+    static | quick | release | long) run_lane "$1_lane" "${@:2}" ;;
     *) package_lane "$@" ;;
 esac
 report

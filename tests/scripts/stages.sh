@@ -21,6 +21,13 @@ stage() {
     verdicts+=("$verdict")
 }
 
+# Ends the run with its report if a stage has failed so far.
+stop_if_failed() {
+    [[ " ${verdicts[*]} " == *" FAILED "* ]] || return 0
+    printf '\nThe static checks failed, so nothing else was built or tested.\n'
+    report || exit 1
+}
+
 # Starts a command at the lowest priority, so that it uses the time in which other stages wait. The stage of the same
 # name collects its output and result with `finish`.
 start() {
@@ -40,7 +47,7 @@ is_selected() {
     [[ ${#selected[@]} -eq 0 || " ${selected[*]} " == *" $1 "* ]]
 }
 
-# Runs a lane, or only the named stages after its stages `packages` and `build`.
+# Runs a lane, or only the named stages after its stages `tools`, `packages` and `build`.
 run_lane() {
     local lane="$1" known name
     shift
@@ -51,7 +58,7 @@ run_lane() {
             exit 2
         fi
     done
-    [[ $# -eq 0 ]] || selected=(packages build "$@")
+    [[ $# -eq 0 ]] || selected=(tools packages build "$@")
     "$lane"
 }
 

@@ -14,7 +14,7 @@ use anyhow::{Context, Result, bail};
 use servers::process::Line;
 use servers::{Capture, Launcher, Poll, Process};
 
-use crate::repo;
+use tidy::repo;
 
 /// How a block is run.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use crate::repo;
+use tidy::repo;
 
 /// The variable that chooses the target.
 const TARGET: &str = "LINKSTEAD_FUZZ";

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use clap::Parser;
 use tests::docs::{self, Limits};
-use tests::repo;
+use tidy::repo;
 
 #[derive(Parser)]
 #[command(name = "docs", about = "Runs the commands that pages show")]

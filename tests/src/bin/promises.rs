@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Parser;
-use tests::promises::{self, Book};
-use tests::repo;
+use tidy::promises::{self, Book};
+use tidy::repo;
 
 #[derive(Parser)]
 #[command(name = "cargo promises", about = "Lists requirements and the tests that cover them")]

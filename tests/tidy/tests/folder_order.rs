@@ -136,7 +136,7 @@ fn upward_imports(root: &str, layers: Layers, files: &[Rust]) -> Vec<Complaint> 
     for ((from, to), (path, line)) in edges(root, files) {
         if let Some(unlisted) = [from, to].into_iter().find(|folder| rank(folder).is_none()) {
             let wrong = format!("`{unlisted}` is in no layer");
-            complaints.push(Complaint::new(path, line, wrong, "add it to tests/tests/tidy/folder_order.rs"));
+            complaints.push(Complaint::new(path, line, wrong, "add it to tests/tidy/tests/folder_order.rs"));
         } else if rank(to) > rank(from) {
             let wrong = format!("`{from}` imports `{to}`, which is above it");
             complaints.push(Complaint::new(path, line, wrong, "move the shared type down, or the caller up"));

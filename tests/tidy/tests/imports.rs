@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cargo_metadata::{DependencyKind, MetadataCommand};
-use tests::repo;
+use tidy::repo;
 
 use crate::complaint::{Complaint, demand_none};
 
@@ -97,6 +97,8 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("tests", None),
     // Starts external programs for tests and benchmarks.
     ("servers", Some(&["base", "net"])),
+    // It runs before the framework is built.
+    ("tidy", Some(&[])),
     ("js-client", Some(&[])),
     ("bench", None),
     ("compat-tests", None),
@@ -149,7 +151,7 @@ fn rule(members: &[Member]) -> Vec<Complaint> {
         let name = &member.name;
         let Some(allowed) = table.get(name.as_str()) else {
             let wrong = format!("the table of imports does not know `{name}`");
-            out.push(member.complain("name", wrong, "add its row to tests/tests/tidy/imports.rs"));
+            out.push(member.complain("name", wrong, "add its row to tests/tidy/tests/imports.rs"));
             continue;
         };
         for dependency in &member.dependencies {

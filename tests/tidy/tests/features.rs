@@ -2,19 +2,12 @@
 
 use std::process::Command;
 
-use tests::repo;
+use tidy::repo;
 
 /// The crates that a build of `linkstead` with these features is made of, without those of tests.
 fn crates(features: &[&str]) -> anyhow::Result<Vec<String>> {
     let mut tree = Command::new(env!("CARGO"));
-    tree.current_dir(repo::root()).args([
-        "tree",
-        "--offline",
-        "--locked",
-        "-p",
-        "linkstead",
-        "--no-default-features",
-    ]);
+    tree.current_dir(repo::root()).args(["tree", "--locked", "-p", "linkstead", "--no-default-features"]);
     tree.args(["--edges", "normal,build", "--prefix", "none", "--format", "{p}"]);
     if !features.is_empty() {
         tree.args(["--features", &features.join(",")]);

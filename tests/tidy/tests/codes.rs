@@ -54,7 +54,7 @@ fn rule(files: &[Rust], unprovoked: &[(&str, &str)]) -> Vec<Complaint> {
     for (name, _) in unprovoked {
         if words.contains(*name) || !published.iter().any(|(known, _)| known == name) {
             let wrong = format!("`{name}` needs no excuse");
-            out.push(Complaint::new("tests/tests/tidy/codes.rs", 1, wrong, "take it out of UNPROVOKED"));
+            out.push(Complaint::new("tests/tidy/tests/codes.rs", 1, wrong, "take it out of UNPROVOKED"));
         }
     }
     out

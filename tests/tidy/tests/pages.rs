@@ -1,6 +1,6 @@
 //! A translated page has the same headings, in the same order, and the same code as its English original.
 
-use tests::repo;
+use tidy::repo;
 
 use crate::complaint::{Complaint, demand_none};
 use crate::markdown;

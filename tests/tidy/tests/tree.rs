@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
-use tests::repo;
+use tidy::repo;
 
 use crate::complaint::{Complaint, demand_none};
 use crate::rust::Rust;

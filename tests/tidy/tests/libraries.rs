@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
-use tests::repo;
+use tidy::repo;
 
 /// The feature sets of each crate. A crate has two if build scripts or macros use it differently.
 type Features = BTreeMap<String, BTreeSet<String>>;
@@ -18,7 +18,8 @@ fn features(selection: &[&str], edges: &str) -> Features {
     for (name, features) in String::from_utf8(out.stdout).unwrap().lines().filter_map(|l| l.split_once('|')) {
         crates.entry(name.to_owned()).or_default().insert(features.trim_end_matches(" (*)").to_owned());
     }
-    assert!(crates.len() > 100, "{selection:?} has only {} crates", crates.len());
+    let crates_min = if selection.contains(&"linkstead-tidy") { 10 } else { 100 };
+    assert!(crates.len() > crates_min, "{selection:?} has only {} crates", crates.len());
     crates
 }
 
@@ -52,6 +53,13 @@ fn features_match_the_workspace_build() {
     let rebuilt =
         rebuilt(&features(&["--workspace"], edges), &features(&["-p", "linkstead-workspace-hack"], edges));
     assert!(rebuilt.is_empty(), "add what is missing to tests/workspace-hack/Cargo.toml: {rebuilt:#?}");
+}
+
+#[test]
+fn workspace_build_reuses_the_dependencies_of_tidy() {
+    let edges = "normal,build,dev";
+    let rebuilt = rebuilt(&features(&["--workspace"], edges), &features(&["-p", "linkstead-tidy"], edges));
+    assert!(rebuilt.is_empty(), "request the first features in tests/tidy/Cargo.toml: {rebuilt:#?}");
 }
 
 #[test]

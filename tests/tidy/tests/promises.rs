@@ -1,6 +1,6 @@
 //! A test may name only requirements that exist.
 
-use tests::{promises, repo};
+use tidy::{promises, repo};
 
 use crate::complaint::{Complaint, demand_none};
 

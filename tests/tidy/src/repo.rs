@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 /// The folder of the workspace's `Cargo.toml`.
 pub fn root() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    here.parent().unwrap_or(here).to_path_buf()
+    here.ancestors().nth(2).unwrap_or(here).to_path_buf()
 }
 
 /// Paths of all files that are tracked or would be, relative to `root`, with
@@ -67,16 +67,18 @@ mod tests {
     #[test]
     fn lists_this_file_and_no_build_output() {
         let all = files(&root()).unwrap();
-        assert!(all.iter().any(|path| path == "tests/src/repo.rs"));
+        assert!(all.iter().any(|path| path == "tests/tidy/src/repo.rs"));
         assert!(!all.iter().any(|path| path.starts_with("target/") || path.starts_with(".git/")));
     }
 
     #[test]
     fn walks_where_there_is_no_git() {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir_all(dir.path().join("a/target")).unwrap();
-        std::fs::write(dir.path().join("a/b.md"), "x").unwrap();
-        std::fs::write(dir.path().join("a/target/c.md"), "x").unwrap();
-        assert_eq!(files(dir.path()).unwrap(), ["a/b.md"]);
+        let dir = std::env::temp_dir().join(format!("linkstead-walk-{}", std::process::id()));
+        std::fs::create_dir_all(dir.join("a/target")).unwrap();
+        std::fs::write(dir.join("a/b.md"), "x").unwrap();
+        std::fs::write(dir.join("a/target/c.md"), "x").unwrap();
+        let found = files(&dir);
+        std::fs::remove_dir_all(&dir).unwrap();
+        assert_eq!(found.unwrap(), ["a/b.md"]);
     }
 }

@@ -6,6 +6,7 @@ mod codes;
 mod complaint;
 mod features;
 mod folder_order;
+mod generated;
 mod imports;
 mod libraries;
 mod links;
@@ -35,6 +36,8 @@ fn rust_files_follow_the_rules() {
         codes::every_code_is_named_in_a_test,
         folder_order::layered_crates_import_only_downwards,
         folder_order::provider_folders_have_no_import_cycle,
+        generated::code_tables_match_the_registry,
+        generated::config_page_matches_the_doc_comments,
         log_targets::storage_logs_under_the_target_of_tables,
         metrics::the_page_and_the_code_know_the_same_metrics,
         purity::the_tree_keeps_cores_pure,

@@ -111,7 +111,7 @@ fn resolve(path: &str, target: &str) -> String {
 #[test]
 fn page_links_exist() {
     // Pictures are no texts, yet a page may show them.
-    let all = tests::repo::files(&tests::repo::root()).expect("the list of files can be read");
+    let all = tidy::repo::files(&tidy::repo::root()).expect("the list of files can be read");
     demand_none(Site::new(&texts(), top_folders().clone(), all).complaints());
 }
 

@@ -210,7 +210,7 @@ mod self_test {
     #[test]
     fn knows_test_files_by_path() {
         assert!(is_test_path("linkd/tests/a.rs"));
-        assert!(is_test_path("tests/tests/tidy/main.rs"));
+        assert!(is_test_path("tests/tidy/tests/main.rs"));
         assert!(is_test_path("linkd/src/router/tests.rs"));
         assert!(!is_test_path("tests/src/lib.rs"));
         assert!(!is_test_path("linkd/src/router.rs"));
