@@ -25,9 +25,16 @@ check() {
     xargs --no-run-if-empty --delimiter='\n' --verbose "$@"
 }
 
-npm --prefix $lint ci --no-progress
-[[ -x $venv/bin/pip ]] || python3 -m venv "$venv"
-"$venv/bin/pip" install --quiet --disable-pip-version-check -r $lint/requirements.txt
+# A copy of each list of tools records that they are installed.
+if ! cmp -s $lint/package-lock.json $lint/node_modules/installed.json; then
+    npm --prefix $lint ci --no-progress
+    cp $lint/package-lock.json $lint/node_modules/installed.json
+fi
+if ! cmp -s $lint/requirements.txt "$venv/installed.txt"; then
+    [[ -x $venv/bin/pip ]] || python3 -m venv "$venv"
+    "$venv/bin/pip" install --quiet --disable-pip-version-check -r $lint/requirements.txt
+    cp $lint/requirements.txt "$venv/installed.txt"
+fi
 
 status=0
 scripts='[cm]?[jt]sx?'

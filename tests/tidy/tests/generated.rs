@@ -84,30 +84,43 @@ pub fn code_tables_match_the_registry(files: &[Rust]) {
     demand_none(CODE_TABLES.iter().filter_map(|table| code_rows(table, &read(table.path), &codes)).collect());
 }
 
-/// A documented field of a configuration struct.
+/// A field of a configuration struct.
 struct Setting {
     name: String,
     doc: String,
     line: usize,
 }
 
-/// The doc comments of a file, and the settings among them.
+impl Setting {
+    fn has_row(&self, page: &str) -> bool {
+        let key = format!(".{}`", self.name);
+        page.lines().any(|row| row.contains(&key) && row.contains(&self.doc))
+    }
+
+    fn is_table(&self, page: &str) -> bool {
+        page.contains(&format!(".{}.", self.name)) || page.contains(&format!("`[{}]`", self.name))
+    }
+}
+
+/// The doc comments of a file, and the settings of each of its structs.
 #[derive(Default)]
 struct Documented {
     docs: BTreeSet<String>,
-    settings: Vec<Setting>,
+    structs: Vec<Vec<Setting>>,
 }
 
 impl<'ast> Visit<'ast> for Documented {
     fn visit_item_struct(&mut self, item: &'ast syn::ItemStruct) {
         self.docs.insert(doc(&item.attrs));
+        let mut settings = Vec::new();
         for field in item.fields.iter().filter(|_| mentions(&item.attrs, "JsonSchema")) {
             let has_no_row = ["skip", "flatten", "rename"].iter().any(|word| mentions(&field.attrs, word));
             if let Some(name) = field.ident.as_ref().filter(|_| !has_no_row) {
                 let line = *range(name).start();
-                self.settings.push(Setting { name: name.to_string(), doc: doc(&field.attrs), line });
+                settings.push(Setting { name: name.to_string(), doc: doc(&field.attrs), line });
             }
         }
+        self.structs.push(settings);
         visit::visit_item_struct(self, item);
     }
 
@@ -145,15 +158,12 @@ fn config_rows(page: &str, files: &[Rust]) -> Vec<Complaint> {
         let mut found = Documented::default();
         found.visit_file(&file.file);
         docs.append(&mut found.docs);
-        let settings =
-            found.settings.iter().filter(|it| file.path.contains("config") && !file.in_test(it.line));
-        for Setting { name, doc, line } in settings {
-            let is_table = [format!(".{name}."), format!("`[{name}]`")].iter().any(|it| page.contains(it));
-            let key = format!(".{name}`");
-            if !is_table && !page.lines().any(|row| row.contains(&key) && row.contains(doc)) {
-                let wrong = format!("`{name}` differs from {}:{line}", file.path);
-                complaints.push(stale(CONFIG_PAGE, 1, &wrong, WRITER));
-            }
+        // The items of a list have no rows, so only a struct with at least one row is compared.
+        let structs = found.structs.iter().filter(|fields| fields.iter().any(|it| it.has_row(page)));
+        let settings = structs.flatten().filter(|it| file.path.contains("config") && !file.in_test(it.line));
+        for setting in settings.filter(|it| !it.has_row(page) && !it.is_table(page)) {
+            let wrong = format!("`{}` differs from {}:{}", setting.name, file.path, setting.line);
+            complaints.push(stale(CONFIG_PAGE, 1, &wrong, WRITER));
         }
     }
     for (line, row) in (1..).zip(page.lines()).filter(|(_, row)| row.starts_with("| `")) {
@@ -210,7 +220,7 @@ fn fires_on_an_added_or_removed_setting() {
     let port = "| `linkd.port` | number | `1` | The port. |\n";
     let tls = "| `linkd.tls.key` | text | not set |  |\n";
     assert_eq!(config_rows(&format!("{port}{tls}"), &files), []);
-    assert!(config_rows(tls, &files)[0].wrong.contains("`port` differs from linkd/src/config.rs:5"));
+    assert!(config_rows(port, &files)[0].wrong.contains("`tls` differs from linkd/src/config.rs:7"));
     assert_eq!(lines(&config_rows(&format!("{port}{tls}| `linkd.old` | text | `1` | Old. |"), &files)), [3]);
 }
 

@@ -3,9 +3,9 @@
 
 use syn::visit::{self, Visit};
 
-use crate::complaint::{Complaint, demand_none, lines};
+use crate::complaint::{Complaint, lines};
 use crate::rust::{Lines, Rust, range};
-use crate::tree::{check_each, sample, unparsed};
+use crate::tree::{check_each, sample};
 
 const FILE_LINES_MAX: usize = 400;
 const CORE_LINES_MAX: usize = 600;
@@ -76,11 +76,6 @@ impl<'ast> Visit<'ast> for Finder {
         }
         visit::visit_trait_item_fn(self, item);
     }
-}
-
-#[test]
-fn the_tree_parses() {
-    demand_none(unparsed());
 }
 
 pub fn the_tree_keeps_files_short(sources: &[Rust]) {

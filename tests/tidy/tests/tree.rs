@@ -56,18 +56,16 @@ fn far_tests(file: &Rust) -> Vec<String> {
     file.test_files.iter().map(|name| format!("{base}/{name}")).collect()
 }
 
-/// Runs one rule over all Rust files; a file that does not parse is a complaint
-/// of the size rule only (it looks at every file anyway), not of all of them.
+/// Runs one rule over all Rust files.
 pub fn check_each(files: &[Rust], rule: fn(&Rust) -> Vec<Complaint>) {
     demand_none(files.iter().flat_map(rule).collect());
 }
 
-pub fn unparsed() -> Vec<Complaint> {
-    rust_files().into_iter().filter_map(Result::err).collect()
-}
-
+/// Returns the Rust files, and fails the test if one does not parse.
 pub fn parsed() -> Vec<Rust> {
-    rust_files().into_iter().flatten().collect()
+    let files = rust_files();
+    demand_none(files.iter().filter_map(|file| file.as_ref().err().cloned()).collect());
+    files.into_iter().flatten().collect()
 }
 
 /// For self-tests: one sample file.
