@@ -1,5 +1,5 @@
 //! Finds stale generated files by reading their sources. The tests that write these files need the build, and
-//! they also compare what is not visible here, such as defaults and retry rules.
+//! they also compare values that only the compiled code has, such as defaults and retry rules.
 
 use std::collections::BTreeSet;
 
