@@ -93,7 +93,10 @@ run_tests() {
         list_skipped || status=1
     fi
     if cargo nextest --version > /dev/null 2>&1; then
-        cargo_linted nextest run "${selection[@]}" --no-fail-fast -E "$filterset" -- "${filters[@]}" || status=1
+        # The report reads each test's result, time and output from this file.
+        printf '[profile.default.junit]\npath = "%s"\n' "$LINKSTEAD_TEST_LOGS/junit.xml" > "$logs/nextest.toml"
+        cargo_linted nextest run "${selection[@]}" --tool-config-file "linkstead:$logs/nextest.toml" --no-fail-fast \
+            -E "$filterset" -- "${filters[@]}" || status=1
     else
         cargo_linted test "${selection[@]}" --tests --no-fail-fast -- "${filters[@]}" || status=1
     fi
@@ -133,14 +136,15 @@ tidy() {
 }
 
 rust_checks() {
-    stage tools install_packages "${static_packages[@]}"
     stage fmt cargo fmt --all --check
     stage tidy tidy
 }
 
 static_lane() {
+    stage tools install_packages "${static_packages[@]}"
+    start lint tests/lint/run.sh
     rust_checks
-    stage lint tests/lint/run.sh
+    stage lint finish
 }
 
 build_and_test() {
@@ -154,6 +158,7 @@ build_and_test() {
 }
 
 quick_lane() {
+    stage tools install_packages "${static_packages[@]}"
     rust_checks
     build_and_test
 }
@@ -161,7 +166,8 @@ quick_lane() {
 default_lane() {
     static_lane
     build_and_test
-    start site docs/site/build.sh --profile test
+    # At the lowest priority, it uses the time in which other stages wait.
+    start site nice -n 19 docs/site/build.sh --profile test
     stage browser browser
     stage docs docs
     stage site site

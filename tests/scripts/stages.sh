@@ -6,6 +6,8 @@ verdicts=()
 # The stages to run; empty for all.
 selected=()
 logs="$(mktemp -d)"
+# The output of failed stages and the logs of failed tests stay here. Runs may share a target directory.
+kept="$target/test-logs/$(date +%Y%m%d-%H%M%S)-$$"
 trap 'rm -rf "$logs"' EXIT
 
 # Runs one stage and records its output, duration and result. A failed stage does not stop the later ones.
@@ -14,6 +16,7 @@ stage() {
     shift
     is_selected "$name" || return 0
     printf '\n=== %s: %s\n' "$name" "$*"
+    local -x LINKSTEAD_TEST_LOGS="$kept/$name"
     # Not a pipeline, which would wait for any process that a failed stage left running.
     "$@" > >(tee "$logs/$name") 2>&1 || verdict=FAILED
     names+=("$name")
@@ -28,11 +31,10 @@ stop_if_failed() {
     report || exit 1
 }
 
-# Starts a command at the lowest priority, so that it uses the time in which other stages wait. The stage of the same
-# name collects its output and result with `finish`.
+# Starts a command beside the next stages. The stage of the same name collects its output and result with `finish`.
 start() {
     is_selected "$1" || return 0
-    nice -n 19 "${@:2}" > "$logs/started" 2>&1 &
+    "${@:2}" > "$logs/started" 2>&1 &
     started=$!
 }
 
@@ -64,13 +66,15 @@ run_lane() {
 
 # Prints the table of stages, and fails if any stage failed.
 report() {
-    local index passed=0 failed=0
-    # Repeats the end of each failed stage, since CI may keep only the end of the output.
+    local index name passed=0 failed=0
+    # Repeats what explains each failure, since CI may keep only the end of the output.
     for index in "${!names[@]}"; do
-        [[ ${verdicts[index]} == ok ]] && continue
-        printf '\n=== %s FAILED, and ended with:\n' "${names[index]}"
-        tail -n 30 "$logs/${names[index]}"
+        name="${names[index]}"
+        [[ ${verdicts[index]} != ok || -d $kept/$name ]] || continue
+        # Python is missing if its installation failed.
+        tests/scripts/report_stage.py "$name" "${verdicts[index]}" "$logs/$name" "$kept/$name" || tail -n 30 "$logs/$name"
     done
+    [[ ! -d $kept ]] || rmdir --ignore-fail-on-non-empty "$kept"
     printf '\n'
     [[ ! -s $logs/skipped ]] || cat "$logs/skipped"
     for index in "${!names[@]}"; do

@@ -12,6 +12,8 @@ import { fileURLToPath } from "node:url";
 
 import { chromium } from "playwright-core";
 
+import { keepLog } from "./logs.js";
+
 export const root = fileURLToPath(new URL("../../..", import.meta.url));
 const built = resolve(root, process.env.CARGO_TARGET_DIR ?? "target");
 
@@ -27,7 +29,8 @@ export const PATIENCE = 30_000;
 export class Process {
   /** @param {string} program @param {string[]} args @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options] */
   constructor(program, args, options = {}) {
-    this.child = spawn(program, args, { ...options, stdio: ["ignore", "pipe", "inherit"] });
+    this.child = spawn(program, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
+    if (!keepLog(this.child, program)) this.child.stderr.on("data", (data) => process.stderr.write(data));
     /** @type {string[]} */
     this.seen = [];
     /** @type {{ text: string, resolve: (line: string) => void }[]} */

@@ -9,6 +9,7 @@ import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 
 import { freePort } from "./cluster.js";
+import { keepLog } from "./logs.js";
 
 /** Debian has one directory per version. */
 const VERSIONS = "/usr/lib/postgresql";
@@ -35,18 +36,26 @@ export async function startPostgres() {
   const settings = ["listen_addresses=127.0.0.1", `port=${port}`, "unix_socket_directories=", "fsync=off"];
   const args = [...command("postgres"), "-D", "data", ...settings.flatMap((setting) => ["-c", setting])];
   const server = spawn("setpriv", args, { cwd, stdio: ["ignore", "ignore", "pipe"] });
+  keepLog(server, "postgres");
   const exited = once(server, "exit");
+  let log = "";
   await new Promise((resolve, reject) => {
-    let log = "";
     createInterface({ input: server.stderr }).on("line", (line) => {
       log += `${line}\n`;
       if (line.includes("ready to accept connections")) resolve(null);
     });
     void exited.then(() => reject(new Error(`failed to start PostgreSQL:\n${log}`)));
   });
+  /** Ends the test file, which would otherwise wait for its time limits. */
+  const fail = () => {
+    console.error(`postgres exited unexpectedly (${server.signalCode ?? server.exitCode}):\n${log.slice(-2000)}`);
+    process.exit(1);
+  };
+  server.on("exit", fail);
   return {
     url: `postgres://linkstead@127.0.0.1:${port}/postgres`,
     async stop() {
+      server.off("exit", fail);
       server.kill("SIGQUIT");
       await exited;
       rmSync(cwd, { recursive: true, force: true });

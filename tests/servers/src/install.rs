@@ -55,7 +55,7 @@ fn make(kind: Kind, dir: &std::path::Path) -> Result<Command> {
         Kind::Mariadb => {
             let mut install = command(kind, "mariadb-install-db")?;
             install.args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]);
-            install.arg(format!("--datadir={dir}"));
+            install.arg(format!("--datadir={dir}")).arg(format!("--tmpdir={dir}"));
             install
         }
     })

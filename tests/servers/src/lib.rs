@@ -4,9 +4,11 @@
 //! | module | contents |
 //! |---|---|
 //! | [`process`] | a child process |
+//! | [`logs`] | the log files of child processes |
 //! | [`poll`] | waiting for a condition |
 //! | [`rng`] | seeded random numbers |
 //! | [`server`], `kind` | a running server |
+//! | `supervisor` | the reaction to a server's own exit |
 //! | `mongodb` | a MongoDB cluster and its faults |
 //! | [`redis`] | a running Redis server |
 //! | `disk` | a small disk |
@@ -20,6 +22,7 @@
 mod disk;
 pub mod install;
 mod kind;
+pub mod logs;
 pub mod mongodb;
 pub mod ours;
 pub mod poll;
@@ -29,6 +32,7 @@ pub mod proxy;
 pub mod redis;
 pub mod rng;
 pub mod server;
+mod supervisor;
 pub mod udp;
 pub mod variant;
 

@@ -3,8 +3,10 @@
 //!
 //! A method that returns no `Result` fails the test with a panic that shows the output.
 
-use std::io::{BufRead, BufReader, PipeReader};
+use std::fs::File;
+use std::io::{BufRead, BufReader, PipeReader, Write};
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
@@ -13,15 +15,17 @@ use anyhow::{Context, Result, bail};
 use parking_lot::Mutex;
 
 use crate::program::run;
-use crate::{PATIENCE, Poll, or_panic};
+use crate::{PATIENCE, Poll, logs, or_panic};
 
 /// The wait for further output after an exit. The pipe closes at once unless a grandchild holds it.
 const LAST_OUTPUT: Duration = Duration::from_secs(2);
 
-/// The streams that become the lines of a process. The others stay as the command has them.
+/// The streams that become the lines of a process, and are copied to its [log](logs). The others stay as the
+/// command has them, except where noted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Capture {
     Nothing,
+    /// If logs are kept, standard error goes to the log instead of where the command sends it.
     Stdout,
     Stderr,
     Both,
@@ -33,12 +37,13 @@ pub struct Launcher {
     capture: Capture,
     has_input: bool,
     has_own_group: bool,
+    has_own_stderr: bool,
     lines_max: usize,
 }
 
 impl Launcher {
     pub fn new(capture: Capture) -> Self {
-        Self { capture, has_input: false, has_own_group: false, lines_max: 10_000 }
+        Self { capture, has_input: false, has_own_group: false, has_own_stderr: false, lines_max: 10_000 }
     }
 
     /// Connects [`Process::input`]. Otherwise the standard input is empty.
@@ -61,6 +66,10 @@ impl Launcher {
         if self.has_own_group {
             command.process_group(0);
         }
+        let log = if self.capture == Capture::Nothing { None } else { logs::create(command)? };
+        if let Some(log) = log.as_ref().filter(|_| !self.has_own_stderr) {
+            command.stderr(log.try_clone()?);
+        }
         let (reader, writer) = std::io::pipe()?;
         match self.capture {
             Capture::Nothing => &mut *command,
@@ -74,7 +83,7 @@ impl Launcher {
         let program = command.get_program();
         let mut child = spawned.with_context(|| format!("failed to start {program:?}; is it installed?"))?;
         let (sender, lines) = sync_channel(self.lines_max);
-        std::thread::spawn(move || forward(reader, &sender));
+        std::thread::spawn(move || forward(reader, log, &sender));
         Ok(Process {
             input: child.stdin.take(),
             seen: Vec::new(),
@@ -118,6 +127,13 @@ impl Process {
         or_panic(Launcher::new(Capture::Both).start(&mut command))
     }
 
+    /// Starts a process, captures its standard output, and writes its standard error to a new file.
+    #[track_caller]
+    pub fn spawn_logging_to(mut command: Command, log: &Path) -> Self {
+        command.stderr(or_panic(logs::create_at(log, &logs::program_name(&command))));
+        or_panic(Launcher { has_own_stderr: true, ..Launcher::new(Capture::Stdout) }.start(&mut command))
+    }
+
     pub fn id(&self) -> u32 {
         self.child.id()
     }
@@ -140,7 +156,7 @@ impl Process {
         &self.seen
     }
 
-    /// Discards all further output, so that the process never blocks on it.
+    /// Discards all further lines, so that the process never blocks on them. They still reach its log.
     pub fn discard_output(&mut self) {
         *self.lines.get_mut() = sync_channel(0).1;
     }
@@ -223,10 +239,10 @@ impl Drop for Process {
     }
 }
 
-/// Returns a command that runs one test of the current test binary, without its log.
+/// Returns a command that runs one test of the current test binary.
 pub fn own_test(name: &str) -> Command {
     let mut command = Command::new(std::env::current_exe().expect("a running test has a path"));
-    command.args([name, "--exact", "--nocapture"]).stderr(Stdio::null());
+    command.args([name, "--exact", "--nocapture"]);
     command
 }
 
@@ -236,9 +252,13 @@ pub fn signal(pid: &str, name: &str) -> Result<()> {
     run(Command::new("sh").args(["-c", r#"kill -s "$0" -- "$1""#, name, pid])).map(drop)
 }
 
-fn forward(pipe: PipeReader, lines: &SyncSender<Line>) {
+fn forward(pipe: PipeReader, mut log: Option<File>, lines: &SyncSender<Line>) {
     for bytes in BufReader::new(pipe).split(b'\n').map_while(Result::ok) {
         let text = String::from_utf8_lossy(bytes.strip_suffix(b"\r").unwrap_or(&bytes)).into_owned();
+        if let Some(log) = &mut log {
+            // One write keeps the line whole beside standard error. A full disk must not stop the reading.
+            let _ = log.write_all(format!("{text}\n").as_bytes());
+        }
         // Reading continues without a receiver, because a full pipe would block the process.
         let _ = lines.send(Line { text, at: Instant::now() });
     }

@@ -2,7 +2,7 @@
 //! root.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
@@ -58,9 +58,14 @@ pub fn give(kind: Kind, dir: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Starts a server, which may log to either stream.
+pub(crate) fn launch(command: &mut Command) -> Result<Process> {
+    Launcher::new(Capture::Both).start(command)
+}
+
 /// Starts a program and waits until it logs `ready`.
 pub(crate) fn start(command: &mut Command, ready: &str) -> Result<Process> {
-    let mut process = Launcher::new(Capture::Stderr).start(command.stdout(Stdio::null()))?;
+    let mut process = launch(command)?;
     process.try_wait_within(ready, PATIENCE).with_context(|| format!("failed to start {command:?}"))?;
     process.discard_output();
     Ok(process)

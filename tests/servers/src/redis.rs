@@ -5,23 +5,30 @@ use std::process::Command;
 use anyhow::Result;
 use tempfile::TempDir;
 
-use crate::{Process, program};
+use crate::program;
+use crate::supervisor::{OnExit, Supervisor};
 
-/// Killed when it is dropped.
+/// Killed when it is dropped. An exit of its own is handled like that of a [`Server`](crate::Server).
 #[derive(Debug)]
 pub struct Redis {
     pub port: u16,
     arguments: Vec<String>,
     dir: TempDir,
-    child: Option<Process>,
+    on_exit: OnExit,
+    child: Option<Supervisor>,
 }
 
 impl Redis {
     /// Starts a server. `arguments` override the defaults.
     pub fn start(arguments: &[&str]) -> Result<Self> {
         let arguments = arguments.iter().map(|&argument| argument.to_owned()).collect();
-        let mut redis =
-            Self { port: net::port::reserve()?.port(), arguments, dir: TempDir::new()?, child: None };
+        let mut redis = Self {
+            port: net::port::reserve()?.port(),
+            arguments,
+            dir: TempDir::new()?,
+            on_exit: OnExit::Fail,
+            child: None,
+        };
         redis.run()?;
         Ok(redis)
     }
@@ -38,8 +45,10 @@ impl Redis {
         let file = dir.path().join("sentinel.conf");
         let monitor = format!("sentinel monitor main 127.0.0.1 {} 1", self.port);
         std::fs::write(&file, format!("bind 127.0.0.1\nport {port}\n{monitor}\n{lines}\n"))?;
-        let child = program::start(server_command()?.arg(file).arg("--sentinel"), "+monitor")?;
-        Ok(Self { port, arguments: Vec::new(), dir, child: Some(child) })
+        let mut command = server_command()?;
+        command.arg(file).arg("--sentinel");
+        let child = Supervisor::start(command, Some("+monitor"), OnExit::Fail)?;
+        Ok(Self { port, arguments: Vec::new(), dir, on_exit: OnExit::Fail, child: Some(child) })
     }
 
     /// Runs a command, whose words are separated by spaces, and returns the reply.
@@ -62,12 +71,14 @@ impl Redis {
         command
             .args(["--appendonly", "yes", "--appendfsync", "always", "--save", "", "--dir"])
             .arg(self.dir.path());
-        self.child = Some(program::start(command.args(&self.arguments), "Ready to accept connections")?);
+        command.args(&self.arguments);
+        self.child = Some(Supervisor::start(command, Some("Ready to accept connections"), self.on_exit)?);
         Ok(())
     }
 
     pub fn kill(&mut self) {
         self.child = None;
+        self.on_exit = OnExit::Restart;
     }
 
     pub fn url(&self) -> String {
@@ -83,8 +94,6 @@ impl Drop for Redis {
 
 fn server_command() -> Result<Command> {
     let mut command = Command::new("setpriv");
-    // Redis logs to standard output.
-    command.args(["--pdeathsig", "KILL", "--", "sh", "-c", r#"exec "$0" "$@" >&2"#]);
-    command.arg(program::find("redis-server")?);
+    command.args(["--pdeathsig", "KILL", "--"]).arg(program::find("redis-server")?);
     Ok(command)
 }

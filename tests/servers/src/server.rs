@@ -7,13 +7,15 @@ use tempfile::TempDir;
 
 use crate::disk::Disk;
 use crate::mongodb::{Member, Mongodb};
-use crate::program::{command, find, give, run, start};
-use crate::{Kind, Process, install, variant};
+use crate::program::{command, find, give, run};
+use crate::supervisor::{OnExit, Supervisor};
+use crate::{Kind, install, variant};
 
 /// Limits the wait for killed processes, which may be blocked in the kernel. A round takes milliseconds.
 const KILL_ROUNDS_MAX: u32 = 1_000;
 
-/// Killed when it is dropped.
+/// Killed when it is dropped. If it exits by itself, the test fails at once. Once the test has
+/// [killed](Self::kill) it, such an exit is logged instead, and the server is restarted.
 #[derive(Debug)]
 pub struct Server {
     pub kind: Kind,
@@ -29,8 +31,9 @@ pub struct Server {
     disk: Option<Disk>,
     /// The network namespace that it runs in, and its address there; `None`: the machine's own, on loopback.
     network: Option<(String, String)>,
-    child: Option<Process>,
-    pooler: Option<Process>,
+    on_exit: OnExit,
+    child: Option<Supervisor>,
+    pooler: Option<Supervisor>,
     /// It takes the place of the child.
     pub mongodb: Option<Mongodb>,
 }
@@ -84,9 +87,11 @@ impl Server {
         Ok(server)
     }
 
-    /// Starts a server on its own disk of this size in MiB. Needs root.
+    /// Starts a server on its own disk of this size in MiB. Needs root. It may exit when the disk is full;
+    /// see [`run_if_exited`](Self::run_if_exited).
     pub fn on_small_disk(kind: Kind, mib: u32) -> Result<Self> {
         let mut server = Self::reserved(kind)?;
+        server.on_exit = OnExit::Ignore;
         server.disk = Some(Disk::mount(kind, server.data(), mib)?);
         server.run()?;
         Ok(server)
@@ -107,6 +112,7 @@ impl Server {
             proven: false,
             disk: None,
             network: None,
+            on_exit: OnExit::Fail,
             child: None,
             pooler: None,
             mongodb: None,
@@ -147,20 +153,19 @@ impl Server {
         if let Some(cluster) = &self.mongodb {
             return cluster.heal();
         }
-        self.child = Some(start(self.command()?.args(&self.arguments), self.kind.ready())?);
+        let mut command = self.command()?;
+        command.args(&self.arguments);
+        self.child = Some(Supervisor::start(command, Some(self.kind.ready()), self.on_exit)?);
         if self.port != self.own_port && self.pooler.is_none() {
-            let mut pgbouncer = variant::pgbouncer_command(self.dir.path(), self.port, self.own_port)?;
-            self.pooler = Some(start(&mut pgbouncer, "process up")?);
+            let pgbouncer = variant::pgbouncer_command(self.dir.path(), self.port, self.own_port)?;
+            self.pooler = Some(Supervisor::start(pgbouncer, Some("process up"), OnExit::Fail)?);
         }
         Ok(())
     }
 
     /// Restarts the server if it has exited by itself.
     pub fn run_if_exited(&mut self) -> Result<()> {
-        match self.child.as_mut().context("it does not run")?.status() {
-            Some(_) => self.run(),
-            None => Ok(()),
-        }
+        if self.child.as_ref().context("it does not run")?.has_exited() { self.run() } else { Ok(()) }
     }
 
     /// Kills the server and starts it with these further arguments, separated by spaces.
@@ -172,7 +177,8 @@ impl Server {
 
     /// Stops the server cleanly.
     pub fn shut_down(&mut self) -> Result<()> {
-        let mut child = self.child.take().context("it does not run")?;
+        let supervisor = self.child.take().context("it does not run")?;
+        let mut child = supervisor.release().context("it does not run")?;
         // On SIGTERM, PostgreSQL would wait for its clients.
         let signal = if self.kind == Kind::Postgres { "INT" } else { "TERM" };
         child.try_signal(signal)?;
@@ -227,6 +233,8 @@ impl Server {
                 }
                 server.arg(format!("--datadir={data}")).arg(format!("--port={}", self.own_port));
                 server.arg(format!("--socket={dir}/socket")).arg(format!("--pid-file={dir}/pid"));
+                // At its start, a server deletes the temporary tables that it finds there, also those of others.
+                server.arg(format!("--tmpdir={dir}"));
                 match variant::mysqld() {
                     Some(_) => server.args([
                         "--mysqlx=0",
@@ -324,7 +332,11 @@ impl Server {
         self.mongodb.iter().flat_map(Mongodb::members).for_each(Member::kill);
         // Frozen, it cannot replace its children. It may have exited already.
         let _ = self.signal("STOP");
-        let Some(mut child) = self.child.take() else { return };
+        if self.on_exit == OnExit::Fail {
+            self.on_exit = OnExit::Restart;
+        }
+        let supervisor = self.child.take();
+        let Some(mut child) = supervisor.as_ref().and_then(Supervisor::release) else { return };
         // PostgreSQL refuses to start while an old child has its shared memory, so repeat until only zombies remain.
         let mut kill = Command::new("pkill");
         kill.args(["-KILL", "--runstates", "R,S,D,T", "-P", &child.id().to_string()]);
@@ -338,12 +350,12 @@ impl Server {
 
     /// Returns the id of the server's main process, if it runs.
     pub fn pid(&self) -> Option<u32> {
-        self.child.as_ref().map(Process::id)
+        self.child.as_ref().and_then(Supervisor::id)
     }
 
     /// Pins the server and its future children to the first core, for latency benchmarks.
     pub fn pin(&self) -> Result<()> {
-        let pid = self.child.as_ref().context("it does not run")?.id().to_string();
+        let pid = self.pid().context("it does not run")?.to_string();
         run(Command::new("taskset").args(["--all-tasks", "--cpu-list", "--pid", "0", &pid]))?;
         Ok(())
     }
@@ -353,10 +365,10 @@ impl Server {
         if let Some(cluster) = &self.mongodb {
             return cluster.members().try_for_each(|member| member.signal(name));
         }
-        let child = self.child.as_ref().context("it does not run")?;
-        child.try_signal(name)?;
+        self.child.as_ref().context("it does not run")?.signal(name)?;
+        let pid = self.pid().context("it does not run")?.to_string();
         // There may be no children.
-        let _ = Command::new("pkill").args([&format!("-{name}"), "-P", &child.id().to_string()]).status();
+        let _ = Command::new("pkill").args([&format!("-{name}"), "-P", &pid]).status();
         Ok(())
     }
 }

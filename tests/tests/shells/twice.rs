@@ -46,6 +46,7 @@ fn run(seed: u64) -> Printed {
     let mut command = Command::new(program);
     command.args(["--exact", TEST, "--nocapture"]).env(VARIABLE, seed.to_string()).stdin(Stdio::null());
     let out = command.output().expect("the program of this test starts again");
+    eprint!("{}", String::from_utf8_lossy(&out.stderr));
     let text = String::from_utf8_lossy(&out.stdout);
     // How long it took is the runner's own line.
     let lines = text.lines().filter(|line| !line.starts_with("test result:")).map(str::to_owned).collect();

@@ -1,9 +1,8 @@
 //! `linkstead cert`, and processes that use its certificates.
 
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::Stdio;
 
 use serde_json::Value;
 use servers::Poll;
@@ -123,9 +122,7 @@ fn process_joins_up_with_a_shared_ca() {
     ];
     let args = sets.iter().flat_map(|set| ["--set", set.as_str()]);
     let args: Vec<&str> = ["linkd", "--profile", "dev"].into_iter().chain(args).collect();
-    let mut command = linkstead(&args);
-    command.stderr(Stdio::from(File::create(&log).unwrap()));
-    let mut linkd = Process::spawn(command);
+    let mut linkd = Process::spawn_logging_to(linkstead(&args), &log);
     linkd.wait_for("linkd ready");
     linkd.signal("HUP");
     // A provider has connected, so mutual TLS succeeded.

@@ -165,7 +165,7 @@ async fn damaged_data_dir_is_refused_with_a_remedy() {
         let (data, backup) = (dir.path().join("data"), dir.path().join("backup"));
         let held = filled(store, &data).await;
         let export = ["store", "export", data.to_str().unwrap(), backup.to_str().unwrap()];
-        assert!(linkstead(&export).output().unwrap().status.success());
+        servers::program::run(&mut linkstead(&export)).unwrap();
         let whole = files(&data);
         let damaged = [data.to_str().unwrap(), "is damaged", "linkstead store verify", "import an export"];
 
@@ -185,7 +185,7 @@ async fn damaged_data_dir_is_refused_with_a_remedy() {
 
         std::fs::remove_dir_all(&data).unwrap();
         let import = ["store", "import", backup.to_str().unwrap(), data.to_str().unwrap(), "--kind", store];
-        assert!(linkstead(&import).output().unwrap().status.success());
+        servers::program::run(&mut linkstead(&import)).unwrap();
         let (process, addr) = start(command(store, &data, &[]));
         is_held(&addr, &held).await;
         stop(process);

@@ -1,6 +1,6 @@
 //! One `mongod` or `mongos`, with its own port and directory.
 
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
@@ -8,14 +8,15 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::POLL;
-use crate::{Capture, Launcher, Process, program};
+use crate::supervisor::{OnExit, Supervisor};
+use crate::{logs, program};
 
 #[derive(Debug)]
 pub struct Member {
     pub port: u16,
     program: &'static str,
     arguments: String,
-    process: Mutex<Option<Process>>,
+    process: Mutex<Option<Supervisor>>,
     dir: TempDir,
 }
 
@@ -31,9 +32,10 @@ impl Member {
 
     fn spawn(program: &'static str, arguments: String) -> Result<Self> {
         let dir = tempfile::Builder::new().prefix("linkstead-mongodb-").tempdir()?;
+        logs::create_at(&dir.path().join("log"), program)?;
         let member =
             Self { port: net::port::reserve()?.port(), program, arguments, process: Mutex::default(), dir };
-        member.resume()?;
+        *member.process.lock() = Some(member.start(OnExit::Fail)?);
         Ok(member)
     }
 
@@ -41,8 +43,13 @@ impl Member {
     pub(super) fn resume(&self) -> Result<()> {
         let mut process = self.process.lock();
         if let Some(process) = &*process {
-            return process.try_signal("CONT");
+            return process.signal("CONT");
         }
+        *process = Some(self.start(OnExit::Restart)?);
+        Ok(())
+    }
+
+    fn start(&self, on_exit: OnExit) -> Result<Supervisor> {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]).arg(program::find(self.program)?);
         command.args(["--port", &self.port.to_string(), "--bind_ip", "127.0.0.1", "--nounixsocket"]);
@@ -53,9 +60,8 @@ impl Member {
             "--setParameter",
             "diagnosticDataCollectionEnabled=false",
         ]);
-        command.args(self.arguments.split_whitespace()).current_dir(&self.dir).stdout(Stdio::null());
-        *process = Some(Launcher::new(Capture::Nothing).start(&mut command)?);
-        Ok(())
+        command.args(self.arguments.split_whitespace()).current_dir(&self.dir);
+        Supervisor::start(command, None, on_exit)
     }
 
     /// Waits until it responds.
@@ -84,7 +90,7 @@ impl Member {
     }
 
     pub fn pid(&self) -> Option<u32> {
-        self.process.lock().as_ref().map(Process::id)
+        self.process.lock().as_ref().and_then(Supervisor::id)
     }
 
     pub fn kill(&self) {
@@ -92,6 +98,6 @@ impl Member {
     }
 
     pub fn signal(&self, name: &str) -> Result<()> {
-        self.process.lock().as_ref().context("it does not run")?.try_signal(name)
+        self.process.lock().as_ref().context("it does not run")?.signal(name)
     }
 }

@@ -52,9 +52,7 @@ impl Fixture {
         ];
         let mut args = vec!["global-cache", "--profile", "dev"];
         sets.iter().for_each(|set| args.extend(["--set", set]));
-        let mut command = measured(&args);
-        command.stderr(std::process::Stdio::null());
-        let mut process = Process::spawn(command);
+        let mut process = Process::spawn(measured(&args));
         let addr = addr_after(&process.wait_for("global-cache ready"), "providers on ");
         let mut neighbour = dial(&addr, "neighbour", 1).await;
         neighbour.login().await.unwrap();

@@ -84,9 +84,7 @@ fn gateway(service_manager: std::net::SocketAddr, name: &str, set: &[String], lo
         args.extend(["--set".to_owned(), set]);
     }
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
-    let mut command = measured(&args);
-    command.stderr(std::fs::File::create(log).unwrap());
-    let mut process = Process::spawn(command);
+    let mut process = Process::spawn_logging_to(measured(&args), log);
     let line = process.wait_for("linkd ready");
     let (clients, providers) = (addr_after(&line, "clients on "), addr_after(&line, "providers on "));
     Gateway { process, clients, providers }

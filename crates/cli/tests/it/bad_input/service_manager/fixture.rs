@@ -40,9 +40,7 @@ impl Fixture {
             "node.cluster=test",
         ];
         always.iter().chain(sets).for_each(|set| args.extend(["--set", set]));
-        let mut command = measured(&args);
-        command.stderr(std::process::Stdio::null());
-        let mut process = Process::spawn(command);
+        let mut process = Process::spawn(measured(&args));
         let addr = addr_after(&process.wait_for("service-manager ready"), "ready on ");
         let at = addr.parse().unwrap();
         let (_, game, one) = join(at, "game-1", "provider");
