@@ -93,6 +93,8 @@ run_tests() {
         list_skipped || status=1
     fi
     if cargo nextest --version > /dev/null 2>&1; then
+        # Three slots per core, as .config/nextest.toml assumes. The limit bounds the memory of database servers.
+        local -x NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$((3 * ($(nproc) < 16 ? $(nproc) : 16)))}"
         # The report reads each test's result, time and output from this file.
         printf '[profile.default.junit]\npath = "%s"\n' "$LINKSTEAD_TEST_LOGS/junit.xml" > "$logs/nextest.toml"
         cargo_linted nextest run "${selection[@]}" --tool-config-file "linkstead:$logs/nextest.toml" --no-fail-fast \
