@@ -5,6 +5,7 @@
 #![allow(deprecated)]
 
 pub mod cache;
+pub mod fair;
 pub mod generate;
 pub mod live;
 pub mod manager;

@@ -1,4 +1,4 @@
-//! The race game as a process, and a client that resumes with a given ticket.
+//! A game as a process, and a client that resumes with a given ticket.
 
 use std::process::Command;
 use std::time::Duration;
@@ -16,16 +16,20 @@ use wire::session::message::{LoginOptions, LoginResult, Resume};
 
 use crate::{TIMEOUT, retry};
 
-/// `race-game dev`, which is killed on drop.
+/// A game that runs `dev`, and is killed on drop.
 pub struct Game {
     pub addr: String,
     process: Process,
 }
 
 impl Game {
-    /// Starts the game at this time of 1 January 2030, because sessions, bans and timers store dates.
+    /// Starts the race game at this time of 1 January 2030, because sessions, bans and timers store dates.
     pub fn start(time: &str, arguments: &[&str]) -> Result<Self> {
-        let mut command = Command::new(servers::ours::program("race-game")?);
+        Self::launch(Command::new(servers::ours::program("race-game")?), time, arguments)
+    }
+
+    /// Like [`Self::start`], for any game's program.
+    pub fn launch(mut command: Command, time: &str, arguments: &[&str]) -> Result<Self> {
         command.env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketime.so.1").env("TZ", "UTC");
         command.env("FAKETIME", format!("@2030-01-01 {time}:00"));
         command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("NO_FAKE_STAT", "1");

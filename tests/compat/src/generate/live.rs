@@ -62,7 +62,7 @@ async fn play(arguments: &[&str]) -> Result<()> {
     ann.request(Club::WRITE, Note { to: "玩家".into(), text: "good luck".into() }).await?;
     bob.request(Club::BONUS, Bonus { request: 1 }).await?;
     bob.request(Club::TRAIN, ()).await?;
-    ban(&game.word_after("set-up:")?).await?;
+    ban(&game.word_after("set-up:")?, "race", ["cheat", "spammer"]).await?;
 
     ann.request(Club::ENTER, ()).await?;
     bob.request(Club::ENTER, ()).await?;
@@ -74,8 +74,8 @@ async fn play(arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Bans two accounts through the control plane.
-async fn ban(setup_link: &str) -> Result<()> {
+/// Bans two accounts through the control plane: the first for good, and the second for a day.
+pub(super) async fn ban(setup_link: &str, game: &str, accounts: [&str; 2]) -> Result<()> {
     let (console, token) = setup_link.split_once("/#setup=").context("the link has no token")?;
     let cookies = tempfile::NamedTempFile::new()?;
     let post = |path: &str, csrf: &str, body: Value| -> Result<Value> {
@@ -94,11 +94,11 @@ async fn ban(setup_link: &str) -> Result<()> {
     let admin =
         post("/setup", "", json!({ "token": token, "name": "root", "password": "correct horse battery" }))?;
     let csrf = admin["csrf"].as_str().context("the set-up returned no session")?;
-    for (account, seconds) in [("cheat", None), ("spammer", Some(86_400))] {
+    let invoke = format!("/scopes/{game}/linkstead/functions/player.ban/invoke");
+    for (account, seconds) in accounts.into_iter().zip([None, Some(86_400)]) {
         let body =
             json!({ "arguments": { "account": account, "reason": "unfair play", "seconds": seconds } });
-        retry(async || post("/scopes/race/linkstead/functions/player.ban/invoke", csrf, body.clone()))
-            .await?;
+        retry(async || post(&invoke, csrf, body.clone())).await?;
     }
     Ok(())
 }

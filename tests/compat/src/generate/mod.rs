@@ -1,5 +1,6 @@
 //! Writes the fixtures in the format of the code that this package is built with.
 
+mod fair;
 mod live;
 
 use std::path::Path;
@@ -45,13 +46,28 @@ pub async fn all(linkstead: &Path, output: &Path) -> Result<()> {
     service_manager(StoreKind::Raft, &path("service-manager-raft"), Some(&backup)).await?;
     global_cache(&path("global-cache-raft")).await?;
     live::all(scratch.path()).await?;
+    fair::all(scratch.path()).await?;
+    pack(scratch.path(), output)
+}
 
-    for entry in std::fs::read_dir(scratch.path())? {
+/// Like [`all`], for the `fair-` fixtures alone.
+///
+/// # Errors
+/// Fails if `output` exists.
+pub async fn fair(output: &Path) -> Result<()> {
+    std::fs::create_dir(output).with_context(|| format!("failed to create {}", output.display()))?;
+    let scratch = tempfile::tempdir()?;
+    fair::all(scratch.path()).await?;
+    pack(scratch.path(), output)
+}
+
+fn pack(scratch: &Path, output: &Path) -> Result<()> {
+    for entry in std::fs::read_dir(scratch)? {
         let name = entry?.file_name();
         let mut tar = Command::new("tar");
         tar.args(["--sort=name", "--mtime=@0", "--owner=0", "--group=0", "--numeric-owner", "-czf"]);
         tar.arg(output.join(format!("{}.tar.gz", name.display())));
-        run(tar.arg("-C").arg(scratch.path()).arg(name))?;
+        run(tar.arg("-C").arg(scratch).arg(name))?;
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 //! The expected values are literals, so that a change to the generator cannot change them.
 
 mod control;
+mod fair;
 mod global_cache;
 mod live;
 mod records;
