@@ -10,6 +10,8 @@
 //! | [`trace`] | sampled traces, and the ids that log lines carry |
 //! | [`output`] | standard output and standard error that never block |
 //! | [`ops`] | the HTTP port for probes and operators |
+//! | [`watchdog`] | detects a process that hangs |
+//! | `lock` | locks whose order is checked |
 //! | [`listen`] | bounded listeners for axum and tonic |
 //! | [`placement`] | the threads on which a service's tasks run |
 //! | [`clock`] | the monotonic clock, and the only reader of the wall clock |
@@ -33,6 +35,8 @@ pub mod files;
 pub mod jwks;
 pub mod lifecycle;
 pub mod listen;
+#[doc(hidden)]
+pub mod lock;
 pub mod ops;
 pub mod output;
 pub mod placement;
@@ -45,6 +49,7 @@ pub mod telemetry;
 pub mod tickets;
 pub mod tls;
 pub mod trace;
+pub mod watchdog;
 
 pub use clock::Clock;
 #[doc(hidden)]

@@ -6,6 +6,8 @@ use std::io;
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
+use crate::watchdog::{self, Runs};
+
 /// Where a service's tasks run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Placement {
@@ -40,6 +42,22 @@ impl Placement {
             after(done);
         })?;
         Ok(())
+    }
+
+    /// Like [`run`](Self::run), for a thread that the [watchdog] checks.
+    ///
+    /// # Errors
+    ///
+    /// As for `run`.
+    pub fn run_watched<F: Future<Output = T> + 'static, T: 'static>(
+        self,
+        name: &str,
+        runs: Runs,
+        work: impl FnOnce() -> F + Send + 'static,
+        after: impl FnOnce(T) + Send + 'static,
+    ) -> io::Result<()> {
+        let thread = name.to_owned();
+        self.run(name, move || watchdog::watch_thread(&thread, runs, work()), after)
     }
 }
 

@@ -19,6 +19,11 @@ use crate::lifecycle::{Action, BadBudgets, Budgets, Event, Lifecycle, Outcome, S
 pub use report::RequestCounts;
 use report::{Counter, Report};
 
+/// The exit code of a provider whose stop has left commits unwritten: `EX_IOERR` of `sysexits.h`.
+pub const EXIT_COMMITS_UNWRITTEN: i32 = 74;
+/// The exit code of a provider whose commits are all durable, though some only in its commit log: `EX_TEMPFAIL`.
+pub const EXIT_COMMITS_IN_LOG: i32 = 75;
+
 /// The node is stopping. Nothing was executed; retry at another node immediately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this node is stopping and did not execute the request; retry at another node")]

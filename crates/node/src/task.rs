@@ -5,6 +5,8 @@ use std::pin::Pin;
 
 use tokio::task::JoinHandle;
 
+use crate::watchdog;
+
 /// A boxed future. A function that returns one is compiled once, whereas an `async fn` is compiled in the crates that
 /// await it.
 pub type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
@@ -17,6 +19,14 @@ pub fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> Boxed<'a, T>
 /// Like [`tokio::spawn`].
 pub fn spawn<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     tokio::spawn(boxed(future))
+}
+
+/// Spawns a loop without which the process cannot serve. See [`watchdog::essential`].
+pub fn spawn_essential<T: Send + 'static>(
+    name: &'static str,
+    future: impl Future<Output = T> + Send + 'static,
+) -> JoinHandle<T> {
+    spawn(watchdog::essential(name, boxed(future)))
 }
 
 /// Like [`tokio::task::spawn_local`].

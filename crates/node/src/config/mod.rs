@@ -38,7 +38,7 @@ pub use problem::{BadSetting, Origin, Problem};
 pub use raft::{RaftConfig, member};
 pub use reference::{print_config, reference};
 pub use schema::schema_of;
-pub use section::{Log, LogFormat, NodeConfig, NodeTls, PRESETS, Reconnect, Stop, Tracing};
+pub use section::{Log, LogFormat, NodeConfig, NodeTls, PRESETS, Reconnect, Stop, Tracing, Watchdog};
 pub use source::{ENV_PREFIX, Preset, Sources, environment};
 pub use units::{BadUnit, Secret, Size, Time};
 
@@ -68,13 +68,18 @@ impl<T> Loaded<T> {
         &self.node.tracing
     }
 
+    /// Returns `[node.watchdog]`.
+    pub fn watchdog(&self) -> &Watchdog {
+        &self.node.watchdog
+    }
+
     /// Returns the values that were accepted although they are ambiguous, and the variables that were ignored
     /// although they look like settings.
     pub fn warnings(&self) -> &[Problem] {
         &self.warnings
     }
 
-    /// Like [`print_config`], including `node.probes` and `[node.tracing]`.
+    /// Like [`print_config`], including `node.probes`, `[node.tracing]` and `[node.watchdog]`.
     ///
     /// # Errors
     ///
@@ -126,7 +131,11 @@ fn load_by_schema<T: DeserializeOwned>(
     let added: Option<Added> = typed(&mut tree, &mut problems);
     match (config, added) {
         (Some(config), Some(added)) if problems.is_empty() => {
-            Ok(Loaded { config, tree, node: added.node, warnings })
+            let loaded = Loaded { config, tree, node: added.node, warnings };
+            match loaded.watchdog().refuse_timeout() {
+                Some(why) => Err(vec![loaded.problem("node.watchdog.timeout", why)]),
+                None => Ok(loaded),
+            }
         }
         _ => Err(problems),
     }

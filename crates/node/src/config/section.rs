@@ -68,6 +68,35 @@ pub(super) struct NodeExtra {
     pub probes: Option<SocketAddr>,
     /// Export of sampled traces. It needs a build with the feature `otlp`.
     pub tracing: Tracing,
+    /// Detection of a process that hangs.
+    pub watchdog: Watchdog,
+}
+
+/// Detection of a process that hangs.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Watchdog {
+    /// How long a thread may make no progress before it is logged and liveness fails; at least 1s. 0s: no checks.
+    pub timeout: Time,
+    /// Also fail liveness when the game's code blocks a thread. A match that loops then restarts one host after
+    /// another.
+    pub include_game_code: bool,
+}
+
+impl Default for Watchdog {
+    fn default() -> Self {
+        Self { timeout: Time::secs(30), include_game_code: false }
+    }
+}
+
+impl Watchdog {
+    /// Returns why the timeout is unusable, if it is.
+    pub(super) fn refuse_timeout(&self) -> Option<&'static str> {
+        let is_short = !self.timeout.0.is_zero() && self.timeout.0.as_secs() == 0;
+        is_short
+            .then_some("less than 1s would restart a busy node; use a value such as 30s, or 0s for no checks")
+    }
 }
 
 /// Export of sampled traces.

@@ -160,7 +160,8 @@ pub fn join(join: Join, cancel: CancellationToken) -> Directory {
 /// The same over another network than TCP: a simulated one.
 pub fn join_over<N: NetIo>(net: N, join: Join, cancel: CancellationToken) -> Directory {
     let service_manager = Directory::alone(join);
-    tokio::spawn(dial::maintain(net, service_manager.clone(), cancel));
+    let maintaining = dial::maintain(net, service_manager.clone(), cancel);
+    crate::task::spawn_essential("the session with the service manager", maintaining);
     service_manager
 }
 

@@ -1,4 +1,4 @@
-//! The gRPC health service, `grpc.health.v1.Health`. The service `liveness` is always SERVING. The empty name,
+//! The gRPC health service, `grpc.health.v1.Health`. The service `liveness` follows `/livez`. The empty name,
 //! `readiness` and the names of Linkstead's gRPC services follow `/readyz`.
 
 use std::pin::Pin;
@@ -35,6 +35,7 @@ pub fn health(ops: Ops) -> HealthServer<NodeHealth> {
 impl NodeHealth {
     fn status(&self, service: &str) -> ServingStatus {
         match service {
+            "liveness" if crate::watchdog::hang().is_some() => ServingStatus::NotServing,
             "liveness" => ServingStatus::Serving,
             "" | "readiness" | "linkstead.admin.Admin" | "linkstead.directory.Directory" => {
                 match super::reasons(&self.0).is_empty() {

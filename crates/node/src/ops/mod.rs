@@ -4,7 +4,7 @@
 //!
 //! | path | response |
 //! |---|---|
-//! | `/livez` | 200 while the process responds at all |
+//! | `/livez` | 200, or 503 if the [watchdog](crate::watchdog) has found a hang |
 //! | `/readyz` | 200, or 503 with the reasons; 503 from the start of a stop |
 //! | `/healthz` | both, with the lifecycle's counters; always 200 |
 //! | `/metrics` | Prometheus text |
@@ -32,6 +32,7 @@ use crate::lifecycle;
 use crate::listen::HttpListener;
 use crate::shutdown::Shutdown;
 use crate::telemetry::{BUILD, COMMIT, Metrics};
+use crate::watchdog;
 pub use health::{NodeHealth, health};
 pub use readiness::Readiness;
 pub use role_slot::RoleSlot;
@@ -105,11 +106,19 @@ pub async fn serve_probes(listener: TcpListener, ops: Ops, cancel: CancellationT
 
 fn probes(ops: Ops, shows_warnings: bool) -> Router {
     Router::new()
-        .route("/livez", get(|| async { "alive\n" }))
+        .route("/livez", get(|| async { livez() }))
         .route("/readyz", get(move |State(ops)| async move { readyz(&ops, shows_warnings) }))
         .route("/metrics", get(metrics))
         .route_service("/grpc.health.v1.Health/{*call}", health(ops.clone()))
         .with_state(ops)
+}
+
+/// Returns the response of `/livez`.
+pub fn livez() -> Response {
+    match watchdog::hang() {
+        None => "alive\n".into_response(),
+        Some(hang) => (StatusCode::SERVICE_UNAVAILABLE, format!("{hang}\n")).into_response(),
+    }
 }
 
 /// Why the node is not ready; empty when it is.
@@ -123,6 +132,7 @@ fn reasons(ops: &Ops) -> Vec<Value> {
     if !ops.shutdown.statistics().ready {
         reasons.push(json!({ "condition": "lifecycle", "why": "stopping" }));
     }
+    reasons.extend(watchdog::hang().map(|hang| json!({ "condition": "watchdog", "why": hang })));
     reasons
 }
 
