@@ -8,6 +8,11 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not respond. Check its log and exit code."
+      - alert: LinksteadThreadStalled
+        expr: linkstead_stalled_threads > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has a thread that makes no progress. Its log names the thread; restart the node."
       - alert: LinksteadCertificateExpiring
         expr: linkstead_certificate_expires_seconds < 14 * 86400
         for: 5m

@@ -14,6 +14,16 @@ tests:
             exp_annotations: { summary: "bad does not respond. Check its log and exit code." }
   - interval: 1m
     input_series:
+      - { series: 'linkstead_stalled_threads{job="linkstead",instance="bad",code="game"}', values: 1x30 }
+      - { series: 'linkstead_stalled_threads{job="linkstead",instance="good",code="game"}', values: 0x30 }
+    alert_rule_test:
+      - alertname: LinksteadThreadStalled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad, code: game }
+            exp_annotations: { summary: "bad has a thread that makes no progress. Its log names the thread; restart the node." }
+  - interval: 1m
+    input_series:
       - { series: 'linkstead_certificate_expires_seconds{job="linkstead",instance="bad"}', values: 86400x30 }
       - { series: 'linkstead_certificate_expires_seconds{job="linkstead",instance="good"}', values: 2592000x30 }
     alert_rule_test:

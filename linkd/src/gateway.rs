@@ -183,11 +183,10 @@ async fn begin<N: NetIo>(
     let accepting = ports.serve(greeting, &limits, &pool);
     let mut watching = vec![
         node::task::spawn(export::run(pool.clone(), limits.clone())),
-        node::task::spawn(groups::watch(
-            env.directory.clone(),
-            config.module_prefixes.clone(),
-            shared.clone(),
-        )),
+        node::task::spawn_essential(
+            "the watch of provider groups",
+            groups::watch(env.directory.clone(), config.module_prefixes.clone(), shared.clone()),
+        ),
     ];
     watching.extend(reload_keys(&net, &shared.gate, config.keys_reload.0));
     env.directory.register(vec![Service {

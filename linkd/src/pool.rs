@@ -109,7 +109,8 @@ pub(crate) fn start_workers_with<N: NetIo>(
         let after = |()| {
             let _ = ended.send(());
         };
-        home.run(&format!("{}-w{index}", env.node), work, after).map_err(StartError::Thread)?;
+        let name = format!("{}-w{index}", env.node);
+        home.run_watched(&name, node::watchdog::Runs::Framework, work, after).map_err(StartError::Thread)?;
         workers.push(handle);
         ends.push(end);
     }

@@ -49,7 +49,8 @@ impl<N: NetIo> Open<N> {
             acceptor::clients_behind(net, listener, port, proxies, limits, pool)
         };
         let is_open = pool.drain.ports_open.subscribe();
-        node::task::spawn(acceptor::while_open(net.clone(), (self.listener, self.addr), is_open, serve))
+        let accepting = acceptor::while_open(net.clone(), (self.listener, self.addr), is_open, serve);
+        node::task::spawn_essential("the client port", accepting)
     }
 }
 
@@ -135,16 +136,16 @@ impl<N: NetIo> Ports<N> {
         let websocket = acceptor::Port { transport: Transport::WebSocket, ..self.port.clone() };
         let mut tasks = vec![
             self.clients.serve(net, self.port, Vec::new(), limits, pool),
-            node::task::spawn(acceptor::providers(
-                net.clone(),
-                self.providers.listener,
-                greeting,
-                pool.clone(),
-            )),
+            node::task::spawn_essential(
+                "the provider port",
+                acceptor::providers(net.clone(), self.providers.listener, greeting, pool.clone()),
+            ),
         ];
         tasks.extend(self.websockets.map(|open| open.serve(net, websocket, self.proxies, limits, pool)));
         #[cfg(feature = "quic")]
-        tasks.extend(self.quic.map(|port| node::task::spawn(port.serve(limits.clone(), pool.clone()))));
+        tasks.extend(self.quic.map(|port| {
+            node::task::spawn_essential("the QUIC port", port.serve(limits.clone(), pool.clone()))
+        }));
         tasks
     }
 }

@@ -143,7 +143,7 @@ impl Language {
 /// # Errors
 ///
 /// Fails if the provider cannot start or its shutdown times out. A configuration error is printed, and exits the
-/// process with code 2.
+/// process with code 2. A stop that leaves [unsaved commits](crate::embedding::UnsavedCommits) exits it with 74 or 75.
 pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<()> {
     let mut builder = game();
     builder.program.factory = Some(Arc::new(game));
@@ -232,7 +232,8 @@ impl Builder {
             Err(Error::Start(error)) if needs_a_fix(&error) => exit(2, &error),
             // `main` would print the error, and block on the stalled log.
             Err(error) if !flushed => exit(1, &error),
-            served => served,
+            Ok(Some(unsaved)) => exit(unsaved.exit_code(), &unsaved),
+            served => served.map(drop),
         }
     }
 }

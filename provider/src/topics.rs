@@ -136,6 +136,7 @@ pub mod embedding {
     pub use crate::runtime::operator::Operator;
     pub use crate::runtime::program::Root;
     pub use crate::runtime::start::{Env, Linkds};
+    pub use crate::runtime::unsaved::UnsavedCommits;
     pub use crate::shared::config::{Choice, Config, ModuleConfig, Overload, PRESETS};
     pub use crate::shared::control_config::ControlConfig;
     pub use crate::shared::records_config::{Arbiter, BackendKind, RecordsConfig};

@@ -32,6 +32,7 @@ mod game;
 mod hooks;
 #[doc(hidden)]
 pub mod host;
+mod lock_order;
 mod matchmaking;
 mod recording;
 mod running;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use metrics::{Counter, Gauge, counter, gauge, histogram};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use serde_json::{Map, Value, json};
 
 use crate::abort::AbortCause;

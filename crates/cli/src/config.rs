@@ -99,6 +99,7 @@ pub(crate) struct Start {
     pub ops: SocketAddr,
     pub probes: Option<SocketAddr>,
     pub tracing: config::Tracing,
+    pub watchdog: config::Watchdog,
     pub warnings: Vec<Problem>,
     /// The warnings that a linkd logs by itself when it starts.
     pub linkd_warnings: Vec<Problem>,
@@ -209,6 +210,7 @@ impl ConfigSources {
         match prepared {
             Ok(prepared) if bad.is_empty() => Ok(Start {
                 tracing: loaded.tracing().clone(),
+                watchdog: loaded.watchdog().clone(),
                 config: loaded.config,
                 extra,
                 prepared,

@@ -216,10 +216,10 @@ async fn run_async(command: Command) -> Result<(), Failed> {
     match command {
         #[cfg(feature = "examples")]
         Command::Up(options) => Box::pin(up::run(options)).await,
-        Command::ServiceManager(given) => role::service_manager(&given).await,
-        Command::GlobalCache(given) => role::global_cache(&given).await,
-        Command::Linkd(given) => role::linkd(&given).await,
-        Command::Control(options) => Box::pin(role::control::run(&options)).await,
+        Command::ServiceManager(given) => role::watched(Box::pin(role::service_manager(&given))).await,
+        Command::GlobalCache(given) => role::watched(Box::pin(role::global_cache(&given))).await,
+        Command::Linkd(given) => role::watched(Box::pin(role::linkd(&given))).await,
+        Command::Control(options) => role::watched(Box::pin(role::control::run(&options))).await,
         Command::Audit(command) => Box::pin(audit::run(command)).await,
         Command::Status(args) => operate::status(&args).await,
         Command::Topology(args) => operate::topology(&args).await,

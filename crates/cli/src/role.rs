@@ -15,6 +15,7 @@ use node::config::NodeConfig;
 use node::discovery::JoinError;
 use node::ops::{self, Ops, Readiness, RoleSlot};
 use node::startup::{self, Prepared};
+use node::watchdog::{Runs, watch_pool, watch_thread};
 use node::{Clock, Directory, Join, Shutdown, descriptors, output, signal, task, telemetry};
 use service_manager::ServeError;
 use store::StoreError;
@@ -25,8 +26,15 @@ use tokio_util::sync::CancellationToken;
 use crate::Failed;
 use crate::config::{ConfigSources, Start};
 
-/// Installs the handlers. SIGHUP must not end a node that has no files to reload.
-fn handle_signals(shutdown: Shutdown) -> anyhow::Result<()> {
+/// Runs a role with its main thread and its runtime under the watchdog.
+pub async fn watched(role: impl Future<Output = Result<(), Failed>>) -> Result<(), Failed> {
+    let _pool = watch_pool("main", Runs::Framework, &tokio::runtime::Handle::current());
+    watch_thread("main", Runs::Framework, role).await
+}
+
+/// Starts the watchdog and installs the signal handlers. SIGHUP must not end a node that has no files to reload.
+fn supervise(shutdown: Shutdown, watchdog: &node::config::Watchdog) -> anyhow::Result<()> {
+    node::watchdog::start(watchdog, shutdown.clone()).context("failed to start the watchdog")?;
     signal::take_over(shutdown).context("failed to install signal handlers")?;
     // Its handler stays installed after the drop.
     drop(signal::ReloadTrigger::new(std::time::Duration::from_secs(1)));
@@ -35,7 +43,7 @@ fn handle_signals(shutdown: Shutdown) -> anyhow::Result<()> {
 
 /// Runs a service manager until it is stopped.
 pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
-    let Start { config, prepared, ops, probes, warnings, .. } = begin(given, Role::Directory)?;
+    let Start { config, prepared, ops, probes, warnings, watchdog, .. } = begin(given, Role::Directory)?;
     let proven = prepared.security;
     descriptors::raise();
     let listener = listen("service_manager.listen", config.service_manager.listen)?;
@@ -45,7 +53,7 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
         .context("failed to start")?;
     parts.security = proven.security.clone();
     let _keeping = proven.keep(parts.readiness.clone());
-    handle_signals(parts.shutdown.clone())?;
+    supervise(parts.shutdown.clone(), &watchdog)?;
     startup::show_warnings(&warnings, &parts.readiness);
     let (shutdown, readiness, metrics) =
         (parts.shutdown.clone(), parts.readiness.clone(), parts.metrics.clone());
@@ -67,12 +75,13 @@ pub async fn service_manager(given: &ConfigSources) -> Result<(), Failed> {
 
 /// Runs a gateway until it is stopped.
 pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
-    let Start { config, extra, prepared, players, ops, probes, warnings, .. } = begin(given, Role::Linkd)?;
+    let Start { config, extra, prepared, players, ops, probes, warnings, watchdog, .. } =
+        begin(given, Role::Linkd)?;
     let Prepared { node, security: proven, .. } = prepared;
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
-    handle_signals(shutdown.clone())?;
+    supervise(shutdown.clone(), &watchdog)?;
     take_descriptors("linkd.connections_max", config.linkd.connections_max, &readiness);
     startup::show_warnings(&warnings, &readiness);
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
@@ -126,12 +135,12 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
 
 /// Runs a global cache until it is stopped.
 pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
-    let Start { config, prepared, ops, probes, warnings, .. } = begin(given, Role::Arbiter)?;
+    let Start { config, prepared, ops, probes, warnings, watchdog, .. } = begin(given, Role::Arbiter)?;
     let Prepared { node, security: proven, .. } = prepared;
     let (clock, readiness) = (Clock::start(), Readiness::new(&["epoch"]));
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
-    handle_signals(shutdown.clone())?;
+    supervise(shutdown.clone(), &watchdog)?;
     take_descriptors("global_cache.sessions_max", config.global_cache.sessions_max, &readiness);
     startup::show_warnings(&warnings, &readiness);
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::link::{Closed, Link};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::task::{AbortHandle, JoinError};
 use wire::code;
 use wire::hello::Refusal;

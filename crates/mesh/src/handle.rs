@@ -7,8 +7,8 @@ use arc_swap::ArcSwap;
 use base::{Epoch, NodeId};
 use net::NetIo;
 use net::link::Link;
+use node::lock::Mutex;
 use node::{Clock, Placement};
-use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -86,7 +86,7 @@ impl Mesh {
         let work = move || {
             shell::run(net, listen, inbound, started, move |addr| hub(config, env, runtime, over, addr))
         };
-        home.run("linkstead-mesh", work, move |()| drop(after))
+        home.run_watched("linkstead-mesh", node::watchdog::Runs::Framework, work, move |()| drop(after))
             .map_err(|error| StartError::Thread(error.to_string()))?;
         let started = start.await.map_err(|_| StartError::Thread("it exited immediately".to_owned()))?;
         let hub = started.map_err(|error| StartError::Listen(error.to_string()))?;

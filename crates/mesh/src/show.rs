@@ -12,7 +12,9 @@ impl Mesh {
     /// Everything at this instant, as `/status`, `linkstead status` and `linkstead topology` show it.
     pub fn json(&self) -> Value {
         let hub = &self.hub;
-        let (peers, snapshot) = (hub.peers.lock(), hub.snapshot.load());
+        let (version, names) = hub.services.names();
+        let snapshot = hub.snapshot.load();
+        let peers = hub.peers.lock();
         let (nodes, endpoints) = peers.show(hub.clock.now());
         let node = |peer: &ShownPeer| {
             let traffic = snapshot.nodes.get(&peer.node).map(|seen| &seen.traffic);
@@ -39,7 +41,6 @@ impl Mesh {
         let removed: Vec<&str> = peers.removed().map(|node| node.as_str()).collect();
         let unknown =
             endpoints.iter().filter(|endpoint| !endpoint.ourselves).map(|endpoint| endpoint.address.as_str());
-        let (version, names) = hub.services.names();
         json!({
             "node": hub.env.node.as_str(),
             "epoch": hub.env.epoch.to_string(),

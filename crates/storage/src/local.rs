@@ -75,7 +75,10 @@ impl Local {
         let (jobs, receiver) = bounded(WAITING_MAX);
         let tracked = Tracked::new(store.clone());
         let writer = Writer::new(tracked.clone());
-        let work = move || writer.run(&receiver);
+        let work = move || {
+            let _watched = node::watchdog::watch_panic("thread backend-writer");
+            writer.run(&receiver);
+        };
         let thread = std::thread::Builder::new().name("backend-writer".into()).spawn(work)?;
         Ok(Self {
             name,

@@ -90,6 +90,7 @@ pub fn open_with(kind: LocalKind, dir: &Path, local: &LocalOptions) -> Result<Ar
         LocalKind::Sled => store::Kind::Sled,
         LocalKind::Redb => store::Kind::Redb,
     };
+    let _opening = node::watchdog::Activity::DiskAccess.begin();
     let mut options = Options::default();
     if let Some(bytes) = local.cache_bytes {
         options.cache_bytes = if kind == store::Kind::Sled { bytes / SLED_OVERHEAD } else { bytes };

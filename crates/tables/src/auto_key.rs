@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::{Mono, Span};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use redirect_macros::Record;
 
 use crate::error::Error;

@@ -8,6 +8,7 @@ mod outboxes;
 mod outcome;
 mod release;
 mod status;
+mod unsaved;
 mod watch;
 mod write_back;
 
@@ -17,12 +18,14 @@ use std::time::Duration;
 
 use base::{Epoch, Mono, NodeId};
 use node::Clock;
-use parking_lot::Mutex;
+use node::lock::Mutex;
+use node::watchdog::{self, Runs};
 use storage::{Backend, TableId};
 use tokio::sync::{Notify, oneshot};
 
 use self::groups::Partitionings;
 pub use self::status::Status;
+pub use self::unsaved::Unsaved;
 use crate::auto_key::{AutoKey, Given};
 use crate::cache::Cache;
 use crate::collections::Collections;
@@ -33,6 +36,7 @@ use crate::game_clock::GameClock;
 use crate::global_cache_client::embedded::{Embedded, EmbeddedSession};
 use crate::global_cache_client::{Arbiter, ArbiterListener};
 use crate::key::Key;
+use crate::lock_order;
 use crate::outbox::Outboxes;
 use crate::record::Record;
 use crate::shell;
@@ -99,11 +103,11 @@ pub struct Db {
 struct Shared {
     cache: Arc<Cache>,
     cache_handles: Box<[CacheHandle]>,
-    tables: Mutex<BTreeMap<TableId, &'static str>>,
+    tables: Mutex<BTreeMap<TableId, &'static str>, { lock_order::TABLES }>,
     /// Creates tables and registers their schema.
     registrar: Registrar,
     given: Table<String, Given>,
-    keys: Mutex<BTreeMap<String, AutoKey>>,
+    keys: Mutex<BTreeMap<String, AutoKey>, { lock_order::DECLARATIONS }>,
     delayed: Arc<Delayed>,
     outboxes: Arc<Outboxes>,
     partitionings: Partitionings,
@@ -227,9 +231,10 @@ impl Db {
         let following = delayed.clone().follow_game_clock();
         let run = move || {
             // Both end with the runtime.
-            runtime.spawn(sweeping);
+            runtime.spawn(watchdog::essential("the sweeper of delayed removals", sweeping));
             runtime.spawn(following);
-            runtime.block_on(work.run(cache_there, backend, flush_interval, stop_there));
+            let work = work.run(cache_there, backend, flush_interval, stop_there);
+            runtime.block_on(watchdog::watch_thread("tables", Runs::Framework, work));
             // Cancels pending reads, which releases the storage so that it can be reopened.
             drop(runtime);
             // The receiver is gone if the database was dropped without `stop`.

@@ -1,8 +1,15 @@
 //! The errors of transactions, and of opening a database or its parts.
 
+use std::cell::RefCell;
+
 use base::{Blame, Retry, Span};
 use storage::{BackendError, RECORD_BYTES_MAX, TableId};
 use wire::code::{self, Code};
+
+thread_local! {
+    /// The cause of the timeout that [`Error::into_with_cause`] is converting.
+    static TIMEOUT_CAUSE: RefCell<Option<String>> = const { RefCell::new(None) };
+}
 
 /// Why a transaction did not commit, or may not have. See [`retry`](Self::retry) and [`blame`](Self::blame)
 /// for how to handle it.
@@ -16,14 +23,15 @@ pub enum Error {
     #[error("transaction conflicted with concurrent changes in all {runs} attempts; try again")]
     Conflict { runs: u32 },
     /// The global cache denied an acquire with this error code. Retry after `retry_after`.
-    #[error("failed to acquire a record from the global cache: {}; retry after {retry_after}", name(*.code))]
+    #[error("{}; retry after {retry_after}", denial(*.code))]
     Denied { code: i32, retry_after: Span },
     /// The global cache is or was unreachable, so other providers may hold the records. Nothing was
     /// committed.
     #[error("this provider has no lease from the global cache; try again when it is reachable")]
     NoLease,
-    /// A record did not become available in time.
-    #[error("timed out after {0} waiting for a record; try again")]
+    /// A record did not become available in time. The log names what the wait was for, and so does the text of a
+    /// handler's or a transaction's own error type.
+    #[error("timed out after {0} waiting for {cause}; try again", cause = timeout_cause())]
     Timeout(Span),
     /// The transaction committed in memory, but the storage did not acknowledge it in time or before the
     /// session ended. Read the records again to learn whether it is durable.
@@ -76,8 +84,17 @@ pub enum Error {
     Stopping,
 }
 
-fn name(number: i32) -> String {
-    Code::find(number).map_or_else(|| number.to_string(), ToString::to_string)
+fn denial(number: i32) -> String {
+    if number == code::TIMEOUT.number {
+        return "timed out waiting for another provider to flush and release a record".to_owned();
+    }
+    let name = Code::find(number).map_or_else(|| number.to_string(), ToString::to_string);
+    format!("failed to acquire a record from the global cache: {name}")
+}
+
+fn timeout_cause() -> String {
+    let cause = TIMEOUT_CAUSE.with_borrow(Clone::clone);
+    cause.unwrap_or_else(|| "records (the provider's log names the cause)".to_owned())
 }
 
 /// Two records with the same value in a unique index, formatted for operators.
@@ -90,6 +107,15 @@ pub struct Duplicate {
 }
 
 impl Error {
+    /// Converts the error, with the cause of a timeout in any text that the conversion takes from it. The variant
+    /// cannot hold the cause, because games match and compare it as it is.
+    pub(crate) fn into_with_cause<E: From<Self>>(self, cause: Option<String>) -> E {
+        TIMEOUT_CAUSE.set(cause);
+        let converted = E::from(self);
+        TIMEOUT_CAUSE.set(None);
+        converted
+    }
+
     /// The error code reported to clients.
     pub fn code(&self) -> &'static Code {
         match self {

@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | storage | [`backend`] | the crate `linkstead-storage` |
 //! | keys and schema | `error`, `key`, `game_clock` | [`Error`], [`Key`] and [`GameClock`] |
+//! | | `lock_order` | the ranks of the locks |
 //! | | `index_spec` | the compiled description of an index |
 //! | | [`schema`] | schema evolution across game versions |
 //! | | `record` | the trait [`Record`](trait@Record) |
@@ -45,6 +46,7 @@ pub mod index;
 mod index_spec;
 pub mod jobs;
 mod key;
+mod lock_order;
 mod migration;
 pub mod operator;
 pub mod outbox;
@@ -60,7 +62,7 @@ pub mod tx;
 
 pub use auto_key::AutoKey;
 pub use cache::Hold;
-pub use db::{Db, Opening, Settings, Status};
+pub use db::{Db, Opening, Settings, Status, Unsaved};
 pub use error::{Error, OpenError};
 pub use game_clock::GameClock;
 pub use global_cache::slots;

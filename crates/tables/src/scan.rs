@@ -12,12 +12,15 @@ use tokio::sync::oneshot;
 use crate::cache::Cache;
 pub(crate) use crate::cache::io::Order;
 pub use crate::cache::io::{Page, Rows};
+use crate::cache::timeouts::Awaited;
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::{Durability, Record};
 use crate::table::Table;
 use crate::tx::RUN_TIMEOUT;
 
+/// The cause of a timeout while a scan reads.
+const READ: &str = "the storage to return a page of a scan";
 /// Records that one scan may ask for.
 pub const SCAN_RECORDS_MAX: usize = 10_000;
 /// Bytes after which a scan ends early.
@@ -167,7 +170,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         if self.cache().log.defers(V::ID) {
             apply_logs(self.cache()).await?;
         }
-        admitted(self.cache(), self.read(self.cache(), from, order, count, within)).await
+        admitted(self.cache(), READ, self.read(self.cache(), from, order, count, within)).await
     }
 
     async fn read(
@@ -228,7 +231,7 @@ pub(crate) async fn stored_rows_in_order(
     order: Order,
     count: usize,
 ) -> Result<Rows, Error> {
-    admitted(cache, read_page(cache, table, from, order, count)).await
+    admitted(cache, READ, read_page(cache, table, from, order, count)).await
 }
 
 /// Returns the lowest key above all that begin with `prefix`, if there is one.
@@ -240,27 +243,38 @@ pub(crate) fn end_of_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
 /// Writes the rows of all durable commits, so that a scan of a deferred table sees them.
 pub(crate) fn apply_logs(cache: &Cache) -> BoxFuture<'_, Result<(), Error>> {
     // Boxed, so that it is not compiled for each table.
-    Box::pin(admitted(cache, async {
+    Box::pin(admitted(cache, "the commit logs to be applied before a scan", async {
         let (answer, applied) = oneshot::channel();
         cache.io.apply_logs(answer);
         Ok(applied.await.map_err(|_| Error::Stopping)??)
     }))
 }
 
-/// Runs a scan within the limits on concurrency and time, after this provider's commits are durable.
-async fn admitted<T>(cache: &Cache, scan: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+/// Runs a scan within the limits on concurrency and time, after this provider's commits are durable. `what`
+/// names the scan in the log of a timeout.
+async fn admitted<T>(
+    cache: &Cache,
+    what: &'static str,
+    scan: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    let mut awaited = Awaited::Other("this provider's other scans");
     let reading = async {
         // The semaphore is never closed.
         let _one = cache.scans.acquire().await;
+        awaited = Awaited::OwnFlush;
         cache.settled().await;
+        awaited = Awaited::Other(what);
         scan.await
     };
-    let reading = tokio::time::timeout(RUN_TIMEOUT.into(), reading);
-    tokio::select! {
+    let read = tokio::select! {
         biased;
-        () = cache.stopped() => Err(Error::Stopping),
-        read = reading => read.unwrap_or(Err(Error::Timeout(RUN_TIMEOUT))),
-    }
+        () = cache.stopped() => return Err(Error::Stopping),
+        read = tokio::time::timeout(RUN_TIMEOUT.into(), reading) => read,
+    };
+    read.unwrap_or_else(|_| {
+        cache.report_timeout(RUN_TIMEOUT, &awaited);
+        Err(Error::Timeout(RUN_TIMEOUT))
+    })
 }
 
 async fn read_page(

@@ -10,9 +10,10 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use base::backoff::Exponential;
-use base::{Mono, NodeId, Span};
+use base::{Mono, Span};
 use futures_util::FutureExt;
-use parking_lot::Mutex;
+use node::lock::Mutex;
+use node::watchdog::essential;
 use storage::{Backend, BackendError, StoreError};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
@@ -204,12 +205,12 @@ impl Work {
     ) {
         let shared = self.shared;
         let flusher = flusher::flush(cache.clone(), backend.clone(), shared.clone(), interval, stop);
-        let flusher = run_on(backend.runtime(), flusher);
+        let flusher = run_on(backend.runtime(), essential("the flusher", flusher));
         let flusher = write_back::beside(flusher, cache.clone(), backend.clone(), shared.clone());
         tokio::pin!(flusher);
         // Both end with the runtime.
         tokio::spawn(survey::respond(cache.clone(), backend.clone()));
-        tokio::spawn(probe(backend.clone(), cache.pipeline.node().clone(), shared.clone()));
+        tokio::spawn(probe(cache.clone(), backend.clone(), shared.clone()));
         let mut looks = tokio::time::interval(LOOK);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -242,22 +243,23 @@ async fn run_on(runtime: Option<Handle>, flusher: impl Future<Output = ()> + Sen
 }
 
 /// Reads from the storage periodically, so that an outage is noticed without waiting for a write to time out.
-async fn probe(backend: Arc<dyn Backend>, node: NodeId, shared: Arc<Shared>) {
+async fn probe(cache: Arc<Cache>, backend: Arc<dyn Backend>, shared: Arc<Shared>) {
+    let publish = |error: Option<String>| {
+        error.iter().for_each(|error| cache.note_storage_error(error));
+        *shared.unresponsive.lock() = error;
+    };
     loop {
         tokio::time::sleep(PROBE_INTERVAL).await;
-        let mut read = backend.durable(node.clone());
+        let mut read = backend.durable(cache.pipeline.node().clone());
         let result = match tokio::time::timeout(PROBE_TIMEOUT, &mut read).await {
             Ok(result) => result,
             Err(_) => {
-                shared
-                    .unresponsive
-                    .lock()
-                    .replace(format!("the storage did not respond within {PROBE_TIMEOUT:?}"));
+                publish(Some(format!("the storage did not respond within {PROBE_TIMEOUT:?}")));
                 // A new probe would only queue behind this one.
                 read.await
             }
         };
-        *shared.unresponsive.lock() = result.err().map(|error| error.to_string());
+        publish(result.err().map(|error| error.to_string()));
     }
 }
 
@@ -286,11 +288,12 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
             // A new session learns of every node that was ever evicted. A global raise locks all their rows.
             for alike in evicted.chunk_by(|a, b| a.node.is_some() && b.node.is_some()) {
                 for some in alike.chunks(RAISES_MAX) {
-                    let raises: Vec<_> = some.iter().map(|one| raise(&*backend, one.clone())).collect();
+                    let raises: Vec<_> =
+                        some.iter().map(|one| raise(&cache, &*backend, one.clone())).collect();
                     futures_util::future::join_all(raises).await;
                 }
             }
-            let schema = write_back::recover(&*backend, &evicted).await;
+            let schema = write_back::recover(&cache, &*backend, &evicted).await;
             if evicted.iter().any(|one| one.node.as_ref() == Some(cache.pipeline.node())) {
                 // A new session. No survey has included this provider since its last one.
                 survey::check_tables(&cache, &schema);
@@ -306,7 +309,8 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
                         *registered = now;
                     }
                 };
-                register(&*backend, waiting, BACKOFF, on_registered).await;
+                let on_error = |error: &BackendError| cache.note_storage_error(error);
+                register(&*backend, waiting, BACKOFF, on_registered, on_error).await;
             }));
         }
     }
@@ -328,9 +332,10 @@ fn panicked<T>() -> Result<T, BackendError> {
 }
 
 /// Raises a fence, retrying until it succeeds. Loads are blocked until then.
-async fn raise(backend: &dyn Backend, evicted: Evicted) {
+async fn raise(cache: &Cache, backend: &dyn Backend, evicted: Evicted) {
     let mut backoff = BACKOFF;
     while let Err(error) = backend.raise_fence(evicted.node.clone(), evicted.below).await {
+        cache.note_storage_error(&error);
         tracing::warn!(%error, "failed to raise a fence in the storage; retrying, and loads are blocked until then");
         tokio::time::sleep(backoff.next_delay().into()).await;
     }

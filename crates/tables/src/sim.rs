@@ -10,7 +10,8 @@ use storage::{Backend, BackendError, Batch, TableId};
 
 pub use crate::cache::write_back::Admission;
 use crate::cache::{Cache, Counts, Load};
-use crate::cell::{CellRef, Waiter};
+use crate::cell::permit::Obstacle;
+use crate::cell::{CellRef, LockCell, Waiter};
 use crate::error::Error;
 use crate::flush::pipeline::SealedBatch;
 use crate::global_cache_client::{Evicted, Mode};
@@ -117,7 +118,7 @@ pub fn durable(cache: &Cache, committed: Committed) -> Option<Result<(), Error>>
 pub fn beliefs(cache: &Cache) -> Vec<RecordState> {
     let term = cache.lease.current();
     let belief = |cell: CellRef| {
-        let cell = cell.lock();
+        let cell = cell.locked();
         RecordState {
             table: cell.shelf.meta().id,
             record: cell.record,
@@ -133,7 +134,14 @@ pub fn beliefs(cache: &Cache) -> Vec<RecordState> {
 
 /// Whether the load's grant is still current, so that its result is needed.
 pub fn is_waited_for(load: &Load) -> bool {
-    load.cell.lock().permit.is_loading(load.seq)
+    load.cell.locked().permit.is_loading(load.seq)
+}
+
+/// The records that wait for a load which no fence delays.
+pub fn awaiting_loads(cache: &Cache) -> Vec<CellRef> {
+    let mut cells = if cache.delays_loads() { Vec::new() } else { cache.cells() };
+    cells.retain(|cell| cell.locked().permit.obstacle() == Some(Obstacle::Load));
+    cells
 }
 
 /// Until when commits may be made, by the cache's clock.

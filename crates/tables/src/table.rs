@@ -16,7 +16,7 @@ use storage::KEY_BYTES_MAX;
 pub(crate) use self::registrar::Registrar;
 pub(crate) use self::removal::RemovalSchedule;
 use crate::cache::Cache;
-use crate::cell::{CellRef, ErasedTable, Held, Meta, Value, address};
+use crate::cell::{CellRef, ErasedTable, Held, LockCell, Meta, Value, address};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
 use crate::key::Key;
@@ -156,7 +156,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// Returns the record's id at the global cache and its encoded key.
     pub(crate) fn named(&self, tx: &mut Tx, key: &K) -> Result<(u128, Vec<u8>), Error> {
         let cell = self.cell(tx, key)?;
-        let locked = cell.lock();
+        let locked = cell.locked();
         Ok((locked.record, locked.key.to_vec()))
     }
 

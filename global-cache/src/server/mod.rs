@@ -149,7 +149,7 @@ async fn begin<N: NetIo + std::fmt::Debug>(
         // The receiver is gone if the server was dropped without a stop.
         let _ = done.send(());
     };
-    home.run("arbiter", work, after).map_err(StartError::Thread)?;
+    home.run_watched("arbiter", node::watchdog::Runs::Framework, work, after).map_err(StartError::Thread)?;
     let gone = || io::Error::other("the server thread has exited");
     let (addr, opens) = at.await.unwrap_or_else(|_| Err(gone())).map_err(StartError::Listen)?;
     tracing::info!(%node, %epoch, %addr, "global cache listening");

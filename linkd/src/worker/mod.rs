@@ -244,7 +244,10 @@ pub(crate) async fn run_with<N: NetIo>(
     mailbox: Mailbox<Command<N>>,
 ) {
     let worker = Worker::new(settings, options, counters, shared.gate.clone());
-    let relay = node::task::spawn_local(relay::receive(worker.clone()));
+    let relay = node::task::spawn_local(node::watchdog::essential(
+        "the relay of a worker",
+        relay::receive(worker.clone()),
+    ));
     let drain = node::task::spawn_local(drain::follow(worker.clone()));
     #[cfg(feature = "quic")]
     node::task::spawn_local(quic::receive(worker.clone()));

@@ -3,9 +3,9 @@
 use base::Span;
 use client::bots::Summary;
 use dev::Error;
-use node::config::{Log, NodeConfig, Problem};
+use node::config::{Log, NodeConfig, Problem, Watchdog};
 use node::lifecycle::Budgets;
-use node::{Clock, Shutdown, descriptors, signal, startup, telemetry};
+use node::{Clock, Shutdown, descriptors, signal, startup, telemetry, watchdog};
 
 use super::Cluster;
 
@@ -38,6 +38,8 @@ pub async fn run_in_foreground<T, P: Future<Output = Summary>>(
     descriptors::raise();
     let shutdown = Shutdown::new(STOP, Clock::start()).map_err(Error::failed_to("set up the shutdown"))?;
     signal::take_over(shutdown.clone()).map_err(Error::failed_to("install signal handlers"))?;
+    watchdog::start(&Watchdog::default(), shutdown.clone())
+        .map_err(Error::failed_to("start the watchdog"))?;
     // The drain waits for the cluster, and a second signal does not. The hold precedes "the cluster is up", since a
     // reader of that line may stop the cluster immediately.
     let Ok(pass) = shutdown.hold() else { return Ok(None) };

@@ -5,13 +5,14 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 use crate::gateway::job::Work;
+use crate::shared::lock_order;
 
 struct Eager {
     /// `None` once it has finished.
-    work: Mutex<Option<Work>>,
+    work: Mutex<Option<Work>, { lock_order::EAGER_WORK }>,
     /// The request's own task, which records its end.
     task: Mutex<Waker>,
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
 use base::{LinkSid, Mono};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tables::tx::Committed;
 use tokio::sync::Notify;
 use wire::frame::PAYLOAD_BYTES_CEILING;
@@ -17,6 +17,7 @@ use super::job::Work;
 use super::reply::Answer;
 use super::send::HEAD_BYTES_MAX;
 use super::session::Session;
+use crate::shared::lock_order;
 
 /// What the session of a parked request may do meanwhile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -164,7 +165,7 @@ pub(super) enum Pause {
 /// Bounded by the limits on in-flight requests.
 #[derive(Default)]
 pub(super) struct CommitQueue {
-    state: Mutex<State>,
+    state: Mutex<State, { lock_order::COMMIT_QUEUE }>,
     /// Notified when the I/O worker becomes the consumer.
     pub wakeup: Notify,
 }

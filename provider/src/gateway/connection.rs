@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use base::{LinkSid, TypeId};
 use net::link::Link;
+use node::lock::{Mutex, MutexGuard};
 use node::trace::{self, Scope};
-use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use wire::code;
 use wire::link::{self, message};
@@ -23,6 +23,7 @@ use super::session::Session;
 use super::state::Gateways;
 use super::window::Window;
 use super::{kick_sender, kick_tracker};
+use crate::shared::lock_order;
 use crate::shared::metrics::Drop;
 
 /// The event and action types of this connection's request queues.
@@ -42,7 +43,7 @@ pub(crate) struct Conn {
     pub link: Link,
     pub gateways: Arc<Gateways>,
     hooks: Arc<dyn ModuleHooks>,
-    sessions: Mutex<Sessions<Arc<Session>, Job>>,
+    sessions: Mutex<Sessions<Arc<Session>, Job>, { lock_order::SESSIONS }>,
     pub(super) commits: CommitQueue,
     /// The index of the linkd worker.
     worker: u8,

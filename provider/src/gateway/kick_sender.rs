@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use net::calls::CallError;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::oneshot;
 use wire::code;
 use wire::link::{self, message};

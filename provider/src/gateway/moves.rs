@@ -7,7 +7,7 @@ use std::time::Duration;
 use base::LinkSid;
 use net::link::Closed;
 use net::outbox::NotQueued;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use prost::Message;
 use tokio::sync::{Notify, watch};
 use wire::link::{self, message};

@@ -2,7 +2,7 @@
 
 use base::generation::Owned;
 use base::{Account, Generation, Role};
-use parking_lot::RwLock;
+use node::lock::RwLock;
 
 use super::link_ref::LinkRef;
 

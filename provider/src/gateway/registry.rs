@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use base::{Generation, LinkSid};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use wire::code;
 
 use super::connection::Conn;
 use super::dial_plan::Key;
 use super::link_ref::LinkRef;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 
 /// All connections, by linkd incarnation and worker. Read on each send; written on connect and disconnect.
 /// Two incarnations of a linkd may be connected for a while: the older is no longer listed, but keeps its
@@ -19,7 +20,7 @@ use crate::shared::error::{Error, Result};
 #[derive(Default)]
 pub(crate) struct ConnectionRegistry {
     map: ArcSwap<Map>,
-    change: Mutex<()>,
+    change: Mutex<(), { lock_order::CONNECTIONS }>,
 }
 
 type Map = BTreeMap<Key, Arc<Conn>>;

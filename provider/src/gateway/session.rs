@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use base::{Account, AppVersion, Generation, LinkSid, Role};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::Notify;
 use wire::code;
 
@@ -14,6 +14,7 @@ use super::moves::OneWayCount;
 use super::send;
 use super::session_data::SessionData;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 
 /// A session's immutable data and its current role.
 pub(crate) struct Session {
@@ -29,7 +30,7 @@ pub(crate) struct Session {
     pub one_way: OneWayCount,
     /// When a request must next read the account's ban, in microseconds of the provider's clock.
     pub ban_check_due: AtomicU64,
-    login: Mutex<Login>,
+    login: Mutex<Login, { lock_order::LOGIN }>,
     role_changes: Notify,
 }
 

@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 type Value = Arc<dyn Any + Send + Sync>;
 

@@ -37,8 +37,14 @@ impl Service {
     /// Starts the background work, which ends when the provider closes its connections. Another provider, or the
     /// next start, then finds the sessions that remain.
     pub fn monitor(self: &Arc<Self>, homes: watch::Receiver<Homes>) {
-        self.spawn(self.clone().follow_watches(homes.clone()));
-        self.spawn(self.clone().follow_homes(homes));
+        self.spawn(node::watchdog::essential(
+            "the monitor of sessions",
+            self.clone().follow_watches(homes.clone()),
+        ));
+        self.spawn(node::watchdog::essential(
+            "the monitor of the sessions' providers",
+            self.clone().follow_homes(homes),
+        ));
     }
 
     fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {

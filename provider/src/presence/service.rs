@@ -9,7 +9,7 @@ use base::fault::panic_text;
 use base::{Account, Role};
 use metrics::counter;
 use node::config::Time;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tables::{AutoKey, Db, Durability, OpenError, Options, Table, Tx};
 use tokio::sync::{Semaphore, oneshot};
 use wire::code;
@@ -25,6 +25,7 @@ use crate::gateway::kick_sender;
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::state::Gateways;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 use crate::shared::unix_time::unix_millis;
 
 /// Limit on concurrent Attach calls; further ones get BUSY.
@@ -51,7 +52,7 @@ pub(crate) struct Service {
     pub(super) grace_ms: u64,
     pub(super) watches: Mutex<Watches>,
     pub(super) unconfirmed: Mutex<Unconfirmed>,
-    pub(super) pacer: Mutex<Pacer<oneshot::Sender<()>>>,
+    pub(super) pacer: Mutex<Pacer<oneshot::Sender<()>>, { lock_order::SESSION_TASKS }>,
     pub(super) attaching: Arc<Semaphore>,
     pub(super) background: Arc<Semaphore>,
 }

@@ -1,7 +1,7 @@
 //! Exports the database's own counters to the metrics recorder by polling them.
 
 use metrics::{Counter, Gauge, counter, gauge};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tables::Status;
 
 /// A database counter and the part of it already exported.

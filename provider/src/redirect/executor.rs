@@ -11,8 +11,8 @@ use bytes::Bytes;
 use net::calls::{CallError, Calls as Waiting};
 use net::link::Link;
 use net::outbox::NotQueued;
+use node::lock::{Mutex, RwLock};
 use node::trace;
-use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -34,6 +34,7 @@ use crate::api::cx::Cx;
 use crate::gateway::backpressure;
 use crate::shared::error::{Error, Result};
 use crate::shared::fast_map::FastMap;
+use crate::shared::lock_order;
 use crate::shared::method::Method;
 use crate::shared::overload::level;
 use crate::shared::overload::policy::Class;
@@ -73,7 +74,7 @@ pub(crate) trait PeerLinks: Send + Sync + 'static {
 /// Runs the scheduler's jobs and sends their responses.
 #[derive(Default)]
 pub(crate) struct Executor {
-    scheduler: Mutex<Scheduler>,
+    scheduler: Mutex<Scheduler, { lock_order::RUN_QUEUE }>,
     methods: OnceLock<MethodTable>,
     pub(super) numbers: Numbers,
     /// Pending responses of local calls.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 /// Results stored per calling node and module group.
 pub const CALLS_KEPT: u64 = 256;

@@ -21,6 +21,7 @@ use super::parts::Parts;
 use super::setup::Setup;
 use crate::redirect::{CallReader, CallReaderFactory, PeerLinks};
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 use crate::shared::start_error::StartError;
 
 /// Access to the other providers and to named services. Cheap to clone; get it from
@@ -44,8 +45,8 @@ pub struct Nodes(Arc<Parts>);
 /// Named services, which are registered once the mesh has started.
 #[derive(Default)]
 pub(crate) struct Offered {
-    waiting: parking_lot::Mutex<Vec<(String, Service)>>,
-    registered: parking_lot::Mutex<Vec<Registration>>,
+    waiting: node::lock::Mutex<Vec<(String, Service)>, { lock_order::DECLARATIONS }>,
+    registered: node::lock::Mutex<Vec<Registration>, { lock_order::DECLARATIONS }>,
     mesh: std::sync::OnceLock<Mesh>,
 }
 
@@ -268,7 +269,7 @@ impl From<Error> for Failure {
 
 #[cfg(test)]
 mod tests {
-    use parking_lot::Mutex;
+    use node::lock::Mutex;
 
     use super::*;
 
@@ -302,7 +303,8 @@ mod tests {
         let call = Call { service, method, json: "{}".to_owned(), timeout: Duration::from_secs(3) };
         let node = NodeId::new("game-1").unwrap();
         let outcome = operate(&nodes, &node, call).await;
-        (outcome, nodes.asked.into_inner())
+        let asked = nodes.asked.lock().clone();
+        (outcome, asked)
     }
 
     /// Errors come back with registry codes or the game's own.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use node::admin::{Call, CallFailure};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use serde_json::Value;
 use wire::code;
 

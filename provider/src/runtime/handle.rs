@@ -13,6 +13,7 @@ use tables::operator::TableInfo;
 use tokio::sync::watch;
 
 use super::parts::Parts;
+use super::unsaved::UnsavedCommits;
 use crate::api::call_context::CallContext;
 use crate::api::cx::Cx;
 use crate::api::links::Links;
@@ -164,7 +165,7 @@ impl Running {
     ///
     /// # Errors
     ///
-    /// Reports what timed out; the provider has stopped regardless.
+    /// Reports what timed out, and any [unsaved commits](Self::unsaved_commits); the provider has stopped regardless.
     pub async fn stop(&self) -> Result<()> {
         self.shutdown.stop();
         self.stopped().await
@@ -184,8 +185,29 @@ impl Running {
             let text = "stopped because a newer process with this node id was admitted";
             return Err(Error::framework(&wire::code::STALE_EPOCH, text));
         }
-        let timed_out = |error: StopError| Error::framework(&wire::code::TIMEOUT, error.to_string());
-        outcome.unwrap_or(Ok(())).map_err(timed_out)
+        let failed = outcome.and_then(Result::err).map(|error| error.to_string());
+        let unsaved = self.unsaved_commits().map(|unsaved| unsaved.to_string());
+        let problems: Vec<String> = failed.into_iter().chain(unsaved).collect();
+        if problems.is_empty() {
+            Ok(())
+        } else {
+            Err(Error::framework(&wire::code::TIMEOUT, problems.join("; ")))
+        }
+    }
+
+    /// After the stop, returns the commits that it has not saved in the storage's rows, if there are any.
+    pub fn unsaved_commits(&self) -> Option<UnsavedCommits> {
+        self.parts.unsaved.get().copied()
+    }
+
+    /// Returns the unsaved commits, if they determine the exit code. A stop that the provider began itself keeps its
+    /// code, on which its restart depends. A harmless commit log does not hide aborted requests.
+    pub(crate) fn unsaved_for_exit(&self) -> Option<UnsavedCommits> {
+        let was_requested =
+            self.parts.fatal.get().is_none() && !self.parts.gateways.superseded.is_cancelled();
+        let is_otherwise_clean = matches!(*self.stopped.borrow(), Some(Ok(())));
+        let decides = |unsaved: &_| is_otherwise_clean || matches!(unsaved, UnsavedCommits::Unwritten(_));
+        self.unsaved_commits().filter(|unsaved| was_requested && decides(unsaved))
     }
 }
 

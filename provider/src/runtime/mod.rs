@@ -32,3 +32,4 @@ pub(crate) mod supervisor;
 pub(crate) mod threads;
 pub(crate) mod timers;
 pub(crate) mod transmit;
+pub(crate) mod unsaved;

@@ -3,11 +3,12 @@
 use std::sync::{Arc, OnceLock};
 
 use node::config::BadSetting;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::watch;
 
 use super::commands::Commands;
 use super::matches::Matches;
+use super::unsaved::UnsavedCommits;
 use crate::gateway::state::Gateways;
 use crate::records::Records;
 use crate::redirect::Redirects;
@@ -35,6 +36,8 @@ pub(crate) struct Parts {
     pub routes: Mutex<Option<axum::Router>>,
     /// The setting that stopped the provider after it had started.
     pub fatal: OnceLock<BadSetting>,
+    /// Set if the stop has not saved all commits.
+    pub unsaved: OnceLock<UnsavedCommits>,
     /// Named services of the mesh.
     #[cfg(feature = "cluster")]
     pub offered: super::cluster::Offered,
@@ -57,6 +60,7 @@ impl Parts {
             commands: Commands::default(),
             routes: Mutex::new(None),
             fatal: OnceLock::new(),
+            unsaved: OnceLock::new(),
             #[cfg(feature = "cluster")]
             offered: super::cluster::Offered::default(),
         })

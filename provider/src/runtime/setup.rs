@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::{Epoch, NodeId, ServerId};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tables::{Backend, Db, Key, Record};
 use wire::code;
 
@@ -20,6 +20,7 @@ use crate::records::Records;
 use crate::redirect::Calls;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 
 /// Provides tables, handles and identity to a part of a game while it is built: a module, the authenticator,
 /// session hooks, match hooks, an interceptor or HTTP routes.
@@ -32,7 +33,7 @@ use crate::shared::error::{Error, Result};
 pub struct Setup {
     pub(crate) parts: Arc<Parts>,
     storage: Option<Arc<dyn Backend>>,
-    records: Mutex<Option<Arc<Records>>>,
+    records: Mutex<Option<Arc<Records>>, { lock_order::DATABASE }>,
     /// Modules whose redirect methods this provider calls.
     pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
     pub(super) shared: Mutex<BTreeMap<TypeId, Box<dyn Any + Send>>>,

@@ -254,6 +254,7 @@ impl Builder {
         let common =
             Common::new(identity, security, service_manager.clone(), config, self.game, pool.handle.clone());
         let parts = Parts::new(common, self.movable);
+        self.program.starting.get_or_init(|| parts.clone());
         // Half of the save budget; the rest is for leaving the service manager.
         let settle = std::time::Duration::from(budgets.save) / 2;
         let plan = Plan { opens, makes: self.makes, interceptors: self.interceptors, storage, settle };
@@ -284,8 +285,9 @@ impl Builder {
             settle,
             cancel,
         };
-        home.run(
+        home.run_watched(
             "linkstead-control",
+            node::watchdog::Runs::Framework,
             move || supervisor::run(supervisor),
             move |outcome| {
                 stopped.send_replace(Some(outcome));

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use node::watchdog::essential;
 use node::{Directory, Pass, Service, Shutdown};
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
@@ -15,7 +17,7 @@ use super::dial::Target;
 use super::functions::connection::Connection;
 use super::handle::Status;
 use super::parts::Parts;
-use super::{health, leave, lifecycle};
+use super::{health, leave, lifecycle, unsaved};
 use crate::dispatch::table::Lifecycle;
 use crate::gateway::dial_plan::{self, Key, Linkd, Linkds};
 use crate::gateway::load::{self, Load};
@@ -68,18 +70,12 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
     let agent = scope.map(|scope| Connection::start(status, scope));
     parts.matches.hosts().iter().for_each(arena::host::Host::start);
     let stop_dialling = CancellationToken::new();
-    let following = node::task::spawn_local(follow(
-        parts.gateways.clone(),
-        linkds,
-        workers,
-        ended,
-        wanted,
-        stop_dialling.clone(),
-    ));
-    let measuring = node::task::spawn_local(measure(parts.clone(), service_manager.clone()));
-    let leaving = node::task::spawn_local(leave::watch(parts.clone(), services.clone(), shutdown.clone()));
+    let following = follow(parts.gateways.clone(), linkds, workers, ended, wanted, stop_dialling.clone());
+    let following = spawn_loop("the dialler of linkds", following);
+    let measuring = spawn_loop("the load report", measure(parts.clone(), service_manager.clone()));
+    let leaving = spawn_loop("the drain", leave::watch(parts.clone(), services.clone(), shutdown.clone()));
     // Ends when the shutdown begins.
-    node::task::spawn_local(health::watch(parts.clone(), services, shutdown.clone()));
+    spawn_loop("the health check of the records", health::watch(parts.clone(), services, shutdown.clone()));
     let hurrying = node::task::spawn_local(hurry(shutdown.clone(), cancel));
     let ending = node::task::spawn_local(stop_when_superseded(
         parts.gateways.clone(),
@@ -111,11 +107,21 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
         let _ = following.await;
         close_parts(&parts, &table.lifecycles, service_manager.as_ref(), settle).await
     };
-    let stopped = shutdown.run(close, save).await;
+    let lost_before = async {
+        shutdown.stopping().cancelled().await;
+        unsaved::lost_commits(&parts)
+    };
+    let (lost_before, stopped) = tokio::join!(lost_before, shutdown.run(close, save));
     parts.matches.halt();
+    // Here, since the save stage may be cut off before it reaches the records.
+    unsaved::report(&parts, lost_before);
     hurrying.abort();
     ending.abort();
     stopped
+}
+
+fn spawn_loop(name: &'static str, work: impl Future<Output = ()> + 'static) -> JoinHandle<()> {
+    node::task::spawn_local(essential(name, work))
 }
 
 /// Waits for the last handlers, runs the `#[on_stop]` hooks, closes the mesh and the records, and leaves the
@@ -146,7 +152,7 @@ async fn close_parts(
     if let Some(records) = parts.records.get()
         && tokio::time::timeout(settle, records.end()).await.is_err()
     {
-        tracing::error!(records = %records.json(), "timed out writing committed records at shutdown; they are lost");
+        tracing::warn!(records = %records.json(), "timed out closing the records at shutdown; other providers get them when the lease expires");
     }
     if let Some(service_manager) = service_manager {
         service_manager.leave().await;

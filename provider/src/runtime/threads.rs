@@ -8,6 +8,7 @@ use net::NetIo;
 use net::dial::Backoff;
 use net::inbox::SharedScratch;
 use node::Placement;
+use node::watchdog::{self, Runs, Watched};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -25,6 +26,7 @@ const TARGETS_MAX: usize = 256;
 pub(crate) struct Pool {
     pub handle: Handle,
     own: Option<Runtime>,
+    _watched: Vec<Watched>,
 }
 
 impl Pool {
@@ -35,11 +37,12 @@ impl Pool {
 
     pub fn named(name: &str, home: Placement, workers: usize) -> io::Result<Self> {
         if home == Placement::Here {
-            return Ok(Self { handle: Handle::current(), own: None });
+            return Ok(Self { handle: Handle::current(), own: None, _watched: Vec::new() });
         }
         let runtime =
             Builder::new_multi_thread().worker_threads(workers).thread_name(name).enable_all().build()?;
-        Ok(Self { handle: runtime.handle().clone(), own: Some(runtime) })
+        let _watched = watchdog::watch_pool(name, Runs::GameCode, runtime.handle());
+        Ok(Self { handle: runtime.handle().clone(), own: Some(runtime), _watched })
     }
 
     pub fn end(self) {
@@ -76,7 +79,7 @@ pub(crate) fn io_worker<N: NetIo>(
     io: Io<N>,
 ) -> io::Result<mpsc::Sender<Target>> {
     let (sender, targets) = mpsc::channel(TARGETS_MAX);
-    home.run(&format!("linkstead-io-{index}"), move || work(targets, io), |()| {})?;
+    home.run_watched(&format!("linkstead-io-{index}"), Runs::GameCode, move || work(targets, io), |()| {})?;
     Ok(sender)
 }
 

@@ -8,8 +8,8 @@ use std::sync::{Arc, OnceLock};
 
 use base::{Epoch, Generation, Generations, NodeId, ServerId};
 use net::{Security, hello};
+use node::lock::Mutex;
 use node::{Clock, Directory};
-use parking_lot::Mutex;
 use tables::{Db, GameClock, OpenError, Record, Table};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
@@ -28,6 +28,7 @@ use super::records_config::RecordsExtra;
 use super::sessions_config::SessionsConfig;
 use super::settings::GameSettings;
 use super::stored_result::Done;
+use crate::shared::lock_order;
 
 /// The identity of this provider.
 #[derive(Debug, Clone)]
@@ -74,7 +75,7 @@ pub(crate) struct Common {
     /// No new work is accepted.
     pub draining: AtomicBool,
     /// The open tables, one per record type.
-    tables: Mutex<Vec<Box<dyn Any + Send>>>,
+    tables: Mutex<Vec<Box<dyn Any + Send>>, { lock_order::DECLARATIONS }>,
     generations: Mutex<Generations>,
     /// Runs handlers that do not finish immediately. Bounded by the in-flight requests.
     pool: Handle,

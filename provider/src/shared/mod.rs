@@ -10,6 +10,7 @@ pub(crate) mod fast_map;
 pub(crate) mod game_codes;
 pub(crate) mod http_config;
 pub(crate) mod latency;
+pub(crate) mod lock_order;
 pub(crate) mod method;
 pub(crate) mod metrics;
 pub mod overload;

@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use client::{Client, Event, Options};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::watch;
 use wire::Push;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use base::NodeId;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use prost::Message;
 use tables::tx::RUN_TIMEOUT;
 use tables::{AutoKey, Record, Shape, Table};

@@ -26,8 +26,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use base::backoff::Exponential;
+use node::lock::Mutex;
 use node::trace::{Scope, Span};
-use parking_lot::Mutex;
 use tables::Durability;
 use wire::code;
 
@@ -35,6 +35,7 @@ use crate::api::cx::Cx;
 use crate::gateway::job;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 use crate::shared::metrics::HandlerIndex;
 use crate::shared::unix_time::unix_millis;
 use crate::tx::Tx;
@@ -50,8 +51,8 @@ pub(crate) type Running<T = ()> = Pin<Box<dyn Future<Output = Result<T>> + Send>
 /// The durable timers of one provider.
 #[derive(Default)]
 pub(crate) struct Timers {
-    pub kinds: Mutex<Vec<Arc<Kind>>>,
-    pub recurring: Mutex<Vec<Arc<Recurring>>>,
+    pub kinds: Mutex<Vec<Arc<Kind>>, { lock_order::DECLARATIONS }>,
+    pub recurring: Mutex<Vec<Arc<Recurring>>, { lock_order::DECLARATIONS }>,
 }
 
 impl Timers {
@@ -60,18 +61,25 @@ impl Timers {
         let pool = cx.common().pool();
         for kind in self.kinds.lock().iter() {
             failures(kind.name).increment(0);
-            pool.spawn(pump::run(kind.clone(), cx.clone()));
+            pool.spawn(node::watchdog::essential(
+                "the scheduler of durable timers",
+                pump::run(kind.clone(), cx.clone()),
+            ));
         }
         for recurring in self.recurring.lock().iter() {
             failures(recurring.every.name).increment(0);
-            pool.spawn(recurring.clone().run(cx.clone()));
+            pool.spawn(node::watchdog::essential(
+                "the scheduler of a recurring job",
+                recurring.clone().run(cx.clone()),
+            ));
         }
     }
 
     /// Fires every timer that is due, including those that this schedules.
     #[cfg(feature = "dev")]
     pub async fn fire_due(&self, cx: &Cx) -> Result<()> {
-        let (kinds, recurring) = (self.kinds.lock().clone(), self.recurring.lock().clone());
+        let kinds = self.kinds.lock().clone();
+        let recurring = self.recurring.lock().clone();
         loop {
             let mut fired = false;
             for recurring in &recurring {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tables::{Record, Table};
 
 use super::schedule::{Every, Schedule};
@@ -74,7 +74,7 @@ impl Recurring {
 
     /// Handles the next occurrence, if one is due. Returns whether the method ran.
     pub(super) async fn fire(self: &Arc<Self>, cx: &Cx) -> Result<bool> {
-        let last = Arc::new(Mutex::new(0));
+        let last: Arc<Mutex<u64>> = Arc::default();
         let attempt = |mut tx: Tx| -> Running<Option<u64>> {
             let (this, last) = (self.clone(), last.clone());
             Box::pin(async move {
@@ -92,7 +92,8 @@ impl Recurring {
             })
         };
         let ran = transact(cx, self.every.name, attempt).await?;
-        *self.next_ms.lock() = self.schedule.after(*last.lock()).unwrap_or(u64::MAX);
+        let last = *last.lock();
+        *self.next_ms.lock() = self.schedule.after(last).unwrap_or(u64::MAX);
         Ok(ran)
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use node::lock::Mutex;
 use node::trace::{Scope, Span};
-use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::task::AbortOnDropHandle;
 use wire::code;
@@ -12,6 +12,7 @@ use wire::code;
 use crate::api::cx::Cx;
 use crate::gateway::job;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 
 /// Timers of one session.
 const TIMERS_MAX: usize = 32;
@@ -20,7 +21,7 @@ const DELAY_MAX: Duration = Duration::from_secs(365 * 86_400);
 
 /// The session's waiting tasks, by name. Dropping one cancels it.
 #[derive(Default)]
-struct SessionTimers(Mutex<BTreeMap<&'static str, AbortOnDropHandle<()>>>);
+struct SessionTimers(Mutex<BTreeMap<&'static str, AbortOnDropHandle<()>>, { lock_order::SESSION_TASKS }>);
 
 impl Cx {
     /// Runs `task` after `delay` of real time, unless the session has ended by then. It replaces the session's timer

@@ -105,7 +105,7 @@ where
     let turn = cx.common().storage_wait(Wait::Records, pin!(attempt.turn())).await;
     let turn = match turn {
         Ok(turn) => turn,
-        Err(error) => return given_up(cx, error),
+        Err(error) => return given_up(cx, attempt, error),
     };
     let slot = Slot::default();
     let mut ran = match begin(cx, options, attempt, &slot, handler) {
@@ -123,7 +123,7 @@ where
     drop(turn);
     match (ended, ran) {
         (None, _) => Run::Again,
-        (Some(End::Failed(error)), _) => given_up(cx, error),
+        (Some(End::Failed(error)), _) => given_up(cx, attempt, error),
         // The handler's reads were consistent, so the panic is a real bug.
         (Some(End::Over(_)), Err(panic)) => {
             options.wait_in_order(cx, None).await;
@@ -138,7 +138,7 @@ where
             }
             match acknowledge(cx, options, attempt, committed, effects).await {
                 Ok(()) => Run::Over(Ended::Ran(Ok(reply))),
-                Err(error) => given_up(cx, error),
+                Err(error) => given_up(cx, attempt, error),
             }
         }
     }
@@ -270,10 +270,10 @@ async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, prior: Prior) -> Run<A> {
     let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(tx, before.is_ok()))).await;
     match (ended, before) {
         (None, _) => Run::Again,
-        (Some(End::Failed(error)), _) => given_up(cx, error),
+        (Some(End::Failed(error)), _) => given_up(cx, attempt, error),
         (Some(End::Over(committed)), Ok(reply)) => match attempt.durable(committed).await {
             Ok(()) => Run::Over(Ended::Before(reply)),
-            Err(error) => given_up(cx, error),
+            Err(error) => given_up(cx, attempt, error),
         },
         (Some(End::Over(_)), Err(error)) => Run::Over(Ended::Ran(Err(error))),
     }
@@ -317,14 +317,14 @@ impl Drop for PendingEffects<'_> {
 }
 
 /// Fails the transaction and counts the cause.
-fn given_up<A>(cx: &Cx, error: tables::Error) -> Run<A> {
+fn given_up<A>(cx: &Cx, attempt: &mut Attempt, error: tables::Error) -> Run<A> {
     let metrics = &cx.common().metrics;
     match error {
         tables::Error::Conflict { .. } => metrics.conflicts.add(1),
         tables::Error::Timeout(_) => metrics.timeouts.add(1),
         _ => {}
     }
-    Run::Over(Ended::Ran(Err(error.into())))
+    Run::Over(Ended::Ran(Err(attempt.explain(error))))
 }
 
 type Panic = Box<dyn std::any::Any + Send>;

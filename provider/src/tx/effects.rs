@@ -5,7 +5,7 @@ use std::pin::Pin;
 
 use base::{Role, TypeId};
 use bytes::BytesMut;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use wire::{Level, Push};
 
 use crate::api::cx::Cx;
@@ -109,7 +109,7 @@ impl Effects {
     }
 
     /// Sends the role, then redirect calls, then the other effects, each in the order queued.
-    pub fn dispatch(self, cx: &Cx) {
+    pub fn dispatch(mut self, cx: &Cx) {
         let gateways = cx.gateways();
         if let Some(role) = self.role
             && let Err(error) = cx.send_role(role)
@@ -117,7 +117,7 @@ impl Effects {
             gateways.common.metrics.dropped(Drop::RoleNotSet);
             tracing::debug!(%error, "failed to set a role after a commit");
         }
-        for call in self.calls.into_inner() {
+        for call in std::mem::take(self.calls.get_mut()) {
             call.dispatch(cx);
         }
         let mut shared = self.shared.into_iter().enumerate().peekable();

@@ -19,7 +19,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use base::{Account, AppVersion, Role, ServerId};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use wire::Push;
 
 use crate::api::cx::Cx;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
@@ -13,10 +13,11 @@ use super::updates::Value;
 use super::view::{Compute, Reads, View};
 use crate::shared::common::Common;
 use crate::shared::error::Result;
+use crate::shared::lock_order;
 
 /// The feeds of one view, by arguments. Each ends with its last subscriber.
 #[derive(Default)]
-pub(crate) struct Feeds(Mutex<HashMap<Bytes, Weak<Feed>>>);
+pub(crate) struct Feeds(Mutex<HashMap<Bytes, Weak<Feed>>, { lock_order::FEEDS }>);
 
 /// The result of one evaluation.
 pub(super) struct Snapshot {

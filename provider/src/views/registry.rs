@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use wire::code;
@@ -13,6 +13,7 @@ use super::updates::{Updates, send_end};
 use super::view::View;
 use crate::gateway::session::Session;
 use crate::shared::error::{Error, Result};
+use crate::shared::lock_order;
 
 /// The most subscriptions of one session at one provider.
 const SUBSCRIPTIONS_MAX: usize = 64;
@@ -20,7 +21,7 @@ const SUBSCRIPTIONS_MAX: usize = 64;
 /// A session's subscriptions, by the client's numbers.
 pub(crate) struct Registry {
     session: Arc<Session>,
-    entries: Mutex<BTreeMap<u64, Entry>>,
+    entries: Mutex<BTreeMap<u64, Entry>, { lock_order::SESSION_TASKS }>,
 }
 
 /// Stops a subscription's task when it is dropped.

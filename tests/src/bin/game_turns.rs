@@ -1,7 +1,8 @@
 //! A game with an event-driven match under the skirmish's names, for the test of a rollout with an unloaded match.
+//! It also has handlers and a start that never end, for the tests of the watchdog and of a stop.
 
 use linkstead::arena::{Arena, Context, Hooks, Match, MatchRequest, Rejection, Seat, View};
-use linkstead::{Result, Tx, module};
+use linkstead::{Cx, Db, Record, Result, Table, Tx, module};
 
 struct Idle;
 
@@ -49,12 +50,56 @@ impl Hall {
         let request = MatchRequest::new("match", &()).player(tx.account());
         Ok(self.0.allocate(tx, &request)?.id)
     }
+
+    #[handler(id = 2)]
+    async fn block_inline(&self, _cx: &Cx, _request: ()) -> Result<()> {
+        block()
+    }
+
+    /// A handler that has waited continues on the pool.
+    #[handler(id = 3)]
+    async fn block_pool(&self, _cx: &Cx, _request: ()) -> Result<()> {
+        tokio::task::yield_now().await;
+        block()
+    }
+}
+
+fn block() -> ! {
+    loop {
+        std::thread::park();
+    }
+}
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "started", id = 77, key = u64, write_back = true)]
+struct Started {
+    #[prost(uint64, tag = "1")]
+    times: u64,
+}
+
+struct EndlessStart(Db, Table<u64, Started>);
+
+#[module(id = 2)]
+impl EndlessStart {
+    #[on_start]
+    async fn start(&self, _cx: &Cx) -> Result<()> {
+        while self.0.commit_log().is_some_and(|log| log.changes == 0) {
+            self.0.run(|tx| self.1.put(tx, &1, Started { times: 1 })).await?;
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+        println!("the start has committed");
+        std::future::pending().await
+    }
 }
 
 #[tokio::main]
 async fn main() -> Result<()> {
     linkstead::run(|| {
         let game = linkstead::provider("skirmish").module(|setup| Ok(Hall(setup.arena()?)));
+        let game = match std::env::var_os("ENDLESS_START") {
+            Some(_) => game.module(|setup| Ok(EndlessStart(setup.db()?, setup.table()?))),
+            None => game,
+        };
         game.matches(|_| Ok(Hooks::<Idle>::new()))
     })
     .await

@@ -15,7 +15,7 @@ type Layers = &'static [&'static [&'static str]];
 
 const TABLES: Layers = &[
     // Keys and schema.
-    &["error", "key", "game_clock", "index_spec", "schema", "record"],
+    &["lock_order", "error", "key", "game_clock", "index_spec", "schema", "record"],
     &["global_cache_client"],
     // The engine.
     &["cell", "history", "flush", "commit_log", "cache", "tx", "shell"],
@@ -27,7 +27,7 @@ const TABLES: Layers = &[
 ];
 
 const ARENA: Layers = &[
-    &["config", "error", "abort", "stats", "data", "view", "game"],
+    &["lock_order", "config", "error", "abort", "stats", "data", "view", "game"],
     &["storage", "environment", "simulation", "state", "recording"],
     &["ticket", "allocation", "matchmaking", "hooks"],
     &["shared", "running", "host"],

@@ -104,6 +104,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("compat-tests", None),
     ("old-api-game", None),
     ("race-game", None),
+    ("fair-game", None),
     ("workspace-hack", None),
 ];
 

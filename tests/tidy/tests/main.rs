@@ -10,6 +10,7 @@ mod generated;
 mod imports;
 mod libraries;
 mod links;
+mod locks;
 mod log_targets;
 mod markdown;
 mod metrics;
@@ -38,6 +39,7 @@ fn rust_files_follow_the_rules() {
         folder_order::provider_folders_have_no_import_cycle,
         generated::code_tables_match_the_registry,
         generated::config_page_matches_the_doc_comments,
+        locks::providers_use_only_ranked_locks,
         log_targets::storage_logs_under_the_target_of_tables,
         metrics::the_page_and_the_code_know_the_same_metrics,
         purity::the_tree_keeps_cores_pure,

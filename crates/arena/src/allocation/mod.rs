@@ -18,7 +18,7 @@ pub(crate) mod seats;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use ring::rand::{SystemRandom, generate};
 use tables::{AutoKey, Db, OpenError, Table, Tx};
 use wire::arena::Refusal;

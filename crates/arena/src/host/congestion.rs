@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::time::Instant;
 use wire::arena::message::BASELINE_AGE_MAX;
 

@@ -140,7 +140,11 @@ async fn commit(
             );
         }
         let mut is_full = false;
-        for (outcome, change) in tasks.join_all().await {
+        while let Some(joined) = tasks.join_next().await {
+            let Ok((outcome, change)) = joined else {
+                tracing::warn!(queue, "failed to form a match: a hook has panicked; its parties stay queued");
+                continue;
+            };
             for (id, party) in change.parties().iter().filter_map(|id| parties.get_key_value(id)) {
                 let cause = match &outcome {
                     Ok(missed) => missed.contains(id).then_some(RemovalCause::NotAccepted),

@@ -13,6 +13,8 @@ mod waking;
 
 use std::sync::Arc;
 
+use node::watchdog::essential;
+
 pub use crate::allocation::Tables;
 pub use crate::data::{DataError, LoadedData, MatchData};
 pub use crate::environment::{Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push};
@@ -62,16 +64,16 @@ impl Host {
     /// Starts the heartbeat and the background work.
     pub fn start(&self) {
         let shared = &self.0;
-        shared.spawn(membership::heartbeats(shared.clone()));
+        shared.spawn(essential("the heartbeat of a match host", membership::heartbeats(shared.clone())));
         shared.spawn(congestion::watch(shared.clone()));
-        shared.spawn(takeover::watch(shared.clone()));
-        shared.spawn(handover::drain(shared.clone()));
+        shared.spawn_loop("the takeover of matches", takeover::watch);
+        shared.spawn_loop("the handover of matches", handover::drain);
         shared.spawn(unreachable::watch(shared.clone()));
-        shared.spawn(upkeep::follow_reservations(shared.clone()));
-        shared.spawn(upkeep::clean_up(shared.clone()));
-        shared.spawn(matchmaker::run(shared.clone()));
+        shared.spawn_loop("the start of reserved matches", upkeep::follow_reservations);
+        shared.spawn_loop("the removal of ended matches", upkeep::clean_up);
+        shared.spawn_loop("the matchmaker", matchmaker::run);
         if shared.game.is_event_driven {
-            shared.spawn(waking::watch(shared.clone()));
+            shared.spawn_loop("the loading of due matches", waking::watch);
         }
     }
 
@@ -93,8 +95,10 @@ impl Host {
     /// Ends all tasks at once. The matches that still run here are recovered elsewhere.
     pub fn halt(&self) {
         self.0.cancel.cancel();
-        drop(self.0.hooks.lock().take());
-        drop(self.0.allocator.hooks.lock().take());
+        // They are dropped outside the locks, since their destructors are the game's.
+        let hooks = self.0.hooks.lock().take();
+        let entry_hooks = self.0.allocator.hooks.lock().take();
+        drop((hooks, entry_hooks));
     }
 
     /// Halts, and marks this host as stopped, so that the others do not wait for its lease. `storage` replaces the

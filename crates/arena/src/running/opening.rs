@@ -138,7 +138,7 @@ fn open(inbox: &Inbox, head: &Head, spec: &Spec, state: &MatchState) {
         key: TicketKey::new(&spec.secret),
         generation: head.generation,
         epoch: head.epoch,
-        accounts: parking_lot::Mutex::new(
+        accounts: node::lock::Mutex::new(
             state.ledger.seats.iter().map(|seat| seat.admission.account.clone()).collect(),
         ),
     });

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use wire::arena::Refusal;
@@ -161,7 +161,9 @@ impl Inbox {
     /// Refuses all further requests. Pending ones fail with an unknown outcome.
     pub fn close(&self, refusal: Refusal) {
         let closed = Queues { closed: Some(refusal), ..Queues::default() };
-        drop(std::mem::replace(&mut *self.queues.lock(), closed));
+        let pending = std::mem::replace(&mut *self.queues.lock(), closed);
+        // Outside the lock, since a failed input is finished on this thread.
+        drop(pending);
     }
 
     pub fn is_closed(&self) -> bool {

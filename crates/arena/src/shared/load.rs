@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::time::Instant;
 
 use super::Shared;

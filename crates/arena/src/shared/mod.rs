@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use base::backoff::Exponential;
 use base::{NodeId, Span};
+use node::lock::Mutex;
 use node::trace::Scope;
-use parking_lot::Mutex;
 use tables::{Db, GameClock, Tx};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -30,6 +30,7 @@ use crate::data::DataError;
 use crate::environment::{Condition, Environment};
 use crate::error::Error;
 use crate::hooks::ErasedHooks;
+use crate::lock_order;
 use crate::simulation::{Identity, Instance, MatchType};
 use crate::stats::Stats;
 use crate::storage::records::{Head, HostRecord};
@@ -38,6 +39,9 @@ use failed_restore::FailedRestore;
 use inbox::Inbox;
 use load::Load;
 use membership::Membership;
+
+/// The pause before a loop that has panicked starts again.
+const RESTART_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Matches tick at this many instants per period. Those of one slot share a commit, and the slots spread the load of
 /// the storage and the gateways.
@@ -81,7 +85,7 @@ pub(crate) struct Shared {
     pub stats: Stats,
     pub load: Load,
     /// The matches that have a task here.
-    pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>>,
+    pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>, { lock_order::MATCHES }>,
     pub membership: Mutex<Membership>,
     /// The orphans that this host has failed to restore.
     pub failed_restores: Mutex<BTreeMap<u64, FailedRestore>>,
@@ -144,6 +148,26 @@ impl Shared {
         let scope = Scope { match_id: Scope::current().match_id, ..Scope::NONE };
         self.runtime
             .spawn(self.cancel.clone().run_until_cancelled_owned(scope.around(node::task::boxed(task))));
+    }
+
+    /// Spawns a loop that may run the game's hooks, and starts it again after a panic. Failing liveness instead would
+    /// restart one host after another.
+    pub fn spawn_loop<F>(self: &Arc<Self>, name: &'static str, run: fn(Arc<Self>) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let shared = self.clone();
+        self.spawn(async move {
+            loop {
+                let mut running = tokio::task::JoinSet::new();
+                running.spawn(Scope::current().around(node::task::boxed(run(shared.clone()))));
+                if !matches!(running.join_next().await, Some(Err(error)) if error.is_panic()) {
+                    return;
+                }
+                tracing::error!("{name} has panicked, probably in a hook of the game; starting it again");
+                tokio::time::sleep(RESTART_DELAY).await;
+            }
+        });
     }
 
     pub fn now_ms(&self) -> u64 {

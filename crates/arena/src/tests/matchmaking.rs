@@ -36,6 +36,7 @@ impl Fixture {
             .queue(queue)
             .on_entry(move |tx, entrant| {
                 charged.get_or_default(tx, &FEES)?.coins += 1;
+                assert_ne!(entrant.account, "cursed", "the hook panics");
                 entrant.fee = 1;
                 entrant.set_payload(&(2 * entrant.payload::<u32>()?));
                 (entrant.account != "poor").then_some(()).ok_or(Error::Unavailable("too poor".to_owned()))
@@ -88,6 +89,18 @@ async fn refused_entry_removes_only_its_party() {
     assert_eq!(play(&it.world, &mut ann, 1, WAIT).await, Some(Ok(21)));
     assert_eq!(it.world.rewards(FEES).await, (2, 0));
     assert_eq!(it.host.list(0).await.unwrap()["queues"][0]["players"], 1);
+}
+
+/// The second pair is formed in the same round as the panic, and the third in a later one.
+#[tokio::test]
+async fn matchmaking_survives_a_panic_in_a_hook() {
+    let it = Fixture::start(Queue::new("q", 2..=2, &1).require("map")).await;
+    let on_ice = |account| solo(account).attribute("map", "ice");
+    it.enqueue([on_ice("cursed"), on_ice("eve"), solo("ann"), solo("bob")]).await;
+    assert_eq!(it.matched("ann").await.players, ["ann", "bob"]);
+
+    it.enqueue([solo("cat"), solo("dan")]).await;
+    assert_eq!(it.matched("cat").await.players, ["cat", "dan"]);
 }
 
 /// Without bullets, `init` fails. Matchmaking tries three times on one fee.

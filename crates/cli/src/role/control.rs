@@ -12,7 +12,7 @@ use node::startup::{self, Prepared};
 use node::{Clock, Shutdown, descriptors, output, telemetry};
 use tokio_util::sync::CancellationToken;
 
-use super::{begin, handle_signals, listen, open_probes};
+use super::{begin, listen, open_probes, supervise};
 use crate::Failed;
 use crate::config::{ConfigSources, Start};
 
@@ -30,12 +30,12 @@ pub struct Options {
 
 /// Runs a control instance until it is stopped.
 pub async fn run(Options { given, recover }: &Options) -> Result<(), Failed> {
-    let Start { config, extra, prepared, ops, probes, warnings, .. } = begin(given, Role::Control)?;
+    let Start { config, extra, prepared, ops, probes, warnings, watchdog, .. } = begin(given, Role::Control)?;
     let Prepared { node, security: proven, .. } = prepared;
     descriptors::raise();
     let readiness = Readiness::new(&["store"]);
     let shutdown = Shutdown::new(config.node.budgets(), Clock::start()).context("node.grace")?;
-    handle_signals(shutdown.clone())?;
+    supervise(shutdown.clone(), &watchdog)?;
     startup::show_warnings(&warnings, &readiness);
     let (listener, cancel) = (listen("node.ops", ops)?, CancellationToken::new());
     let security = proven.security.clone();

@@ -142,7 +142,8 @@ impl Rollout<'_> {
         }
         let mut outcome = Ok(());
         for (name, job) in jobs {
-            outcome = outcome.and(job.finish().await.with_context(|| format!("--restart failed for {name}")));
+            let stopped = self.finish_stop(job, pool, std::slice::from_ref(name)).await;
+            outcome = outcome.and(stopped.with_context(|| format!("--restart failed for {name}")));
         }
         outcome?;
         let is_old =
@@ -161,6 +162,19 @@ impl Rollout<'_> {
         self.progress.batch.clear();
         self.progress.done.extend(names);
         self.save()
+    }
+
+    /// Waits for a command that stops these nodes. A provider's remaining commit log is no failure.
+    async fn finish_stop(&self, job: Job, pool: &Pool, names: &[String]) -> Result<()> {
+        if pool.role != Role::Provider.service_name() {
+            return job.finish().await;
+        }
+        if job.finish_provider_stop().await? {
+            let text =
+                format!("warning: {} left a commit log, which the next provider applies", list(names, ", "));
+            self.report("log_left", names, &text);
+        }
+        Ok(())
     }
 
     /// Has the selected providers hand their matches over, and waits for those that must finish instead. A stop would
@@ -310,10 +324,8 @@ impl Rollout<'_> {
             self.report("removing", &added, &format!("removing {names}"));
             let variables =
                 [("ROLLOUT_ROLE", &*pool.role), ("ROLLOUT_GROUP", &pool.group), ("ROLLOUT_NODES", &names)];
-            Job::start(remove, &variables, self.options.timeout)?
-                .finish()
-                .await
-                .context("--remove failed")?;
+            let job = Job::start(remove, &variables, self.options.timeout)?;
+            self.finish_stop(job, pool, &added).await.context("--remove failed")?;
             let remains = |node: &&Node| added.contains(&node.name);
             self.wait(|nodes| nodes.iter().find(remains).map(|node| format!("{} has not left", node.name)))
                 .await?;

@@ -1,10 +1,11 @@
 //! Runs the operator's shell commands. Names and addresses are passed as variables, never as part of the command.
 
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use node::shutdown::{EXIT_COMMITS_IN_LOG, EXIT_COMMITS_UNWRITTEN};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 use tokio::time::{Instant, sleep};
 
@@ -30,13 +31,34 @@ impl Job {
         Ok(Self { child, deadline: Instant::now() + timeout, timeout })
     }
 
-    /// Waits for a successful exit. Kills the command and its children at the timeout, or if it prompts.
-    pub async fn finish(mut self) -> Result<()> {
+    /// Waits for a successful exit.
+    pub async fn finish(self) -> Result<()> {
+        let status = self.wait().await?;
+        ensure!(status.success(), "it ended with {status}");
+        Ok(())
+    }
+
+    /// Like [`finish`](Self::finish), for a command that stops a provider and may pass its exit code on. Returns
+    /// whether the provider has left a commit log.
+    pub async fn finish_provider_stop(self) -> Result<bool> {
+        let status = self.wait().await?;
+        match status.code() {
+            Some(0) => Ok(false),
+            Some(EXIT_COMMITS_IN_LOG) => Ok(true),
+            Some(EXIT_COMMITS_UNWRITTEN) => bail!(
+                "it ended with {status}, which from a provider means that its stop left commits unwritten; check its \
+                 log and the storage"
+            ),
+            _ => bail!("it ended with {status}"),
+        }
+    }
+
+    /// Waits for the exit. Kills the command and its children at the timeout, or if it prompts.
+    async fn wait(mut self) -> Result<ExitStatus> {
         let mut notice_at = Instant::now() + NOTICE_INTERVAL;
         loop {
             if let Some(status) = self.child.try_wait()? {
-                ensure!(status.success(), "it ended with {status}");
-                return Ok(());
+                return Ok(status);
             }
             if self.waits_for_terminal() {
                 self.kill()?;
@@ -96,6 +118,17 @@ mod tests {
             run(test, "other", Duration::from_secs(60)).await.unwrap_err(),
             "it ended with exit status: 1"
         );
+    }
+
+    #[tokio::test]
+    async fn stop_may_leave_a_log_but_no_unwritten_commits() {
+        let stop = async |code: i32| {
+            let job = Job::start(&format!("exit {code}"), &[], Duration::from_secs(60)).unwrap();
+            job.finish_provider_stop().await.map_err(|error| error.to_string())
+        };
+        assert_eq!((stop(0).await, stop(75).await), (Ok(false), Ok(true)));
+        assert!(stop(74).await.unwrap_err().contains("left commits unwritten"));
+        assert_eq!(stop(1).await.unwrap_err(), "it ended with exit status: 1");
     }
 
     /// A test has no terminal, so the command sends the kernel's signals itself. A test runner may ignore them.

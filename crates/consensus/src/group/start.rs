@@ -8,6 +8,7 @@ use base::{Epoch, NodeId};
 use net::NetIo;
 use net::hello::LocalIdentity;
 use node::Placement;
+use node::watchdog::{Activity, Runs};
 use openraft::Raft;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -33,7 +34,7 @@ pub(super) async fn start<M: Machine, N: NetIo + std::fmt::Debug>(
     let (over, home) = (ended.clone(), env.home);
     let after = ended.drop_guard();
     let work = move || run(config, env, machine, over, started_tx);
-    home.run("linkstead-raft", work, move |()| drop(after))
+    home.run_watched("linkstead-raft", Runs::Framework, work, move |()| drop(after))
         .map_err(|error| StartError::Thread(error.to_string()))?;
     started.await.map_err(|_| StartError::Thread("the thread exited immediately".to_owned()))?
 }
@@ -58,7 +59,8 @@ async fn run<M: Machine, N: NetIo + std::fmt::Debug>(
     if started_tx.send(Ok(group)).is_err() {
         stop.cancel();
     }
-    let serving = node::task::spawn(campaign.server.clone().run(net, listener, stop.clone()));
+    let serving = campaign.server.clone().run(net, listener, stop.clone());
+    let serving = node::task::spawn_essential("the Raft port", serving);
     let (peer_conns, mut campaigning) = (&campaign.peer_conns, Box::pin(campaign.run()));
     loop {
         tokio::select! {
@@ -107,11 +109,13 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let id = member_id(&env.node);
     let owner = Owner { group: config.group.clone(), node: env.node.to_string() };
     let storage = &env.storage;
+    let opening = Activity::DiskAccess.begin();
     let snapshots = SnapshotStore::open(storage.files.clone(), config.snapshot_bytes_max)?;
     let mut log = Log::open(storage.store.clone(), &storage.path, &owner, env.home)?;
     check_no_gap(&log, &snapshots, &env)?;
     log.purge_behind(&snapshots);
     let replica = Replica::open(machine, snapshots.clone(), id, env.home)?;
+    drop(opening);
     let (listener, addr) = bind(&env.net, env.listen).await.map_err(|e| StartError::Listen(e.to_string()))?;
     let ours = LocalIdentity {
         cluster: env.cluster.clone(),
@@ -135,7 +139,8 @@ async fn begin<M: Machine, N: NetIo + std::fmt::Debug>(
     let room = env.storage.room.clone();
     let server = Server::new(raft.clone(), log, view.clone(), env.security, ours, room.clone(), receiver);
     let (proposals, waiting) = mpsc::channel(config.waiting_max.max(1));
-    node::task::spawn(Proposer::new(raft.clone(), waiting, room.clone(), &config).run());
+    let proposer = Proposer::new(raft.clone(), waiting, room.clone(), &config);
+    node::task::spawn_essential("the Raft proposer", proposer.run());
     tracing::info!(group = %config.group, node = %env.node, %addr, "Raft member started");
     let (changes, stop) = (tokio::sync::Mutex::new(()), CancellationToken::new());
     let silent = AtomicBool::new(false);

@@ -75,6 +75,7 @@ impl Flusher {
             }
             Placement::Threads => {
                 let run = move || {
+                    let _watched = node::watchdog::watch_panic("thread raft-log");
                     while let Some(first) = receiver.blocking_recv() {
                         work.write(first, &mut receiver);
                     }

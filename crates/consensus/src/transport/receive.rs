@@ -81,6 +81,7 @@ impl Receiver {
         done: bool,
     ) -> Result<Step, Rejected> {
         let (id, received_at) = (&meta.snapshot_id, Instant::now());
+        let writing = node::watchdog::Activity::DiskAccess.begin();
         if offset == 0 {
             // Remove the previous draft first, so that two never coexist.
             self.transfer = None;
@@ -97,6 +98,7 @@ impl Receiver {
             self.transfer = None;
             return Err(error.into());
         }
+        drop(writing);
         (transfer.at, transfer.received_at) = (offset + bytes.len() as u64, received_at);
         if !done {
             return Ok(Step::More);

@@ -89,11 +89,16 @@ impl Cluster {
             cluster.stop_mesh().await;
             return Err(error.into());
         }
-        cluster.0.connections.spawn(agent_port::serve(cluster.clone(), listener, identity.clone()));
+        let accepting = agent_port::serve(cluster.clone(), listener, identity.clone());
+        cluster.0.connections.spawn(node::watchdog::essential("the agent port", accepting));
         let running = cluster.clone();
         cluster.0.jobs.spawn(async move {
             let jobs = async { tokio::join!(running.check_address(&identity), maintenance::run(&running)) };
-            running.0.stopped.run_until_cancelled(Box::pin(jobs)).await;
+            running
+                .0
+                .stopped
+                .run_until_cancelled(node::watchdog::essential("the renewal of the lease", jobs))
+                .await;
             drop(registration);
         });
         Ok(cluster)

@@ -146,7 +146,7 @@ fn wrong_method(method: &Method) -> ApiError {
 async fn page(app: &App, path: &str) -> Result<Response> {
     let not_ready = |why: &'static str| (StatusCode::SERVICE_UNAVAILABLE, why).into_response();
     Ok(match path {
-        "/livez" => "alive\n".into_response(),
+        "/livez" => node::ops::livez(),
         "/readyz" if app.not_ready.is_cancelled() => not_ready("stopping\n"),
         "/readyz" if app.check_store().await.is_ok() => "ready\n".into_response(),
         "/readyz" => not_ready("the store is unavailable\n"),

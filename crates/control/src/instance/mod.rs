@@ -69,7 +69,8 @@ impl Instance {
             }
         }
         let app = &instance.app;
-        app.tasks.spawn(app.aborted.clone().run_until_cancelled_owned(http::accept(app.clone(), listener)));
+        let accepting = node::watchdog::essential("the HTTP port", http::accept(app.clone(), listener));
+        app.tasks.spawn(app.aborted.clone().run_until_cancelled_owned(accepting));
         app.tasks.spawn(app.closing.clone().run_until_cancelled_owned(sweep(app.clone())));
         let following = erasures::follow(app.clone(), config.cluster.heartbeat.0);
         app.tasks.spawn(app.closing.clone().run_until_cancelled_owned(following));

@@ -7,7 +7,7 @@ mod service;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::watch;
 use wire::mesh::{NAME_BYTES_MAX, NAMES_MAX};
 

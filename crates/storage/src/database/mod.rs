@@ -128,7 +128,11 @@ impl Database {
         let thread = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => {
                 let all = tokio::task::LocalSet::new();
-                all.block_on(&runtime, work::run(driver, connections, asked, written, in_background, opened));
+                let work = work::run(driver, connections, asked, written, in_background, opened);
+                all.block_on(
+                    &runtime,
+                    node::watchdog::watch_thread(D::NAME, node::watchdog::Runs::Framework, work),
+                );
             }
             // The caller sees the closed channel.
             Err(error) => {

@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use base::fault::panic_text;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 /// A callback.
 pub type Call = Box<dyn FnOnce() + Send>;
@@ -95,6 +95,7 @@ impl Calls {
     }
 
     pub(crate) fn call(&self, call: Call) {
+        let _marked = node::watchdog::Activity::GameCode.begin();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(call)) {
             self.panics.fetch_add(1, Ordering::Relaxed);
             let text = panic_text(&*panic).unwrap_or("no message");

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 use super::Cache;
 use super::calls::Call;
@@ -23,7 +23,9 @@ pub(crate) struct PendingEffects {
 impl PendingEffects {
     /// Drops the effects that can no longer run.
     pub fn clear(&self) {
-        self.waiting.lock().clear();
+        // Outside the lock, since their destructors are the game's.
+        let waiting = std::mem::take(&mut *self.waiting.lock());
+        drop(waiting);
     }
 }
 

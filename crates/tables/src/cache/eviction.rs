@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::{Cache, Index};
 use crate::cell::permit::Event;
-use crate::cell::{Cell, CellRef, address};
+use crate::cell::{Cell, CellRef, LockCell, address};
 
 /// Maximum number of records examined per call.
 const STEPS: usize = 64;
@@ -34,7 +34,8 @@ impl Evictor {
 impl Cache {
     /// Returns the approximate size in bytes and the number of records.
     pub fn size(&self) -> (usize, usize) {
-        (self.evictor.lock().bytes, self.index.len())
+        let bytes = self.evictor.lock().bytes;
+        (bytes, self.index.len())
     }
 
     /// The cells of all shared records, ordered by record id.
@@ -97,7 +98,7 @@ impl Cache {
             }
         }
         for cell in found {
-            cell.lock().touched = false;
+            cell.locked().touched = false;
             if !self.try_evict_without_send(&cell) {
                 self.evictor.lock().ring.push_back(cell);
             }
@@ -122,7 +123,7 @@ impl Cache {
 
     /// Only queues the record's release, so that many share one write to the global cache.
     fn try_evict_without_send(&self, cell: &CellRef) -> bool {
-        let mut locked = cell.lock();
+        let mut locked = cell.locked();
         // A provider-local value has no other copy.
         if std::mem::take(&mut locked.touched) || (locked.own && locked.value.is_some()) {
             return false;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Cache;
 use crate::cell::permit::Event;
-use crate::cell::{Cell, CellRef};
+use crate::cell::{Cell, CellRef, LockCell};
 use crate::global_cache_client::Mode;
 
 /// An exclusive, cluster-wide lock on a record, valid while it [`stands`](Self::stands). A reduce request
@@ -39,7 +39,7 @@ impl Drop for Hold {
 
 impl Cache {
     fn hold_step(&self, cell: &CellRef, event: Event) {
-        let mut locked = cell.lock();
+        let mut locked = cell.locked();
         self.step_locked(cell, &mut locked, event);
         drop(locked);
         self.global_cache.send();
@@ -49,7 +49,7 @@ impl Cache {
     /// despite a pending reduce; otherwise two providers could take it from each other forever.
     pub(crate) fn try_hold(self: &Arc<Self>, cell: &CellRef, waited: bool) -> Option<Hold> {
         let term = self.lease.term(self.now())?;
-        let mut locked = cell.lock();
+        let mut locked = cell.locked();
         let Cell { gone, own, term: since, permit, .. } = &*locked;
         let may_hold = permit.may_hold() || waited && permit.usable() == Mode::Modify;
         if *gone || (!own && *since != term) || !may_hold {

@@ -2,7 +2,7 @@
 //! the global cache can find it.
 
 use hashbrown::HashTable;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 use crate::cell::CellRef;
 

@@ -16,7 +16,7 @@ pub struct Load {
     pub cell: CellRef,
     pub table: TableId,
     pub key: Bytes,
-    /// The grant under which it is read.
+    /// Identifies the load among those of its record.
     pub seq: u64,
     /// Older versions are stale.
     pub version_min: u64,

@@ -4,7 +4,7 @@ use storage::{BackendError, StoreError, Stored};
 
 use super::{Cache, Load};
 use crate::cell::permit::Event;
-use crate::cell::{Cell, CellRef, Held, Kept};
+use crate::cell::{Cell, CellRef, Held, Kept, LockCell};
 use crate::error::Error;
 use crate::schema::keep;
 
@@ -24,7 +24,7 @@ impl Cache {
     /// Completes [`CacheIo::load`](super::CacheIo::load).
     pub fn loaded(&self, mut load: Load, result: Result<Option<Stored>, BackendError>) {
         let cell = load.cell.clone();
-        let mut locked = cell.lock();
+        let mut locked = cell.locked();
         if !locked.permit.is_loading(load.seq) {
             // The grant has ended, so the result is not needed.
             return;
@@ -52,6 +52,7 @@ impl Cache {
             Ok(decoded) => self.install(&cell, &mut locked, load.seq, decoded),
             Err(error) => {
                 self.counts.load_errors.add(1);
+                self.note_storage_error(&error);
                 self.step_locked(&cell, &mut locked, Event::NotLoaded { seq: load.seq });
                 self.fail(&mut locked, &Error::Storage(error));
             }
@@ -61,7 +62,7 @@ impl Cache {
         self.evict();
     }
 
-    /// Completes the load of grant `seq`.
+    /// Completes the load `seq`.
     pub(super) fn install(&self, cell: &CellRef, locked: &mut Cell, seq: u64, decoded: Decoded) {
         locked.set(decoded.value, decoded.kept, decoded.version);
         locked.term = self.lease.current();

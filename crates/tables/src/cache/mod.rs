@@ -16,6 +16,7 @@
 //! | `calls` | commit and abort callbacks |
 //! | `effects` | the effects of commits that are not durable yet |
 //! | `queue` | serializes transactions that conflict repeatedly |
+//! | `timeouts` | names the wait that has timed out |
 //! | `write_back` | the commit log of deferred tables |
 
 pub(crate) mod calls;
@@ -31,6 +32,7 @@ mod loading;
 mod passing;
 pub(crate) mod queue;
 mod session;
+pub(crate) mod timeouts;
 pub mod waiter;
 pub(crate) mod watchers;
 pub(crate) mod write_back;
@@ -40,12 +42,12 @@ use std::sync::{Arc, OnceLock};
 
 use base::{Mono, NodeId};
 use bytes::Bytes;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::{BackendError, TableId};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::cell::permit::{Action, Event, Facts};
-use crate::cell::{Cell, CellRef};
+use crate::cell::{Cell, CellRef, LockCell};
 use crate::error::Error;
 use crate::flush::pipeline::{Pipeline, SealedBatch};
 use crate::game_clock::GameClock;
@@ -79,6 +81,7 @@ pub struct Cache {
     pub(crate) log: write_back::CommitLog,
     pub(crate) survey: Survey,
     pub(crate) counts: Counts,
+    pub(crate) health: timeouts::StorageHealth,
     index: Index,
     pub(crate) global_cache: Arc<dyn Arbiter>,
     pub(crate) io: Arc<dyn CacheIo>,
@@ -124,6 +127,7 @@ impl Cache {
             log: write_back::CommitLog::default(),
             survey: Survey::default(),
             counts: Counts::default(),
+            health: timeouts::StorageHealth::default(),
             index: Index::default(),
             global_cache,
             io,
@@ -171,12 +175,12 @@ impl Cache {
     /// Returns the record's cell, creating it if necessary.
     pub(crate) fn cell(&self, shelf: &Arc<dyn ErasedTable>, key: &[u8]) -> CellRef {
         if shelf.meta().durability == Durability::Memory {
-            let cell = Arc::new(Mutex::new(Cell::new(shelf.clone(), 0, key.into())));
+            let cell = Cell::new(shelf.clone(), 0, key.into()).share();
             self.enter(&cell);
             return cell;
         }
         let record = base::hash::wide(&arbiter_key(shelf.meta().id, key));
-        let new = || Arc::new(Mutex::new(Cell::new(shelf.clone(), record, key.into())));
+        let new = || Cell::new(shelf.clone(), record, key.into()).share();
         let (cell, is_new) = self.index.get_or_insert(record, new);
         if is_new {
             self.enter(&cell);
@@ -185,7 +189,7 @@ impl Cache {
     }
 
     fn enter(&self, cell: &CellRef) {
-        let bytes = cell.lock().bytes;
+        let bytes = cell.locked().bytes;
         self.evictor.lock().enter(cell.clone(), bytes);
     }
 
@@ -298,9 +302,15 @@ impl Cache {
 
     fn load(&self, load: Load) {
         self.counts.loads.add(1);
-        if let Some(load) = self.fence_barrier.lock().pass(load) {
+        let passed = self.fence_barrier.lock().pass(load);
+        if let Some(load) = passed {
             self.io.load(load);
         }
+    }
+
+    /// Whether loads wait at the fence barrier.
+    pub(crate) fn delays_loads(&self) -> bool {
+        !self.fence_barrier.lock().is_open()
     }
 
     /// Completes [`CacheIo::raise`].
@@ -321,7 +331,7 @@ impl Cache {
     pub fn look(&self) {
         let cells = std::mem::take(&mut *self.reducing.lock());
         for cell in cells {
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             locked.listed = false;
             self.step_locked(&cell, &mut locked, Event::Look);
         }

@@ -35,7 +35,7 @@ impl Cache {
     /// Decodes the value that came with a grant, if it may replace the load.
     pub(super) fn accept_passed(&self, cell: &Cell, bytes: Bytes, version_min: u64) -> Option<Decoded> {
         // The barrier also covers the storage check of a new session, before which nothing may commit.
-        if !self.fence_barrier.lock().is_open() {
+        if self.delays_loads() {
             return None;
         }
         let PassedValue { backend, table, key, version, value } = PassedValue::decode(bytes).ok()?;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use crate::cell::{CellRef, address};
+use crate::cell::{CellRef, LockCell, address};
 use crate::global_cache_client::Mode;
 
 /// Sorts records into the global acquisition order, without duplicates.
 pub(crate) fn in_order(mut all: Vec<(CellRef, Mode)>) -> Vec<(CellRef, Mode)> {
-    all.sort_by_key(|(cell, mode)| (cell.lock().record, std::cmp::Reverse(*mode)));
+    all.sort_by_key(|(cell, mode)| (cell.locked().record, std::cmp::Reverse(*mode)));
     all.dedup_by_key(|(cell, _)| address(cell));
     all
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use wire::cache::message::{LogSupport, SchemaSurvey};
 
 use super::{Cache, CellRef};
+use crate::cell::LockCell;
 use crate::cell::permit::Event;
 use crate::error::Error;
 use crate::global_cache_client::{ArbiterListener, Evicted, FromArbiter, Mode, ToArbiter};
@@ -22,7 +23,7 @@ impl Cache {
         });
         self.counts.losses.add(1);
         for cell in self.index.all() {
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             locked.forget_unwritten();
             self.step_locked(&cell, &mut locked, Event::Lost);
         }
@@ -47,7 +48,7 @@ impl Cache {
     fn ask_again(&self) {
         let cells: Vec<CellRef> = self.asked.lock().values().cloned().collect();
         for cell in cells {
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             self.step_locked(&cell, &mut locked, Event::AskAgain);
         }
     }
@@ -58,7 +59,7 @@ impl Cache {
                 let value = value.filter(|_| evicted.is_empty());
                 self.raise(evicted);
                 let Some(cell) = self.asked_cell(request) else { return };
-                let mut locked = cell.lock();
+                let mut locked = cell.locked();
                 let event = Event::Granted { request, mode, seq, must_reload, version_min };
                 let value = value.and_then(|bytes| self.accept_passed(&locked, bytes, version_min));
                 self.step_with_value(&cell, &mut locked, event, value);
@@ -66,7 +67,7 @@ impl Cache {
             }
             FromArbiter::Denied { request, code, retry_after } => {
                 let Some(cell) = self.asked_cell(request) else { return };
-                let mut locked = cell.lock();
+                let mut locked = cell.locked();
                 if locked.permit.asked() == Some(request) {
                     self.step_locked(&cell, &mut locked, Event::Denied { request });
                     self.fail(&mut locked, &Error::Denied { code, retry_after });
@@ -82,12 +83,12 @@ impl Cache {
                         flushed: 0,
                     });
                 };
-                let mut locked = cell.lock();
+                let mut locked = cell.locked();
                 self.step_locked(&cell, &mut locked, Event::Reduce { seq, to });
             }
             FromArbiter::Reasserted { record, seq } => {
                 let Some(cell) = self.index.get(record) else { return };
-                let mut locked = cell.lock();
+                let mut locked = cell.locked();
                 if seq.is_some() {
                     (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
                 } else if self.facts(&locked).dirty {
@@ -138,7 +139,7 @@ impl ArbiterListener for Cache {
         self.log.set_orphaned(false);
         let mut messages = Vec::new();
         for cell in self.index.all() {
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             // A record that is being released stays exclusive until it is flushed.
             let mode = if self.facts(&locked).dirty { Mode::Modify } else { locked.permit.held() };
             if mode > Mode::Invalid {

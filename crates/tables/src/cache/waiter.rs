@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use super::Cache;
 pub use crate::cell::Waiter;
 use crate::cell::permit::Event;
-use crate::cell::{Cell, CellRef};
+use crate::cell::{Cell, CellRef, LockCell};
 use crate::global_cache_client::Mode;
 
 impl Cache {
@@ -23,14 +23,14 @@ impl Cache {
     /// Extends the pins of a transaction that acquires its records in order.
     pub(crate) fn keep(&self, wants: &[(CellRef, Mode)]) {
         for (cell, _) in wants {
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             self.step_locked(cell, &mut locked, Event::Keep);
         }
     }
 
     fn want_one(&self, cell: &mut CellRef, mode: Mode, waiter: &Arc<Waiter>) {
         loop {
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             if !locked.gone {
                 locked.waiters.push(waiter.clone());
                 let request = self.requests.fetch_add(1, Ordering::Relaxed);
@@ -51,7 +51,7 @@ impl Cache {
     pub(crate) fn done(&self, wants: &[(CellRef, Mode)], waiter: &Arc<Waiter>) {
         let reduced = self.counts.reduced.get();
         for (cell, _) in wants {
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             let position = locked.waiters.iter().position(|other| Arc::ptr_eq(other, waiter));
             let event = match position {
                 Some(position) => {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::Notify;
 
 use crate::cell::{CellRef, address};

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use base::{Mono, NodeId};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::{Backend, BackendError, Batch, Csn, TableId};
 use tokio::sync::Notify;
 use wire::cache::message::LogSupport;
@@ -112,9 +112,11 @@ impl Cache {
             return Admission::Write;
         }
         let is_ready = self.log.with(|log| log.admit(self.now(), sealed.cut, batch));
+        self.health.is_log_full.store(!is_ready, Ordering::Relaxed);
         // The scheduler may have left a lost session's entries to recovery, which would undo this batch.
         if self.pipeline.is_dropped(sealed) {
             self.log.end_batch(false);
+            self.health.is_log_full.store(false, Ordering::Relaxed);
             self.pipeline.refused();
             return Admission::Dropped;
         }
@@ -150,7 +152,8 @@ impl Cache {
                 tracing::error!(%error, "failed to write back the commit log: the storage lacks acknowledged commits; \
                     dropping all cached records and starting a new session");
                 self.lose();
-                self.log.with(Scheduler::abandon);
+                // Each batch had at least one commit.
+                self.pipeline.count_lost(self.log.with(Scheduler::abandon));
                 self.io.abandon();
             }
             Err(error) => return Err(error),

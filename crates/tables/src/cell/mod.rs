@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use base::Epoch;
 use bytes::Bytes;
+use node::lock::{self, MutexGuard, OwnedMutexGuard};
 use parking_lot::Mutex;
 use storage::Granted;
 
@@ -16,6 +17,7 @@ pub use self::erased::{ErasedTable, Meta};
 use self::permit::{Facts, Permit};
 pub use self::waiter::Waiter;
 use crate::global_cache_client::Mode;
+use crate::lock_order::RECORD;
 use crate::record::{Durability, Record};
 
 /// A value of any table.
@@ -56,6 +58,26 @@ pub type Held = Option<Arc<dyn Value>>;
 /// A shared cell, which identifies a record in this process. Cells are locked in address order to avoid
 /// deadlock.
 pub type CellRef = Arc<Mutex<Cell>>;
+
+/// Locks a cell with the check of the lock order. [`CellRef`] is a public type, so it cannot be a ranked lock itself.
+pub(crate) trait LockCell {
+    fn locked(&self) -> MutexGuard<'_, Cell>;
+    fn locked_owned(&self) -> OwnedMutexGuard<Cell>;
+}
+
+impl LockCell for CellRef {
+    #[inline]
+    #[cfg_attr(debug_assertions, track_caller)]
+    fn locked(&self) -> MutexGuard<'_, Cell> {
+        lock::by_address(self, RECORD)
+    }
+
+    #[inline]
+    #[cfg_attr(debug_assertions, track_caller)]
+    fn locked_owned(&self) -> OwnedMutexGuard<Cell> {
+        lock::owned_by_address(self, RECORD)
+    }
+}
 
 /// The address that identifies and orders a cell.
 pub fn address(cell: &CellRef) -> usize {
@@ -164,6 +186,10 @@ impl Cell {
             gone: false,
             bytes,
         }
+    }
+
+    pub(crate) fn share(self) -> CellRef {
+        Arc::new(Mutex::new(self))
     }
 
     /// Whether a read at `stamp` is still valid in session `term`.

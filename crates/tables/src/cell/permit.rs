@@ -90,7 +90,7 @@ pub enum Action {
         want: Mode,
         have: u64,
     },
-    /// Load the record, at this version or later.
+    /// Load the record, at this version or later. `seq` identifies the load; it is usually the grant's number.
     Load {
         seq: u64,
         version_min: u64,
@@ -125,7 +125,21 @@ enum Operation {
         request: u64,
         want: Mode,
     },
-    Loading,
+    /// It keeps its own number, since a reduce request or a restart can change the grant's meanwhile.
+    Loading {
+        seq: u64,
+    },
+}
+
+/// The reason why a record is not available to its waiters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    Grant,
+    Load,
+    /// A reduce waits for a hold, and new waiters wait for the reduce.
+    Hold,
+    /// A reduce waits for the record's commits.
+    Flush,
 }
 
 /// The state machine of one record's grant.
@@ -143,6 +157,9 @@ pub struct Permit {
     /// its reduce request overtook it on another shard's connection.
     confirmed: u64,
     version_min: u64,
+    /// Above the number of every abandoned load. A restarted global cache can repeat a grant's number while the load of
+    /// the earlier grant is still in flight.
+    load_min: u64,
     /// The strongest mode that a waiter needs.
     want: Mode,
     waiting: u32,
@@ -186,14 +203,18 @@ impl Permit {
             || self.pins > 0
     }
 
-    /// Whether a load for this grant is in progress.
-    pub fn is_loading(&self, seq: u64) -> bool {
-        self.operation == Operation::Loading && self.is_of(seq)
+    pub(crate) fn obstacle(&self) -> Option<Obstacle> {
+        match self.operation {
+            Operation::Acquiring { .. } => Some(Obstacle::Grant),
+            Operation::Loading { .. } => Some(Obstacle::Load),
+            Operation::Nothing if self.holds > 0 => self.reduce.map(|_| Obstacle::Hold),
+            Operation::Nothing => self.reduce.map(|_| Obstacle::Flush),
+        }
     }
 
-    /// Whether `seq` is the current grant.
-    fn is_of(&self, seq: u64) -> bool {
-        seq == self.seq
+    /// Whether this load is in progress, and its result is still needed.
+    pub fn is_loading(&self, seq: u64) -> bool {
+        self.operation == Operation::Loading { seq }
     }
 
     /// The id of the unanswered acquire.
@@ -251,10 +272,6 @@ impl Permit {
             Event::Renumbered { seq: Some(seq) } => {
                 // The restarted global cache has its own numbering.
                 (self.seq, self.confirmed) = (seq, 0);
-                if self.operation == Operation::Loading {
-                    // The load in progress carries the old number, so its result will be ignored.
-                    self.load(actions);
-                }
             }
             Event::Renumbered { seq: None } => {
                 self.release(actions);
@@ -289,7 +306,7 @@ impl Permit {
                 actions.push(Action::Ask { request, want: mode, have: self.have() });
             }
             // The operation in progress may suffice; otherwise the waiter acquires again.
-            Operation::Acquiring { .. } | Operation::Loading => {}
+            Operation::Acquiring { .. } | Operation::Loading { .. } => {}
         }
     }
 
@@ -298,8 +315,9 @@ impl Permit {
     }
 
     fn load(&mut self, actions: &mut Vec<Action>) {
-        self.operation = Operation::Loading;
-        actions.push(Action::Load { seq: self.seq, version_min: self.version_min });
+        let seq = self.seq.max(self.load_min);
+        self.operation = Operation::Loading { seq };
+        actions.push(Action::Load { seq, version_min: self.version_min });
     }
 
     fn granted(
@@ -339,6 +357,14 @@ impl Permit {
         self.loaded = true;
         self.wake_pinned(facts, actions);
         self.try_reduce(facts, actions);
+    }
+
+    /// Discards the result of the load in progress, if there is one.
+    fn abandon_load(&mut self) {
+        if let Operation::Loading { seq } = self.operation {
+            self.operation = Operation::Nothing;
+            self.load_min = seq.saturating_add(1);
+        }
     }
 
     /// Wakes the waiters and pins the record, so that they run before the next reduce.
@@ -387,14 +413,14 @@ impl Permit {
                 // Dropping the last hold retries this.
                 return;
             }
-            let turn = self.pins > 0 || (self.operation == Operation::Loading && self.waiting > 0);
+            let turn = self.pins > 0 || (self.obstacle() == Some(Obstacle::Load) && self.waiting > 0);
             if turn && facts.now < self.pinned_until {
                 actions.push(Action::LookAt { at: self.pinned_until });
                 return;
             }
             self.mode = to;
-            if self.operation == Operation::Loading && to == Mode::Invalid {
-                self.operation = Operation::Nothing;
+            if to == Mode::Invalid {
+                self.abandon_load();
             }
         }
         if facts.dirty {
@@ -419,9 +445,7 @@ impl Permit {
 
     fn release(&mut self, actions: &mut Vec<Action>) {
         self.mode = Mode::Invalid;
-        if self.operation == Operation::Loading {
-            self.operation = Operation::Nothing;
-        }
+        self.abandon_load();
         if std::mem::take(&mut self.loaded) {
             actions.push(Action::Drop);
         }
@@ -452,7 +476,7 @@ impl Permit {
     }
 
     fn check(&self) {
-        debug_assert!(self.mode > Mode::Invalid || !matches!(self.operation, Operation::Loading));
+        debug_assert!(self.mode > Mode::Invalid || !matches!(self.operation, Operation::Loading { .. }));
         debug_assert!(self.waiting > 0 || self.want == Mode::Invalid);
         debug_assert!(!matches!(self.operation, Operation::Acquiring { want: Mode::Invalid, .. }));
     }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tokio::sync::Notify;
 
 use crate::error::Error;

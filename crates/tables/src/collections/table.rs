@@ -7,7 +7,7 @@ use std::any::TypeId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use redirect_macros::Record;
 use storage::{BackendError, TableId};
 
@@ -18,6 +18,7 @@ use crate::cache::Cache;
 use crate::cell::{CellRef, ErasedTable, Held, Meta};
 use crate::error::Error;
 use crate::key::Key;
+use crate::lock_order;
 use crate::outbox::Outbox;
 use crate::record::{Durability, Record};
 use crate::schema::registration::Registration;
@@ -90,7 +91,7 @@ pub(crate) struct OperatorWrite {
 /// The open collections of a database.
 #[derive(Default)]
 pub(crate) struct Collections {
-    pub open: Mutex<BTreeMap<TableId, Arc<Collection>>>,
+    pub open: Mutex<BTreeMap<TableId, Arc<Collection>>, { lock_order::COLLECTIONS }>,
     /// Opened with the first collection.
     pub operator_writes: OnceLock<Table<u32, OperatorWrite>>,
 }

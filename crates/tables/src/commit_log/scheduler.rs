@@ -178,13 +178,14 @@ impl Scheduler {
         self.check();
     }
 
-    /// Leaves the log to recovery, after its session has ended.
-    pub fn abandon(&mut self) {
-        self.logged.clear();
+    /// Leaves the log to recovery, after its session has ended. Returns the number of its batches.
+    pub fn abandon(&mut self) -> u64 {
+        let batches = self.logged.drain(..).count() as u64;
         self.cost = 0;
         self.session = None;
         self.listed = None;
         self.maybe_listed = None;
+        batches
     }
 
     /// Whether the storage has nothing of this log.

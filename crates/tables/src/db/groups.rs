@@ -3,19 +3,20 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 use super::{Db, Shared};
 use crate::error::OpenError;
 use crate::groups::Groups;
 use crate::key::Key;
+use crate::lock_order;
 use crate::rank::{self, Leaderboard, LeaderboardConfig};
 use crate::schema::Grouping;
 
 /// The partitionings of a database.
 #[derive(Default)]
 pub(super) struct Partitionings {
-    groups: Mutex<BTreeMap<String, Groups>>,
+    groups: Mutex<BTreeMap<String, Groups>, { lock_order::DECLARATIONS }>,
     /// The leaderboard tables, opened with the first leaderboard.
     ranks: OnceLock<rank::Tables>,
 }

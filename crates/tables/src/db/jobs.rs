@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::{Backend, TableId};
 
 use super::Db;
@@ -12,6 +12,7 @@ use crate::error::{Error, OpenError};
 use crate::index::{self, IndexTables, Indexes};
 use crate::jobs::{Job, JobKind, JobStatus, JobThread, Jobs};
 use crate::key::Key;
+use crate::lock_order;
 use crate::migration::{self, Change, Migration};
 use crate::operator::jobs::Declared;
 use crate::record::{Durability, Record};
@@ -22,10 +23,10 @@ use crate::tx::Tx;
 pub(super) struct TableJobs {
     pub backend: Weak<dyn Backend>,
     interval: Duration,
-    jobs: Mutex<Option<Arc<Jobs>>>,
+    jobs: Mutex<Option<Arc<Jobs>>, { lock_order::JOB_THREAD }>,
     thread: Mutex<Option<JobThread>>,
-    index_tables: Mutex<Option<IndexTables>>,
-    pub declared: Mutex<Declared>,
+    index_tables: Mutex<Option<IndexTables>, { lock_order::DECLARATIONS }>,
+    pub declared: Mutex<Declared, { lock_order::DECLARATIONS }>,
 }
 
 impl TableJobs {

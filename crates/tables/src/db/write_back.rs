@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::{Backend, TableId};
 
 use super::Db;

@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{NodeId, Span};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use redirect_macros::Record;
 use storage::TableId;
 use tokio::sync::{Notify, watch};

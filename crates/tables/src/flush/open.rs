@@ -9,12 +9,13 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use base::Span;
 use crossbeam::utils::CachePadded;
-use parking_lot::{Mutex, MutexGuard};
+use node::lock::{Mutex, MutexGuard};
 
 use super::limit::TimedLimit;
 use crate::cell::CellRef;
 use crate::history::By;
 use crate::history::line::{PendingChange, PendingRow};
+use crate::lock_order;
 
 /// Number of per-thread lists, which keeps lock contention low.
 pub const PLACES: usize = 16;
@@ -31,7 +32,7 @@ const BYTES_PER_RECORD: usize = BYTES_MAX / RECORDS_MAX;
 #[derive(Debug)]
 pub struct Open {
     number: AtomicU64,
-    lists: Box<[CachePadded<Mutex<List>>]>,
+    lists: Box<[CachePadded<Mutex<List, { lock_order::OPEN_BATCH }>>]>,
     /// Records in the open batch, plus those of the previous one while it is being collected.
     records: AtomicUsize,
     bytes: AtomicUsize,
@@ -115,6 +116,11 @@ impl Open {
 
     pub fn records(&self) -> usize {
         self.records.load(Ordering::Relaxed)
+    }
+
+    /// Counts the commits of the open batch. The caller prevents a concurrent [`take`](Self::take).
+    pub(crate) fn commits(&self) -> u64 {
+        self.lists.iter().map(|list| list.lock().halves[parity(self.number())].commits).sum()
     }
 
     /// The last batch with a commit that was acknowledged before it was durable.

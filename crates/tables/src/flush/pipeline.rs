@@ -3,14 +3,15 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Epoch, Fence, NodeId};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::{Batch, Change, Csn, Granted, TableId};
 use tokio::sync::watch;
 
 use super::open::{Open, Taken};
-use crate::cell::Written;
+use crate::cell::{LockCell, Written};
 use crate::error::Error;
 use crate::history::line::PendingRow;
+use crate::lock_order;
 
 /// A commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -37,11 +38,13 @@ pub struct Durable {
 pub struct Pipeline {
     pub open: Open,
     node: NodeId,
-    state: Mutex<State>,
+    state: Mutex<State, { lock_order::PIPELINE }>,
     durable: watch::Sender<Durable>,
     /// Lock-free copies of the two fields of `durable`.
     durable_batch: AtomicU64,
     losses: AtomicU64,
+    /// A copy of the fence's epoch, for callers that hold a record and so must not lock `state`.
+    epoch: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -52,6 +55,7 @@ struct State {
     csn: Csn,
     /// The batch being written.
     in_flight: Option<u64>,
+    commits_in_flight: u64,
     /// For each lost session, the last batch that was durable.
     floors: Vec<u64>,
     lost: u64,
@@ -118,7 +122,8 @@ impl Pipeline {
         let open = Open::default();
         let state = Mutex::default();
         let durable = watch::channel(Durable::default()).0;
-        Self { open, node, state, durable, durable_batch: AtomicU64::new(0), losses: AtomicU64::new(0) }
+        let (durable_batch, losses, epoch) = Default::default();
+        Self { open, node, state, durable, durable_batch, losses, epoch }
     }
 
     pub fn node(&self) -> &NodeId {
@@ -140,14 +145,28 @@ impl Pipeline {
         self.state.lock().lost
     }
 
+    /// Counts commits that the storage has acknowledged and then lost.
+    pub(crate) fn count_lost(&self, commits: u64) {
+        self.state.lock().lost += commits;
+    }
+
+    /// Returns the commits that are not durable yet, and those that were never written.
+    pub(crate) fn pending_and_lost(&self) -> (u64, u64) {
+        let state = self.state.lock();
+        let in_flight = state.in_flight.map_or(0, |_| state.commits_in_flight);
+        (in_flight + self.open.commits(), state.lost)
+    }
+
     /// The global-cache epoch of the current session.
     pub fn epoch(&self) -> Epoch {
-        self.state.lock().fence.unwrap_or_default().epoch
+        Epoch(self.epoch.load(Ordering::Acquire))
     }
 
     /// Batches are written under this fence from now on.
     pub fn resume(&self, fence: Fence) {
-        self.state.lock().fence = Some(fence);
+        let mut state = self.state.lock();
+        state.fence = Some(fence);
+        self.epoch.store(fence.epoch.0, Ordering::Release);
     }
 
     /// Ends the session and discards the commits of the open batch.
@@ -160,6 +179,7 @@ impl Pipeline {
         if state.fence.take().is_none() {
             return;
         }
+        self.epoch.store(Epoch::NONE.0, Ordering::Release);
         let taken = self.open.take();
         state.lost += taken.commits;
         let durable = state.in_flight.map_or(taken.cut - 1, |batch| batch - 1);
@@ -190,6 +210,7 @@ impl Pipeline {
         let changes = changes(&taken);
         let Taken { cut: batch, commits, grown, lines, .. } = taken;
         state.in_flight = Some(batch);
+        state.commits_in_flight = commits;
         let first = Csn(state.csn.0 + 1);
         let last = Csn(state.csn.0 + commits.max(1));
         state.csn = last;
@@ -207,7 +228,10 @@ impl Pipeline {
 
     /// Marks the batch in flight as permanently rejected. [`halt`](Self::halt) reports the lost session.
     pub fn refused(&self) {
-        self.state.lock().in_flight = None;
+        let mut state = self.state.lock();
+        if state.in_flight.take().is_some() {
+            state.lost += state.commits_in_flight;
+        }
     }
 
     /// Returns the batch that makes all current commits durable (0 if they already are), and the number of
@@ -253,7 +277,7 @@ impl Pipeline {
 fn changes(taken: &Taken) -> Vec<Unwritten> {
     let mut changes = Vec::with_capacity(taken.cells.len());
     for cell in &taken.cells {
-        let mut cell = cell.lock();
+        let mut cell = cell.locked();
         if let Some(written) = cell.take(taken.cut) {
             changes.push(Unwritten {
                 table: cell.shelf.meta().id,

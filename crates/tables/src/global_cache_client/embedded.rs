@@ -8,11 +8,12 @@ use std::sync::{Arc, Weak};
 use base::{Epoch, Fence, Generation, Mono, NodeId, Span};
 use global_cache::Arbiter as Core;
 use global_cache::lock_manager::{Action, Event, SessionId, Settings};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use wire::cache::message::{LogSupport, SchemaSurvey};
 
 use super::convert::{event, heard};
 use super::{Arbiter, ArbiterListener, FromArbiter, ToArbiter};
+use crate::lock_order;
 
 /// An in-process global cache.
 pub struct Embedded {
@@ -47,7 +48,7 @@ pub struct EmbeddedSession {
     global_cache: Arc<Embedded>,
     node: NodeId,
     epoch: Epoch,
-    login: Mutex<Login>,
+    login: Mutex<Login, { lock_order::CACHE_SESSION }>,
 }
 
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use storage::BackendError;
 
 use super::entry::normalized;
 use super::{Entry, EntryKey, Indexes};
-use crate::cell::Held;
+use crate::cell::{Held, LockCell};
 use crate::error::Error;
 use crate::index_spec::{Index, IndexSpec};
 use crate::key::Key;
@@ -257,7 +257,7 @@ impl Indexes {
         }
         if durability >= Durability::Sync {
             // The caller must not learn that a value is free before that is durable.
-            self.stored.entries.cell(tx, &wanted)?.lock().sync = true;
+            self.stored.entries.cell(tx, &wanted)?.locked().sync = true;
         }
         let Some(entry) = self.stored.entries.get(tx, &wanted)? else { return Ok(None) };
         let record = read(tx, &entry.record)?;

@@ -17,7 +17,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::{Backend, BackendError};
 use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
@@ -25,6 +25,7 @@ use tokio::sync::{oneshot, watch};
 pub use self::status::{Duplicate, JobKind, JobState, JobStatus};
 use self::walk::Progress;
 use crate::error::Error;
+use crate::lock_order;
 use crate::table::catalog::CatalogEntry;
 use crate::table::{Registrar, Table};
 use crate::tx::{Attempt, CacheHandle, Options, Tx};
@@ -68,7 +69,7 @@ pub(crate) struct Jobs {
     interval: Duration,
     runtime: Handle,
     wakeups: watch::Sender<()>,
-    statuses: Mutex<Vec<Weak<Mutex<JobStatus>>>>,
+    statuses: Mutex<Vec<Weak<Mutex<JobStatus>>>, { lock_order::JOB_STATUSES }>,
 }
 
 /// Ends the thread of the jobs when it is dropped.
@@ -98,7 +99,11 @@ impl Jobs {
         let (stop, stopped) = oneshot::channel::<()>();
         let (running, ended) = oneshot::channel::<()>();
         std::thread::Builder::new().name("table-jobs".into()).spawn(move || {
-            let _ = runtime.block_on(stopped);
+            let _ = runtime.block_on(node::watchdog::watch_thread(
+                "table-jobs",
+                node::watchdog::Runs::GameCode,
+                stopped,
+            ));
             drop(runtime);
             drop(running);
         })?;

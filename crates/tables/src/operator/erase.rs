@@ -14,6 +14,7 @@ use storage::{Backend, BackendError, ConditionalWrite, RecordWrite, Stored, Tabl
 use super::key::hex;
 use super::list::Cursor;
 use super::write::operator_and_reason;
+use crate::cache::timeouts::Awaited;
 use crate::collections::{Collections, OperatorWrite};
 use crate::error::Error;
 use crate::history::{Position, Row, RowChange, RowKey};
@@ -64,14 +65,19 @@ impl Erasure<'_> {
                 loop {
                     self.rewrite_batch(&found, &mut pending).await?;
                     if pending.len() < before {
-                        return Ok(());
+                        return Ok::<(), Error>(());
                     }
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
             };
-            tokio::time::timeout(RUN_TIMEOUT.into(), progress)
-                .await
-                .unwrap_or(Err(Error::Timeout(RUN_TIMEOUT)))?;
+            let Ok(rewritten) = tokio::time::timeout(RUN_TIMEOUT.into(), progress).await else {
+                self.cache.report_timeout(
+                    RUN_TIMEOUT,
+                    &Awaited::Other("the storage to rewrite an erasure's history"),
+                );
+                return Err(Error::Timeout(RUN_TIMEOUT));
+            };
+            rewritten?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::json::Parsed;
 use super::{JsonTable, KeyCodec, RecordFailure, RecordOperation, RecordRequest, entries};
-use crate::cell::Held;
+use crate::cell::{Held, LockCell};
 use crate::history::By;
 use crate::record::Durability;
 use crate::schema::keep;
@@ -50,7 +50,7 @@ pub(super) async fn write(
         // Unlike a blind `put`, a write after a read preserves the fields of newer game versions.
         let at = tx.read_to_write(cell.clone())?;
         let before = tx.value(at).clone();
-        let kept = cell.lock().kept.clone();
+        let kept = cell.locked().kept.clone();
         let (after, reply) = apply(&before, kept.as_ref().map(|kept| &kept[..]))?;
         if before.is_some() || after.is_some() {
             tx.begin_write(at, *table.entry.erased.meta())?;

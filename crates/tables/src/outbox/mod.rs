@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::NodeId;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use redirect_macros::Record;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch as channel};
@@ -31,6 +31,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::auto_key::{AutoKey, Given};
 use crate::error::{Error, OpenError};
+use crate::lock_order;
 use crate::table::{Registrar, Table};
 use crate::tx::{CacheHandle, Tx};
 use deliver::Deliver;
@@ -163,7 +164,7 @@ pub(crate) struct Outboxes {
     interval: Duration,
     entries: Table<(String, NodeId, u64), Entry>,
     numbers: AutoKey,
-    named: Mutex<BTreeMap<String, Arc<Named>>>,
+    named: Mutex<BTreeMap<String, Arc<Named>>, { lock_order::DECLARATIONS }>,
     /// Entries at the storage whose outbox is not registered here.
     unclaimed: AtomicU64,
     /// Cancelled to stop starting deliveries.
@@ -253,7 +254,8 @@ impl Outboxes {
             tasks.push(runtime.spawn(watch::watch(self.clone())));
         }
         all.insert(name.to_owned(), named.clone());
-        tasks.push(runtime.spawn(pump::Pump::new(self, named.clone(), commits, finds).run()));
+        let pump = pump::Pump::new(self, named.clone(), commits, finds);
+        tasks.push(runtime.spawn(node::watchdog::essential("the delivery of an outbox", pump.run())));
         Ok(Outbox { named, message: PhantomData })
     }
 

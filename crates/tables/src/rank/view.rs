@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::Mono;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 use super::board::{Leaderboard, Score, bytes};
 use super::merge::{Merged, merge, rank};

@@ -53,6 +53,7 @@ pub(crate) async fn register(
     mut waiting: Vec<Waiting>,
     mut backoff: Exponential,
     on_registered: impl Fn(Registered),
+    on_error: impl Fn(&BackendError),
 ) {
     let mut warned = false;
     while !waiting.is_empty() {
@@ -79,6 +80,7 @@ pub(crate) async fn register(
                 return waiting.into_iter().for_each(|one| one.registration.complete(Err(error.clone())));
             }
             Err(error) => {
+                on_error(&error);
                 if !std::mem::replace(&mut warned, true) {
                     tracing::warn!(%error, "failed to register tables in the storage; retrying, and their records are \
                          unavailable until then");

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::TableId;
 use tokio::sync::{Notify, watch};
 use wire::cache::message::{LogSupport, MissingDeclaration, SchemaSurvey};

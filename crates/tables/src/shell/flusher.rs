@@ -90,6 +90,7 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: Se
             }
             Err(error) => error,
         };
+        cache.note_storage_error(&error);
         match &error {
             BackendError::Busy { .. } => {}
             BackendError::Storage(_) | BackendError::Database { .. } | BackendError::Damaged { .. } => {

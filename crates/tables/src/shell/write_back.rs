@@ -21,7 +21,10 @@ pub(super) async fn beside(
     backend: Arc<dyn Backend>,
     shared: Arc<Shared>,
 ) {
-    let maintaining = tokio::spawn(maintain(cache.clone(), backend, shared));
+    let maintaining = node::task::spawn_essential(
+        "the write-back of the commit log",
+        maintain(cache.clone(), backend, shared),
+    );
     flusher.await;
     cache.log.with(|log| log.closing = true);
     cache.log.rescheduled.notify_one();
@@ -44,6 +47,7 @@ async fn maintain(cache: Arc<Cache>, backend: Arc<dyn Backend>, shared: Arc<Shar
             Some(_) => {}
         }
         while let Err(error) = cache.maintain_log(&*backend).await {
+            cache.note_storage_error(&error);
             shared.write_errors.fetch_add(1, Ordering::Relaxed);
             if shared.log_failing.lock().replace(error.to_string()).is_none() {
                 tracing::error!(%error, "failed to write back the commit log; retrying");
@@ -68,13 +72,18 @@ pub(super) async fn admit(cache: &Cache, sealed: &SealedBatch, mut batch: Batch)
 }
 
 /// Applies the logs of fenced sessions, retrying until it succeeds. Returns the stored schema.
-pub(super) async fn recover(backend: &dyn Backend, evicted: &[Evicted]) -> Bytes {
+pub(super) async fn recover(cache: &Cache, backend: &dyn Backend, evicted: &[Evicted]) -> Bytes {
     let mut backoff = BACKOFF;
+    cache.health.recoveries.fetch_add(1, Ordering::Relaxed);
     loop {
         let error = match replay::recover(backend, evicted).await {
-            Ok(schema) => return schema,
+            Ok(schema) => {
+                cache.health.recoveries.fetch_sub(1, Ordering::Relaxed);
+                return schema;
+            }
             Err(error) => error,
         };
+        cache.note_storage_error(&error);
         tracing::warn!(%error, "failed to recover commit logs; retrying, and loads are blocked until then");
         tokio::time::sleep(backoff.next_delay().into()).await;
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::TableId;
 
 use super::Table;

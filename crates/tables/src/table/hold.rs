@@ -6,6 +6,7 @@ use std::time::Duration;
 use base::Span;
 
 use super::Table;
+use crate::cache::timeouts::Awaited;
 use crate::cache::{Cache, Hold};
 use crate::cell::{CellRef, Waiter};
 use crate::error::Error;
@@ -43,13 +44,15 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// [`Error::Timeout`] if it is not released within `timeout`, an error from the global cache or the
     /// storage, or [`Error::Stopping`].
     pub async fn hold(&self, key: &K, timeout: Duration) -> Result<Hold, Error> {
+        let mut denial = None;
         let asking = async {
             loop {
                 match self.ask_to_hold(key).await {
                     Ok(Some(hold)) => return Ok(hold),
                     // A reduce request came first, or there is no lease.
                     Ok(None) => self.cache().leased().await,
-                    Err(Error::Denied { retry_after, .. }) => {
+                    Err(Error::Denied { code, retry_after }) => {
+                        denial = Some(code);
                         tokio::time::sleep(retry_after.max(RETRY_DELAY).into()).await;
                     }
                     Err(error) => return Err(error),
@@ -58,7 +61,13 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
             }
         };
         let asked = tokio::time::timeout(timeout, asking).await;
-        asked.unwrap_or_else(|_| Err(Error::Timeout(Span::from(timeout))))
+        asked.unwrap_or_else(|_| {
+            let timeout = Span::from(timeout);
+            if let Some(cell) = self.cell_of(key) {
+                self.cache().report_timeout(timeout, &Awaited::Record { cell, denial });
+            }
+            Err(Error::Timeout(timeout))
+        })
     }
 
     async fn ask_to_hold(&self, key: &K) -> Result<Option<Hold>, Error> {

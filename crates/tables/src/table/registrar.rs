@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 use super::Table;
 use super::catalog::Catalog;

@@ -3,14 +3,14 @@
 //! A read-only attempt rechecks each record; if none has changed, all were current when validation began. A
 //! writing attempt first locks all its records in address order.
 
-use parking_lot::{ArcMutexGuard, RawMutex};
+use node::lock::OwnedMutexGuard;
 use storage::RECORD_BYTES_MAX;
 
 use super::set::{Entry, Set};
 use super::{Level, Tx};
 use crate::cache::calls::Call;
 use crate::cache::watchers::Invalidation;
-use crate::cell::{Cell, CellRef, Held, address};
+use crate::cell::{Cell, CellRef, Held, LockCell, address};
 use crate::error::Error;
 use crate::flush::open::Joined;
 use crate::flush::pipeline::Committed;
@@ -55,6 +55,11 @@ impl Entry {
         if level == Level::Serializable && cell.usable() < self.mode() {
             return Err(Stop::Want(self.mode()));
         }
+        self.validate_value(cell, term)
+    }
+
+    /// Checks that the record still has the value that was read.
+    fn validate_value(&self, cell: &Cell, term: u64) -> Result<(), Stop> {
         if cell.holds(self.stamp, term) { Ok(()) } else { Err(Stop::Conflict) }
     }
 }
@@ -123,10 +128,12 @@ impl Tx {
         let mut shared = false;
         for at in 0..self.set.entries.len() {
             let entry = &self.set.entries[at];
-            let cell = entry.cell.lock();
+            let cell = entry.cell.locked();
             // Writes of failed code count only as reads.
             let validated = match entry.validate(&cell, level, term) {
-                Err(Stop::Want(Mode::Modify)) if cell.usable() == Mode::Share => Ok(()),
+                Err(Stop::Want(Mode::Modify)) if cell.usable() == Mode::Share => {
+                    entry.validate_value(&cell, term)
+                }
                 validated => validated,
             };
             if let Err(stop) = validated {
@@ -150,19 +157,19 @@ impl Tx {
             let bytes = entry.value.as_ref().map_or(0, |value| value.bytes());
             entry.bytes = bytes;
             if bytes > RECORD_BYTES_MAX {
-                let table = entry.cell.lock().shelf.meta().name;
+                let table = entry.cell.locked().shelf.meta().name;
                 return Finish::Refused(Error::TooLarge { table, bytes });
             }
         }
         if let [entry] = self.set.entries.as_mut_slice() {
             let cell = entry.cell.clone();
-            let mut locked = cell.lock();
+            let mut locked = cell.locked();
             return self.commit(&mut [&mut *locked], &[0]);
         }
         if let [one, other] = self.set.entries.as_slice() {
             // Nearly as common as one record, so it allocates nothing either.
             let order = if address(&one.cell) < address(&other.cell) { [0, 1] } else { [1, 0] };
-            let [mut first, mut second] = order.map(|at| self.set.entries[at].cell.lock_arc());
+            let [mut first, mut second] = order.map(|at| self.set.entries[at].cell.locked_owned());
             return self.commit(&mut [&mut *first, &mut *second], &order);
         }
         self.commit_many()
@@ -173,8 +180,8 @@ impl Tx {
         order.clear();
         order.extend(0..self.set.entries.len());
         order.sort_unstable_by_key(|at| address(&self.set.entries[*at].cell));
-        let mut guards: Vec<ArcMutexGuard<RawMutex, Cell>> =
-            order.iter().map(|at| self.set.entries[*at].cell.lock_arc()).collect();
+        let mut guards: Vec<OwnedMutexGuard<Cell>> =
+            order.iter().map(|at| self.set.entries[*at].cell.locked_owned()).collect();
         let mut locked: Vec<&mut Cell> = guards.iter_mut().map(|guard| &mut **guard).collect();
         let finish = self.commit(&mut locked, &order);
         drop(locked);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use storage::TableId;
 
 use super::{Finish, Tx};
-use crate::cell::Held;
+use crate::cell::{Held, LockCell};
 use crate::error::Error;
 
 /// A record that an attempt has written.
@@ -41,7 +41,7 @@ impl Tx {
     pub(crate) fn writes_to(&self, table: TableId) -> Vec<Write> {
         let written = self.set.entries.iter().filter(|entry| entry.written);
         let writes = written.filter_map(|entry| {
-            let cell = entry.cell.lock();
+            let cell = entry.cell.locked();
             let is_wanted = cell.shelf.meta().id == table && cell.stamp == entry.stamp;
             is_wanted.then(|| Write {
                 key: cell.key.clone(),

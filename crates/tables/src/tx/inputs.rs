@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 #[derive(Default)]
 pub(crate) struct Inputs {

@@ -35,7 +35,7 @@ use crossbeam::utils::CachePadded;
 use storage::KEY_BYTES_MAX;
 
 use crate::cache::{Cache, calls};
-use crate::cell::{CellRef, Held, Meta};
+use crate::cell::{CellRef, Held, LockCell, Meta};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
 use crate::history::By;
@@ -246,7 +246,7 @@ impl Tx {
         if let Some(at) = self.set.find(&cell) {
             return Ok(at);
         }
-        let mut locked = cell.lock();
+        let mut locked = cell.locked();
         if locked.usable() == Mode::Invalid {
             drop(locked);
             self.wants.push((cell, want));
@@ -322,7 +322,7 @@ impl Tx {
     /// Prefetches a record in this mode.
     pub(crate) fn want(&mut self, cell: CellRef, mode: Mode) {
         let usable = {
-            let locked = cell.lock();
+            let locked = cell.locked();
             if locked.gone { Mode::Invalid } else { locked.permit.usable() }
         };
         if usable < mode {

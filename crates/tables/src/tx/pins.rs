@@ -10,7 +10,7 @@ use std::sync::Arc;
 use node::trace;
 
 use crate::cache::Cache;
-use crate::cell::{Cell, CellRef, Waiter, address};
+use crate::cell::{Cell, CellRef, LockCell, Waiter, address};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
 
@@ -33,11 +33,18 @@ impl RecordPins {
         let mut span = trace::Span::child("acquire", trace::Kind::Client);
         if span.context().is_some() {
             let tables: BTreeSet<_> =
-                self.wants.iter().map(|(cell, _)| cell.lock().shelf.meta().name).collect();
+                self.wants.iter().map(|(cell, _)| cell.locked().shelf.meta().name).collect();
             span.set("linkstead.tables", &Vec::from_iter(tables).join(","));
             span.set("linkstead.records", &self.wants.len());
         }
         self.waiter.wait().await.inspect_err(|error| span.fail(error))
+    }
+
+    /// Returns a record that has not come yet.
+    fn missing(&self) -> Option<CellRef> {
+        let is_awaited =
+            |cell: &&CellRef| cell.locked().waiters.iter().any(|one| Arc::ptr_eq(one, &self.waiter));
+        self.wants.iter().map(|(cell, _)| cell).find(is_awaited).cloned()
     }
 }
 
@@ -60,7 +67,7 @@ struct Needed {
 
 impl Needed {
     fn is_usable(&self) -> bool {
-        let cell = self.cell.lock();
+        let cell = self.cell.locked();
         cell.own || cell.usable() >= self.mode
     }
 
@@ -88,7 +95,7 @@ impl Pins {
     /// Adds records to the known ones, since an attempt that ends early has not touched all of them.
     pub fn add(&mut self, records: impl IntoIterator<Item = (CellRef, Mode)>) {
         self.needed.extend(records.into_iter().map(|(cell, mode)| {
-            let record = match &*cell.lock() {
+            let record = match &*cell.locked() {
                 Cell { own: true, .. } => (0, address(&cell)),
                 shared => (shared.record, 0),
             };
@@ -105,6 +112,12 @@ impl Pins {
             }
             is_same
         });
+    }
+
+    /// Returns a record for which the transaction is waiting.
+    pub fn missing(&self) -> Option<CellRef> {
+        let ordered = self.needed.iter().filter_map(|needed| needed.pin.as_ref());
+        self.unordered.iter().chain(ordered).find_map(RecordPins::missing)
     }
 
     pub fn release(&mut self) {

@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use base::{Mono, Span};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 
 use super::fast_path::abort;
 use super::inputs::Inputs;
@@ -14,7 +14,8 @@ use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
 use crate::cache::Cache;
 use crate::cache::calls::Call;
 use crate::cache::queue::Queued;
-use crate::cell::{CellRef, address};
+use crate::cache::timeouts::Awaited;
+use crate::cell::{CellRef, LockCell, address};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
 use crate::record::Durability;
@@ -31,6 +32,9 @@ const SETBACKS_BEFORE_LONG_PINS: u32 = 3;
 const ORDERED_RECORDS_MAX: usize = 16;
 /// Minimum retry delay after a denied acquire.
 const RETRY_DELAY: Span = Span::millis(5);
+
+/// The cause of a timeout without a missing record.
+const CONFLICTS: &str = "this provider's other transactions on the same records";
 
 /// Transaction options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,6 +86,10 @@ pub struct Attempt {
     until: Option<Mono>,
     pins: Pins,
     aborts: Option<Aborts>,
+    /// The code of the last denied acquire.
+    denial: Option<i32>,
+    /// The cause of its timeout.
+    timeout_cause: Option<String>,
     /// In a mutex only because the attempt is shared across an await.
     inputs: Mutex<Option<Box<Inputs>>>,
 }
@@ -98,7 +106,22 @@ pub enum End {
 impl Attempt {
     pub fn new(cache: CacheHandle, options: Options) -> Self {
         let (runs, conflicts, setbacks, is_large, waited, until, pins, aborts, inputs) = Default::default();
-        Self { cache, options, runs, conflicts, setbacks, is_large, waited, until, pins, aborts, inputs }
+        let (denial, timeout_cause) = Default::default();
+        Self {
+            cache,
+            options,
+            runs,
+            conflicts,
+            setbacks,
+            is_large,
+            waited,
+            until,
+            pins,
+            aborts,
+            denial,
+            timeout_cause,
+            inputs,
+        }
     }
 
     /// Begins an attempt.
@@ -181,7 +204,7 @@ impl Attempt {
         let until = *self.until.get_or_insert(now + self.options.timeout);
         let again_late = match &again {
             RetryAfter::Records(wants) => {
-                wants.iter().fold(false, |late, (cell, _)| !self.waited.insert(cell.lock().record) || late)
+                wants.iter().fold(false, |late, (cell, _)| !self.waited.insert(cell.locked().record) || late)
             }
             RetryAfter::Queue => true,
             RetryAfter::Lease | RetryAfter::Prerequisites(_) => false,
@@ -194,6 +217,10 @@ impl Attempt {
         }
         let left = until.since(now);
         let cache = self.cache.cache().clone();
+        let other_wait = match again {
+            RetryAfter::Prerequisites(_) => "a table's registration or a range of IDs from the storage",
+            _ => CONFLICTS,
+        };
         let waiting = async {
             tokio::select! {
                 biased;
@@ -202,16 +229,27 @@ impl Attempt {
             }
         };
         let waited = tokio::time::timeout(left.into(), waiting).await;
-        let waited = waited.unwrap_or_else(|_| Err(self.late()));
+        let waited = waited.unwrap_or_else(|_| Err(self.late(Awaited::Other(other_wait))));
         match waited {
             Ok(()) => None,
             Err(error) => self.retry(until, error).await.err().map(End::Failed),
         }
     }
 
-    /// The error for a timed-out wait.
-    fn late(&self) -> Error {
-        if self.cache.is_leased() { Error::Timeout(self.options.timeout) } else { Error::NoLease }
+    /// The error for a timed-out wait. `otherwise` is its cause unless a record is missing.
+    fn late(&mut self, otherwise: Awaited) -> Error {
+        if !self.cache.is_leased() {
+            return Error::NoLease;
+        }
+        let missing = self.pins.missing().map(|cell| Awaited::Record { cell, denial: self.denial });
+        self.timeout_cause =
+            Some(self.cache.report_timeout(self.options.timeout, &missing.unwrap_or(otherwise)));
+        Error::Timeout(self.options.timeout)
+    }
+
+    /// Converts an error of this transaction. The text of a timeout then names what it waited for.
+    pub fn explain<E: From<Error>>(&mut self, error: Error) -> E {
+        error.into_with_cause(self.timeout_cause.take())
     }
 
     /// Sleeps for a denial's retry delay if the deadline allows it. Otherwise returns the error.
@@ -223,6 +261,7 @@ impl Attempt {
                     code = wire::code::Code::find(code).map_or("UNKNOWN", |code| code.name),
                     "global cache denied an acquire; retrying"
                 );
+                self.denial = Some(code);
                 tokio::time::sleep(retry_after.max(RETRY_DELAY).into()).await;
                 Ok(())
             }
@@ -291,7 +330,9 @@ impl Attempt {
             Ok(cache.queue.turn(self.pins.cells().map(address)).await)
         };
         let waited = tokio::time::timeout(until.since(now).into(), turn).await;
-        match waited.unwrap_or_else(|_| Err(self.late())) {
+        let other_wait =
+            if cache.pipeline.open.is_full() { Awaited::OwnFlush } else { Awaited::Other(CONFLICTS) };
+        match waited.unwrap_or_else(|_| Err(self.late(other_wait))) {
             Ok(queued) => Ok(queued),
             // The attempt will miss the record and return here.
             Err(error) => self.retry(until, error).await.map(|()| Queued::default()),
@@ -350,7 +391,7 @@ impl Attempt {
         mut code: impl FnMut(&mut Tx) -> Result<T, E>,
     ) -> Result<(Committed, Result<T, E>), E> {
         loop {
-            let queued = self.turn().await.map_err(E::from)?;
+            let queued = self.turn().await.map_err(|error| self.explain::<E>(error))?;
             let mut tx = self.begin();
             let ran = catch_unwind(AssertUnwindSafe(|| code(&mut tx)));
             let succeeded = matches!(ran, Ok(Ok(_)));
@@ -358,7 +399,7 @@ impl Attempt {
             drop(queued);
             let Some(ended) = ended else { continue };
             return match (ended, ran) {
-                (End::Failed(error), _) => Err(error.into()),
+                (End::Failed(error), _) => Err(self.explain(error)),
                 // Its reads were valid, so the panic was not caused by an inconsistent view.
                 (End::Over(_), Err(panic)) => resume_unwind(panic),
                 (End::Over(committed), Ok(result)) => Ok((committed, result)),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Committed, Tx};
 use crate::cache::Cache;
 use crate::cache::watchers::{Invalidation, Watcher};
-use crate::cell::CellRef;
+use crate::cell::{CellRef, LockCell};
 use crate::error::Error;
 
 /// Records that one watched transaction may read.
@@ -73,7 +73,7 @@ impl Tx {
         let cells: Vec<CellRef> = self.set.entries.iter().map(|entry| entry.cell.clone()).collect();
         let mut batch = 0;
         for cell in &cells {
-            let locked = cell.lock();
+            let locked = cell.locked();
             batch = batch.max(locked.cut);
             cache.watchers.add(cell, &watcher);
         }
@@ -86,7 +86,7 @@ impl Tx {
             return Err(Error::TooMany { max: WATCHED_RECORDS_MAX });
         }
         for entry in &self.set.entries {
-            let cell = entry.cell.lock();
+            let cell = entry.cell.locked();
             let table = cell.shelf.meta().name;
             if entry.written {
                 return Err(Error::ReadOnly { table });

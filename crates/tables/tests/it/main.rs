@@ -30,6 +30,7 @@ mod scripted;
 mod shared;
 mod stopping;
 mod stops;
+mod timeouts;
 mod versions;
 mod watch;
 mod world;

@@ -30,6 +30,26 @@ async fn record_moves_between_providers() {
     assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 3);
 }
 
+/// The failing code has changed the first purse, which is now shared and newer. It has seen the two purses differ,
+/// which they never did, so its error must not be the result.
+#[tokio::test]
+async fn error_from_inconsistent_reads_is_retried() {
+    let (a, b) = pair(&backend());
+    let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
+    a.run(|tx| [1, 2].iter().try_for_each(|key| of_a.put(tx, key, purse(10)))).await.unwrap();
+    let mut attempt = a.attempt(tables::Options::default());
+    let mut failing = attempt.begin();
+    let first = of_a.get_or_default(&mut failing, &1).unwrap().coins;
+
+    b.run(|tx| [1, 2].iter().try_for_each(|key| of_b.put(tx, key, purse(20)))).await.unwrap();
+    a.run(|tx| [1, 2].iter().try_for_each(|key| of_a.get(tx, key).map(drop))).await.unwrap();
+    let second = of_a.get(&mut failing, &2).unwrap().unwrap().coins;
+
+    assert_eq!((first, second), (10, 20));
+    let ended = attempt.end(failing, false).await;
+    assert!(ended.is_none(), "{ended:?}");
+}
+
 /// Coins go to and fro between accounts by both providers; none is made and none is lost.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn the_sum_of_all_coins_stays() {

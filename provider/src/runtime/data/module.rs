@@ -1,7 +1,7 @@
 //! The module `GameData`: the requests of clients and the functions of operators.
 
 use game_data::client::Page;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use serde_json::Value;
 use tables::Tx as DbTx;
 use tokio::task::JoinSet;

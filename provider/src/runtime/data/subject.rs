@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use game_data::client::Pages;
 use game_data::{Bundle, Data};
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use tables::{Db, Table, Tx};
 use wire::code;
 

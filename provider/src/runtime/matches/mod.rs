@@ -13,8 +13,8 @@ use arena::host::{Host, MatchType, Resources, Storage, Tables};
 use arena::{Arena, Hooks, Match};
 use base::NodeId;
 use node::config::BadSetting;
+use node::lock::Mutex;
 use node::{Directory, Placement};
-use parking_lot::Mutex;
 use wire::code;
 
 use super::prepare::Make;
@@ -228,7 +228,8 @@ impl Matches {
 
     pub fn halt(&self) {
         self.hosts().iter().for_each(Host::halt);
-        drop(self.pool.lock().take());
+        let pool = self.pool.lock().take();
+        drop(pool);
     }
 }
 

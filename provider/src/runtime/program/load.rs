@@ -76,6 +76,7 @@ pub(crate) struct Start {
     pub warnings: Vec<Problem>,
     pub reload: Reload,
     pub tracing: config::Tracing,
+    pub watchdog: config::Watchdog,
 }
 
 impl Builder {
@@ -206,7 +207,8 @@ impl Builder {
                 let warnings = self.warnings(&loaded);
                 let reload = Reload { sources: args.sources(), sections: self.game_sections()? };
                 let tracing = loaded.tracing().clone();
-                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload, tracing })
+                let watchdog = loaded.watchdog().clone();
+                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload, tracing, watchdog })
             }
             prepared => {
                 // An ignored variable may be the cause.

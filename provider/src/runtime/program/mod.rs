@@ -20,12 +20,13 @@ pub(crate) mod serve;
 pub(crate) mod settings;
 pub(crate) mod traces;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use node::config::NodeConfig;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::parts::Parts;
 use super::start::Builder;
 use crate::shared::config::Config;
 
@@ -50,6 +51,8 @@ pub(crate) struct ProgramParts {
     #[cfg(feature = "data")]
     pub data: super::data::declare::Declarations,
     pub has_routes: bool,
+    /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.
+    pub starting: Arc<OnceLock<Arc<Parts>>>,
     pub has_guests: bool,
     #[cfg_attr(not(feature = "dev"), allow(dead_code, reason = "only `dev` starts several providers"))]
     pub factory: Option<Factory>,

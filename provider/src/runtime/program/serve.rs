@@ -8,6 +8,7 @@ use base::NodeId;
 use net::hello::Role;
 use node::config::BadSetting;
 use node::startup::{self, Prepared};
+use node::watchdog::{Runs, watch_pool, watch_thread};
 use node::{Clock, Join, Shutdown, ops, output, signal, telemetry};
 use tokio_util::sync::CancellationToken;
 
@@ -16,7 +17,9 @@ use super::load::{OPS_PORT, Start};
 use super::reload::Reload;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
+use crate::runtime::parts::Parts;
 use crate::runtime::start::{Builder, Env, Linkds};
+use crate::runtime::unsaved::{self, UnsavedCommits};
 use crate::shared::error::Result;
 use crate::shared::start_error::StartError;
 
@@ -26,9 +29,10 @@ const LINKDS_EXPECTED: Duration = Duration::from_secs(1);
 const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
 
 impl Builder {
-    /// Joins the cluster and serves until a signal or an operator stops the provider.
-    pub(crate) async fn serve(self, start: Start) -> Result<()> {
-        let Start { root, http, prepared, probes, warnings, reload, .. } = start;
+    /// Joins the cluster and serves until a signal or an operator stops the provider. Returns the commits that
+    /// call for an exit code of their own.
+    pub(crate) async fn serve(self, start: Start) -> Result<Option<UnsavedCommits>> {
+        let Start { root, http, prepared, probes, warnings, reload, watchdog, .. } = start;
         let Root { node: settings, provider } = root;
         let Prepared { node, security: proven, .. } = prepared;
         startup::begin(&settings, &warnings).map_err(StartError::from)?;
@@ -41,6 +45,7 @@ impl Builder {
         // Installed before anything advertises the process, so that the first signal always stops it
         // gracefully.
         signal::take_over(shutdown.clone()).map_err(StartError::from)?;
+        node::watchdog::start(&watchdog, shutdown.clone()).map_err(StartError::from)?;
         let hangups = Reload::trigger();
         let cancel = CancellationToken::new();
         let service_manager = node::discovery::join(
@@ -61,21 +66,24 @@ impl Builder {
         startup::open_probes(probes, &shown, &cancel).map_err(StartError::from)?;
         let serving =
             node::task::spawn(ops::serve_secured(listener, shown, late.clone(), security, cancel.clone()));
+        let starting = self.program.starting.clone();
         let running = tokio::select! {
             biased;
             () = shutdown.stopping().cancelled_owned() => {
-                // Nothing has started that needs stopping.
+                let unsaved = save_abandoned_start(starting.get(), settings.stop.save.0 / 2).await;
                 service_manager.leave().await;
                 cancel.cancel();
-                return Ok(());
+                return Ok(unsaved);
             }
             running = self.begin_over_tcp(provider, env, shutdown.clone(), cancel.clone()) => running?,
         };
         super::http::serve(&running, &http).map_err(StartError::from)?;
         late.serve(Operator { status: running.reader(), directory: service_manager });
+        // Only now, since the start opens a local store on this thread.
+        let _pool = watch_pool("main", Runs::GameCode, &tokio::runtime::Handle::current());
         let stopped = tokio::select! {
             biased;
-            stopped = running.stopped() => stopped,
+            stopped = watch_thread("main", Runs::GameCode, running.stopped()) => stopped,
             () = follow(&node, &running, &readiness) => Ok(()),
             () = reload.follow(hangups, &running) => Ok(()),
         };
@@ -86,8 +94,18 @@ impl Builder {
         if let Ok(Err(error)) = serving.await {
             tracing::warn!(%error, "the ops port failed");
         }
-        stopped
+        running.unsaved_for_exit().map_or(stopped.map(|()| None), |unsaved| Ok(Some(unsaved)))
     }
+}
+
+/// Writes the commits that `#[on_start]` hooks have made before a stop interrupted the start.
+async fn save_abandoned_start(parts: Option<&Arc<Parts>>, timeout: Duration) -> Option<UnsavedCommits> {
+    let parts = parts?;
+    let lost_before = unsaved::lost_commits(parts);
+    // The report has the result.
+    let _ = tokio::time::timeout(timeout, parts.records.get()?.end()).await;
+    unsaved::report(parts, lost_before);
+    parts.unsaved.get().copied()
 }
 
 /// Updates the readiness condition and prints the ready line once. Never returns.

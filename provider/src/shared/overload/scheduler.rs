@@ -9,7 +9,7 @@ use std::task::Poll;
 
 use base::{Mono, Span};
 use crossbeam::utils::CachePadded;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use wire::Level;
 
 use super::Pressure;
@@ -17,6 +17,7 @@ use super::policy::{self, Class, Policy, Thresholds};
 use super::run_queue::{Priority, RunQueue};
 use super::storage_limit::{StorageLimit, Wait};
 use crate::shared::common::Common;
+use crate::shared::lock_order;
 
 /// From this queue delay on, I/O workers run no handlers, so that they keep reading.
 const INLINE_DELAY_MAX: Span = Span::millis(5);
@@ -38,7 +39,7 @@ pub(crate) trait Turn: Send {
 pub(crate) type Queued = (Priority, Box<dyn Turn>);
 
 pub(crate) struct Scheduler {
-    state: Mutex<State>,
+    state: Mutex<State, { lock_order::RUN_QUEUE }>,
     hints: CachePadded<Hints>,
     /// The in-flight requests that the connections have reported. Reports may overtake each other.
     in_flight: CachePadded<AtomicIsize>,

@@ -3,6 +3,8 @@
 use std::process::Command;
 use std::time::Duration;
 
+use node::shutdown::{EXIT_COMMITS_IN_LOG, EXIT_COMMITS_UNWRITTEN};
+
 use super::world::{NODES, World, configs};
 
 /// Holds: G-10.
@@ -40,8 +42,14 @@ fn the_units_start_these_files_and_wait_for_their_stops() {
         let stop = Duration::from_secs(value(&text, "TimeoutStopSec").parse().unwrap());
         assert!(stop > grace, "{unit}: {stop:?} are not longer than node.grace");
         assert_eq!((value(&text, "KillSignal"), value(&text, "Restart")), ("SIGTERM", "on-failure"));
-        // Exit code 2 is a configuration error, which a restart cannot fix.
-        assert_eq!(value(&text, "RestartPreventExitStatus"), "2");
+        // Exit code 2 is a configuration error, which a restart cannot fix. 74 and 75 follow a requested stop.
+        if unit.contains("game") {
+            assert_eq!(value(&text, "RestartPreventExitStatus"), format!("2 {EXIT_COMMITS_UNWRITTEN}"));
+            assert_eq!(value(&text, "SuccessExitStatus"), EXIT_COMMITS_IN_LOG.to_string());
+        } else {
+            assert_eq!(value(&text, "RestartPreventExitStatus"), "2");
+        }
+        assert!(value(&text, "WatchdogSec").parse::<u32>().unwrap() > 0, "{unit}");
         assert!(value(&text, "LimitNOFILE").parse::<u32>().unwrap() > files_min, "{unit}");
     }
 }

@@ -66,7 +66,7 @@ fn commit(cache: &Arc<Cache>, seq: u64) {
     let waiter = Arc::new(crate::cell::Waiter::new(1));
     cache.want(&mut wants, &waiter);
     let cell = wants[0].0.clone();
-    let request = cell.lock().permit.asked().unwrap();
+    let request = cell.locked().permit.asked().unwrap();
     let (mode, evicted) = (Mode::Modify, Vec::new());
     cache.heard(&mut vec![FromArbiter::Granted {
         request,
@@ -76,7 +76,7 @@ fn commit(cache: &Arc<Cache>, seq: u64) {
         version_min: 0,
         evicted,
     }]);
-    cache.step_locked(&cell, &mut cell.lock(), Event::Loaded { seq });
+    cache.step_locked(&cell, &mut cell.locked(), Event::Loaded { seq });
     let mut tx = Tx::new(CacheHandle::new(cache.clone()), Level::Serializable);
     table.put(&mut tx, &7, Coin { value: 2 }).unwrap();
     assert!(matches!(tx.finish(true), Finish::Committed(_)));
@@ -118,6 +118,22 @@ fn late_rejection_does_not_end_next_session() {
     let sealed = cache.take().unwrap();
     cache.refused(&sealed, &fenced());
     assert!(!cache.is_leased());
+}
+
+/// The flusher locks records while it holds the pipeline, so a grant must not lock the pipeline while it holds its
+/// record. The check of the lock order reports that here, where no second thread could complete the deadlock.
+#[test]
+fn grants_and_flushes_take_locks_in_one_order() {
+    let cache = cache();
+    commit(&cache, 1);
+    let cell = cache.cells()[0].clone();
+    let record = cell.locked().record;
+
+    cache.reopened(Epoch(2), Fence::new(Epoch(2), 1));
+    cache.heard(&mut vec![FromArbiter::Reasserted { record, seq: Some(9) }]);
+
+    let batch = cache.take().unwrap().batch(0);
+    assert_eq!(batch.changes[0].granted, storage::Granted { epoch: Epoch(2), seq: 9 });
 }
 
 #[derive(Debug, Default)]

@@ -14,7 +14,7 @@ use net::NetIo;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
 use net::outbox::Outbox;
-use parking_lot::RwLock;
+use node::lock::RwLock;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, spawn_local};
 use wire::cache::{self, message};

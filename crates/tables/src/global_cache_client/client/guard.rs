@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use node::Directory;
-use parking_lot::Mutex;
+use node::lock::Mutex;
 use storage::{
     Answer, Applied, Backend, BackendError, Batch, ConditionalWrite, Csn, StoreId, Stored, TableId, Then,
 };

@@ -22,8 +22,8 @@ use net::hello::{LocalIdentity, Role};
 use net::link::Link;
 use net::outbox::Outbox;
 use net::{NetIo, Security, Tcp};
+use node::lock::{Mutex, RwLock};
 use node::{Clock, Directory, Placement};
-use parking_lot::{Mutex, RwLock};
 use storage::{Backend, StoreId};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -35,6 +35,8 @@ pub use groups::Groups;
 use groups::Shards;
 use guard::{Guard, GuardedBackend};
 use session_task::SessionTask;
+
+use crate::lock_order;
 
 /// The addresses of the global cache.
 #[derive(Debug, Clone)]
@@ -92,7 +94,7 @@ pub struct Client {
 struct Shared {
     clock: Clock,
     /// The logged-in connection.
-    inside: RwLock<Option<Link>>,
+    inside: RwLock<Option<Link>, { lock_order::CACHE_SESSION }>,
     shards: Shards,
     shown: Mutex<(Option<Fence>, Mono)>,
     words_dropped: AtomicU64,
@@ -207,7 +209,7 @@ impl Client {
             // The receiver is gone if the client was dropped.
             let _ = done.send(());
         };
-        placement.run("arbiter-client", work, after)?;
+        placement.run_watched("arbiter-client", node::watchdog::Runs::Framework, work, after)?;
         *self.ended.lock() = Some(ended);
         Ok(())
     }

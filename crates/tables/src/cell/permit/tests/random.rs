@@ -19,6 +19,8 @@ enum Step {
     Clean,
     /// The global cache requests a reduce.
     Reduce(bool),
+    /// A repeated acquire renumbers the grant, and a reduce request follows.
+    RegrantAndReduce(bool),
     Wait(u64),
     LetGo,
     /// The session is over.
@@ -38,6 +40,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => Just(Step::Dirty),
         3 => Just(Step::Clean),
         4 => any::<bool>().prop_map(Step::Reduce),
+        2 => any::<bool>().prop_map(Step::RegrantAndReduce),
         2 => (0..150u64).prop_map(Step::Wait),
         2 => Just(Step::LetGo),
         1 => Just(Step::Lose),
@@ -135,14 +138,8 @@ impl Model {
                 self.world.dirty = false;
                 self.step(Event::Look)
             }
-            Step::Reduce(invalid) => {
-                let to = if invalid { Mode::Invalid } else { Mode::Share };
-                if self.held <= to || self.reducing.is_some() {
-                    return Ok(());
-                }
-                self.reducing = Some((self.seq, to));
-                self.step(Event::Reduce { seq: self.seq, to })
-            }
+            Step::Reduce(invalid) => self.reduce(invalid, false),
+            Step::RegrantAndReduce(invalid) => self.reduce(invalid, true),
             Step::Wait(ms) => {
                 self.world.now += Span::millis(ms);
                 self.step(Event::Look)
@@ -156,6 +153,19 @@ impl Model {
             }
             Step::Restart(kept) => self.restart(kept),
         }
+    }
+
+    fn reduce(&mut self, invalid: bool, renumbers: bool) -> Result<(), TestCaseError> {
+        let to = if invalid { Mode::Invalid } else { Mode::Share };
+        if self.held <= to || self.reducing.is_some() {
+            return Ok(());
+        }
+        if renumbers {
+            self.seqs += 1;
+            self.seq = self.seqs;
+        }
+        self.reducing = Some((self.seq, to));
+        self.step(Event::Reduce { seq: self.seq, to })
     }
 
     fn grant(&mut self, reload: bool) -> Result<(), TestCaseError> {
