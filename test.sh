@@ -96,13 +96,20 @@ run_tests() {
         # Three slots per core, as .config/nextest.toml assumes. The limit bounds the memory of database servers.
         local -x NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$((3 * ($(nproc) < 16 ? $(nproc) : 16)))}"
         # The report reads each test's result, time and output from this file.
-        printf '[profile.default.junit]\npath = "%s"\n' "$LINKSTEAD_TEST_LOGS/junit.xml" > "$logs/nextest.toml"
+        printf '[profile.default.junit]\npath = "%s"\nstore-success-output = true\n' "$LINKSTEAD_TEST_LOGS/junit.xml" \
+            > "$logs/nextest.toml"
         cargo_linted nextest run "${selection[@]}" --tool-config-file "linkstead:$logs/nextest.toml" --no-fail-fast \
             -E "$filterset" -- "${filters[@]}" || status=1
     else
         cargo_linted test "${selection[@]}" --tests --no-fail-fast -- "${filters[@]}" || status=1
     fi
+    no_lock_order_violation || status=1
     return $status
+}
+
+# The check panics, but a test may pass despite a panic in a background task or a child process.
+no_lock_order_violation() {
+    ! grep -rhos 'lock order violated: .*' "$LINKSTEAD_TEST_LOGS" | grep -v 'node/src/lock/tests.rs' | sort -u | grep .
 }
 
 # Succeeds if Node.js has at least this major version.
@@ -366,7 +373,8 @@ long_lane() {
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
     stage kit rounds 50 kit_invariants_hold ledger_invariants_hold
     stage economy pg_virtualenv -t python3 -B tests/scripts/deploy/economy.py "$target/debug" "${LINKSTEAD_ECONOMY_SECONDS:-600}"
-    for setting in leads reclaims moves writeback views indexes; do
+    stage restarts rounds 100 survives_global_cache_restarts
+    for setting in leads reclaims reconnects moves writeback views indexes; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
     # Not through nextest, which ends a test after five minutes.

@@ -1,4 +1,4 @@
-//! Exhaustive model checking of the global cache with a few providers, records and crashes. The global cache
+//! Exhaustive model checking of the global cache with a few providers, records and faults. The global cache
 //! core and the per-record cache core are production code; the storage is a version number.
 
 use std::collections::VecDeque;
@@ -17,6 +17,7 @@ struct World {
     /// Acquires per provider and record.
     wants: u8,
     crashes: u8,
+    reconnects: u8,
 }
 
 /// One record of one provider.
@@ -58,14 +59,16 @@ struct State {
     /// A crashed provider's writes in flight.
     late: Vec<(usize, usize, u64, Fence)>,
     crashes: u8,
+    reconnects: u8,
     requests: u64,
     broken: Option<String>,
 }
 
 impl State {
     fn print(&self) -> String {
-        let Self { image, providers, stored, latest, fences, late, crashes, broken, .. } = self;
-        format!("{image} {providers:?} {stored:?} {latest:?} {fences:?} {late:?} {crashes} {broken:?}")
+        let Self { image, providers, stored, latest, fences, late, crashes, reconnects, broken, .. } = self;
+        let faults = format!("{late:?} {crashes} {reconnects}");
+        format!("{image} {providers:?} {stored:?} {latest:?} {fences:?} {faults} {broken:?}")
     }
 }
 
@@ -106,6 +109,8 @@ enum Step {
     },
     /// It crashes, and starts again.
     Crash(usize),
+    /// Its connection breaks with the messages in flight, and it resumes its session on a new one.
+    Reconnect(usize),
     Late(usize),
 }
 
@@ -148,7 +153,7 @@ impl State {
 
     fn login(&mut self, who: usize) {
         let epoch = self.providers[who].epoch;
-        let conn = Generation(epoch * 10 + who as u64);
+        let conn = Generation(u64::from(self.reconnects) * 100 + epoch * 10 + who as u64);
         self.global_cache(Event::Login { conn, node: node(who), epoch: Epoch(epoch), storages: Vec::new() });
     }
 
@@ -236,7 +241,11 @@ impl State {
             cell.dirty = true;
             self.latest[key] = cell.version;
         }
+        let has_run = cell.permit.usable() >= cell.mode();
         self.permit(who, key, permit::Event::Unpinned);
+        if !has_run {
+            self.want(who, key);
+        }
     }
 
     fn write(&mut self, who: usize, key: usize, version: u64, fence: Fence) {
@@ -265,6 +274,39 @@ impl State {
         provider.down.clear();
         self.login(who);
     }
+
+    fn reconnect(&mut self, who: usize) {
+        self.reconnects -= 1;
+        self.providers[who].up.clear();
+        self.providers[who].down.clear();
+        self.login(who);
+        (0..self.stored.len()).for_each(|key| self.permit(who, key, permit::Event::AskAgain));
+    }
+
+    fn want(&mut self, who: usize, key: usize) {
+        self.requests += 1;
+        let mode = self.providers[who].cells[key].mode();
+        self.permit(who, key, permit::Event::Want { mode, request: self.requests });
+    }
+}
+
+impl Cell {
+    /// The mode that the waiting transaction needs.
+    fn mode(&self) -> Mode {
+        if self.modify { Mode::Modify } else { Mode::Share }
+    }
+}
+
+impl World {
+    /// Whether a record is still awaited although nothing can happen any more, short of a fault or a new transaction.
+    fn is_stuck(&self, state: &State) -> bool {
+        let mut steps = Vec::new();
+        self.actions(state, &mut steps);
+        let is_external =
+            |step: &Step| matches!(step, Step::Want { .. } | Step::Crash(_) | Step::Reconnect(_));
+        let mut cells = state.providers.iter().flat_map(|provider| &provider.cells);
+        steps.iter().all(is_external) && cells.any(|cell| cell.permit.is_busy())
+    }
 }
 
 impl Model for World {
@@ -290,6 +332,7 @@ impl Model for World {
             fences: vec![Fence::default(); self.providers],
             late: Vec::new(),
             crashes: self.crashes,
+            reconnects: self.reconnects,
             requests: 0,
             broken: None,
         };
@@ -307,6 +350,9 @@ impl Model for World {
             }
             if state.crashes > 0 {
                 steps.push(Step::Crash(who));
+            }
+            if state.reconnects > 0 {
+                steps.push(Step::Reconnect(who));
             }
             for (key, cell) in provider.cells.iter().enumerate() {
                 if cell.wants > 0 && !cell.permit.is_busy() && cell.woken == 0 {
@@ -330,12 +376,9 @@ impl Model for World {
         let mut state = last.clone();
         match step {
             Step::Want { who, key, modify } => {
-                state.requests += 1;
-                let request = state.requests;
                 let cell = &mut state.providers[who].cells[key];
                 (cell.wants, cell.modify) = (cell.wants - 1, modify);
-                let mode = if modify { Mode::Modify } else { Mode::Share };
-                state.permit(who, key, permit::Event::Want { mode, request });
+                state.want(who, key);
             }
             Step::Up(who) => {
                 let event = state.providers[who].up.pop_front()?;
@@ -354,6 +397,7 @@ impl Model for World {
                 state.permit(who, key, permit::Event::Look);
             }
             Step::Crash(who) => state.crash(who),
+            Step::Reconnect(who) => state.reconnect(who),
             Step::Late(at) => {
                 let (who, key, version, fence) = state.late.remove(at);
                 state.write(who, key, version, fence);
@@ -375,6 +419,7 @@ impl Model for World {
             Property::always("no lost or late write, no stale read", |_, state: &State| {
                 state.broken.is_none()
             }),
+            Property::always("every waiting transaction runs", |world: &Self, state| !world.is_stuck(state)),
             Property::sometimes("a change is handed over", |_, state: &State| {
                 state.stored.iter().any(|version| *version >= 3)
             }),
@@ -390,10 +435,15 @@ fn explore(world: World, at_least: usize) {
 
 #[test]
 fn model_of_two_providers_and_a_crash_is_safe() {
-    explore(World { providers: 2, keys: 1, wants: 2, crashes: 1 }, 30_000);
+    explore(World { providers: 2, keys: 1, wants: 2, crashes: 1, reconnects: 0 }, 30_000);
 }
 
 #[test]
 fn model_of_three_providers_is_safe() {
-    explore(World { providers: 3, keys: 1, wants: 1, crashes: 0 }, 10_000);
+    explore(World { providers: 3, keys: 1, wants: 1, crashes: 0, reconnects: 0 }, 10_000);
+}
+
+#[test]
+fn model_of_a_reconnect_is_safe_and_makes_progress() {
+    explore(World { providers: 2, keys: 1, wants: 2, crashes: 0, reconnects: 1 }, 10_000);
 }

@@ -115,6 +115,12 @@ fn records_hold_when_sessions_end_at_every_moment() {
     hold(Setting::Kills);
 }
 
+/// Seed 1 exposes a record that discards its load when a reduce request raises the grant's number.
+#[test]
+fn records_hold_when_acquires_are_repeated() {
+    hold(Setting::Reconnects);
+}
+
 #[test]
 fn records_hold_when_the_storage_fails() {
     hold(Setting::Disk);

@@ -1,11 +1,15 @@
-//! The phases of a run, from faults to shutdown, and the workload in each.
+//! The phases of a run, from faults to shutdown, the workload in each, and the checks of progress.
+
+use std::sync::Arc;
 
 use base::{Mono, Span};
+use tables::sim;
 
 use super::invariants::Seen;
 use super::item::{Event, Item};
 use super::messages::ProcessId;
 use super::plan::HEAL;
+use super::provider::Process;
 use super::work::Op;
 use super::world::World;
 
@@ -61,6 +65,7 @@ impl World {
                 self.look_around();
                 self.see(&Seen::Rests);
                 self.check_final_views();
+                self.check_idle();
                 self.phase = Phase::Leaving(self.now + REST);
                 for who in 0..self.providers.len() {
                     let pid = self.providers[who].pid();
@@ -78,6 +83,30 @@ impl World {
                 true
             }
             Phase::Rest(_) | Phase::Leaving(_) => false,
+        }
+    }
+
+    /// Checks that a load is in flight for each record that waits for one. Waiting for the end of the run would miss
+    /// most stuck records, because another provider's write frees them.
+    pub fn check_loads(&mut self, process: &Process) {
+        for cell in sim::awaiting_loads(&process.cache) {
+            if !process.loads.iter().any(|load| Arc::ptr_eq(&load.cell, &cell) && sim::is_waited_for(load)) {
+                let key = self.keys.of_record(cell.lock().record);
+                let why =
+                    format!("{} waits for a load of record {key:?}, and none is in flight", process.pid);
+                self.watch.fail("progress", self.now, why);
+            }
+        }
+    }
+
+    /// Checks that no transaction or record still waits, long after the last transaction has begun.
+    fn check_idle(&mut self) {
+        for process in self.providers.iter().filter_map(|provider| provider.process.as_ref()) {
+            let busy: Vec<_> =
+                sim::beliefs(&process.cache).into_iter().filter(|record| record.busy).collect();
+            if !busy.is_empty() {
+                self.watch.fail("progress", self.now, format!("{} still waits for {busy:?}", process.pid));
+            }
         }
     }
 }

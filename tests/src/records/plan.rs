@@ -70,10 +70,13 @@ pub enum Setting {
     Views,
     /// One of the other settings, by seed, where each write also changes an indexed table.
     Indexes,
+    /// Connections to the global cache break often while the network and the storage are slow, so that repeated
+    /// acquires cross their grants.
+    Reconnects,
 }
 
 impl Setting {
-    pub const EACH: [Self; 24] = [
+    pub const EACH: [Self; 25] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -98,6 +101,7 @@ impl Setting {
         Self::WriteBack,
         Self::Views,
         Self::Indexes,
+        Self::Reconnects,
     ];
     /// The settings that `WriteBack`, `Views` and `Indexes` take turns with.
     const DEFERRED: [Self; 8] = [
@@ -183,6 +187,11 @@ impl Setting {
                 1 => Fault::Slow { who, span: span(rng, 3_000), most: span(rng, 500) },
                 _ => Fault::Ghost { who },
             },
+            Self::Reconnects => match rng.below(20) {
+                0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 900)), span: span(rng, 20_000) },
+                1 | 2 => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 150) },
+                _ => Fault::Disconnect { who },
+            },
             Self::Kills => match rng.below(4) {
                 0 => Fault::Crash { who, span: span(rng, 500) },
                 1 => Fault::CachePause { span: span(rng, 3_000) },
@@ -243,6 +252,7 @@ impl Setting {
     fn faults(self, rng: &mut Rng) -> u64 {
         match self {
             Self::Transfers => 0,
+            Self::Reconnects => rng.between(80, 160),
             Self::Memory | Self::Restarts => rng.between(1, 4),
             Self::Kills | Self::Doubles | Self::CallsApart => rng.between(8, 30),
             Self::Leads | Self::Reclaims | Self::Moves => rng.between(4, 16),

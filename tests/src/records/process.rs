@@ -32,6 +32,8 @@ impl World {
         let clock = provider.clock;
         let Some(mut process) = provider.process.take() else { return };
         process.set_clock(clock.here(self.now));
+        // A stuck record shows at the latest when its result is discarded.
+        let is_load_result = matches!(event, Event::Loaded { .. });
         self.perform(&mut process, event);
         self.run_tasks(&mut process);
         self.settle(&mut process);
@@ -43,6 +45,9 @@ impl World {
         }
         self.see(&Seen::LocalStates);
         self.check_quiet_views(&process);
+        if is_load_result {
+            self.check_loads(&process);
+        }
         if process.left {
             return self.left(pid);
         }
@@ -82,6 +87,7 @@ impl World {
                 }
             }
             Event::Loaded { load, result } => {
+                process.end_load(&load);
                 let result = if self.storage.refuses(self.now, pid.who) {
                     Err(super::storage::failure())
                 } else {
@@ -269,6 +275,7 @@ impl World {
                 self.route(process, word, value);
             }
             for load in said.loads {
+                process.loads.push(load.clone());
                 let wait = if load.stale > 0 { STALE } else { Span::ZERO };
                 let takes = wait + self.storage.takes(self.now, &mut self.rng);
                 self.after(takes, Item::Load { pid, load });

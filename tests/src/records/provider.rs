@@ -10,7 +10,7 @@ use base::backoff::Exponential;
 use tables::arbiter::routing::Routing;
 use tables::arbiter::session::Session;
 use tables::backend::Batch;
-use tables::cache::Cache;
+use tables::cache::{Cache, Load};
 use tables::flush::pipeline::SealedBatch;
 use tables::sim;
 
@@ -78,6 +78,8 @@ pub struct Process {
     /// A batch that waits for a write-back.
     pub unadmitted: Option<SealedBatch>,
     pub tasks: Tasks,
+    /// The loads whose results have not arrived.
+    pub loads: Vec<Load>,
     /// More commits arrived during the current flush.
     pub more: Option<bool>,
     pub scratch: i64,
@@ -118,6 +120,7 @@ impl Process {
             writing: None,
             unadmitted: None,
             tasks: Tasks::default(),
+            loads: Vec::new(),
             more: None,
             scratch: 0,
             losses: 0,
@@ -157,6 +160,12 @@ impl Process {
         };
         let permissions = sim::beliefs(&self.cache).into_iter().filter_map(permission).collect();
         LocalState { permissions, until: clock.there(sim::leased_until(&self.cache)) }
+    }
+
+    pub fn end_load(&mut self, ended: &Load) {
+        let is_same = |load: &Load| Arc::ptr_eq(&load.cell, &ended.cell) && load.seq == ended.seq;
+        let position = self.loads.iter().position(is_same).expect("each result belongs to a load");
+        self.loads.remove(position);
     }
 
     /// Returns whether all commits are flushed.

@@ -134,7 +134,7 @@ impl World {
         self.watch.see(self.now, seen);
     }
 
-    fn happen(&mut self, item: Item) {
+    pub(super) fn happen(&mut self, item: Item) {
         match item {
             Item::At { group, event } => self.at_shard(group, event),
             Item::Carry => self.carry(),

@@ -115,3 +115,23 @@ fn missing_progress_after_healing_is_rejected() {
     assert_eq!(violation(true), None);
     assert_eq!(violation(false), Some("progress"));
 }
+
+#[test]
+fn record_without_its_load_is_rejected() {
+    let mut world = World::new(Plan::draw(Setting::Transfers, 0), Keep::Nothing);
+    let mut process = loop {
+        let (at, item) = world.queue.pop().unwrap();
+        world.now = at;
+        world.happen(item);
+        let loading =
+            world.providers[0].process.take_if(|it| it.loads.iter().any(tables::sim::is_waited_for));
+        if let Some(process) = loading {
+            break process;
+        }
+    };
+    assert_eq!(world.watch.violation, None);
+
+    process.loads.clear();
+    world.check_loads(&process);
+    assert_eq!(world.watch.violation.map(|violation| violation.invariant), Some("progress"));
+}
