@@ -52,6 +52,12 @@ pub fn warnings<T>(loaded: &Loaded<T>, config: &NodeConfig) -> Vec<Problem> {
             "the name is empty, so only nodes that also have no name accept this one".to_owned(),
         );
     }
+    if config.stop.save.0.is_zero() {
+        warn(
+            "node.stop.save",
+            "0s leaves a stop no time to save anything; use a value such as 5s".to_owned(),
+        );
+    }
     if config.reconnect.first.0.is_zero() {
         warn("node.reconnect.first", "0s retries without any backoff; use a value such as 200ms".to_owned());
     }

@@ -243,7 +243,7 @@ pub(crate) fn end_of_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
 /// Writes the rows of all durable commits, so that a scan of a deferred table sees them.
 pub(crate) fn apply_logs(cache: &Cache) -> BoxFuture<'_, Result<(), Error>> {
     // Boxed, so that it is not compiled for each table.
-    Box::pin(admitted(cache, "the commit logs to be applied before a scan", async {
+    Box::pin(admitted(cache, "the storage to apply any commit logs before a scan", async {
         let (answer, applied) = oneshot::channel();
         cache.io.apply_logs(answer);
         Ok(applied.await.map_err(|_| Error::Stopping)??)

@@ -152,7 +152,9 @@ async fn close_parts(
     if let Some(records) = parts.records.get()
         && tokio::time::timeout(settle, records.end()).await.is_err()
     {
-        tracing::warn!(records = %records.json(), "timed out closing the records at shutdown; other providers get them when the lease expires");
+        tracing::warn!(
+            "timed out closing the records at shutdown; other providers get them when the lease expires"
+        );
     }
     if let Some(service_manager) = service_manager {
         service_manager.leave().await;

@@ -16,9 +16,9 @@ pub enum UnsavedCommits {
     InLog(usize),
     /// The storage has not confirmed this many commits.
     #[error(
-        "stopped with commits that the storage has not confirmed (commits: {0}); they are lost unless the last \
-         write still arrives, and those of `grouped` tables were already acknowledged to players; check the \
-         storage, or raise node.stop.save"
+        "stopped with commits that the storage has not confirmed (commits: {0}); treat them as lost, although \
+         players may have seen those of `grouped` tables succeed; look for errors of the storage or the global cache \
+         in this log, or raise node.stop.save"
     )]
     Unwritten(u64),
 }

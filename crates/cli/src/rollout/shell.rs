@@ -46,8 +46,7 @@ impl Job {
             Some(0) => Ok(false),
             Some(EXIT_COMMITS_IN_LOG) => Ok(true),
             Some(EXIT_COMMITS_UNWRITTEN) => bail!(
-                "it ended with {status}, which from a provider means that its stop left commits unwritten; check its \
-                 log and the storage"
+                "it returned 74, so the provider's stop left commits unwritten; check its log and the storage"
             ),
             _ => bail!("it ended with {status}"),
         }

@@ -9,6 +9,7 @@ mod probe;
 mod tests;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -74,7 +75,8 @@ fn watch_in<F: Future>(
     }
 }
 
-/// Checks that no worker of a multi-threaded runtime stays in one task. Another runtime has no workers.
+/// Checks that no worker of a multi-threaded runtime stays in one task, and that its timers fire. Another runtime has
+/// no workers.
 pub fn watch_pool(name: &str, runs: Runs, runtime: &Handle) -> Vec<Watched> {
     pool_in(&REGISTRY, name, runs, runtime)
 }
@@ -87,7 +89,10 @@ fn pool_in(registry: &'static Registry, name: &str, runs: Runs, runtime: &Handle
         let probe = Probe::Worker { metrics: runtime.metrics(), index, last: None };
         registry.add(format!("worker {index} of the pool {name}"), runs, probe)
     };
-    (0..runtime.metrics().num_workers()).map(watch).collect()
+    let timers = Probe::Timers { runtime: runtime.clone(), has_fired: Arc::new(AtomicBool::new(true)) };
+    let mut watched: Vec<_> = (0..runtime.metrics().num_workers()).map(watch).collect();
+    watched.push(registry.add(format!("the event loop of the pool {name}"), runs, timers));
+    watched
 }
 
 /// Runs a loop without which the process cannot serve. Liveness fails if it panics.

@@ -90,6 +90,11 @@ impl Monitor {
         self.panicked.as_ref().map(|name| format!("{name} has panicked")).or(stalled)
     }
 
+    #[cfg(test)]
+    pub fn stalled(&self) -> impl Iterator<Item = &str> {
+        self.stalls.values().map(|stall| stall.name.as_str())
+    }
+
     fn probe(&self, interval: Duration) -> BTreeMap<u64, Stall> {
         let mut stalls = BTreeMap::new();
         for (id, entry) in &mut self.registry.0.lock().by_id {

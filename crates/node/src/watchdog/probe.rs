@@ -6,7 +6,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::runtime::RuntimeMetrics;
+use tokio::runtime::{Handle, RuntimeMetrics};
 
 /// The value of [`ACTIVITY`] outside of any [`Activity`].
 const UNMARKED: u8 = 0;
@@ -94,6 +94,8 @@ pub(super) enum Probe {
     Thread(Arc<Pulse>),
     /// A worker of a pool. Waking a task would prove nothing, since another worker may run it.
     Worker { metrics: RuntimeMetrics, index: usize, last: Option<(u64, Duration)> },
+    /// The timers of a pool. The worker that polls them and the sockets counts as parked, even if it never returns.
+    Timers { runtime: Handle, has_fired: Arc<AtomicBool> },
     /// A thread that makes no progress while it is registered.
     Blocked,
     /// Only a panic counts.
@@ -110,6 +112,17 @@ impl Probe {
                 let now = Some((parks, metrics.worker_total_busy_duration(*index)));
                 let is_parked = parks % 2 == 1;
                 std::mem::replace(last, now) != now || is_parked
+            }
+            Self::Timers { runtime, has_fired } => {
+                let has_progressed = has_fired.swap(false, Ordering::AcqRel);
+                if has_progressed {
+                    let has_fired = has_fired.clone();
+                    runtime.spawn(async move {
+                        tokio::time::sleep(Duration::from_millis(1)).await;
+                        has_fired.store(true, Ordering::Release);
+                    });
+                }
+                has_progressed
             }
             Self::Blocked => false,
             Self::None => true,

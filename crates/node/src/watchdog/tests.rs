@@ -119,7 +119,8 @@ fn ended_thread_is_forgotten_unless_it_panicked() {
 #[test]
 fn one_stuck_worker_of_a_pool_is_found() {
     let mut world = World::new(true);
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).build().unwrap();
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_time().build().unwrap();
     let _watched = pool_in(world.registry, "matches", Runs::GameCode, runtime.handle());
     let (release, released) = mpsc::sync_channel::<()>(1);
     let (begin, begun) = mpsc::sync_channel(1);
@@ -130,13 +131,32 @@ fn one_stuck_worker_of_a_pool_is_found() {
     begun.recv().unwrap();
     runtime.block_on(runtime.spawn(async {})).unwrap();
 
-    assert!(world.wait_out().unwrap().ends_with("of the pool matches makes no progress"));
+    // The event loop may lag behind these checks, which take no time.
+    while !world.check().is_some_and(|hang| hang.starts_with("worker ")) {
+        std::thread::yield_now();
+    }
 
     release.send(()).unwrap();
     runtime.block_on(stuck).unwrap();
     while world.check().is_some() {
         std::thread::yield_now();
     }
+}
+
+/// The only worker stays in its hook before parking, where it polls no timer.
+#[test]
+fn pool_whose_timers_do_not_fire_is_found() {
+    let mut world = World::new(false);
+    let (release, released) = mpsc::sync_channel::<()>(0);
+    let released = Mutex::new(released);
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.worker_threads(1).enable_time().on_thread_park(move || _ = released.lock().recv());
+    let runtime = builder.build().unwrap();
+    let _watched = pool_in(world.registry, "main", Runs::Framework, runtime.handle());
+
+    world.wait_out();
+    assert!(world.monitor.stalled().any(|name| name == "the event loop of the pool main"));
+    drop(release);
 }
 
 /// Any thread that cannot get a lock of the framework reveals a deadlock, also one that runs the game's code.

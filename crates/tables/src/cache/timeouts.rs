@@ -54,7 +54,7 @@ impl Cache {
             );
         }
 
-        tracing::warn!("timed out after {timeout} waiting for {cause}; the caller may try again");
+        tracing::warn!("timed out after {timeout} waiting for {cause}; failing the operation");
         cause
     }
 
@@ -64,7 +64,7 @@ impl Cache {
             Awaited::OwnFlush if self.health.is_log_full.load(Ordering::Relaxed) => {
                 "the write-back of this provider's commit log".to_owned()
             }
-            Awaited::OwnFlush => "this provider's flush of earlier commits".to_owned(),
+            Awaited::OwnFlush => "this provider's flush of its commits".to_owned(),
             Awaited::Other(what) => (*what).to_owned(),
         }
     }

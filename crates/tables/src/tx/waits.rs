@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::{Committed, RUN_TIMEOUT, Tx};
 use crate::cache::Cache;
+use crate::cache::timeouts::Awaited;
 use crate::error::Error;
 use crate::schema::registration::Registration;
 
@@ -117,6 +118,9 @@ impl Cache {
         self.flush(true);
         let waited = self.pipeline.wait(committed.cut, committed.losses);
         // Boxed to keep callers small.
-        Box::pin(tokio::time::timeout_at(deadline, waited)).await.unwrap_or(Err(Error::Unknown))
+        Box::pin(tokio::time::timeout_at(deadline, waited)).await.unwrap_or_else(|_| {
+            self.report_timeout(RUN_TIMEOUT, &Awaited::OwnFlush);
+            Err(Error::Unknown)
+        })
     }
 }

@@ -75,6 +75,7 @@ impl Builder {
                 cancel.cancel();
                 return Ok(unsaved);
             }
+            () = show_admission(&service_manager, &readiness) => return Ok(None),
             running = self.begin_over_tcp(provider, env, shutdown.clone(), cancel.clone()) => running?,
         };
         super::http::serve(&running, &http).map_err(StartError::from)?;
@@ -96,6 +97,17 @@ impl Builder {
         }
         running.unsaved_for_exit().map_or(stopped.map(|()| None), |unsaved| Ok(Some(unsaved)))
     }
+}
+
+/// Stops blaming the service manager for the rest of a slow start. Never returns.
+async fn show_admission(service_manager: &node::Directory, readiness: &ops::Readiness) {
+    if service_manager.epoch().await.is_ok() {
+        readiness.unmet(
+            "linkds",
+            "this provider is still starting; its log shows whether it waits for its storage",
+        );
+    }
+    std::future::pending().await
 }
 
 /// Writes the commits that `#[on_start]` hooks have made before a stop interrupted the start.
