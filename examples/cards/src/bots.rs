@@ -44,7 +44,7 @@ impl Collector {
         let Some(offer) = bot.random.pick(&offers) else { return Ok(()) };
         let has_changed = first.any(|old| old.id == offer.id && old.price != offer.price);
         let step = if has_changed { "buy at a new price" } else { "buy" };
-        let request = offer.price.iter().cloned().fold(Buy::default().with_offer(&offer.id), Buy::with_price);
+        let request = Buy::new(offer);
         let bought = bot.timed(step, bot.client().request_once(ShopRequests::BUY, request)).await;
         bought.map(drop).map_err(|error| Failure::Request { step, error })
     }
@@ -60,7 +60,12 @@ fn is_expected_refusal(error: &Error) -> bool {
     error.is(LedgerError::InsufficientFunds)
         || matches!(
             error.game(),
-            Some(ShopError::NotOnSale | ShopError::PriceChanged | ShopError::LimitReached)
+            Some(
+                ShopError::NotOnSale
+                    | ShopError::PriceChanged
+                    | ShopError::GoodsChanged
+                    | ShopError::LimitReached
+            )
         )
         || matches!(
             error.game(),

@@ -164,6 +164,7 @@
  * @property {bigint} requestId
  * @property {string} offer
  * @property {KitGoods[]} price The price that the player has seen. The purchase fails if it has changed.
+ * @property {KitGoods[]} goods The goods that the player has seen, with their data. The purchase fails if they have changed. Empty accepts any.
  */
 
 /**
@@ -335,7 +336,7 @@
  * @property {string} asset A name from the game's catalog, such as "coins".
  * @property {bigint} amount
  * @property {bigint} item The id of an existing unique item; otherwise 0.
- * @property {string} data A unique item's custom data. The server ignores it in a client's request.
+ * @property {string} data A unique item's custom data. A client's request never sets it.
  */
 
 /**
@@ -1024,6 +1025,7 @@ export const messages = Object.freeze({
     { tag: 1, name: "requestId", kind: "uint64" },
     { tag: 2, name: "offer", kind: "string" },
     { tag: 3, name: "price", kind: "message", type: () => messages.KitGoods, repeated: true },
+    { tag: 4, name: "goods", kind: "message", type: () => messages.KitGoods, repeated: true },
   ] },
   KitChange: { name: "linkstead.kit.Change", fields: [
     { tag: 1, name: "number", kind: "uint64" },
@@ -1905,6 +1907,7 @@ export const errors = Object.freeze({
     "NOT_ON_SALE": { module: 11261, code: 1126101, name: "NOT_ON_SALE", text: "The offer does not exist, or is not on sale now." },
     "PRICE_CHANGED": { module: 11261, code: 1126102, name: "PRICE_CHANGED", text: "The price differs from the one in the request; list the offers again." },
     "LIMIT_REACHED": { module: 11261, code: 1126103, name: "LIMIT_REACHED", text: "The player has reached the offer's limit." },
+    "GOODS_CHANGED": { module: 11261, code: 1126104, name: "GOODS_CHANGED", text: "The goods differ from those in the request; list the offers again." },
   }),
   Trades: Object.freeze({
     "NO_SUCH_TRADE": { module: 11262, code: 1126201, name: "NO_SUCH_TRADE", text: "The player has no such trade; it may have ended or expired." },

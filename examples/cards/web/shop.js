@@ -24,7 +24,7 @@ export function showShop(client) {
   /** @param {KitOffer} offer */
   function offerRow({ id, goods, price, limit, bought }) {
     async function buy() {
-      const reply = await client.requestOnce(Shop.buy, { offer: id, price }).finally(reload);
+      const reply = await client.requestOnce(Shop.buy, { offer: id, price, goods }).finally(reload);
       notify(`You bought ${describe(reply.goods)}.`);
     }
     if (limit > 0 && bought >= limit) return row(describe(goods), id, create("span", "Sold out"));

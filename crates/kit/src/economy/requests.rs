@@ -61,7 +61,7 @@ impl ShopRequests {
     #[handler(once = "request_id")]
     async fn buy(&self, tx: &mut Tx, request: Buy) -> Result<Bought> {
         let player = tx.account().clone();
-        Ok(Bought { goods: self.0.buy(tx, &player, &request.offer, &request.price)? })
+        Ok(Bought { goods: self.0.buy_as_seen(tx, &player, &request)? })
     }
 }
 

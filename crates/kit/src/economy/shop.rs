@@ -7,7 +7,7 @@ use super::{Entry, Holder, Ledger};
 use crate::common::error::ensure;
 use crate::common::{now_ms, paging};
 use crate::hooks::Action;
-use crate::messages::{Goods, Offer, OfferPage, Paging};
+use crate::messages::{Buy, Goods, Offer, OfferPage, Paging};
 
 /// The errors of the module `Shop`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
@@ -19,6 +19,8 @@ pub enum ShopError {
     PriceChanged = 1_126_102,
     /// The player has reached the offer's limit.
     LimitReached = 1_126_103,
+    /// The goods differ from those in the request; list the offers again.
+    GoodsChanged = 1_126_104,
 }
 
 /// A player's purchases of an offer that has a limit.
@@ -30,6 +32,17 @@ pub(super) struct Purchases {
     /// The start of the sale that the count belongs to.
     #[prost(uint64, tag = "2")]
     from_ms: u64,
+}
+
+impl Buy {
+    /// Creates the request for an offer as the player has seen it.
+    pub fn new(offer: &Offer) -> Self {
+        Self {
+            price: offer.price.clone(),
+            goods: offer.goods.clone(),
+            ..Self::default().with_offer(&offer.id)
+        }
+    }
 }
 
 /// Lists and sells offers. Cheap to clone.
@@ -61,11 +74,19 @@ impl Shop {
         Ok(OfferPage { next: last.map(|last| last.id.clone()).unwrap_or_default(), offers })
     }
 
-    /// Sells an offer once, if `price` is still its price, and returns the goods.
+    /// Sells an offer once, if `price` is still its price, and returns the goods. They may differ from those that the
+    /// player has seen, so prefer [`buy_as_seen`](Self::buy_as_seen).
     pub fn buy(&self, tx: &mut DbTx, player: &Account, offer: &str, price: &[Goods]) -> Result<Vec<Goods>> {
-        let offer =
-            self.on_sale(tx, player)?.into_iter().find(|it| it.id == offer).ok_or(ShopError::NotOnSale)?;
-        ensure(offer.price == price, ShopError::PriceChanged)?;
+        self.buy_as_seen(tx, player, &Buy { price: price.to_vec(), ..Buy::default().with_offer(offer) })
+    }
+
+    /// Sells an offer once, if it still has the request's price and goods, and returns the goods.
+    pub fn buy_as_seen(&self, tx: &mut DbTx, player: &Account, request: &Buy) -> Result<Vec<Goods>> {
+        let offer = self.on_sale(tx, player)?.into_iter().find(|it| it.id == request.offer);
+        let offer = offer.ok_or(ShopError::NotOnSale)?;
+        ensure(offer.price == request.price, ShopError::PriceChanged)?;
+        // No offer on sale is empty, so an empty list comes from a client that does not have the field.
+        ensure(request.goods.is_empty() || offer.goods == request.goods, ShopError::GoodsChanged)?;
         if offer.limit > 0 {
             let before = self.purchases(tx, player, &offer)?;
             ensure(before.count < offer.limit, ShopError::LimitReached)?;
@@ -76,7 +97,7 @@ impl Shop {
         let mut posted =
             self.ledger.post(tx, &entry.transfer(&Holder::source("shop"), &buyer, offer.goods))?;
         self.ledger.common.action(tx, player, Action::Buy { offer: &offer.id })?;
-        Ok(posted.goods.split_off(price.len()))
+        Ok(posted.goods.split_off(request.price.len()))
     }
 
     fn on_sale(&self, tx: &mut DbTx, player: &Account) -> Result<Vec<Offer>> {

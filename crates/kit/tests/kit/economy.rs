@@ -163,6 +163,29 @@ async fn shop_checks_price_time_and_limit() -> Result {
     Ok(())
 }
 
+/// Each request is for an earlier version of the offer, at the same price.
+#[tokio::test]
+async fn shop_sells_only_the_goods_that_were_seen() -> Result {
+    let world = World::open(&[]).await?;
+    let [player] = world.players().await?;
+    grant(&world, &player, gems(10)).await?;
+    let offer = player.request(ShopRequests::OFFERS, empty()).await?.offers.remove(0);
+    let sword = &offer.goods[0];
+    for goods in [
+        vec![sword.clone().with_asset("wood")],
+        vec![sword.clone().with_amount(2)],
+        vec![sword.clone().with_data("legendary")],
+        vec![sword.clone(), gems(1)],
+    ] {
+        let mut request = Buy::new(&offer);
+        request.goods = goods;
+        refused(player.request_once(ShopRequests::BUY, request).await, ShopError::GoodsChanged);
+    }
+    player.request_once(ShopRequests::BUY, Buy::new(&offer)).await?;
+    assert_eq!(wallet(&player).await?, "1 sword");
+    Ok(())
+}
+
 #[tokio::test]
 async fn changed_trade_needs_new_confirmations() -> Result {
     let world = World::open(&[]).await?;
