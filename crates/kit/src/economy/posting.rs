@@ -50,6 +50,24 @@ impl Ledger {
         self.post(tx, &Entry::new(sink, "").transfer(&Holder::player(player), &Holder::sink(sink), [goods]))
     }
 
+    /// Validates goods that a player names, and returns them with the items' stored data. It checks no ownership.
+    pub(super) fn describe_existing(&self, tx: &mut DbTx, goods: &[Goods]) -> Result<Vec<Goods>> {
+        let ids: Vec<_> = goods.iter().map(|it| it.item).filter(|id| *id != 0).collect();
+        self.items.prefetch(tx, &ids)?;
+        let mut described = Vec::<Goods>::new();
+        for one in goods {
+            described.push(match (self.check_asset(tx, &one.asset)?, one.item, one.amount) {
+                (AssetKind::Countable, 0, 1..) => one.clone().with_data(""),
+                (AssetKind::Unique, id @ 1.., 1) => {
+                    ensure(described.iter().all(|it| it.item != id), LedgerError::ItemNotOwned)?;
+                    one.clone().with_data(&self.items.get(tx, &id)?.ok_or(LedgerError::ItemNotOwned)?.data)
+                }
+                _ => return Err(Error::detailed(&LedgerError::InvalidGoods, &one.asset)),
+            });
+        }
+        Ok(described)
+    }
+
     /// Creates the entry's new items, and returns it with a move for each.
     fn validate(&self, tx: &mut DbTx, entry: &Entry) -> Result<Entry> {
         let moves_max = self.common.settings.economy.moves_max;

@@ -1,5 +1,7 @@
 //! Trades between two players. Each player's offered goods wait in an escrow of that player.
 
+use std::collections::BTreeMap;
+
 use linkstead::collections::{OrderedMap, RANGE_ENTRIES_MAX};
 use linkstead::prelude::*;
 use linkstead::scheduling::Timer;
@@ -114,18 +116,20 @@ impl Trades {
         ledger.common.action(tx, player, Action::BeginTrade { trade: id, other }).map(|()| trade)
     }
 
-    /// Replaces the player's goods, and withdraws both confirmations.
+    /// Replaces the player's goods, and withdraws both confirmations. Only the differences are posted.
     pub fn put(&self, tx: &mut DbTx, player: &Account, id: u64, goods: &[Goods]) -> Result<Trade> {
         let Stored { ledger, table, .. } = &self.stored;
         ensure(goods.len() <= ledger.common.settings.economy.trade_goods_max, TradeError::TooManyGoods)?;
         let (mut trade, own) = self.require(tx, player, id)?;
-        self.stored.refund(tx, id, &trade.sides[own])?;
-        let deposit = Entry::new("trade deposit", id).transfer(
-            &Holder::player(player),
-            &escrow(player),
-            goods.to_vec(),
-        );
-        trade.sides[own].goods = if goods.is_empty() { Vec::new() } else { ledger.post(tx, &deposit)?.goods };
+        let goods = ledger.describe_existing(tx, goods)?;
+        let held = &trade.sides[own].goods;
+        self.stored.refund(tx, id, player, excess(held, &goods))?;
+        let added = excess(&goods, held);
+        if !added.is_empty() {
+            let deposit = Entry::new("trade deposit", id);
+            ledger.post(tx, &deposit.transfer(&Holder::player(player), &escrow(player), added))?;
+        }
+        trade.sides[own].goods = goods;
         trade.sides.iter_mut().for_each(|side| side.is_confirmed = false);
         trade.revision += 1;
         table.put(tx, &id, trade.clone())?;
@@ -174,7 +178,7 @@ impl Stored {
         let Some(trade) = self.table.get(tx, &id)? else { return Ok(()) };
         for side in &trade.sides {
             let player = account(&side.account)?;
-            self.refund(tx, id, side)?;
+            self.refund(tx, id, &player, side.goods.clone())?;
             if self.by_player.remove(tx, &player, &id)?.is_some() {
                 self.ledger.common.presence.push(tx, &player, &TradeEnded { id, is_completed })?;
             }
@@ -182,15 +186,28 @@ impl Stored {
         Ok(self.table.remove(tx, &id).map(drop)?)
     }
 
-    fn refund(&self, tx: &mut DbTx, id: u64, side: &TradeSide) -> Result<()> {
-        let player = account(&side.account)?;
-        let entry = Entry::new("trade refund", id).transfer(
-            &escrow(&player),
-            &Holder::player(&player),
-            side.goods.clone(),
-        );
-        if side.goods.is_empty() { Ok(()) } else { self.ledger.write(tx, &entry).map(drop) }
+    fn refund(&self, tx: &mut DbTx, id: u64, player: &Account, goods: Vec<Goods>) -> Result<()> {
+        if goods.is_empty() {
+            return Ok(());
+        }
+        let entry = Entry::new("trade refund", id).transfer(&escrow(player), &Holder::player(player), goods);
+        self.ledger.write(tx, &entry).map(drop)
     }
+}
+
+/// Returns the amounts by which `goods` exceed `others`, with one element per countable asset or unique item.
+fn excess(goods: &[Goods], others: &[Goods]) -> Vec<Goods> {
+    let mut amounts = BTreeMap::<_, u64>::new();
+    for one in goods {
+        let amount = amounts.entry((&one.asset, one.item)).or_default();
+        // The ledger refuses a saturated sum as an overflow.
+        *amount = amount.saturating_add(one.amount);
+    }
+    for other in others {
+        amounts.entry((&other.asset, other.item)).and_modify(|it| *it = it.saturating_sub(other.amount));
+    }
+    amounts.retain(|_, amount| *amount > 0);
+    amounts.into_iter().map(|((asset, item), amount)| Goods::new(asset, amount).with_item(item)).collect()
 }
 
 /// One per player and not per trade, since a holder's book is never removed.

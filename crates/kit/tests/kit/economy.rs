@@ -42,7 +42,7 @@ fn holder(player: &Player) -> Holder {
     Holder::player(&account(player))
 }
 
-async fn grant(world: &World, player: &Player, goods: Goods) -> linkstead::Result<Posted> {
+pub async fn grant(world: &World, player: &Player, goods: Goods) -> linkstead::Result<Posted> {
     world.transact(|game, tx| game.ledger.grant(tx, "quests", &account(player), goods.clone())).await
 }
 
@@ -68,7 +68,7 @@ async fn confirm(player: &Player, trade: &Trade) -> Result<bool, Error> {
     Ok(player.request_once(TradeRequests::CONFIRM, request).await?.is_completed)
 }
 
-async fn audit(world: &World) -> Result<AuditReport> {
+pub async fn audit(world: &World) -> Result<AuditReport> {
     let report = world.game().auditor.run().await?;
     assert_eq!(report.mismatches, []);
     Ok(report)

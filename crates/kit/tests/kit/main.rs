@@ -18,5 +18,6 @@ mod profiles;
 mod purchases;
 mod seasons;
 mod support;
+mod trades;
 mod workload;
 mod world;
