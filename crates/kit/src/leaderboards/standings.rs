@@ -31,13 +31,13 @@ impl Leaderboards {
         let select =
             self.store.common.db.transact(|tx| Ok((self.division(tx, viewer, request)?, now_ms(tx))));
         let (division, now) = select.await?;
-        let after =
-            (!page.after.is_empty()).then(|| parse_cursor(&page.after).ok_or(KitError::InvalidCursor));
-        let after = after.transpose()?.map(|position| (division.clone(), position));
+        let cursor = Cursor::parse(&page.after)?;
+        let first_rank = cursor.as_ref().and_then(|it| it.rank).map(|rank| u64::from(rank) + 1);
+        let after = cursor.map(|it| (division.clone(), it.position));
         let mut rows = self.store.rows.scan_prefix(&(division.clone(),), after.as_ref(), count + 1).await?;
         let has_more = rows.len() > count;
         rows.truncate(count);
-        self.rank_rows(Excerpt { division, rows, is_first: after.is_none(), has_more }, now).await
+        self.rank_rows(Excerpt { division, rows, is_first: after.is_none(), first_rank, has_more }, now).await
     }
 
     /// Returns a player's entry between its neighbours, or no entries if the player has no rank. The player is `viewer`
@@ -66,7 +66,7 @@ impl Leaderboards {
         let mut rows: Rows = above.into_iter().take(count).rev().collect();
         rows.push((own, Arc::new(entry.row())));
         rows.extend(below.into_iter().take(count));
-        self.rank_rows(Excerpt { division, rows, is_first, has_more }, now).await
+        self.rank_rows(Excerpt { division, rows, is_first, first_rank: None, has_more }, now).await
     }
 
     /// Ranks up to 5,001 players against each other, exactly and across brackets, and returns one page.
@@ -83,10 +83,16 @@ impl Leaderboards {
         }
         rows.sort_by(|((_, one), _), ((_, other), _)| one.cmp(other));
         let total = rows.len() as u64;
-        let start = page.after_number()?.unwrap_or(0).min(total);
-        let end = total.min(start + count as u64);
-        let entries = self.describe(tx, &rows[start as usize..end as usize], start + 1)?;
-        let next = if end < total { end.to_string() } else { String::new() };
+        let start = match page.after.parse::<usize>() {
+            // Release 0.1.2 returns an offset, which repeats a player whom another has passed meanwhile.
+            Ok(offset) => offset.min(rows.len()),
+            Err(_) => Cursor::parse(&page.after)?
+                .map_or(0, |cursor| rows.partition_point(|((_, position), _)| *position <= cursor.position)),
+        };
+        let end = rows.len().min(start + count);
+        let entries = self.describe(tx, &rows[start..end], start as u64 + 1)?;
+        let last = rows[start..end].last().filter(|_| end < rows.len());
+        let next = last.map(|((_, position), _)| Cursor::format(end as u64, position)).unwrap_or_default();
         Ok(Standings { entries, total, next, season, ..Standings::default() })
     }
 
@@ -102,11 +108,8 @@ impl Leaderboards {
     }
 
     async fn rank_rows(&self, excerpt: Excerpt, now_ms: u64) -> Result<Standings> {
-        let Excerpt { division, mut rows, is_first, has_more } = excerpt;
-        let last = rows.last().filter(|_| has_more);
-        let next = last
-            .map(|((_, (sort_key, at_ms, id)), _)| format!("{sort_key}.{at_ms}.{id}"))
-            .unwrap_or_default();
+        let Excerpt { division, mut rows, is_first, first_rank, has_more } = excerpt;
+        let last = rows.last().filter(|_| has_more).map(|((_, position), _)| position.clone());
         // A player who scores during the scans can appear at both positions.
         let mut seen = BTreeSet::new();
         rows.retain(|((_, (_, _, id)), _)| seen.insert(id.clone()));
@@ -115,18 +118,27 @@ impl Leaderboards {
             self.store.common.db.transact(|tx| self.describe(tx, &rows, 0)),
         )?;
         let Estimate { rank, error } = match rows.first().filter(|_| !is_first) {
-            Some((first, _)) => self.estimate(&histogram, first, rows.len() as u64 - 1).await?,
+            Some((first, _)) => self.estimate(&histogram, first, rows.len() as u64 - 1, first_rank).await?,
             None => Estimate { rank: 1, error: 0 },
         };
         entries.iter_mut().for_each(|entry| entry.rank += rank);
         let last_rank = entries.last().map_or(0, |last| last.rank);
-        let total = if is_first && !has_more { last_rank } else { histogram.total().max(last_rank) };
+        let next = last.map(|position| Cursor::format(last_rank, &position)).unwrap_or_default();
+        let total_min = last_rank.saturating_sub(error);
+        let total = if is_first && !has_more { last_rank } else { histogram.total().max(total_min) };
         let (_, season, bracket) = division;
         Ok(Standings { entries, rank_error: error, total, next, season, bracket })
     }
 
-    /// Returns the rank of a row that has at least `followers` rows after it.
-    async fn estimate(&self, histogram: &Histogram, key: &RowKey, followers: u64) -> Result<Estimate> {
+    /// Returns the rank of a row that has at least `followers` rows after it. Beyond the exact ranks, `continued` takes
+    /// the place of the interpolation, which gives all players with equal points the same rank.
+    async fn estimate(
+        &self,
+        histogram: &Histogram,
+        key: &RowKey,
+        followers: u64,
+        continued: Option<u64>,
+    ) -> Result<Estimate> {
         let (division @ (_, _, bracket), (sort_key, ..)) = key;
         let exact =
             if *bracket > 0 { BRACKET_SIZE_MAX } else { self.store.common.settings.leaderboards.exact_ranks };
@@ -140,8 +152,9 @@ impl Leaderboards {
         }
         let best = best.max(exact as u64 + 1);
         let worst = worst.min(histogram.total().saturating_sub(followers)).max(best);
-        let rank = histogram.interpolate(*sort_key).clamp(best, worst);
-        Ok(Estimate { rank, error: (rank - best).max(worst - rank) })
+        // Lowering a continued rank to `worst` would repeat ranks of the previous page.
+        let rank = continued.unwrap_or_else(|| histogram.interpolate(*sort_key).min(worst)).max(best);
+        Ok(Estimate { rank, error: (rank - best).max(worst.saturating_sub(rank)) })
     }
 
     fn describe(&self, tx: &mut DbTx, rows: &[(RowKey, Arc<Row>)], first_rank: u64) -> Result<Vec<Standing>> {
@@ -169,11 +182,41 @@ struct Excerpt {
     rows: Rows,
     /// No row precedes them.
     is_first: bool,
+    /// The rank that follows the previous page.
+    first_rank: Option<u64>,
     has_more: bool,
 }
 
-fn parse_cursor(cursor: &str) -> Option<Position> {
-    let (sort_key, rest) = cursor.split_once('.')?;
-    let (achieved_ms, id) = rest.split_once('.')?;
-    Some((sort_key.parse().ok()?, achieved_ms.parse().ok()?, Account::new(id).ok()?.to_string()))
+/// The last entry of the previous page, as `RANK:SORT_KEY.TIME.ACCOUNT`.
+struct Cursor {
+    /// Absent in a cursor of release 0.1.2. It comes from the client, and affects only that client's reply.
+    rank: Option<u32>,
+    position: Position,
+}
+
+impl Cursor {
+    fn format(rank: u64, position: &Position) -> String {
+        let (sort_key, achieved_ms, id) = position;
+        format!("{rank}:{sort_key}.{achieved_ms}.{id}")
+    }
+
+    /// Returns `None` for the first page.
+    fn parse(text: &str) -> Result<Option<Self>> {
+        if text.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Self::parse_fields(text).ok_or(KitError::InvalidCursor)?))
+    }
+
+    fn parse_fields(text: &str) -> Option<Self> {
+        let (head, rest) = text.split_once('.')?;
+        let (rank, sort_key) = match head.split_once(':') {
+            Some((rank, sort_key)) => (Some(rank.parse().ok()?), sort_key),
+            None => (None, head),
+        };
+        let (achieved_ms, id) = rest.split_once('.')?;
+        let position =
+            (sort_key.parse().ok()?, achieved_ms.parse().ok()?, Account::new(id).ok()?.to_string());
+        Some(Self { rank, position })
+    }
 }

@@ -5,6 +5,7 @@ mod closer;
 mod records;
 mod retention;
 pub(crate) mod rules;
+mod schedule;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,12 +1,12 @@
 //! The declaration of a board's seasons, and the times that follow from it.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
-use linkstead::scheduling::Calendar;
 use parking_lot::Mutex;
 use prost::Message;
 
 use super::records::SeasonRecord;
+use super::schedule::{Schedule, Window, unix_ms};
 use crate::common::{Common, millis};
 use crate::leaderboards::BRACKET_SIZE_MAX;
 use crate::mail::{Draft, Mail};
@@ -37,19 +37,9 @@ pub(crate) struct Declared(pub Vec<(String, Season)>);
 /// A validated [`Season`].
 pub(super) struct Rules {
     season: Season,
-    starts: Calendar,
-    ends: Calendar,
+    schedule: Schedule,
     /// Cached, because a search takes dozens of evaluations of the expression.
     window: Mutex<Option<Window>>,
-}
-
-/// The times around the latest season, in Unix milliseconds. A time that does not exist is 0.
-#[derive(Clone, Copy)]
-pub(super) struct Window {
-    pub previous: u64,
-    pub start: u64,
-    pub end: u64,
-    pub next: u64,
 }
 
 impl Season {
@@ -145,28 +135,16 @@ impl SeasonReward {
 impl Rules {
     pub fn new(season: &Season, common: &Common, mail: &Mail) -> Result<Self, String> {
         season.check(common, mail)?;
-        let starts = Calendar::new(&season.starts, &season.zone)?;
-        let ends = Calendar::new(season.ends.as_ref().unwrap_or(&season.starts), &season.zone)?;
-        if starts.after(UNIX_EPOCH).and_then(|first| ends.after(first)).is_none() {
-            return Err("the season never ends; give `ending` a time after its start".to_owned());
-        }
-        Ok(Self { season: season.clone(), starts, ends, window: Mutex::default() })
+        let ends = season.ends.as_ref().unwrap_or(&season.starts);
+        let schedule = Schedule::new(&season.starts, ends, &season.zone)?;
+        Ok(Self { season: season.clone(), schedule, window: Mutex::default() })
     }
 
     pub fn window(&self, now: SystemTime) -> Window {
         let now_ms = unix_ms(Some(now));
         let mut cached = self.window.lock();
         cached.take_if(|it| now_ms < it.start || (1..=now_ms).contains(&it.next));
-        *cached.get_or_insert_with(|| {
-            let start = self.starts.latest(now);
-            let next = self.starts.after(now);
-            Window {
-                previous: unix_ms(start.and_then(|start| self.starts.latest(start - Duration::from_secs(1)))),
-                start: unix_ms(start),
-                end: unix_ms(start.and_then(|start| self.ends.after(start).into_iter().chain(next).min())),
-                next: unix_ms(next),
-            }
-        })
+        *cached.get_or_insert_with(|| self.schedule.window(now))
     }
 
     /// Returns the record of a season without entries.
@@ -180,8 +158,4 @@ impl Rules {
             ..SeasonRecord::default()
         }
     }
-}
-
-fn unix_ms(time: Option<SystemTime>) -> u64 {
-    time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).map_or(0, millis)
 }

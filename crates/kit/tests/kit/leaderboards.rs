@@ -172,6 +172,55 @@ async fn every_rank_is_within_its_stated_error() -> Result {
     Ok(())
 }
 
+/// Returns the ranks of all pages after a cursor.
+async fn ranks_after(boards: &Leaderboards, cursor: &str) -> Result<Vec<u64>> {
+    let mut ranks = Vec::new();
+    let mut paging = Paging::default().with_count(4).with_after(cursor);
+    while ranks.is_empty() || !paging.after.is_empty() {
+        let page = boards.top(None, &board().with_page(paging.clone())).await?;
+        assert_eq!(page.total, 40);
+        ranks.extend(page.entries.iter().map(|it| it.rank));
+        paging.after = page.next;
+    }
+    Ok(ranks)
+}
+
+#[tokio::test]
+async fn pages_continue_the_ranks_of_tied_players() -> Result {
+    let league = League::start(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
+    league.submit_all(0, [[7; 30].as_slice(), &[3; 10]].concat()).await;
+    let boards = league.host(0).boards;
+    assert_eq!(ranks_after(&boards, "").await?, Vec::from_iter(1..=40));
+
+    let first = boards.top(None, &board().with_page(Paging::default().with_count(12))).await?;
+    let estimated = boards.around(&Account::new(&first.entries[11].account)?, &around(0)).await?;
+    let rank = estimated.entries[0].rank;
+    assert_eq!(ranks_after(&boards, &estimated.next).await?, Vec::from_iter(rank + 1..=rank + 28));
+    let (_, cursor_without_rank) = first.next.split_once(':').unwrap();
+    assert_eq!(ranks_after(&boards, cursor_without_rank).await?.len(), 28);
+    Ok(())
+}
+
+/// The last player takes the lead between two pages.
+#[tokio::test]
+async fn page_of_a_group_repeats_no_player() -> Result {
+    let league = League::start(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
+    league.submit_all(0, [40, 30, 20, 10]).await;
+    let host = league.host(0);
+    let players = ["p0", "p1", "p2", "p3"].map(|name| Account::new(name).unwrap());
+    let read = async |cursor: &str| {
+        let request = board().with_page(Paging::default().with_count(2).with_after(cursor));
+        host.db.transact(|tx| host.boards.among(tx, &players, &request)).await
+    };
+    let first = read("").await?;
+    host.submit("p3", 50).await?;
+    let rest = read(&first.next).await?;
+    assert_eq!([summary(&first), summary(&rest), rest.next], ["1. p0 40, 2. p1 30", "4. p2 20", ""]);
+    assert_eq!(summary(&read("3").await?), "4. p2 20");
+    assert!(read("x").await.unwrap_err().is(KitError::InvalidCursor));
+    Ok(())
+}
+
 #[tokio::test]
 async fn board_applies_its_order_and_scoring() -> Result {
     for (rules, expected) in [

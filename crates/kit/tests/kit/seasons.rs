@@ -91,6 +91,26 @@ async fn season_follows_its_zone_and_starts_empty() -> Result {
     Ok(())
 }
 
+/// On Sunday, the clocks go from 02:00 to 03:00. Each of these seasons starts at that moment.
+#[tokio::test]
+async fn skipped_season_has_its_usual_length() -> Result {
+    for (starts, ends, minutes) in [
+        ("0 2 * * *", "0 3 * * *", 60),
+        ("15 2 * * SUN", "45 2 * * SUN", 30),
+        ("0 0 2 28 3 * 2100", "0 0 3 28 3 * 2100", 60),
+        ("0 2 * * *", "30 3 * * *", 30),
+        ("0 2 * * *", "0 2 * * *", 23 * 60),
+        ("0 3 * * *", "0 2 * * *", 23 * 60),
+    ] {
+        let league = start(Season::starting(starts, "Europe/Berlin").ending(ends)).await?;
+        league.cluster.advance(145 * HOUR + Duration::from_secs(60)).await?;
+        let info = latest(&league.cluster.player("p0").await?).await?;
+        assert_eq!(info.season, MONDAY_MS + 146 * HOUR_MS);
+        assert_eq!(info.ends_ms - info.season, minutes * 60_000, "{starts} to {ends}");
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn single_tournament_is_open_only_in_its_time() -> Result {
     let league = start(Season::starting("0 0 0 23 3 * 2100", "Europe/Berlin").ending("0 20 * * *")).await?;
