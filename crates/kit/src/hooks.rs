@@ -136,6 +136,15 @@ pub enum Action<'a> {
         guild: u64,
         other: &'a Account,
     },
+    /// It follows the `KickFromGuild` of a member.
+    BarFromGuild {
+        guild: u64,
+        other: &'a Account,
+    },
+    UnbarFromGuild {
+        guild: u64,
+        other: &'a Account,
+    },
     AssignRank {
         guild: u64,
         other: &'a Account,

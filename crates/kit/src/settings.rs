@@ -159,6 +159,8 @@ section! {
         applicants_max: u64 = 100, 1..=1_000;
         /// Open applications per player.
         applications_max: usize = 5, 1..=10;
+        /// Players whom a guild can bar; 0 switches barring off.
+        barred_max: u64 = 0, 0..=1_000;
         /// Ranks per guild.
         ranks_max: usize = 10, 2..=16;
         /// Characters in a description.

@@ -139,6 +139,7 @@
  * @typedef {object} KitAssignRank
  * @property {string} account
  * @property {number} rank An index into the guild's ranks.
+ * @property {number} rankId Unless it is 0, the rank's id replaces the index, which an edit of the ranks may have changed.
  */
 
 /**
@@ -375,7 +376,7 @@
  * @property {string} account
  * @property {string} name
  * @property {number} rank
- * @property {bigint} sinceMs When the player joined or applied.
+ * @property {bigint} sinceMs When the player joined, applied or was barred.
  */
 
 /**
@@ -395,14 +396,15 @@
  * @typedef {object} KitGuildRank
  * @property {string} name
  * @property {boolean} canInvite Invites players, and approves or rejects applications.
- * @property {boolean} canKick Removes members of lower ranks.
+ * @property {boolean} canKick Removes members of lower ranks, and bars players.
  * @property {boolean} canPromote Moves members between lower ranks.
  * @property {boolean} canEdit Changes the name, description and access.
  * @property {boolean} canModerate Deletes lines of the guild's chat.
+ * @property {number} id Set by the server, and never reused in a guild. Keep it when editing the rank; 0 for a new rank.
  */
 
 /**
- * Replaces the ranks. Members whose rank no longer exists get rank 0.
+ * Replaces the ranks. Members keep their rank wherever it moves; those of a removed rank get rank 0.
  * @typedef {object} KitGuildRanks
  * @property {KitGuildRank[]} ranks
  */
@@ -1009,6 +1011,7 @@ export const messages = Object.freeze({
   KitAssignRank: { name: "linkstead.kit.AssignRank", fields: [
     { tag: 1, name: "account", kind: "string" },
     { tag: 2, name: "rank", kind: "uint32" },
+    { tag: 3, name: "rankId", kind: "uint32" },
   ] },
   KitAttachment: { name: "linkstead.kit.Attachment", fields: [
     { tag: 1, name: "kind", kind: "string" },
@@ -1185,6 +1188,7 @@ export const messages = Object.freeze({
     { tag: 4, name: "canPromote", kind: "bool" },
     { tag: 5, name: "canEdit", kind: "bool" },
     { tag: 6, name: "canModerate", kind: "bool" },
+    { tag: 7, name: "id", kind: "uint32" },
   ] },
   KitGuildRanks: { name: "linkstead.kit.GuildRanks", fields: [
     { tag: 1, name: "ranks", kind: "message", type: () => messages.KitGuildRank, repeated: true },
@@ -1579,6 +1583,8 @@ export const Guilds = Object.freeze({
   members: { name: "Guilds.members", module: 11220, protocol: 966173201, request: messages.KitPaging, reply: messages.KitGuildMemberPage, view: true },
   /** @type {import("./view.js").View<KitPaging, KitGuildMemberPage>} */
   applicants: { name: "Guilds.applicants", module: 11220, protocol: 282025179, request: messages.KitPaging, reply: messages.KitGuildMemberPage, view: true },
+  /** @type {import("./view.js").View<KitPaging, KitGuildMemberPage>} */
+  barred: { name: "Guilds.barred", module: 11220, protocol: 1697535432, request: messages.KitPaging, reply: messages.KitGuildMemberPage, view: true },
   /** @type {Rpc<KitNameSearch, KitGuildPage>} */
   search: { name: "Guilds.search", module: 11220, protocol: -1151822870, request: messages.KitNameSearch, reply: messages.KitGuildPage },
   /** @type {Rpc<KitFoundGuild, KitGuild>} */
@@ -1599,6 +1605,10 @@ export const Guilds = Object.freeze({
   reject: { name: "Guilds.reject", module: 11220, protocol: -1996727775, request: messages.KitPlayerId, reply: null },
   /** @type {Rpc<KitPlayerId, void>} */
   kick: { name: "Guilds.kick", module: 11220, protocol: 2075417410, request: messages.KitPlayerId, reply: null },
+  /** @type {Rpc<KitPlayerId, void>} */
+  bar: { name: "Guilds.bar", module: 11220, protocol: 1121511216, request: messages.KitPlayerId, reply: null },
+  /** @type {Rpc<KitPlayerId, void>} */
+  unbar: { name: "Guilds.unbar", module: 11220, protocol: 1043099606, request: messages.KitPlayerId, reply: null },
   /** @type {Rpc<KitPlayerId, void>} */
   transfer: { name: "Guilds.transfer", module: 11220, protocol: 1891326218, request: messages.KitPlayerId, reply: null },
   /** @type {Rpc<KitAssignRank, void>} */
@@ -1838,6 +1848,9 @@ export const errors = Object.freeze({
     "NO_SUCH_RANK": { module: 11220, code: 1122008, name: "NO_SUCH_RANK", text: "The guild has no such rank." },
     "INVALID_RANK_COUNT": { module: 11220, code: 1122009, name: "INVALID_RANK_COUNT", text: "The list of ranks is empty or too long." },
     "INVALID_MEMBER_LIMIT": { module: 11220, code: 1122010, name: "INVALID_MEMBER_LIMIT", text: "A member limit must be 1 to 1,000." },
+    "RANK_IN_USE": { module: 11220, code: 1122011, name: "RANK_IN_USE", text: "The edit could give the members of a removed rank a wrong one; assign them another rank first." },
+    "BARRED": { module: 11220, code: 1122012, name: "BARRED", text: "The guild has barred this player." },
+    "TOO_MANY_BARRED": { module: 11220, code: 1122013, name: "TOO_MANY_BARRED", text: "The guild has barred too many players; lift a bar first." },
   }),
   Parties: Object.freeze({
     "NO_SUCH_PARTY": { module: 11230, code: 1123001, name: "NO_SUCH_PARTY", text: "The party no longer exists." },

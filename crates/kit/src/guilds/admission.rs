@@ -19,6 +19,7 @@ impl Guilds {
             return ensure(own == guild, GuildError::AlreadyInGuild).map(|()| true);
         }
         let access = self.require(tx, guild)?.access();
+        ensure(!self.is_barred(tx, guild, player)?, GuildError::Barred)?;
         if access == GuildAccess::Open
             || invitations::valid(&record.invitations, now_ms(tx)).any(|id| id == guild)
         {
@@ -43,6 +44,7 @@ impl Guilds {
         let is_delivered = self.profiles.reaches(tx, player, other)?;
         let record = self.players.get(tx, other)?.unwrap_or_default();
         ensure(record.guild.is_none(), GuildError::AlreadyInGuild)?;
+        ensure(!self.is_barred(tx, guild, other)?, GuildError::Barred)?;
         let settings = &self.common.settings;
         let new = Invitation { id: guild, expires_ms: after_ms(tx, settings.guilds.invitation_life.0) };
         let all = invitations::with(tx, &self.table, &record.invitations, new, settings.invitations_max)?;
@@ -68,7 +70,7 @@ impl Guilds {
         self.common.action(tx, player, Action::RejectFromGuild { guild, other })
     }
 
-    /// Adds a member whatever the guild's access, and removes the account's applications and invitations.
+    /// Adds a member regardless of the guild's access or a bar, and removes the account's applications and invitations.
     pub fn add_member(&self, tx: &mut DbTx, guild: u64, account: &Account) -> Result<()> {
         self.profiles.require(tx, account)?;
         ensure(self.guild_of(tx, account)?.is_none(), GuildError::AlreadyInGuild)?;
@@ -76,6 +78,9 @@ impl Guilds {
         let members_max = record.members_max.unwrap_or(self.common.settings.guilds.members_max);
         ensure(record.member_count < members_max, GuildError::GuildFull)?;
         record.member_count += 1;
+        if self.is_barred(tx, guild, account)? {
+            self.remove_bar(tx, guild, account)?;
+        }
         self.remove_player(tx, account)?;
         self.players.put(tx, account, Player { guild: Some(guild), ..Player::default() })?;
         self.lists.insert(tx, &(guild, MEMBERS), account, Member { rank: 0, since_ms: now_ms(tx) })?;

@@ -70,6 +70,7 @@ impl Guilds {
         for account in &applicants {
             self.remove_candidate(tx, guild, account)?;
         }
+        self.remove_all_bars(tx, guild)?;
         self.lists.clear(tx, &(guild, MEMBERS))?;
         self.table.remove(tx, &guild)?;
         Ok(())
@@ -78,10 +79,15 @@ impl Guilds {
 
 impl PlayerData for Guilds {
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
-        Ok(json!(self.own(tx, account)?))
+        let mut data = json!(self.own(tx, account)?);
+        data["barred_from"] = json!(self.bars.get(tx, account)?.unwrap_or_default().guilds);
+        Ok(data)
     }
 
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
+        if let Some(guild) = self.bars.get(tx, account)?.and_then(|bars| bars.guilds.last().copied()) {
+            return self.remove_bar(tx, guild, account).map(|()| false);
+        }
         if let Some(guild) = self.guild_of(tx, account)? {
             for (account, action) in self.remove_member(tx, guild, account)? {
                 self.common.forced_action(tx, &account, action)?;

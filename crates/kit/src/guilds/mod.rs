@@ -1,7 +1,9 @@
 //! Guilds with ranks and permissions. A player is in at most one.
 
 mod admission;
+mod bars;
 mod departure;
+mod rank_edit;
 mod ranks;
 pub(crate) mod records;
 mod requests;
@@ -12,7 +14,7 @@ use linkstead::collections::{OrderedMap, RANGE_ENTRIES_MAX};
 use linkstead::prelude::*;
 use linkstead::transactions::AutoKey;
 
-use self::records::{APPLICANTS, GuildRecord, MEMBERS, Member, Player};
+use self::records::{APPLICANTS, Bars, GuildRecord, MEMBERS, Member, Player};
 pub use self::requests::GuildRequests;
 use crate::common::error::{KitError, ensure};
 use crate::common::{Common, invitations, known, now_ms, text};
@@ -47,6 +49,12 @@ pub enum GuildError {
     InvalidRankCount = 1_122_009,
     /// A member limit must be 1 to 1,000.
     InvalidMemberLimit = 1_122_010,
+    /// The edit could give the members of a removed rank a wrong one; assign them another rank first.
+    RankInUse = 1_122_011,
+    /// The guild has barred this player.
+    Barred = 1_122_012,
+    /// The guild has barred too many players; lift a bar first.
+    TooManyBarred = 1_122_013,
 }
 
 /// Reads and changes guilds. A method that takes a `player` acts for that player, and checks their permissions.
@@ -58,6 +66,7 @@ pub struct Guilds {
     pub(crate) table: Table<u64, GuildRecord>,
     lists: OrderedMap<(u64, u8), Account, Member>,
     players: Table<Account, Player>,
+    bars: Table<Account, Bars>,
     ids: AutoKey,
 }
 
@@ -71,6 +80,7 @@ impl Guilds {
                 table: setup.table()?,
                 lists: setup.ordered_map()?,
                 players: setup.table()?,
+                bars: setup.table()?,
                 ids: setup.auto_key("kit_guild")?,
             })
         })
@@ -198,7 +208,7 @@ impl Guilds {
         Ok(self.lists.get(tx, &(guild, MEMBERS), account)?.ok_or(GuildError::NotInGuild)?)
     }
 
-    /// The limits of both lists keep them within one range read.
+    /// The limits of the lists keep each within one range read.
     fn all(&self, tx: &mut DbTx, guild: u64, list: u8) -> Result<Vec<(Account, Member)>> {
         Ok(self.lists.page(tx, &(guild, list), None, RANGE_ENTRIES_MAX)?.entries)
     }
@@ -226,10 +236,11 @@ impl Guilds {
             leader,
             member_count,
             members_max,
-            ranks,
             data,
             created_ms,
+            ..
         } = record.clone();
+        let (ranks, _) = record.identified_ranks();
         let members_max = members_max.unwrap_or(self.common.settings.guilds.members_max);
         Guild { id, name, description, access, leader, member_count, members_max, ranks, data, created_ms }
     }

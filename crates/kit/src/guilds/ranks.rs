@@ -2,6 +2,7 @@
 
 use linkstead::prelude::*;
 
+use super::rank_edit::RankEdit;
 use super::records::MEMBERS;
 use super::{GuildError, Guilds};
 use crate::common::error::{KitError, ensure};
@@ -21,7 +22,12 @@ pub(super) fn defaults() -> Vec<GuildRank> {
 }
 
 impl Guilds {
-    /// Replaces the ranks of the guild that the player leads. Members whose rank no longer exists get rank 0.
+    /// Replaces the ranks of the guild that the player leads. Members keep their rank wherever it moves. A rank is
+    /// found by its id, or else by its name or its place. Members whose rank no longer exists get rank 0.
+    ///
+    /// # Errors
+    ///
+    /// `RANK_IN_USE` if rank 0 would be a promotion for them, or if the edit also adds a rank that may be theirs.
     pub fn set_ranks(&self, tx: &mut DbTx, player: &Account, ranks: &[GuildRank]) -> Result<()> {
         let guild = self.led_by(tx, player)?;
         ensure(
@@ -32,12 +38,19 @@ impl Guilds {
         for rank in &mut ranks {
             rank.name = self.common.name(tx, player, TextKind::RankName, &rank.name)?;
         }
-        for (account, member) in self.all(tx, guild, MEMBERS)? {
-            if member.rank as usize >= ranks.len() {
-                self.set_rank(tx, guild, &account, 0)?;
-            }
+        let (old, mut last_id) = self.require_mut(tx, guild)?.identified_ranks();
+        let edit = RankEdit::new(&old, &ranks);
+        self.move_members(tx, guild, player, &edit)?;
+        let mut identified = ranks.clone();
+        for (index, rank) in identified.iter_mut().enumerate() {
+            rank.id = edit.kept_id(index).unwrap_or_else(|| {
+                last_id += 1;
+                last_id
+            });
         }
-        self.require_mut(tx, guild)?.ranks = ranks;
+        let record = self.require_mut(tx, guild)?;
+        record.ranks = identified;
+        record.last_rank_id = last_id;
         self.set_leader(tx, guild, player)?;
         self.common.action(tx, player, Action::EditGuild { guild })
     }
@@ -51,6 +64,13 @@ impl Guilds {
         self.check_above(tx, &authority, other)?;
         self.set_rank(tx, guild, other, rank)?;
         self.common.action(tx, player, Action::AssignRank { guild, other, rank })
+    }
+
+    /// Like [`assign_rank`](Self::assign_rank), with the rank's id, which no edit of the ranks changes.
+    pub fn assign_rank_by_id(&self, tx: &mut DbTx, player: &Account, other: &Account, id: u32) -> Result<()> {
+        let guild = self.authorize(tx, player, |rank| rank.can_promote)?.guild;
+        let index = self.require(tx, guild)?.ranks.iter().position(|rank| rank.id == id);
+        self.assign_rank(tx, player, other, index.ok_or(GuildError::NoSuchRank)? as u32)
     }
 
     /// Makes another member the leader. The former leader keeps the highest rank.
@@ -93,6 +113,18 @@ impl Guilds {
         record.leader = account.to_string();
         let highest = record.ranks.len() as u32 - 1;
         self.set_rank(tx, guild, account, highest)
+    }
+
+    /// Gives each member the new index of their rank. It skips the leader, whose rank is always the highest.
+    fn move_members(&self, tx: &mut DbTx, guild: u64, leader: &Account, edit: &RankEdit<'_>) -> Result<()> {
+        for (account, member) in self.all(tx, guild, MEMBERS)?.iter().filter(|(account, _)| account != leader)
+        {
+            let rank = edit.destination(member.rank as usize).ok_or(GuildError::RankInUse)? as u32;
+            if rank != member.rank {
+                self.set_rank(tx, guild, account, rank)?;
+            }
+        }
+        Ok(())
     }
 
     fn set_rank(&self, tx: &mut DbTx, guild: u64, account: &Account, rank: u32) -> Result<()> {

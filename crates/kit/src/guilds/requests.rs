@@ -49,6 +49,12 @@ impl GuildRequests {
         self.0.applicants(tx, guild, &page)
     }
 
+    #[view]
+    fn barred(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<GuildMemberPage> {
+        let guild = self.0.authorize(tx, player.account(), |rank| rank.can_kick)?.guild;
+        self.0.barred(tx, guild, &page)
+    }
+
     #[handler(level = "sheddable")]
     async fn search(&self, _cx: &Cx, search: NameSearch) -> Result<GuildPage> {
         self.0.search(&search).await
@@ -109,6 +115,18 @@ impl GuildRequests {
     }
 
     #[handler]
+    async fn bar(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
+        let player = tx.account().clone();
+        self.0.bar(tx, &player, &account(&other.account)?)
+    }
+
+    #[handler]
+    async fn unbar(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
+        let player = tx.account().clone();
+        self.0.unbar(tx, &player, &account(&other.account)?)
+    }
+
+    #[handler]
     async fn transfer(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
         let player = tx.account().clone();
         self.0.transfer(tx, &player, &account(&other.account)?)
@@ -117,7 +135,11 @@ impl GuildRequests {
     #[handler]
     async fn assign_rank(&self, tx: &mut Tx, request: AssignRank) -> Result<()> {
         let player = tx.account().clone();
-        self.0.assign_rank(tx, &player, &account(&request.account)?, request.rank)
+        let other = account(&request.account)?;
+        match request.rank_id {
+            0 => self.0.assign_rank(tx, &player, &other, request.rank),
+            id => self.0.assign_rank_by_id(tx, &player, &other, id),
+        }
     }
 
     #[handler]

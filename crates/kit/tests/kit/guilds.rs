@@ -1,5 +1,6 @@
 //! Admission to guilds, ranks and succession.
 
+use linkstead::client::Error;
 use linkstead::testing::{Player, Result};
 use linkstead_kit::KitError;
 use linkstead_kit::guilds::{GuildError, GuildRequests};
@@ -10,6 +11,138 @@ use crate::world::*;
 
 fn rank(player: &Player, rank: u32) -> AssignRank {
     AssignRank::default().with_account(player.account()).with_rank(rank)
+}
+
+async fn ranks(player: &Player) -> Result<Vec<GuildRank>> {
+    Ok(player.request(GuildRequests::MINE, empty()).await?.guild.unwrap().ranks)
+}
+
+async fn set_ranks(leader: &Player, ranks: impl IntoIterator<Item = GuildRank>) -> Result<(), Error> {
+    leader.request(GuildRequests::SET_RANKS, ranks.into_iter().fold(empty(), GuildRanks::with_ranks)).await
+}
+
+fn without_ids(names: &str) -> Vec<GuildRank> {
+    names.split(' ').map(|name| GuildRank::default().with_name(name)).collect()
+}
+
+/// Gives the leader's guild the ranks Low, Mid and Top, with one member each.
+async fn fill_ranks(leader: &Player, members: &[Player; 3]) -> Result {
+    let guild = found(leader, "Ranked", GuildAccess::Open).await?;
+    set_ranks(leader, without_ids("Low Mid Top")).await?;
+    for (index, member) in (0..).zip(members) {
+        member.request(GuildRequests::JOIN, guild).await?;
+        leader.request(GuildRequests::ASSIGN_RANK, rank(member, index)).await?;
+    }
+    Ok(())
+}
+
+async fn rank_names(members: &[Player]) -> Result<String> {
+    let mut names = Vec::new();
+    for member in members {
+        let own = member.request(GuildRequests::MINE, empty()).await?;
+        names.push(own.guild.unwrap().ranks.remove(own.rank as usize).name);
+    }
+    Ok(names.join(" "))
+}
+
+#[tokio::test]
+async fn members_keep_ranks_that_are_sent_without_ids() -> Result {
+    let world = World::open(&[]).await?;
+    let [leader, members @ ..] = world.players::<4>().await?;
+    for (edited, expected) in [
+        ("Low Top", Some("Low Low Top")),
+        ("Low Mid", Some("Low Mid Low")),
+        ("New Low Mid Other Top", Some("Low Mid Top")),
+        ("Top LOW Mid", Some("LOW Mid Top")),
+        ("Same Same Same", Some("Same Same Same")),
+        ("Low Veteran Chief", Some("Low Veteran Chief")),
+        ("Mid Top", None),
+        ("Low Chief", None),
+        ("Low Top Chief", None),
+    ] {
+        fill_ranks(&leader, &members).await?;
+        let result = set_ranks(&leader, without_ids(edited)).await;
+        match expected {
+            Some(_) => result?,
+            None => refused(result, GuildError::RankInUse),
+        }
+        assert_eq!(rank_names(&members).await?, expected.unwrap_or("Low Mid Top"), "{edited}");
+        leader.request(GuildRequests::DISBAND, empty()).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn rank_id_outlasts_renames_and_moves() -> Result {
+    let world = World::open(&[]).await?;
+    let [leader, members @ ..] = world.players::<4>().await?;
+    fill_ranks(&leader, &members).await?;
+    let [low, mid, top] = <[GuildRank; 3]>::try_from(ranks(&leader).await?).unwrap();
+    let admin = GuildRank::default().with_name("Admin").with_can_kick(true);
+    refused(set_ranks(&leader, [low.clone(), admin.clone(), top.clone()]).await, GuildError::RankInUse);
+    let copy = low.clone().with_name("Copy");
+    set_ranks(&leader, [copy, low.clone(), top.clone().with_name("Mid"), mid.clone().with_name("Chief")])
+        .await?;
+    assert_eq!(rank_names(&members).await?, "Low Chief Mid");
+
+    let assign = |id| leader.request(GuildRequests::ASSIGN_RANK, rank(&members[0], 0).with_rank_id(id));
+    assign(mid.id).await?;
+    assert_eq!(rank_names(&members).await?, "Chief Chief Mid");
+    let removed = ranks(&leader).await?[0].id;
+    set_ranks(&leader, [low.clone(), top.clone(), mid.clone()]).await?;
+    set_ranks(&leader, [low, top, mid, admin]).await?;
+    refused(assign(removed).await, GuildError::NoSuchRank);
+    Ok(())
+}
+
+#[tokio::test]
+async fn barred_player_stays_out_until_unbarred() -> Result {
+    let world = World::open(&["guilds.barred_max=2"]).await?;
+    let [leader, member, pest, invited] = world.players().await?;
+    let guild = found(&leader, "Calm", GuildAccess::Open).await?;
+    member.request(GuildRequests::JOIN, guild).await?;
+    pest.request(GuildRequests::JOIN, guild).await?;
+    leader.request(GuildRequests::INVITE, id(&invited)).await?;
+    refused(member.request(GuildRequests::BAR, id(&invited)).await, KitError::NotPermitted);
+    refused(leader.request(GuildRequests::BAR, id(&leader)).await, KitError::NotPermitted);
+    for player in [&pest, &invited, &pest] {
+        leader.request(GuildRequests::BAR, id(player)).await?;
+        assert_eq!(player.request(GuildRequests::MINE, empty()).await?, empty());
+        refused(player.request(GuildRequests::JOIN, guild).await, GuildError::Barred);
+        refused(leader.request(GuildRequests::INVITE, id(player)).await, GuildError::Barred);
+    }
+    refused(leader.request(GuildRequests::BAR, id(&member)).await, GuildError::TooManyBarred);
+    refused(member.request(GuildRequests::UNBAR, id(&pest)).await, KitError::NotPermitted);
+    leader.request(GuildRequests::UNBAR, id(&pest)).await?;
+    assert!(pest.request(GuildRequests::JOIN, guild).await?.is_member);
+    world.transact(|game, tx| game.guilds.add_member(tx, guild.id, &account(&invited))).await?;
+    assert_eq!(leader.request(GuildRequests::BARRED, empty()).await?, empty());
+    Ok(())
+}
+
+#[tokio::test]
+async fn bar_ends_with_its_player_or_guild() -> Result {
+    let world = World::open(&["guilds.barred_max=2"]).await?;
+    let [leader, erased, other] = world.players().await?;
+    let guild = found(&leader, "Calm", GuildAccess::Open).await?;
+    leader.request(GuildRequests::BAR, id(&erased)).await?;
+    leader.request(GuildRequests::BAR, id(&other)).await?;
+    world.transact(|game, tx| game.privacy.erase_now(tx, &account(&erased))).await?;
+    world.erased(1).await?;
+    assert_eq!(leader.request(GuildRequests::BARRED, empty()).await?.members.len(), 1);
+    assert_eq!(crate::privacy::export(&other).await?["guilds"]["barred_from"][0], guild.id);
+    leader.request(GuildRequests::DISBAND, empty()).await?;
+    assert_eq!(crate::privacy::export(&other).await?["guilds"]["barred_from"], serde_json::json!([]));
+    Ok(())
+}
+
+#[tokio::test]
+async fn barring_is_off_by_default() -> Result {
+    let world = World::open(&[]).await?;
+    let [leader, other] = world.players().await?;
+    found(&leader, "Calm", GuildAccess::Open).await?;
+    refused(leader.request(GuildRequests::BAR, id(&other)).await, KitError::Disabled);
+    Ok(())
 }
 
 #[tokio::test]
