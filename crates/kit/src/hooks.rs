@@ -20,7 +20,10 @@ pub trait Hooks: Send + Sync + 'static {
         Ok(text)
     }
 
-    /// Gives a player one attachment of a claimed letter. After an error, the whole letter stays unclaimed.
+    /// Gives a player one attachment of a claimed letter. After `UNKNOWN_ATTACHMENT`, this attachment stays in the
+    /// letter. After another error, the whole letter stays unclaimed. A request to remove an unclaimed letter also runs
+    /// it, and then undoes its changes.
+    ///
     /// With the part `economy`, the ledger grants the catalog's assets instead.
     #[cfg(feature = "mail")]
     fn grant(
@@ -30,6 +33,13 @@ pub trait Hooks: Send + Sync + 'static {
         attachment: &crate::messages::Attachment,
     ) -> Result<()> {
         Err(crate::mail::MailError::UnknownAttachment.into())
+    }
+
+    /// Returns whether [`grant`](Self::grant) handles an attachment. Only [`Kit::check_goods`](crate::Kit::check_goods)
+    /// uses it, and not for the catalog's assets.
+    #[cfg(feature = "mail")]
+    fn can_grant(&self, tx: &mut DbTx, attachment: &crate::messages::Attachment) -> Result<bool> {
+        Ok(false)
     }
 
     /// Sends a code to an email address, typically through an outbox.
@@ -213,6 +223,7 @@ pub enum Action<'a> {
     ReadMail {
         letter: u64,
     },
+    /// It recurs if a later claim grants an attachment that was unknown before.
     ClaimMail {
         letter: u64,
     },

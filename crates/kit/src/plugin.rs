@@ -7,8 +7,8 @@ use linkstead::requests::{Module, Plugin};
 
 #[cfg(feature = "accounts")]
 use crate::accounts::{self, Verifier};
-use crate::common::Enabled;
 use crate::common::error::misconfigured;
+use crate::common::{CHECK_GOODS, Enabled};
 use crate::gate::{self, Gate};
 use crate::hooks::Hooks;
 use crate::privacy::PrivacyRequests;
@@ -159,6 +159,14 @@ impl Kit {
         self.part("mail", crate::mail::MailRequests::open, |builder| builder)
     }
 
+    /// Refuses goods that no player could receive. Such an attachment fails the sending of its letter, and such a fee
+    /// or reward of a season fails the start. A kind that is not in the catalog needs [`Hooks::can_grant`].
+    #[cfg(feature = "mail")]
+    pub fn check_goods(mut self) -> Self {
+        self.enabled.0.insert(CHECK_GOODS);
+        self
+    }
+
     /// Enables the ledger, the shop and trades. `make` builds each provider's catalog, and cannot open the ledger or mail.
     #[cfg(feature = "economy")]
     pub fn economy<C: crate::economy::Catalog>(
@@ -234,6 +242,8 @@ impl Plugin for Kit {
         let builder = builder.settings_value(self.boards);
         #[cfg(feature = "seasons")]
         let builder = builder.settings_value(self.seasons);
+        #[cfg(feature = "seasons")]
+        let checks_seasons = self.enabled.0.contains("seasons") && self.enabled.0.contains(CHECK_GOODS);
         let requests = self.requests.clone();
         let builder = crate::support::add_to(builder, &self.enabled)
             .settings::<Settings>("game.kit")
@@ -245,6 +255,9 @@ impl Plugin for Kit {
             .interceptor_for(&self.modules, move |setup| Gate::open(setup, &self.requests, &self.disabled))
             .session_hooks(ProfileSessions::open)
             .module(move |setup| ProfileRequests::open(setup, open_hooks(setup, self.hooks)?));
+        #[cfg(feature = "seasons")]
+        let builder =
+            if checks_seasons { builder.module(crate::seasons::goods::SeasonGoods::open) } else { builder };
         self.steps.into_iter().fold(builder, |builder, step| step(builder))
     }
 }

@@ -27,7 +27,7 @@ pub fn provider() -> linkstead::Builder {
 
 /// Builds a provider with these rules for duels, so that a test can run two builds.
 pub fn provider_with<M: Match<Setup = DuelSetup, Summary = DuelSummary>>() -> linkstead::Builder {
-    let kit = Kit::new().accounts().passwords().friends().guilds().parties().chat().mail();
+    let kit = Kit::new().accounts().passwords().friends().guilds().parties().chat().mail().check_goods();
     let kit = kit.purchases("test", |_| Ok(store::TestStore));
     let kit = ranking::add_to(kit);
     linkstead::provider("cards")

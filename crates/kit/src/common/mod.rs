@@ -18,7 +18,10 @@ use self::error::{KitError, ensure, misconfigured};
 use crate::hooks::{Action, Hooks, TextKind};
 use crate::settings::Settings;
 
-/// The names of the parts that the game has enabled.
+/// The name of [`Kit::check_goods`](crate::Kit::check_goods) in [`Enabled`].
+pub(crate) const CHECK_GOODS: &str = "check_goods";
+
+/// The names of the parts and options that the game has enabled.
 #[derive(Default)]
 pub(crate) struct Enabled(pub BTreeSet<&'static str>);
 
@@ -64,6 +67,10 @@ impl Common {
 
     pub fn has(&self, part: &str) -> bool {
         self.enabled.0.contains(part)
+    }
+
+    pub fn checks_goods(&self) -> bool {
+        self.has(CHECK_GOODS)
     }
 
     pub fn hooks(&self) -> Result<Arc<dyn Hooks>> {

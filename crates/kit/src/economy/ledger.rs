@@ -126,6 +126,11 @@ impl Ledger {
         Ok(())
     }
 
+    /// Returns whether an entry or a check has ever accepted this asset.
+    pub(crate) fn has_accepted(&self, tx: &mut DbTx, asset: &String) -> Result<bool> {
+        Ok(asset.len() <= ASSET_BYTES_MAX && self.assets.contains(tx, asset)?)
+    }
+
     pub(crate) fn kind_of(&self, tx: &mut DbTx, asset: &str) -> Result<Option<AssetKind>> {
         if (1..=ASSET_BYTES_MAX).contains(&asset.len()) { self.catalog.asset(tx, asset) } else { Ok(None) }
     }

@@ -50,6 +50,16 @@ impl Ledger {
         self.post(tx, &Entry::new(sink, "").transfer(&Holder::player(player), &Holder::sink(sink), [goods]))
     }
 
+    /// Fails unless a source could give this amount to a player with an empty inventory.
+    pub(crate) fn check_new(&self, tx: &mut DbTx, asset: &String, amount: u64) -> Result<()> {
+        let limits = &self.common.settings.economy;
+        let amount_max = match self.check_asset(tx, asset)? {
+            AssetKind::Countable => i64::MAX as u64,
+            AssetKind::Unique => limits.items_max.min(limits.moves_max as u64),
+        };
+        ensure((1..=amount_max).contains(&amount), Error::detailed(&LedgerError::InvalidGoods, asset))
+    }
+
     /// Validates goods that a player names, and returns them with the items' stored data. It checks no ownership.
     pub(super) fn describe_existing(&self, tx: &mut DbTx, goods: &[Goods]) -> Result<Vec<Goods>> {
         let ids: Vec<_> = goods.iter().map(|it| it.item).filter(|id| *id != 0).collect();

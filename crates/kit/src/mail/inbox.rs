@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
-use super::records::{Content, EVERYONE, Entry};
+use super::attachments::Grants;
+use super::records::{Content, EVERYONE, Entry, positions};
 use super::{Mail, MailError};
 use crate::common::error::{KitError, ensure};
 use crate::common::{PlayerData, now_ms, paging};
@@ -52,21 +53,41 @@ impl Mail {
     }
 
     /// Grants a letter's attachments through the ledger or [`Hooks::grant`](crate::Hooks::grant), and returns them.
+    /// Those that the game cannot grant stay in the letter, for a later claim.
+    ///
+    /// # Errors
+    ///
+    /// `UNKNOWN_ATTACHMENT` if the letter has only such attachments.
     pub fn claim(&self, tx: &mut DbTx, player: &Account, letter: u64) -> Result<Vec<Attachment>> {
         let entry = self.entry(tx, player, letter)?;
-        ensure(!entry.is_claimed, MailError::AlreadyClaimed)?;
-        let content = self.contents.get(tx, &letter)?.ok_or(MailError::NoSuchLetter)?;
-        self.save(tx, player, Entry { is_read: true, is_claimed: true, ..entry })?;
-        for attachment in &content.attachments {
-            self.grant(tx, player, letter, attachment)?;
+        ensure(entry.open() != 0, MailError::AlreadyClaimed)?;
+        // The hook `grant` may read or change the inbox, so the letter counts as claimed before it runs.
+        let claimed = Entry { is_read: true, is_claimed: true, withheld: 0, ..entry };
+        self.save(tx, player, claimed)?;
+        let Grants { granted, withheld } = self.grant_open(tx, player, &entry)?;
+        if withheld != 0 {
+            let content = self.contents.get(tx, &letter)?.unwrap_or_default();
+            let kinds: Vec<_> = positions(&content.attachments, withheld).map(|(_, it)| &it.kind).collect();
+            tracing::warn!(
+                letter,
+                ?kinds,
+                "failed to grant attachments: their kind or amount is invalid; they stay in the letter, so add \
+                 them to the catalog or to the hook `grant`"
+            );
+            ensure(!granted.is_empty(), MailError::UnknownAttachment)?;
+            // The hook's own letters may have displaced this one from a full inbox.
+            if self.entries(tx, player)?.iter().any(|it| it.id == letter) {
+                self.save(tx, player, Entry { withheld, ..claimed })?;
+            }
         }
         self.common.action(tx, player, Action::ClaimMail { letter })?;
-        Ok(content.attachments.clone())
+        Ok(granted)
     }
 
-    /// Removes a letter from the inbox, unless it has unclaimed attachments.
+    /// Removes a letter from the inbox, unless it has unclaimed attachments that the game can grant.
     pub fn remove(&self, tx: &mut DbTx, player: &Account, letter: u64) -> Result<()> {
-        ensure(!self.entry(tx, player, letter)?.is_claimable(), MailError::Unclaimed)?;
+        let entry = self.entry(tx, player, letter)?;
+        ensure(!self.has_grantable(tx, player, &entry)?, MailError::Unclaimed)?;
         self.recall_from(tx, player, letter)?;
         self.common.action(tx, player, Action::DeleteMail { letter })
     }
@@ -76,32 +97,6 @@ impl Mail {
         let entry = self.entry(tx, player, letter)?;
         self.save(tx, player, Entry { is_removed: true, ..entry })?;
         self.remove_private(tx, &[entry])
-    }
-
-    fn grant(&self, tx: &mut DbTx, player: &Account, letter: u64, attachment: &Attachment) -> Result<()> {
-        #[cfg(feature = "economy")]
-        if let Some(ledger) = &self.ledger
-            && ledger.kind_of(tx, &attachment.kind)?.is_some()
-        {
-            use crate::economy::{self, Holder};
-            let goods =
-                crate::messages::Goods::new(&attachment.kind, attachment.amount).with_data(&attachment.data);
-            let entry = economy::Entry::new("mail", letter).transfer(
-                &Holder::source("mail"),
-                &Holder::player(player),
-                [goods],
-            );
-            return ledger.post(tx, &entry).map(drop);
-        }
-        self.common.hooks()?.grant(tx, player, attachment).inspect_err(|error| {
-            if error.is(MailError::UnknownAttachment) {
-                tracing::warn!(
-                    letter,
-                    kind = ?attachment.kind,
-                    "failed to grant an attachment: its kind is unknown; add it to the catalog or to the hook `grant`"
-                );
-            }
-        })
     }
 
     /// Returns the whole inbox, newest first.
@@ -143,10 +138,14 @@ impl Mail {
     fn letters(&self, tx: &mut DbTx, entries: &[Entry]) -> Result<Vec<Letter>> {
         self.contents.prefetch(tx, &entries.iter().map(|entry| entry.id).collect::<Vec<_>>())?;
         let mut letters = Vec::new();
-        for &Entry { id, sent_ms, expires_ms, is_read, is_claimed, .. } in entries {
+        for &Entry { id, sent_ms, expires_ms, is_read, is_claimed, withheld, .. } in entries {
             // A provider with a faster clock may have removed it.
             let Some(content) = self.contents.get(tx, &id)? else { continue };
-            let Content { sender, subject, body, attachments } = Content::clone(&content);
+            let Content { sender, subject, body, mut attachments } = Content::clone(&content);
+            let is_partly_claimed = is_claimed && withheld != 0;
+            if is_partly_claimed {
+                attachments = positions(&content.attachments, withheld).map(|(_, it)| it.clone()).collect();
+            }
             letters.push(Letter {
                 id,
                 sender,
@@ -156,7 +155,7 @@ impl Mail {
                 sent_ms,
                 expires_ms,
                 is_read,
-                is_claimed,
+                is_claimed: is_claimed && !is_partly_claimed,
             });
         }
         Ok(letters)

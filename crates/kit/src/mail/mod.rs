@@ -1,5 +1,6 @@
 //! Mail with attachments, from the game or an operator to one player, a list or everyone. Players send none.
 
+mod attachments;
 mod inbox;
 mod records;
 mod requests;
@@ -142,8 +143,14 @@ impl Mail {
     ///
     /// # Errors
     ///
-    /// `NO_SUCH_PLAYER` and `INBOX_FULL` name the recipient.
+    /// `NO_SUCH_PLAYER` and `INBOX_FULL` name the recipient. See also [`Kit::check_goods`](crate::Kit::check_goods).
     pub fn send(&self, tx: &mut DbTx, recipients: &[Account], draft: &Draft) -> Result<u64> {
+        self.check_goods(tx, draft)?;
+        self.send_unchecked(tx, recipients, draft)
+    }
+
+    /// Sends a letter whose goods were accepted earlier, and may have been deleted since.
+    pub(crate) fn send_unchecked(&self, tx: &mut DbTx, recipients: &[Account], draft: &Draft) -> Result<u64> {
         let mut recipients = recipients.to_vec();
         recipients.sort();
         recipients.dedup();
@@ -171,6 +178,7 @@ impl Mail {
 
     /// Sends a letter to everyone, and returns its id. It writes no player's records.
     pub fn send_to_everyone(&self, tx: &mut DbTx, everyone: Everyone, draft: &Draft) -> Result<u64> {
+        self.check_goods(tx, draft)?;
         let entry = Entry { excludes_later: everyone == Everyone::Existing, ..self.store(tx, draft)? };
         let letters = &mut self.broadcasts.get_or_default(tx, &EVERYONE)?.letters;
         letters.retain(|old| entry.sent_ms < old.expires_ms);

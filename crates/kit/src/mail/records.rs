@@ -40,6 +40,10 @@ pub(super) struct Entry {
     pub is_claimed: bool,
     #[prost(bool, tag = "9")]
     pub is_removed: bool,
+    /// A bit for each attachment that a claim could not grant. `is_claimed` is set all the same, so that a provider of
+    /// release 0.1.2 does not grant the others again.
+    #[prost(uint32, tag = "10")]
+    pub withheld: u32,
 }
 
 /// One record and no collection, so that a letter to a list fetches all inboxes in one batch.
@@ -68,4 +72,14 @@ impl Entry {
     pub fn is_claimable(&self) -> bool {
         self.has_attachments && !self.is_claimed
     }
+
+    /// Returns a bit for each attachment that the player has not received.
+    pub fn open(&self) -> u32 {
+        if self.is_claimed { self.withheld } else { u32::MAX }
+    }
+}
+
+/// Returns the attachments whose bits are set, each with its bit. A letter has at most 32.
+pub(super) fn positions(attachments: &[Attachment], bits: u32) -> impl Iterator<Item = (u32, &Attachment)> {
+    (0..u32::BITS).map(|index| 1_u32 << index).zip(attachments).filter(move |(bit, _)| bits & bit != 0)
 }

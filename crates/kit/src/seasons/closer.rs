@@ -140,7 +140,7 @@ fn deliver(tx: &mut DbTx, store: &Store, mail: &Mail, fired: Fired<Prize>) -> Re
         return Ok(());
     }
     let draft = fired.message.reward.draft(fired.message.rank);
-    match tx.nested(|tx| mail.send(tx, &[winner], &draft)) {
+    match tx.nested(|tx| mail.send_unchecked(tx, &[winner], &draft)) {
         Err(error) if error.is(MailError::InboxFull) => {
             fired.timer.schedule(tx, FULL_INBOX_DELAY, fired.message).map(drop)
         }

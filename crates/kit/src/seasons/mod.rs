@@ -2,6 +2,7 @@
 //! [`Leaderboards`](crate::leaderboards::Leaderboards). It pairs no opponents.
 
 mod closer;
+pub(crate) mod goods;
 mod records;
 mod retention;
 pub(crate) mod rules;

@@ -147,6 +147,14 @@ impl Rules {
         *cached.get_or_insert_with(|| self.schedule.window(now))
     }
 
+    pub fn fee(&self) -> &[Goods] {
+        &self.season.fee
+    }
+
+    pub fn attachments(&self) -> Vec<&Attachment> {
+        self.season.rewards.iter().flat_map(|reward| &reward.attachments).collect()
+    }
+
     /// Returns the record of a season without entries.
     pub fn record(&self, window: Window) -> SeasonRecord {
         SeasonRecord {
