@@ -9,6 +9,7 @@ use net::dial::Backoff;
 use net::{NetIo, Security};
 use node::discovery::JoinError;
 use node::lifecycle::Budgets;
+use node::watchdog::Runs;
 use node::{Clock, Directory, Placement, Service, Shutdown};
 use tables::Backend;
 use tokio::sync::{mpsc, watch};
@@ -285,15 +286,11 @@ impl Builder {
             settle,
             cancel,
         };
-        home.run_watched(
-            "linkstead-control",
-            node::watchdog::Runs::Framework,
-            move || supervisor::run(supervisor),
-            move |outcome| {
-                stopped.send_replace(Some(outcome));
-                pool.end();
-            },
-        )?;
+        let after = move |outcome| {
+            stopped.send_replace(Some(outcome));
+            pool.end();
+        };
+        home.run_watched("linkstead-control", Runs::Framework, move || supervisor::run(supervisor), after)?;
         Ok(Running::new(parts, table, shutdown, wanted_receiver, stopped_receiver))
     }
 }

@@ -187,11 +187,7 @@ impl Setting {
                 1 => Fault::Slow { who, span: span(rng, 3_000), most: span(rng, 500) },
                 _ => Fault::Ghost { who },
             },
-            Self::Reconnects => match rng.below(20) {
-                0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 900)), span: span(rng, 20_000) },
-                1 | 2 => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 150) },
-                _ => Fault::Disconnect { who },
-            },
+            Self::Reconnects => Self::fault_of_reconnects(rng, who),
             Self::Kills => match rng.below(4) {
                 0 => Fault::Crash { who, span: span(rng, 500) },
                 1 => Fault::CachePause { span: span(rng, 3_000) },
@@ -214,6 +210,15 @@ impl Setting {
             Self::Calls | Self::CallsApart | Self::CallsKilled | Self::CallsAll => {
                 self.fault_of_calls(rng, providers)
             }
+        }
+    }
+
+    fn fault_of_reconnects(rng: &mut Rng, who: usize) -> Fault {
+        let span = |rng: &mut Rng, most| rng.millis(50, most);
+        match rng.below(20) {
+            0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 900)), span: span(rng, 20_000) },
+            1 | 2 => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 150) },
+            _ => Fault::Disconnect { who },
         }
     }
 

@@ -142,6 +142,7 @@ struct Held;
 #[cfg(not(debug_assertions))]
 impl Held {
     #[inline(always)]
+    #[allow(clippy::extra_unused_type_parameters, reason = "the signature is that of a debug build")]
     fn new<T>(_: Rank, _: usize, _: bool) -> Self {
         Self
     }

@@ -10,7 +10,7 @@ use node::lock::Mutex;
 use super::fast_path::abort;
 use super::inputs::Inputs;
 use super::pins::Pins;
-use super::{CacheHandle, Committed, Finish, Level, Prerequisite, Tx};
+use super::{CacheHandle, Committed, Finish, Options, Prerequisite, Tx};
 use crate::cache::Cache;
 use crate::cache::calls::Call;
 use crate::cache::queue::Queued;
@@ -18,12 +18,9 @@ use crate::cache::timeouts::Awaited;
 use crate::cell::{CellRef, LockCell, address};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
-use crate::record::Durability;
 
 /// Number of conflicts after which a transaction fails.
 pub const OVERTAKEN_MAX: u32 = 256;
-/// Default time limit of a transaction, including all retries.
-pub const RUN_TIMEOUT: Span = Span::secs(5);
 /// Number of conflicts after which a transaction queues on its records.
 const CONFLICTS_BEFORE_QUEUE: u32 = 3;
 /// Number of conflicts and lost records after which a transaction pins its records for longer.
@@ -35,23 +32,6 @@ const RETRY_DELAY: Span = Span::millis(5);
 
 /// The cause of a timeout without a missing record.
 const CONFLICTS: &str = "this provider's other transactions on the same records";
-
-/// Transaction options.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Options {
-    /// The isolation level.
-    pub level: Level,
-    /// The minimum durability before the result is returned.
-    pub durability: Durability,
-    /// The time limit, including all retries.
-    pub timeout: Span,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { level: Level::default(), durability: Durability::Memory, timeout: RUN_TIMEOUT }
-    }
-}
 
 /// Runs the abort callbacks on drop, including when the transaction's future is cancelled.
 struct Aborts {

@@ -2,6 +2,7 @@
 
 mod ends;
 mod lifecycle;
+mod loads;
 mod random;
 
 use std::fmt::Write as _;
