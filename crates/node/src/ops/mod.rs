@@ -4,7 +4,7 @@
 //!
 //! | path | response |
 //! |---|---|
-//! | `/livez` | 200, or 503 if the [watchdog](crate::watchdog) has found a hang |
+//! | `/livez` | 200, or 503 if the [watchdog] has found a hang |
 //! | `/readyz` | 200, or 503 with the reasons; 503 from the start of a stop |
 //! | `/healthz` | both, with the lifecycle's counters; always 200 |
 //! | `/metrics` | Prometheus text |
