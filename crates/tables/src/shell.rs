@@ -293,10 +293,11 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
                     futures_util::future::join_all(raises).await;
                 }
             }
+            let read = cache.survey.begin_read();
             let schema = write_back::recover(&cache, &*backend, &evicted).await;
             if evicted.iter().any(|one| one.node.as_ref() == Some(cache.pipeline.node())) {
                 // A new session. No survey has included this provider since its last one.
-                survey::check_tables(&cache, &schema);
+                survey::check_tables(&cache, &schema, read);
             }
             cache.raised();
         })),

@@ -51,7 +51,8 @@ pub const INDEX_ENTRIES: TableId = Entry::ID;
 
 /// Like [`table`], with indexes that are ready. A cache can have only one such table.
 pub fn indexed_table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
-    let indexes = Indexes::new::<V>(IndexTables { states: table(cache), entries: table(cache) });
+    let indexes =
+        Indexes::new::<V>(IndexTables { states: table(cache), entries: table(cache) }, Registration::open());
     indexes.set_original(V::INDEXES.iter().map(|index| index.name).collect());
     let indexed = table(cache);
     indexed.hook().get_or_init(|| Arc::new(indexes));

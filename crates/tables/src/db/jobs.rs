@@ -116,9 +116,9 @@ impl Db {
         let registrar = &self.shared.registrar;
         let new_tables = || IndexTables { states: registrar.table(), entries: registrar.table() };
         let stored = self.shared.table_jobs.index_tables.lock().get_or_insert_with(new_tables).clone();
-        let indexes = Arc::new(Indexes::new::<V>(stored));
         let registration = Registration::pending();
         let gate = Registration::pending();
+        let indexes = Arc::new(Indexes::new::<V>(stored, gate.clone()));
         // A removal needs a lease, which a provider does not wait for at its start.
         if V::REMOVED_INDEXES.is_empty() {
             registrar.await_too(gate.clone());

@@ -15,7 +15,7 @@ mod entry;
 mod maintain;
 mod query;
 
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use redirect_macros::Record;
 use storage::TableId;
@@ -25,6 +25,7 @@ pub(crate) use self::entry::{Entry, EntryKey};
 pub use self::query::{IndexPage, IndexPrefix, PAGE_RECORDS_MAX, Query};
 use crate::error::{Duplicate, Error};
 use crate::index_spec::{IndexSpec, describe};
+use crate::schema::registration::Registration;
 use crate::table::Table;
 use crate::tx::Tx;
 
@@ -66,10 +67,12 @@ pub(crate) struct Indexes {
     stored: IndexTables,
     /// The names of the indexes that were registered together with the table. They are ready without a state record.
     original: OnceLock<Vec<&'static str>>,
+    /// Opens with the table, after `original` is set.
+    gate: Arc<Registration>,
 }
 
 impl Indexes {
-    pub fn new<V: crate::record::Record>(stored: IndexTables) -> Self {
+    pub fn new<V: crate::record::Record>(stored: IndexTables, gate: Arc<Registration>) -> Self {
         Self {
             id: V::ID,
             table: V::TABLE,
@@ -77,6 +80,7 @@ impl Indexes {
             describe_key: describe::<V::Key>,
             stored,
             original: OnceLock::new(),
+            gate,
         }
     }
 
@@ -97,6 +101,8 @@ impl Indexes {
     }
 
     fn ready(&self, tx: &mut Tx, spec: &IndexSpec) -> Result<State, Error> {
+        // Until then, an original index would look empty.
+        tx.check_registered(&self.gate)?;
         let state = self.state(tx, spec.name)?;
         match state.phase() {
             Phase::Ready => Ok(state),

@@ -35,6 +35,8 @@ struct State {
     listed: Declarations,
     /// Why a table was closed.
     closed: Option<String>,
+    /// Counts the tables whose removals have ended.
+    removals_ended: u64,
 }
 
 struct OpenTable {
@@ -43,7 +45,13 @@ struct OpenTable {
     declared: BTreeSet<String>,
     /// The indexes that this provider removes before it uses the table.
     removing: &'static [&'static str],
+    /// The value of `removals_ended` since their removal, or `u64::MAX` before it.
+    removed_at: u64,
 }
+
+/// The moment before a read of the schema. Its result may still list the indexes that were removed since.
+#[derive(Clone, Copy)]
+pub(crate) struct ReadStart(u64);
 
 impl Survey {
     pub fn add_table(
@@ -55,7 +63,10 @@ impl Survey {
     ) {
         let removing = declared.removed;
         let declared = declared.indexes.iter().map(|index| index.declaration.to_owned()).collect();
-        self.state.lock().tables.insert(id, OpenTable { name, registration, declared, removing });
+        self.state
+            .lock()
+            .tables
+            .insert(id, OpenTable { name, registration, declared, removing, removed_at: u64::MAX });
     }
 
     pub fn declare(&self, table: TableId, declaration: &str) {
@@ -66,9 +77,15 @@ impl Survey {
 
     /// Notes that the table's former indexes are no longer required.
     pub fn end_removals(&self, table: TableId) {
-        if let Some(table) = self.state.lock().tables.get_mut(&table) {
-            table.removing = &[];
+        let State { tables, removals_ended, .. } = &mut *self.state.lock();
+        if let Some(table) = tables.get_mut(&table) {
+            *removals_ended += 1;
+            table.removed_at = *removals_ended;
         }
+    }
+
+    pub fn begin_read(&self) -> ReadStart {
+        ReadStart(self.state.lock().removals_ended)
     }
 
     /// Asks all providers to read this revision.
@@ -112,11 +129,12 @@ impl Survey {
 
     /// Closes each table that requires an index which this provider does not maintain. That can be the case if the
     /// provider had no session while the index was built.
-    pub fn close_outdated_tables(&self, schema: &Document) {
+    pub fn close_outdated_tables(&self, schema: &Document, read: ReadStart) {
         let State { tables, closed, .. } = &mut *self.state.lock();
         for (id, one) in schema.required() {
             let Some(table) = tables.get(&id) else { continue };
-            if table.declared.contains(&one) || table.removing.contains(&name_of(&one)) {
+            let was_removing = table.removed_at > read.0 && table.removing.contains(&name_of(&one));
+            if table.declared.contains(&one) || was_removing {
                 continue;
             }
             let why = undeclared(id, table.name, &one).to_string();
@@ -132,5 +150,43 @@ impl Survey {
     /// Returns why a table was closed, if one was.
     pub fn closed(&self) -> Option<String> {
         self.state.lock().closed.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use redirect_macros::Record;
+
+    use super::*;
+    use crate::schema::declarations::set_required;
+    use crate::schema::shape::TableShape;
+
+    const HERO: TableId = TableId(1);
+
+    #[derive(Clone, PartialEq, prost::Message, Record)]
+    #[record(crate = "crate", table = "hero", id = 1, key = u64)]
+    struct Hero {}
+
+    /// A read that began before the removal still lists the index. In a later read, it has been added again.
+    #[test]
+    fn late_read_does_not_close_a_table_for_its_removed_index() {
+        let mut schema = Document::read(&[]).unwrap();
+        schema.schema.tables.push(TableShape::of::<Hero>());
+        set_required(&mut schema.schema, &[(HERO, "by_name=unique(name)".to_owned())].into());
+        let survey = Survey::default();
+        survey.add_table(
+            HERO,
+            "hero",
+            Declared { indexes: &[], removed: &["by_name"] },
+            Registration::open(),
+        );
+
+        let late = survey.begin_read();
+        survey.end_removals(HERO);
+        survey.close_outdated_tables(&schema, late);
+        assert_eq!(survey.closed(), None);
+
+        survey.close_outdated_tables(&schema, survey.begin_read());
+        assert!(survey.closed().is_some());
     }
 }

@@ -8,13 +8,15 @@ use storage::Backend;
 use super::BACKOFF;
 use crate::cache::Cache;
 use crate::schema::logs::Document;
+use crate::schema::survey::ReadStart;
 
 /// Reads the schema whenever a table job asks for it, and acknowledges it once the earlier commits are durable.
 pub(super) async fn respond(cache: Arc<Cache>, backend: Arc<dyn Backend>) {
     loop {
         cache.survey.outdated.notified().await;
+        let read = cache.survey.begin_read();
         let (revision, stored) = read_schema(&*backend).await;
-        if let Some(schema) = check_tables(&cache, &stored) {
+        if let Some(schema) = check_tables(&cache, &stored, read) {
             cache.settled().await;
             cache.survey.acknowledge(revision, schema);
             cache.global_cache.run_survey();
@@ -24,9 +26,9 @@ pub(super) async fn respond(cache: Arc<Cache>, backend: Arc<dyn Backend>) {
 
 /// Closes the tables that this provider must no longer use. Returns the schema, unless it cannot be decoded, which
 /// the registration reports.
-pub(super) fn check_tables(cache: &Cache, stored: &[u8]) -> Option<Document> {
+pub(super) fn check_tables(cache: &Cache, stored: &[u8], read: ReadStart) -> Option<Document> {
     let schema = Document::read(stored).ok()?;
-    cache.survey.close_outdated_tables(&schema);
+    cache.survey.close_outdated_tables(&schema, read);
     Some(schema)
 }
 
