@@ -90,6 +90,8 @@ pub enum Action<'a> {
     },
     ChangePassword,
     VerifyEmail,
+    /// The player has confirmed a new email address, which replaces the login name.
+    ChangeEmail,
     Rename {
         name: &'a str,
     },

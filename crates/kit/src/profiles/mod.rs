@@ -6,7 +6,7 @@ mod requests;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use linkstead::players::{LogoutReason, SessionHooks, SessionInfo};
+use linkstead::players::{ActiveBan, LogoutReason, PersonalData, SessionHooks, SessionInfo};
 use linkstead::prelude::*;
 use ring::digest::{SHA256, digest};
 
@@ -23,12 +23,18 @@ pub struct Profiles {
     common: Arc<Common>,
     pub(crate) table: Table<Account, ProfileRecord>,
     pub(crate) blocks: Table<(Account, Account), Block>,
+    framework: PersonalData,
 }
 
 impl Profiles {
     /// Returns the handle. Fails unless the provider has the [`Kit`](crate::Kit).
     pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self { common: Common::open(setup)?, table: setup.table()?, blocks: setup.table()? })
+        Ok(Self {
+            common: Common::open(setup)?,
+            table: setup.table()?,
+            blocks: setup.table()?,
+            framework: setup.personal_data()?,
+        })
     }
 
     /// Returns a player's profile, or `None` if the account has never logged in or is erased.
@@ -99,6 +105,11 @@ impl Profiles {
         }
         self.table.put(tx, account, ProfileRecord { name, created_ms: now_ms(tx), ..Default::default() })?;
         self.common.action(tx, account, Action::SignUp).map(|()| true)
+    }
+
+    /// Returns the ban that applies to an account now.
+    pub fn ban(&self, tx: &mut DbTx, account: &Account) -> Result<Option<ActiveBan>> {
+        self.framework.ban(tx, account)
     }
 
     /// Fetches the records that [`create`](Self::create) needs for a new account, in one batch.

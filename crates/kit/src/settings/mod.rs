@@ -4,8 +4,10 @@ use std::ops::RangeInclusive;
 
 use linkstead::embedding::BadSetting;
 use linkstead::settings::Time;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+
+pub use self::accounts::AccountSettings;
+pub use self::economy::EconomySettings;
+pub use self::purchases::PurchaseSettings;
 
 const DAY: u64 = 86_400;
 
@@ -15,7 +17,7 @@ macro_rules! section {
         $($(#[$doc:meta])* $key:ident: $type:ty = $default:expr $(, $range:expr)?;)*
     }) => {
         $(#[$about])*
-        #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+        #[derive(Debug, Clone, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
         #[serde(default)]
         #[non_exhaustive]
         pub struct $name {
@@ -29,13 +31,18 @@ macro_rules! section {
         }
 
         impl $name {
-            fn check_ranges(&self) -> Result<(), BadSetting> {
-                $($(check_range(concat!($prefix, stringify!($key)), self.$key, $range)?;)?)*
+            pub(crate) fn check_ranges(&self) -> Result<(), linkstead::embedding::BadSetting> {
+                $($(crate::settings::check_range(concat!($prefix, stringify!($key)), self.$key, $range)?;)?)*
                 Ok(())
             }
         }
     };
 }
+
+// After the macro, which they use.
+mod accounts;
+mod economy;
+mod purchases;
 
 /// The range of a time that is added to the game clock.
 const TIMES: RangeInclusive<Time> = Time::secs(1)..=Time::secs(3_650 * DAY);
@@ -109,32 +116,6 @@ section! {
         codes_per_hour: u32 = 5;
         /// Receipts of store purchases.
         receipts_per_minute: u32 = 30;
-    }
-}
-
-section! {
-    /// The limits of logins.
-    AccountSettings "accounts." {
-        /// Whether new guest accounts are created.
-        guests: bool = true;
-        /// Refresh tokens per account. A further device replaces the least recently used one.
-        devices_max: usize = 10, 1..=100;
-        /// Past logins that an account keeps.
-        logins_kept: usize = 10, 0..=100;
-        /// How long an unused refresh token stays valid.
-        refresh_life: Time = Time::secs(90 * DAY), TIMES;
-        /// The fewest characters in a new password.
-        password_min: usize = 8, 1..=64;
-        /// The most characters in a new password.
-        password_max: usize = 256, 64..=1_024;
-        /// Passwords that are hashed at once, each with up to 38 MiB of memory.
-        hash_threads: usize = 1, 1..=64;
-        /// Passwords that wait for those threads.
-        hash_queue_max: usize = 32, 1..=1_024;
-        /// How long a verification or reset code is valid.
-        code_life: Time = Time::secs(900), TIMES;
-        /// Wrong guesses after which a code is void.
-        code_attempts_max: u32 = 5, 1..=100;
     }
 }
 
@@ -223,28 +204,6 @@ section! {
 }
 
 section! {
-    /// The limits of the ledger and of trades.
-    EconomySettings "economy." {
-        /// Different assets per holder.
-        assets_max: u64 = 2_000, 1..=10_000;
-        /// Unique items per holder.
-        items_max: u64 = 1_000, 1..=5_000;
-        /// Moves per entry. Each unique item is one.
-        moves_max: usize = 64, 48..=256;
-        /// How long postings are kept at least.
-        retention: Time = Time::secs(365 * DAY), TIMES;
-        /// The time between scheduled audits.
-        audit_interval: Time = Time::secs(DAY), TIMES;
-        /// Open trades per player.
-        trades_max: u64 = 10, 1..=20;
-        /// Goods on one side of a trade.
-        trade_goods_max: usize = 16, 1..=24;
-        /// How long a trade stays open.
-        trade_life: Time = Time::secs(600), TIMES;
-    }
-}
-
-section! {
     /// The limits of leaderboards and seasons.
     BoardSettings "leaderboards." {
         /// Ranks from the top that are counted instead of estimated.
@@ -255,20 +214,6 @@ section! {
         entries_max: usize = 1_000, 1..=5_000;
         /// How long a season is kept after its payout.
         season_retention: Time = Time::secs(30 * DAY), Time::secs(DAY)..=*TIMES.end();
-    }
-}
-
-section! {
-    /// The rules of store purchases.
-    PurchaseSettings "purchases." {
-        /// Whether every account may redeem test purchases.
-        sandbox: bool = false;
-        /// The account IDs that may always redeem test purchases.
-        testers: Vec<String> = Vec::new();
-        /// Whether a refund takes back the goods that the player still has.
-        take_back: bool = true;
-        /// Bytes of a receipt's proof.
-        proof_bytes_max: usize = 16_384, 1..=32_768;
     }
 }
 
