@@ -43,6 +43,10 @@ pub enum KitError {
     NotPermitted = 1_120_016,
     /// The account is being erased.
     BeingErased = 1_120_017,
+    /// The player is banned.
+    PlayerBanned = 1_120_018,
+    /// Support staff have locked the player's name.
+    NameLocked = 1_120_019,
 }
 
 /// Returns `error` unless the condition holds.

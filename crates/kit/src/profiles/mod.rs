@@ -112,6 +112,14 @@ impl Profiles {
         self.framework.ban(tx, account)
     }
 
+    /// Fails with `PLAYER_BANNED` while a ban applies to the account.
+    pub fn require_not_banned(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
+        match self.ban(tx, account)? {
+            Some(_) => Err(Error::detailed(&KitError::PlayerBanned, account)),
+            None => Ok(()),
+        }
+    }
+
     /// Fetches the records that [`create`](Self::create) needs for a new account, in one batch.
     pub(crate) fn prefetch_new(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
         let fetched = self.table.prefetch_mut(tx, std::slice::from_ref(account));
