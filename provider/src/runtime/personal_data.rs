@@ -99,6 +99,19 @@ impl PersonalData {
         Ok(ban.map(|Ban { reason, by, until_ms }| ActiveBan { reason, by, until_ms }))
     }
 
+    /// Fetches the bans of several accounts together. Call it before a loop over [`ban`](Self::ban), which would
+    /// otherwise wait for each account in turn.
+    ///
+    /// # Errors
+    ///
+    /// Fails only as the transaction does.
+    pub fn prefetch_bans(&self, tx: &mut Tx, accounts: &[Account]) -> Result<()> {
+        if self.parts()?.common.bans.get().is_some() {
+            self.bans.prefetch(tx, accounts)?;
+        }
+        Ok(())
+    }
+
     /// Returns the account's matches, at most one for each match type of this provider.
     ///
     /// # Errors
