@@ -26,6 +26,7 @@ pub(crate) mod plugin;
 mod prepare;
 mod presence;
 pub(crate) mod program;
+mod publication_checks;
 pub(crate) mod setup;
 pub(crate) mod start;
 pub(crate) mod supervisor;

@@ -15,6 +15,7 @@ use wire::code;
 use super::files::{Files, FilesConfig};
 use super::module::GameData;
 use super::operations::Subjects;
+use super::preview::previewed;
 use super::settings::Section;
 use super::subject::{Content, Subject};
 use crate::runtime::plugin::Plugin;
@@ -67,6 +68,9 @@ impl<T: Send + Sync + 'static> Live<T> {
     ///
     /// Fails as the read of a record does, or if this provider refuses the current version.
     pub fn current(&self, tx: &mut tables::Tx) -> Result<Arc<T>> {
+        if let Some(value) = previewed() {
+            return Ok(value);
+        }
         self.subject.current(tx)?.value.clone().downcast().map_err(|_| undeclared::<T>())
     }
 }

@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use super::declare::Declarations;
 use super::files::{Files, FilesConfig};
 use super::operations::Subjects;
+use super::preview::Checks;
 use super::records::{Publication, Vote, Votes};
 use super::settings::Overrides;
 use super::subject::{Content, Subject};
@@ -78,7 +79,7 @@ impl Subject {
     async fn first_version(self: &Arc<Self>, publishes: bool) -> Result<String> {
         match self.db.transact(|tx| Ok(self.heads.get(tx, &self.name)?)).await? {
             Some(head) if publishes && self.is_replaced_at_start(&head.hash).await => {
-                Ok(self.publish(self.upload_own("at the start").await?).await?.hash)
+                Ok(self.publish(self.upload_own("at the start").await?, Checks::Skip).await?.hash)
             }
             Some(head) => Ok(head.hash.clone()),
             None => {
@@ -191,7 +192,8 @@ impl Subject {
                     continue;
                 }
                 published.clone_from(&seen);
-                let publish = || async { self.publish(self.upload_own("a file was saved").await?).await };
+                let publish =
+                    || async { self.publish(self.upload_own("a file was saved").await?, Checks::Run).await };
                 if let Err(error) = self.persist("publish the saved files", publish).await {
                     tracing::error!(
                         "failed to reload the data, so the last version stays: {}",

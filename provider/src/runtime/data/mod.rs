@@ -9,7 +9,7 @@
 //! | `declare`, `files`, `settings` | a game's declarations, and the loading of each kind of bundle |
 //! | `subject` | the loaded bundles of one subject |
 //! | `upload` | stores bundles, and removes old ones |
-//! | `publish` | votes and versions |
+//! | `publish`, `preview` | votes and versions, and the game's checks against its records |
 //! | `follow` | each provider's start and background tasks |
 //! | `matches` | the version of a match |
 //! | `operations`, `module`, `command` | the requests of operators and clients |
@@ -21,6 +21,7 @@ mod follow;
 pub(crate) mod matches;
 pub(crate) mod module;
 mod operations;
+mod preview;
 mod publish;
 mod records;
 mod settings;

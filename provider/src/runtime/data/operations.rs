@@ -14,6 +14,7 @@ use wire::code;
 
 use super::declare::Declarations;
 use super::files::FilesConfig;
+use super::preview::Checks;
 use super::publish::Outcome;
 use super::records::{Publication, StoredBundle};
 use super::settings::Overrides;
@@ -151,11 +152,12 @@ impl Subjects {
         .await
     }
 
-    pub(super) async fn publish(
-        &self,
-        Publish { subject, hash, at }: Publish,
-        caller: &Caller,
-    ) -> Result<Outcome> {
+    pub(super) async fn publish(&self, request: Publish, caller: &Caller) -> Result<Outcome> {
+        self.publish_with(request, caller, Checks::Run).await
+    }
+
+    async fn publish_with(&self, request: Publish, caller: &Caller, checks: Checks) -> Result<Outcome> {
+        let Publish { subject, hash, at } = request;
         let subject = self.find(&subject)?;
         let wanted = Publication {
             hash,
@@ -165,7 +167,7 @@ impl Subjects {
             note: truncated(&caller.reason, NOTE_BYTES_MAX).to_owned(),
             ..Publication::default()
         };
-        Box::pin(subject.publish(wanted)).await
+        Box::pin(subject.publish(wanted, checks)).await
     }
 
     pub(super) async fn roll_back(
@@ -184,7 +186,8 @@ impl Subjects {
         if caller.reason.is_empty() {
             caller.reason = format!("rollback to version {}", found.number);
         }
-        self.publish(Publish { subject, hash: found.hash.clone(), at: None }, &caller).await
+        self.publish_with(Publish { subject, hash: found.hash.clone(), at: None }, &caller, Checks::Skip)
+            .await
     }
 
     pub(super) async fn set(

@@ -1,6 +1,7 @@
 //! Collects the providers' votes on a bundle, and makes it the current version, now or at a set time.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -9,6 +10,7 @@ use tokio::time::Instant;
 use wire::code;
 
 use super::module::GameData;
+use super::preview::Checks;
 use super::records::{Head, Publication};
 use super::subject::Subject;
 use super::{invalid, permanent, refused};
@@ -34,7 +36,7 @@ pub(super) struct Outcome {
 
 impl Subject {
     /// Publishes at `wanted.at_ms`, or now if that is 0.
-    pub async fn publish(&self, mut wanted: Publication) -> Result<Outcome> {
+    pub async fn publish(self: &Arc<Self>, mut wanted: Publication, checks: Checks) -> Result<Outcome> {
         let catalog = self.read_catalog().await?;
         wanted.hash = catalog.bundle(&wanted.hash)?.hash.clone();
         if let Some(current) =
@@ -43,6 +45,9 @@ impl Subject {
             return Ok(Outcome { number: current.number, hash: wanted.hash, state: "unchanged" });
         }
         self.agree(&wanted.hash).await?;
+        if checks == Checks::Run {
+            self.preview(&wanted.hash).await?;
+        }
         let commit = |tx: &mut Tx| {
             if wanted.at_ms == 0 { self.make_current(tx, &wanted) } else { self.schedule(tx, &wanted) }
         };
@@ -50,8 +55,12 @@ impl Subject {
     }
 
     /// Every provider calls this when the time has come, and one commits. They vote again, since builds may have changed.
-    pub async fn publish_due(&self, due: &Publication) -> Result<()> {
-        let refusal = match self.agree(&due.hash).await {
+    pub async fn publish_due(self: &Arc<Self>, due: &Publication) -> Result<()> {
+        let accept = async {
+            self.agree(&due.hash).await?;
+            self.preview(&due.hash).await
+        };
+        let refusal = match accept.await {
             Ok(()) => None,
             Err(error) => Some(permanent(&error).map(str::to_owned).ok_or(error)?),
         };

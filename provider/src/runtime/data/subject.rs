@@ -15,6 +15,7 @@ use super::records::{Catalog, Head, Part, Votes};
 use super::settings::Section;
 use super::{TABLES, describe, in_background, permanent, refused};
 use crate::api::db::DbExt;
+use crate::runtime::publication_checks::PublicationChecks;
 use crate::runtime::setup::Setup;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
@@ -59,6 +60,7 @@ pub(super) struct Subject {
     pub catalogs: Table<String, Catalog>,
     pub parts: Table<(String, u32), Part>,
     pub votes: Table<String, Votes>,
+    pub checks: PublicationChecks,
     /// The hash that this provider has last seen as current.
     pub followed: Mutex<String>,
     /// The latest first.
@@ -77,6 +79,7 @@ impl Subject {
             catalogs: setup.table()?,
             parts: setup.table()?,
             votes: setup.table()?,
+            checks: PublicationChecks::open(setup)?,
             followed: Mutex::default(),
             checked: ArcSwap::default(),
             loading: tokio::sync::Mutex::default(),
