@@ -160,25 +160,63 @@ impl Kit {
     }
 
     /// Refuses goods that no player could receive. Such an attachment fails the sending of its letter, and such a fee
-    /// or reward of a season fails the start. A kind that is not in the catalog needs [`Hooks::can_grant`].
-    #[cfg(feature = "mail")]
+    /// or reward of a season fails the start. A data version that offers them, or deletes an asset that is in use, is
+    /// not published. An attachment that is not in the catalog needs the hook `can_grant`.
+    #[cfg(any(feature = "mail", feature = "economy"))]
     pub fn check_goods(mut self) -> Self {
         self.enabled.0.insert(CHECK_GOODS);
         self
     }
 
-    /// Enables the ledger, the shop and trades. `make` builds each provider's catalog, and cannot open the ledger or mail.
+    /// Enables the ledger and the shop. `make` builds each provider's catalog, and cannot open the ledger or mail.
+    ///
+    /// Also call [`trades`](Self::trades) or [`without_trades`](Self::without_trades). Otherwise players can trade every
+    /// asset, and the start logs a warning.
     #[cfg(feature = "economy")]
     pub fn economy<C: crate::economy::Catalog>(
         self,
         make: impl Fn(&Setup) -> Result<C> + Send + Sync + 'static,
     ) -> Self {
         use crate::economy::catalog::MakeCatalog;
-        use crate::economy::{Shop, ShopRequests, TradeRequests, Trades, WalletRequests};
+        use crate::economy::{Shop, ShopRequests, WalletRequests};
         let make: MakeCatalog = Box::new(move |setup| Ok(Arc::new(make(setup)?)));
-        self.part("economy", WalletRequests::open, |builder| builder.settings_value(make))
-            .part("shop", |setup| Shop::open(setup).map(ShopRequests), |builder| builder)
-            .part("trades", |setup| Trades::open(setup).map(TradeRequests), |builder| builder)
+        self.part("economy", WalletRequests::open, |builder| builder.settings_value(make)).part(
+            "shop",
+            |setup| Shop::open(setup).map(ShopRequests),
+            |builder| builder,
+        )
+    }
+
+    /// Lets the players of the [economy](Self::economy) trade the assets that
+    /// [`Catalog::is_tradable`](crate::economy::Catalog::is_tradable) accepts.
+    #[cfg(feature = "economy")]
+    pub fn trades(mut self) -> Self {
+        self.enabled.0.insert(crate::economy::CHOSEN_TRADES);
+        self.trade_requests()
+    }
+
+    /// Leaves the module `Trades` out of the [economy](Self::economy), unless the game also calls
+    /// [`trades`](Self::trades). Open trades expire, and return their goods.
+    #[cfg(feature = "economy")]
+    pub fn without_trades(mut self) -> Self {
+        self.enabled.0.insert(crate::economy::CHOSEN_TRADES);
+        self
+    }
+
+    #[cfg(feature = "economy")]
+    fn trade_requests(self) -> Self {
+        use crate::economy::TradeRequests;
+        let is_switched_off = TradeRequests::are_disabled_by(&self.disabled);
+        self.part("trades", move |setup| TradeRequests::open(setup, is_switched_off), |builder| builder)
+    }
+
+    /// Adds the trades of a game that has not chosen.
+    fn with_default_parts(self) -> Self {
+        #[cfg(feature = "economy")]
+        if self.enabled.0.contains("economy") && !self.enabled.0.contains(crate::economy::CHOSEN_TRADES) {
+            return self.trade_requests();
+        }
+        self
     }
 
     /// Enables leaderboards, and adds boards that never start over.
@@ -233,7 +271,8 @@ impl Plugin for Kit {
     const NAME: &str = "Kit";
     const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
-    fn add_to(self, builder: Builder) -> Builder {
+    fn add_to(mut self, builder: Builder) -> Builder {
+        self = self.with_default_parts();
         #[cfg(feature = "parties")]
         let builder = builder.settings_value(self.queues);
         #[cfg(feature = "purchases")]

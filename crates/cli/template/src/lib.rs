@@ -34,6 +34,7 @@ pub fn provider() -> linkstead::Builder {
         .sessions(|_| Ok(()))
         .module(mine::Mine::new)
         // Guest login and profiles. Each further part, such as `.friends()`, needs its cargo feature.
+        // For wallets and a shop, add `.economy(catalog).without_trades()`.
         .with(Kit::new().accounts().hooks(hooks::GameHooks::new))
         .bots(|| bot::Miner)
 }

@@ -1,6 +1,6 @@
 //! The assets and offers that a game defines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use linkstead::prelude::*;
@@ -24,6 +24,12 @@ pub enum AssetKind {
 pub trait Catalog: Send + Sync + 'static {
     /// Returns `None` for a name that is no asset. A name has at most 64 bytes.
     fn asset(&self, tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>>;
+
+    /// Returns whether players may trade an asset. It has no effect until the game calls
+    /// [`Kit::trades`](crate::Kit::trades) or [`Kit::without_trades`](crate::Kit::without_trades).
+    fn is_tradable(&self, _tx: &mut DbTx, _name: &str) -> Result<bool> {
+        Ok(false)
+    }
 
     /// Returns the offers for a player, including those outside their time.
     fn offers(&self, _tx: &mut DbTx, _player: &Account) -> Result<Vec<Offer>> {
@@ -53,6 +59,12 @@ impl Product {
     pub fn non_consumable(goods: impl IntoIterator<Item = Goods>) -> Self {
         Self { is_consumable: false, ..Self::consumable(goods) }
     }
+
+    /// Returns the goods of several units.
+    pub(crate) fn times(mut self, quantity: u32) -> Vec<Goods> {
+        self.goods.iter_mut().for_each(|goods| goods.amount = goods.amount.saturating_mul(quantity.into()));
+        self.goods
+    }
 }
 
 /// A catalog that is written in code: `FixedCatalog::default().countable("coins").unique("sword")`.
@@ -60,6 +72,7 @@ impl Product {
 #[must_use]
 pub struct FixedCatalog {
     assets: BTreeMap<String, AssetKind>,
+    tradable: BTreeSet<String>,
     offers: BTreeMap<String, Offer>,
     products: BTreeMap<String, Product>,
 }
@@ -74,6 +87,12 @@ impl FixedCatalog {
     /// Adds a kind of unique item.
     pub fn unique(mut self, name: &str) -> Self {
         self.assets.insert(name.to_owned(), AssetKind::Unique);
+        self
+    }
+
+    /// Lets players trade an asset, with [`Kit::trades`](crate::Kit::trades).
+    pub fn tradable(mut self, name: &str) -> Self {
+        self.tradable.insert(name.to_owned());
         self
     }
 
@@ -93,6 +112,10 @@ impl FixedCatalog {
 impl Catalog for FixedCatalog {
     fn asset(&self, _tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>> {
         Ok(self.assets.get(name).copied())
+    }
+
+    fn is_tradable(&self, _tx: &mut DbTx, name: &str) -> Result<bool> {
+        Ok(self.tradable.contains(name))
     }
 
     fn offers(&self, _tx: &mut DbTx, _player: &Account) -> Result<Vec<Offer>> {

@@ -2,6 +2,7 @@
 
 mod audit;
 pub(crate) mod catalog;
+mod data_check;
 mod entry;
 mod history;
 mod ledger;
@@ -24,6 +25,7 @@ pub(crate) use self::posting::DAY_MS;
 pub use self::records::PostingId;
 pub use self::requests::{ShopRequests, TradeRequests, WalletRequests};
 pub use self::shop::{Shop, ShopError};
+pub(crate) use self::trades::CHOSEN_TRADES;
 pub use self::trades::{TradeError, Trades};
 
 /// The errors of the ledger. Clients find them under the module `Wallet`.

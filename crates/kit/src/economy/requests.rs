@@ -2,8 +2,8 @@
 
 use linkstead::prelude::*;
 
-use super::{Auditor, Holder, Ledger, LedgerError, Shop, ShopError, TradeError, Trades};
-use crate::common::account;
+use super::{Auditor, CHOSEN_TRADES, Holder, Ledger, LedgerError, Shop, ShopError, TradeError, Trades};
+use crate::common::{Common, account};
 use crate::messages::{
     Bought, Buy, ChangePage, ConfirmResult, ConfirmTrade, GoodsPage, OfferPage, Paging, PlayerId, PutGoods,
     Trade, TradeEnded, TradeId, TradePage,
@@ -14,12 +14,19 @@ pub struct WalletRequests {
     ledger: Ledger,
     auditor: Auditor,
     _command: Box<dyn Send + Sync>,
+    _data_check: Option<Box<dyn Send + Sync>>,
 }
 
 impl WalletRequests {
     pub(crate) fn open(setup: &Setup) -> Result<Self> {
         let auditor = Auditor::open(setup)?;
-        Ok(Self { ledger: Ledger::open(setup)?, _command: auditor.clone().serve_command(setup), auditor })
+        let ledger = Ledger::open(setup)?;
+        Ok(Self {
+            _command: auditor.clone().serve_command(setup),
+            _data_check: ledger.check_publications(setup)?,
+            ledger,
+            auditor,
+        })
     }
 }
 
@@ -66,7 +73,28 @@ impl ShopRequests {
 }
 
 /// The module `Trades`.
-pub struct TradeRequests(pub(crate) Trades);
+pub struct TradeRequests(Trades);
+
+impl TradeRequests {
+    /// `is_switched_off` is set if the game's code has disabled a request without which no goods are traded.
+    pub(crate) fn open(setup: &Setup, is_switched_off: bool) -> Result<Self> {
+        let common = Common::open(setup)?;
+        let has_chosen =
+            common.has(CHOSEN_TRADES) || is_switched_off || Self::are_disabled_by(&common.settings.disabled);
+        if !has_chosen {
+            tracing::warn!(
+                "players can trade every asset, including currencies that are sold for money; add \
+                 `.without_trades()` to the kit, or `.trades()` and mark the catalog's tradable assets"
+            );
+        }
+        Trades::open(setup).map(Self)
+    }
+
+    /// Returns whether a list of disabled requests prevents all trades.
+    pub(crate) fn are_disabled_by(disabled: &[String]) -> bool {
+        disabled.iter().any(|name| matches!(name.as_str(), "Trades.begin" | "Trades.put" | "Trades.confirm"))
+    }
+}
 
 #[module(
     id = 11262,

@@ -82,6 +82,7 @@ impl Shop {
 
     /// Sells an offer once, if it still has the request's price and goods, and returns the goods.
     pub fn buy_as_seen(&self, tx: &mut DbTx, player: &Account, request: &Buy) -> Result<Vec<Goods>> {
+        self.ledger.profiles.require_not_banned(tx, player)?;
         let offer = self.on_sale(tx, player)?.into_iter().find(|it| it.id == request.offer);
         let offer = offer.ok_or(ShopError::NotOnSale)?;
         ensure(offer.price == request.price, ShopError::PriceChanged)?;

@@ -13,6 +13,9 @@ use crate::common::{account, after_ms, now_ms, paging};
 use crate::hooks::Action;
 use crate::messages::{Goods, Paging, Trade, TradeEnded, TradePage, TradeSide};
 
+/// The option in `Enabled` of a game that has chosen whether it has trades. In any other, all assets are tradable.
+pub(crate) const CHOSEN_TRADES: &str = "chosen_trades";
+
 /// The errors of the module `Trades`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
 #[non_exhaustive]
@@ -27,6 +30,8 @@ pub enum TradeError {
     TooManyGoods = 1_126_204,
     /// Neither side has any goods.
     EmptyTrade = 1_126_205,
+    /// The game does not let players trade this asset.
+    NotTradable = 1_126_206,
 }
 
 impl_record!(Trade, table = "kit_trade", id = 0xF100_0081, key = u64, durability = "sync");
@@ -95,6 +100,9 @@ impl Trades {
         let Stored { ledger, table, by_player } = &self.stored;
         let limits = &ledger.common.settings.economy;
         let is_delivered = ledger.profiles.reaches(tx, player, other)?;
+        ledger.profiles.require_not_banned(tx, player)?;
+        ledger.profiles.require_not_banned(tx, other)?;
+
         let mut open = by_player.page(tx, player, None, RANGE_ENTRIES_MAX)?.into_iter();
         if let Some((id, _)) = open.find(|(_, it)| it.other == other.as_str()) {
             match table.get(tx, &id)?.filter(|trade| now_ms(tx) < trade.expires_ms) {
@@ -122,6 +130,8 @@ impl Trades {
         ensure(goods.len() <= ledger.common.settings.economy.trade_goods_max, TradeError::TooManyGoods)?;
         let (mut trade, own) = self.require(tx, player, id)?;
         let goods = ledger.describe_existing(tx, goods)?;
+        self.check_tradable(tx, &goods)?;
+
         let held = &trade.sides[own].goods;
         self.stored.refund(tx, id, player, excess(held, &goods))?;
         let added = excess(&goods, held);
@@ -143,6 +153,9 @@ impl Trades {
         let (mut trade, own) = self.require(tx, player, id)?;
         ensure(trade.revision == revision, TradeError::TradeChanged)?;
         ensure(trade.sides.iter().any(|side| !side.goods.is_empty()), TradeError::EmptyTrade)?;
+        // The catalog may have changed since the goods were put.
+        trade.sides.iter().try_for_each(|side| self.check_tradable(tx, &side.goods))?;
+
         if !trade.sides[1 - own].is_confirmed {
             trade.sides[own].is_confirmed = true;
             table.put(tx, &id, trade)?;
@@ -164,12 +177,32 @@ impl Trades {
         self.stored.end(tx, id, false)
     }
 
-    /// Returns a trade and the index of the player's side.
+    /// Ends all of a player's trades, so that their escrow shelters no goods.
+    pub(crate) fn cancel_all(&self, tx: &mut DbTx, player: &Account) -> Result<()> {
+        let open = self.stored.by_player.page(tx, player, None, RANGE_ENTRIES_MAX)?;
+        open.into_iter().try_for_each(|(id, _)| self.stored.end(tx, id, false))
+    }
+
+    /// Returns a trade that may continue, and the index of the player's side.
     fn require(&self, tx: &mut DbTx, player: &Account, id: u64) -> Result<(Trade, usize)> {
         ensure(self.stored.by_player.contains(tx, player, &id)?, TradeError::NoSuchTrade)?;
         let trade = self.stored.table.get(tx, &id)?.filter(|trade| now_ms(tx) < trade.expires_ms);
         let trade = trade.ok_or(TradeError::NoSuchTrade)?;
+        for side in &trade.sides {
+            self.stored.ledger.profiles.require_not_banned(tx, &account(&side.account)?)?;
+        }
         Ok((Trade::clone(&trade), usize::from(trade.sides[1].account == player.as_str())))
+    }
+
+    fn check_tradable(&self, tx: &mut DbTx, goods: &[Goods]) -> Result<()> {
+        let Ledger { common, catalog, .. } = &self.stored.ledger;
+        if !common.has(CHOSEN_TRADES) {
+            return Ok(());
+        }
+        for Goods { asset, .. } in goods {
+            ensure(catalog.is_tradable(tx, asset)?, Error::detailed(&TradeError::NotTradable, asset))?;
+        }
+        Ok(())
     }
 }
 

@@ -7,9 +7,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::Player;
 use crate::common::error::ensure;
-use crate::common::now_ms;
-use crate::economy::{Auditor, DAY_MS, Entry, Holder, Ledger, LedgerError, PostingId};
+use crate::common::{account, now_ms, paging};
+use crate::economy::{Auditor, DAY_MS, Entry, Holder, Ledger, LedgerError, PostingId, Trades};
 use crate::messages::{Change, Goods, Paging};
 
 const CHART_DAYS: usize = 30;
@@ -17,6 +18,7 @@ const CHART_DAYS: usize = 30;
 pub(super) struct EconomySupport {
     db: Db,
     ledger: Ledger,
+    trades: Trades,
     auditor: Auditor,
 }
 
@@ -75,7 +77,12 @@ struct Chart {
 
 impl EconomySupport {
     pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self { db: setup.db()?, ledger: Ledger::open(setup)?, auditor: Auditor::open(setup)? })
+        Ok(Self {
+            db: setup.db()?,
+            ledger: Ledger::open(setup)?,
+            trades: Trades::open(setup)?,
+            auditor: Auditor::open(setup)?,
+        })
     }
 
     async fn today(&self) -> Result<u32> {
@@ -101,6 +108,18 @@ impl EconomySupport {
     #[gm_function(id = "economy.history", risk = "read")]
     async fn history(&self, tx: &mut Tx, list: List) -> Result<Value> {
         Ok(json!(self.ledger.history(tx, &list.holder.parse()?, &list.page())?))
+    }
+
+    /// Lists a player's open trades. Each side's goods are in the escrow "trade/" and its account ID.
+    #[gm_function(id = "economy.trades", risk = "read")]
+    async fn trades(&self, tx: &mut Tx, player: Player) -> Result<Value> {
+        let player = account(&player.account)?;
+        let mut trades =
+            paging::all(|page| self.trades.list(tx, &player, page).map(|it| (it.trades, it.next)))?;
+        // With the items' data, 20 trades could exceed the size of a result.
+        let sides = trades.iter_mut().flat_map(|trade| &mut trade.sides);
+        sides.flat_map(|side| &mut side.goods).for_each(|goods| goods.data.clear());
+        Ok(json!({ "trades": trades }))
     }
 
     /// Shows the whole entry that a posting belongs to.

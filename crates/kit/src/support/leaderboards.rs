@@ -1,5 +1,7 @@
 //! Shows leaderboards and their seasons, and removes the entries of cheaters. It takes back no reward.
 
+use std::cmp::Reverse;
+
 use linkstead::prelude::*;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -36,6 +38,15 @@ struct Show {
     #[serde(default)]
     #[schemars(length(max = 256))]
     search_text: String,
+    /// The `next` of the previous page.
+    #[serde(default)]
+    page_token: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Entries {
+    /// The player's account ID.
+    account: String,
     /// The `next` of the previous page.
     #[serde(default)]
     page_token: String,
@@ -110,6 +121,25 @@ impl BoardSupport {
         let neighbours = NEIGHBOURS.min((page.count - 1) / 2);
         let request = ReadAround { board, season, account: profile.account, neighbours };
         Ok(json!({ "standings": self.0.around(&player, &request).await?, "removed": removed }))
+    }
+
+    /// Lists a player's entries by board, and each board's latest season first.
+    #[gm_function(id = "support.board.entries", risk = "read")]
+    async fn entries(&self, tx: &mut Tx, list: Entries) -> Result<Value> {
+        let store = &self.0.store;
+        let mut entries = store.scores.get(tx, &account(&list.account)?)?.unwrap_or_default().entries.clone();
+        entries.sort_by_cached_key(|entry| (entry.board.clone(), Reverse(entry.season)));
+        if !list.page_token.is_empty() {
+            let (season, board) = list.page_token.split_once(' ').ok_or(KitError::InvalidCursor)?;
+            let season: u64 = season.parse().map_err(|_| KitError::InvalidCursor)?;
+            entries.retain(|entry| (entry.board.as_str(), Reverse(entry.season)) > (board, Reverse(season)));
+        }
+
+        let count = paging(&store.common, "").count as usize;
+        let has_more = entries.len() > count;
+        entries.truncate(count);
+        let next = entries.last().filter(|_| has_more).map(|last| format!("{} {}", last.season, last.board));
+        Ok(json!({ "entries": entries, "next": next.unwrap_or_default() }))
     }
 
     /// Takes a player's entry out of the rankings and rewards. Further scores are ignored until the next season.

@@ -1,5 +1,7 @@
 //! Delivery, claims and expiry of mail.
 
+mod publications;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,5 +1,7 @@
 //! The game-master functions of player support.
 
+mod boards;
+
 use linkstead::authentication::Credential;
 use linkstead::testing::{self, Cluster};
 use linkstead_kit::Kit;

@@ -1,0 +1,79 @@
+//! Refuses a data version whose catalog would strand goods. It does not check the stores' products, which a catalog
+//! cannot list.
+
+use std::ops::Bound;
+
+use linkstead::prelude::*;
+
+use super::{AssetKind, Ledger};
+
+/// The assets that one transaction checks.
+const PAGE_ASSETS: usize = 1_000;
+/// Offers may differ by player, so the check reads those of an account without records.
+const SAMPLE_ACCOUNT: &str = "kit-data-check";
+
+impl Ledger {
+    /// With [`Kit::check_goods`](crate::Kit::check_goods), checks publications until the result is dropped.
+    pub(super) fn check_publications(&self, setup: &Setup) -> Result<Option<Box<dyn Send + Sync>>> {
+        if !self.common.checks_goods() {
+            return Ok(None);
+        }
+        let ledger = self.clone();
+        setup.check_publications(move || ledger.clone().catalog_problems()).map(Some)
+    }
+
+    /// An asset is accepted by its first entry, or by the check of a letter or a season, so this covers all three.
+    async fn catalog_problems(self) -> Result<Vec<String>> {
+        let mut problems = self.common.db.transact(|tx| self.offer_problems(tx)).await?;
+        let mut start = Bound::Unbounded;
+        loop {
+            let accepted = self.assets.scan((start, Bound::Unbounded), PAGE_ASSETS).await?;
+            let Some((last, _)) = accepted.last() else { return Ok(problems) };
+            start = Bound::Excluded(last.clone());
+
+            let check = self.common.db.transact(|tx| {
+                let found = accepted.iter().map(|(name, it)| self.asset_problem(tx, name, it.is_unique));
+                found.filter_map(Result::transpose).collect::<Result<Vec<_>>>()
+            });
+            problems.extend(check.await?);
+        }
+    }
+
+    fn offer_problems(&self, tx: &mut DbTx) -> Result<Vec<String>> {
+        let player = crate::common::account(SAMPLE_ACCOUNT)?;
+        // The game's catalog may store a player's offers.
+        let savepoint = tx.savepoint();
+        let offers = self.catalog.offers(tx, &player);
+        tx.rollback(savepoint);
+        let offers = match offers {
+            // This catalog has offers only for real players.
+            Err(Error::Game { .. }) => Vec::new(),
+            offers => offers?,
+        };
+
+        let mut problems = Vec::new();
+        for offer in offers {
+            for goods in offer.goods.iter().chain(&offer.price) {
+                if self.kind_of(tx, &goods.asset)?.is_none() {
+                    problems.push(format!(
+                        "the offer {:.64?} names {:.64?}, which is no asset",
+                        offer.id, goods.asset
+                    ));
+                }
+            }
+        }
+        Ok(problems)
+    }
+
+    fn asset_problem(&self, tx: &mut DbTx, name: &str, is_unique: bool) -> Result<Option<String>> {
+        Ok(match self.kind_of(tx, name)? {
+            None => Some(format!(
+                "the asset {name:?} is deleted, but players, letters or seasons may have it, so keep its row"
+            )),
+            Some(kind) if (kind == AssetKind::Unique) != is_unique => {
+                Some(format!("the asset {name:?} changes its kind, so give the new kind a new name"))
+            }
+            Some(_) => None,
+        })
+    }
+}
