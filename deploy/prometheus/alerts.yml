@@ -128,6 +128,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has found a mismatch in the ledger. Its log and the function economy.last_audit name the holders; compare their records with a backup."
+      # Any caller can cause a rejection, so a store with accepted notifications is set up correctly.
+      - alert: LinksteadStoreNotificationsRefused
+        expr: >-
+          sum by (job, store) (increase(linkstead_purchase_notifications_total{outcome=~"rejected|other_app|failed"}[1h])) > 0
+          unless sum by (job, store) (increase(linkstead_purchase_notifications_total{outcome="accepted"}[1h])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has accepted no notification of the store {{ $labels.store }} for an hour, and has refused some, so refunds may be lost. The log gives the cause; check the root, audience, sender and package name."
       - alert: LinksteadMatchDamaged
         expr: increase(linkstead_match_ended_total{cause=~"damaged|hash_mismatch"}[10m]) > 0
         labels: { severity: critical }

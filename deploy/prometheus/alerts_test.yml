@@ -350,3 +350,15 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: linkstead, instance: bad, type: Race }
             exp_annotations: { summary: "bad failed to restore a Race match, and leaves it to other hosts. Its log gives the cause; change BUILD whenever the state or the rules change." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_purchase_notifications_total{job="linkstead",instance="a",store="google",outcome="rejected"}', values: 0x10 1x20 }
+      - { series: 'linkstead_purchase_notifications_total{job="linkstead",instance="a",store="google",outcome="accepted"}', values: 0x30 }
+      - { series: 'linkstead_purchase_notifications_total{job="linkstead",instance="a",store="apple",outcome="rejected"}', values: 0x10 1x20 }
+      - { series: 'linkstead_purchase_notifications_total{job="linkstead",instance="b",store="apple",outcome="accepted"}', values: 0+1x30 }
+    alert_rule_test:
+      - alertname: LinksteadStoreNotificationsRefused
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, store: google }
+            exp_annotations: { summary: "linkstead has accepted no notification of the store google for an hour, and has refused some, so refunds may be lost. The log gives the cause; check the root, audience, sender and package name." }

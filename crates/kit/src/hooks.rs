@@ -54,6 +54,30 @@ pub trait Hooks: Send + Sync + 'static {
         Ok(linkstead::arena::Party::new(members))
     }
 
+    /// Returns whether a player may redeem a test purchase that the settings do not admit. A client can claim any
+    /// version.
+    #[cfg(feature = "purchases")]
+    fn admits_sandbox(
+        &self,
+        tx: &mut DbTx,
+        account: &Account,
+        client_version: linkstead::identifiers::AppVersion,
+    ) -> Result<bool> {
+        Ok(false)
+    }
+
+    /// Receives a store's request for the facts about a purchase that its buyer wants refunded. Reply through an outbox.
+    /// `purchase` is `None` unless a player has it. After an error, the store repeats the request.
+    #[cfg(feature = "purchases")]
+    fn consumption_requested(
+        &self,
+        tx: &mut DbTx,
+        request: &crate::purchases::ConsumptionRequest,
+        purchase: Option<&crate::messages::Purchase>,
+    ) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns the game's own data of a player, which an export has under the key `game`.
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
         Ok(Value::Null)
@@ -250,6 +274,12 @@ pub enum Action<'a> {
     Purchase {
         purchase: &'a crate::messages::Purchase,
     },
+    /// A non-consumable has moved to the player, from `other` or from an erased account. No `Purchase` follows.
+    #[cfg(feature = "purchases")]
+    RestorePurchase {
+        purchase: &'a crate::messages::Purchase,
+        other: Option<&'a Account>,
+    },
     /// The refunded part of a purchase has changed; after a reversed refund, it is smaller. It cannot be refused.
     #[cfg(feature = "purchases")]
     Refund {
@@ -259,7 +289,7 @@ pub enum Action<'a> {
         trade: u64,
         other: &'a Account,
     },
-    /// Refuse it for goods that must not be traded.
+    /// Refuse it for a rule that the catalog cannot express, such as a bound item.
     #[cfg(feature = "economy")]
     PutGoods {
         trade: u64,

@@ -10,7 +10,7 @@ use serde_json::Value;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::pem::Pem;
 
-use super::{Payment, PurchaseError, Status, Store, invalid, parse};
+use super::{ConsumptionRequest, Event, Payment, PurchaseError, Status, Store, invalid, parse};
 use crate::common::error::{ensure, misconfigured};
 use crate::external::required;
 use crate::messages::Receipt;
@@ -20,6 +20,8 @@ const SIGNER_OID: &str = "1.2.840.113635.100.6.11.1";
 const INTERMEDIATE_OID: &str = "1.2.840.113635.100.6.2.1";
 /// The `revocationPercentage` of a complete refund.
 const FULL_REVOCATION: u32 = 100_000;
+const LOCAL_PURCHASE: &str = "it is a local purchase of Xcode, which Apple has not signed; remove the StoreKit \
+    configuration from the scheme, and buy in the sandbox";
 
 /// Apple's App Store. A receipt's proof is the transaction's `jwsRepresentation`.
 #[derive(Debug)]
@@ -33,7 +35,7 @@ pub struct AppStore {
 struct Header {
     alg: String,
     /// The signer's, the intermediate and the root certificate. The last is ignored.
-    x5c: [String; 3],
+    x5c: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -79,19 +81,22 @@ impl AppStore {
 
     fn transaction(&self, jws: &str) -> Result<Transaction> {
         let transaction: Transaction = serde_json::from_value(self.signed_payload(jws)?).map_err(invalid)?;
-        ensure(transaction.bundle_id == self.bundle_id, invalid("it is for another app"))
-            .map(|()| transaction)
+        let why = format!("it is for another app, {:.200?}; check the bundle ID", transaction.bundle_id);
+        ensure(transaction.bundle_id == self.bundle_id, invalid(why)).map(|()| transaction)
     }
 
     /// Returns the payload of a JSON Web Signature by the App Store.
     fn signed_payload(&self, jws: &str) -> Result<Value> {
         let decode = |part| BASE64_URL_SAFE_NO_PAD.decode(part).map_err(invalid);
         let (message, signature) = jws.trim().rsplit_once('.').unwrap_or_default();
-        let (header, payload) =
-            message.split_once('.').ok_or_else(|| invalid("it is not a signed transaction"))?;
+        let (header, payload) = message.split_once('.').ok_or_else(|| not_signed(jws))?;
         let header: Header = parse(&decode(header)?)?;
         ensure(header.alg == "ES256", invalid("its algorithm is not ES256"))?;
         let payload: Value = parse(&decode(payload)?)?;
+        ensure(
+            !matches!(payload["environment"].as_str(), Some("Xcode" | "LocalTesting")),
+            invalid(LOCAL_PURCHASE),
+        )?;
         let signed_ms = payload["signedDate"].as_i64().ok_or_else(|| invalid("it has no signedDate"))?;
         let key =
             UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, self.signer_key(&header, signed_ms / 1_000)?);
@@ -101,14 +106,19 @@ impl AppStore {
 
     /// Validates the chain at the time of the signature, since a receipt outlives its certificate.
     fn signer_key(&self, header: &Header, signed_seconds: i64) -> Result<Vec<u8>> {
-        let signer = BASE64_STANDARD.decode(&header.x5c[0]).map_err(invalid)?;
+        let [signer, intermediate, _] = &header.x5c[..] else {
+            return Err(invalid("it does not have three certificates"));
+        };
+        let signer = BASE64_STANDARD.decode(signer).map_err(invalid)?;
         let signer = certificate(&signer)?;
-        let intermediate = BASE64_STANDARD.decode(&header.x5c[1]).map_err(invalid)?;
+        let intermediate = BASE64_STANDARD.decode(intermediate).map_err(invalid)?;
         let intermediate = certificate(&intermediate)?;
         let mut roots = self.roots.iter().filter_map(|der| certificate(der).ok());
         let root =
             roots.find(|root| has_issued(root, &intermediate)).filter(|_| has_issued(&intermediate, &signer));
-        let root = root.ok_or_else(|| invalid("its certificates do not lead to a configured root"))?;
+        let root = root.ok_or_else(|| {
+            invalid("its certificates do not lead to a configured root; pass AppleRootCA-G3.cer")
+        })?;
         let is_marked = has_extension(&signer, SIGNER_OID) && has_extension(&intermediate, INTERMEDIATE_OID);
         ensure(is_marked, invalid("its certificates are not the App Store's"))?;
         let mut periods = [&signer, &intermediate, &root].into_iter().map(|it| it.validity());
@@ -134,17 +144,39 @@ impl Store for AppStore {
         })
     }
 
-    async fn notification(&self, _headers: &HeaderMap, body: &[u8]) -> Result<Option<Status>> {
-        let payload =
-            self.signed_payload(parse::<Value>(body)?["signedPayload"].as_str().unwrap_or_default())?;
-        let is_refunded = match payload["notificationType"].as_str() {
-            Some("REFUND" | "REVOKE") => true,
-            Some("REFUND_REVERSED") => false,
-            _ => return Ok(None),
-        };
-        let transaction =
-            self.transaction(payload["data"]["signedTransactionInfo"].as_str().unwrap_or_default())?;
-        Ok(Some(transaction.status(is_refunded).as_of(payload["signedDate"].as_u64().unwrap_or_default())))
+    async fn notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Option<Status>> {
+        Ok(self.event(headers, body).await?.and_then(Event::into_refund))
+    }
+
+    async fn event(&self, _headers: &HeaderMap, body: &[u8]) -> Result<Option<Event>> {
+        let body: Value = parse(body)?;
+        let unsigned = || invalid("it has no signedPayload; choose version 2 of the notifications");
+        let payload = self.signed_payload(body["signedPayload"].as_str().ok_or_else(unsigned)?)?;
+        let data = &payload["data"];
+        let signed_ms = payload["signedDate"].as_u64().unwrap_or_default();
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let transaction = || self.transaction(&text(&data["signedTransactionInfo"]));
+
+        Ok(match payload["notificationType"].as_str() {
+            Some("REFUND" | "REVOKE") => Some(Event::Refund(transaction()?.status(true).as_of(signed_ms))),
+            Some("REFUND_REVERSED") => Some(Event::Refund(transaction()?.status(false).as_of(signed_ms))),
+            Some("CONSUMPTION_REQUEST") => {
+                let transaction = transaction()?;
+                Some(Event::ConsumptionRequest(ConsumptionRequest {
+                    id: text(&payload["notificationUUID"]),
+                    transaction: transaction.status(false).transaction,
+                    store_transaction: transaction.transaction_id,
+                    reason: text(&data["consumptionRequestReason"]),
+                    is_sandbox: transaction.environment == Environment::Sandbox,
+                    requested_ms: signed_ms,
+                    ..ConsumptionRequest::default()
+                }))
+            }
+            _ => data["bundleId"]
+                .as_str()
+                .filter(|id| *id != self.bundle_id)
+                .map(|id| Event::OtherApp(id.to_owned())),
+        })
     }
 }
 
@@ -159,6 +191,15 @@ impl Transaction {
         let prefix = if self.environment == Environment::Sandbox { "sandbox/" } else { "" };
         let part = if is_refunded { self.revocation_percentage.unwrap_or(FULL_REVOCATION) } else { 0 };
         Status::new(format!("{prefix}{id}")).refunded(part, FULL_REVOCATION).as_of(self.signed_date)
+    }
+}
+
+/// A StoreKit 1 receipt is a DER sequence in Base64, which begins with these letters.
+fn not_signed(proof: &str) -> Error {
+    if proof.trim().starts_with("MI") {
+        invalid("it is a StoreKit 1 receipt; send the jwsRepresentation of a StoreKit 2 transaction")
+    } else {
+        invalid("it is not a signed transaction; send the jwsRepresentation of a StoreKit 2 transaction")
     }
 }
 

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::google_api::{Api, unavailable};
-use super::{Payment, PurchaseError, Status, Store, invalid, parse};
+use super::{Event, Payment, PurchaseError, Status, Store, invalid, parse};
 use crate::accounts::AccountError;
 use crate::common::error::ensure;
 use crate::external::{Endpoint, Nonce, OpenId, required};
@@ -20,6 +20,7 @@ const STATE_CANCELLED: u32 = 1;
 const PURCHASE_TYPE_TEST: u32 = 0;
 const PRODUCT_TYPE_ONE_TIME: u32 = 2;
 const REFUND_TYPE_PARTIAL: u32 = 2;
+const ONE_TIME_PRODUCT_PURCHASED: u32 = 1;
 
 /// Google Play. A receipt's proof is the purchase token.
 pub struct GooglePlay {
@@ -92,7 +93,7 @@ impl GooglePlay {
             .map_err(|error| if error.is(AccountError::WrongCredential) { invalid(error) } else { error })?;
         ensure(
             claims["email"] == *email && claims["email_verified"] == true,
-            invalid("it is from another sender"),
+            invalid("it is from another sender; check the email address in GooglePlay::notifications"),
         )
     }
 
@@ -152,20 +153,35 @@ impl Store for GooglePlay {
     }
 
     async fn notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Option<Status>> {
+        Ok(self.event(headers, body).await?.and_then(Event::into_refund))
+    }
+
+    async fn event(&self, headers: &HeaderMap, body: &[u8]) -> Result<Option<Event>> {
         self.authenticate(headers).await?;
         let data =
             BASE64_STANDARD.decode(parse::<Value>(body)?["message"]["data"].as_str().unwrap_or_default());
         let notification: Value = parse(&data.map_err(invalid)?)?;
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        if notification["packageName"] != self.package {
+            return Ok(Some(Event::OtherApp(text(&notification["packageName"]))));
+        }
+
+        let bought = &notification["oneTimeProductNotification"];
+        if bought["notificationType"] == ONE_TIME_PRODUCT_PURCHASED {
+            let receipt = Receipt::default().with_product(text(&bought["sku"]));
+            return Ok(Some(Event::Paid(receipt.with_proof(text(&bought["purchaseToken"])))));
+        }
+
         let voided = &notification["voidedPurchaseNotification"];
-        if notification["packageName"] != self.package || voided["productType"] != PRODUCT_TYPE_ONE_TIME {
+        if voided["productType"] != PRODUCT_TYPE_ONE_TIME {
             return Ok(None);
         }
         let token = voided["purchaseToken"].as_str().ok_or_else(|| invalid("it has no purchase token"))?;
         let status = status(voided["orderId"].as_str(), token);
         if voided["refundType"] == REFUND_TYPE_PARTIAL {
-            return self.partly_refunded(status, token).await.map(Some);
+            return Ok(Some(Event::Refund(self.partly_refunded(status, token).await?)));
         }
-        Ok(Some(status.refunded(1, 1)))
+        Ok(Some(Event::Refund(status.refunded(1, 1))))
     }
 }
 

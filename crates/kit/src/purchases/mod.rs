@@ -3,15 +3,19 @@
 mod app_store;
 mod google_api;
 mod google_play;
+mod notifications;
 mod records;
 mod refunds;
 mod requests;
+mod restores;
 pub(crate) mod store;
 
 use std::fmt::Display;
 use std::sync::Arc;
 
 use linkstead::collections::OrderedMap;
+use linkstead::crates::net::admission::LogLimiter;
+use linkstead::identifiers::AppVersion;
 use linkstead::prelude::*;
 use linkstead::transactions::{AutoKey, Outbox};
 use ring::digest::{SHA256, digest};
@@ -19,16 +23,17 @@ use serde_json::{Value, json};
 
 pub use self::app_store::AppStore;
 pub use self::google_play::GooglePlay;
-use self::records::{Acknowledgement, Listed, Sale, SaleKey, WHOLE};
+pub(crate) use self::notifications::routes;
+use self::records::{Acknowledgement, Buyer, Listed, Sale, SaleKey, WHOLE};
 pub use self::requests::PurchaseRequests;
-pub(crate) use self::requests::routes;
 use self::store::Stores;
-pub use self::store::{Payment, Status, Store};
-use crate::common::error::ensure;
-use crate::common::{Common, PlayerData, now_ms, paging};
+pub use self::store::{ConsumptionRequest, Event, Payment, Status, Store};
+use crate::common::error::{ensure, misconfigured};
+use crate::common::{Common, PlayerData, account, now_ms, paging};
 use crate::economy::{Entry, Holder, Ledger, Trades};
 use crate::hooks::Action;
 use crate::messages::{Goods, Paging, Purchase, PurchasePage, PurchasedGoods, Receipt, Redeemed};
+use crate::profiles::Profiles;
 
 /// The longest ID of a product or a transaction.
 const ID_BYTES_MAX: usize = 256;
@@ -39,7 +44,7 @@ const ID_BYTES_MAX: usize = 256;
 pub enum PurchaseError {
     /// The game has no store of this name.
     UnknownStore = 1_126_301,
-    /// The receipt is malformed, not authentic, or for another app or product.
+    /// The receipt is malformed, not authentic, for another app or product, or from StoreKit 1 or Xcode's local testing.
     InvalidReceipt = 1_126_302,
     /// The store cannot be reached; send the receipt again later.
     StoreUnavailable = 1_126_303,
@@ -53,25 +58,42 @@ pub enum PurchaseError {
     OtherAccount = 1_126_307,
     /// The store has refunded or cancelled the purchase.
     Refunded = 1_126_308,
+    /// This purchase has been restored too often; try again tomorrow.
+    TooManyRestores = 1_126_309,
+    /// The catalog does not have this product as a non-consumable.
+    NotRestorable = 1_126_310,
 }
 
 /// A receipt that [`Purchases::verify`] has accepted.
 pub struct Verified {
     receipt: Receipt,
     payment: Payment,
+    client_version: AppVersion,
+}
+
+impl Verified {
+    /// Sets the version of the client that has sent the receipt, which may admit a test purchase.
+    #[must_use]
+    pub fn with_client_version(self, client_version: AppVersion) -> Self {
+        Self { client_version, ..self }
+    }
 }
 
 /// Verifies receipts, grants their goods once, and applies refunds. Cheap to clone.
 #[derive(Clone)]
 pub struct Purchases {
     common: Arc<Common>,
+    profiles: Profiles,
     ledger: Ledger,
     trades: Trades,
     stores: Arc<Stores>,
     sales: Table<SaleKey, Sale>,
     by_player: OrderedMap<Account, u64, Listed>,
+    buyers: Table<String, Buyer>,
     ids: AutoKey,
     acknowledgements: Outbox<Acknowledgement>,
+    sandbox_versions: Arc<[AppVersion]>,
+    refusal_log: Arc<LogLimiter>,
 }
 
 impl Purchases {
@@ -87,69 +109,99 @@ impl Purchases {
                 async move { stores?.get(&receipt.store)?.acknowledge(&receipt, is_consumable).await }
             };
             Ok(Self {
+                sandbox_versions: sandbox_versions(&common.settings.purchases.sandbox_versions)?,
+                refusal_log: Arc::default(),
                 common,
+                profiles: Profiles::open(setup)?,
                 ledger: Ledger::open(setup)?,
                 trades: Trades::open(setup)?,
                 stores,
                 sales: setup.table()?,
                 by_player: setup.ordered_map()?,
+                buyers: setup.table()?,
                 ids: setup.auto_key("kit_purchase")?,
                 acknowledgements: setup.outbox_to("kit_acknowledgement", acknowledge)?,
             })
         })
     }
 
-    /// Verifies a receipt with its store. Call it before the transaction.
-    pub async fn verify(&self, receipt: Receipt) -> Result<Verified> {
-        let fits = (1..=self.common.settings.purchases.proof_bytes_max).contains(&receipt.proof.len())
-            && (1..=ID_BYTES_MAX).contains(&receipt.product.len());
-        ensure(fits, invalid("the proof or the product is empty or too long"))?;
-        let payment = self.stores.get(&receipt.store)?.verify(&receipt).await?;
-        ensure(payment.product == receipt.product, invalid("it is for another product"))?;
-        Ok(Verified { receipt, payment })
+    /// Returns the player's [`account_token`], and stores it so that a store's notification can grant the goods.
+    pub fn register_buyer(&self, tx: &mut DbTx, player: &Account) -> Result<String> {
+        let token = account_token(player);
+        if !self.buyers.contains(tx, &token)? {
+            self.profiles.require(tx, player)?;
+            self.buyers.put(tx, &token, Buyer { account: player.to_string() })?;
+        }
+        Ok(token)
     }
 
-    /// Records the store's transaction and grants its goods, unless the player already has got them.
+    /// Verifies a receipt with its store. Call it before the transaction.
+    pub async fn verify(&self, receipt: Receipt) -> Result<Verified> {
+        let payment = self.payment(&receipt).await;
+        // The client receives only the code, so the cause must be in the log.
+        if let Err(error) = &payment
+            && error.is(PurchaseError::InvalidReceipt)
+            && let Some(suppressed) = self.refusal_log.turn()
+        {
+            tracing::warn!(
+                store = receipt.store,
+                suppressed,
+                "failed to verify a receipt: {error}; refusing it"
+            );
+        }
+        Ok(Verified { payment: payment?, receipt, client_version: AppVersion::default() })
+    }
+
+    /// Records the store's transaction and grants its goods, unless the player already has got them. It restores a
+    /// non-consumable if the receipt and the setting `purchases.restore` both ask for that.
     pub fn grant(&self, tx: &mut DbTx, player: &Account, verified: &Verified) -> Result<Redeemed> {
-        let Verified { receipt, payment } = verified;
+        let Verified { receipt, payment, .. } = verified;
         let key = self.key(&receipt.store, &payment.status.transaction)?;
         self.apply(tx, &receipt.store, &payment.status)?;
-        let Sale { purchase, refund } = self.sales.get_or_default(tx, &key)?.clone();
-        if let Some(earlier) = &purchase {
-            ensure(earlier.account == player.as_str(), PurchaseError::OtherAccount)?;
-            return Ok(Redeemed { purchase, is_repeated: true });
+        let sale = self.sales.get_or_default(tx, &key)?;
+        let refund = sale.refund;
+        if let Some(earlier) = sale.purchase.clone() {
+            if earlier.account == player.as_str() {
+                let is_repeated = !std::mem::take(&mut sale.is_unreported);
+                return Ok(Redeemed { purchase: Some(earlier), is_repeated, is_restored: false });
+            }
+            ensure(self.may_restore(tx, verified)?, PurchaseError::OtherAccount)?;
+            let purchase = self.restore_receipt(tx, player, verified, earlier)?;
+            return Ok(Redeemed { purchase: Some(purchase), is_repeated: false, is_restored: true });
         }
+
         ensure(refund.billionths < WHOLE, PurchaseError::Refunded)?;
-        self.check_buyer(player, payment)?;
+        self.check_sandbox(tx, player, verified)?;
+        self.check_buyer(tx, player, verified)?;
+
         let mut purchase = self.deliver(tx, player, verified)?;
-        let position = self.by_player.len(tx, player)?;
-        self.by_player.insert(
-            tx,
-            player,
-            &position,
-            Listed { store: key.0.clone(), transaction: key.1.clone() },
-        )?;
+        self.list_under(tx, player, &key)?;
         self.sales.get_or_default(tx, &key)?.purchase = Some(purchase.clone());
         self.common.action(tx, player, Action::Purchase { purchase: &purchase })?;
         if refund.billionths > 0 {
             self.settle(tx, &mut purchase, refund.billionths)?;
         }
-        Ok(Redeemed { purchase: Some(purchase), is_repeated: false })
+        Ok(Redeemed { purchase: Some(purchase), is_repeated: false, is_restored: false })
     }
 
-    /// Returns a page of a player's purchases, newest first.
+    /// Returns a page of a player's purchases, newest first. It is shorter by those that were restored elsewhere.
     pub fn list(&self, tx: &mut DbTx, player: &Account, page: &Paging) -> Result<PurchasePage> {
         let count = self.common.page_size(page.count)?;
         let page = self.by_player.page_rev(tx, player, page.after_number()?.as_ref(), count)?;
-        let keys: Vec<_> =
-            page.entries.iter().map(|(_, it)| (it.store.clone(), it.transaction.clone())).collect();
+        let keys: Vec<_> = page.entries.iter().map(|(_, listed)| listed.key()).collect();
         self.sales.prefetch(tx, &keys)?;
+
         let mut purchases = Vec::new();
-        for key in &keys {
-            purchases.extend(self.sales.get(tx, key)?.and_then(|sale| sale.purchase.clone()));
+        let mut positions = Vec::new();
+        for ((position, _), key) in page.entries.iter().zip(&keys) {
+            let sale = self.sales.get(tx, key)?.unwrap_or_default();
+            if let Some(purchase) = sale.listed_at(player, *position) {
+                purchases.push(purchase.clone());
+                positions.push(*position);
+            }
         }
-        let next =
-            if paging::fit(&mut purchases) { Some(page.entries[purchases.len() - 1].0) } else { page.next };
+
+        let next = if paging::fit(&mut purchases) { Some(positions[purchases.len() - 1]) } else { page.next };
         Ok(PurchasePage { purchases, next: next.map(|position| position.to_string()).unwrap_or_default() })
     }
 
@@ -167,39 +219,62 @@ impl Purchases {
         Ok((store.to_owned(), transaction.to_owned()))
     }
 
-    fn check_buyer(&self, player: &Account, payment: &Payment) -> Result<()> {
+    async fn payment(&self, receipt: &Receipt) -> Result<Payment> {
+        let store = self.stores.get(&receipt.store)?;
+        let too_long = "the proof exceeds purchases.proof_bytes_max, as a StoreKit 1 receipt may";
+        ensure(receipt.proof.len() <= self.common.settings.purchases.proof_bytes_max, invalid(too_long))?;
+        let is_complete = !receipt.proof.is_empty() && (1..=ID_BYTES_MAX).contains(&receipt.product.len());
+        ensure(is_complete, invalid("the proof is empty, or the product is empty or too long"))?;
+
+        let payment = store.verify(receipt).await?;
+        ensure(payment.product == receipt.product, invalid("it is for another product")).map(|()| payment)
+    }
+
+    fn check_sandbox(&self, tx: &mut DbTx, player: &Account, verified: &Verified) -> Result<()> {
         let settings = &self.common.settings.purchases;
-        let may_test = settings.sandbox || settings.testers.iter().any(|tester| tester == player.as_str());
-        ensure(may_test || !payment.is_sandbox, PurchaseError::SandboxRefused)?;
-        let token = &payment.account_token;
-        ensure(
-            token.is_empty() || token.eq_ignore_ascii_case(&account_token(player)),
-            PurchaseError::OtherAccount,
-        )
+        let is_admitted = !verified.payment.is_sandbox
+            || settings.sandbox
+            || settings.testers.iter().any(|tester| tester == player.as_str())
+            || self.sandbox_versions.contains(&verified.client_version)
+            || self.common.hooks()?.admits_sandbox(tx, player, verified.client_version)?;
+        ensure(is_admitted, PurchaseError::SandboxRefused)
+    }
+
+    fn check_buyer(&self, tx: &mut DbTx, player: &Account, verified: &Verified) -> Result<()> {
+        let token = &verified.payment.account_token;
+        if token.is_empty() || token.eq_ignore_ascii_case(&account_token(player)) {
+            return Ok(());
+        }
+
+        // The buyer may have lost the account before the client could send the receipt.
+        ensure(self.may_restore(tx, verified)?, PurchaseError::OtherAccount)?;
+        let buyer = self.buyer(tx, &verified.payment)?;
+        buyer.iter().chain([player]).try_for_each(|account| self.profiles.require_not_banned(tx, account))
+    }
+
+    /// Returns the account that has registered the payment's token.
+    fn buyer(&self, tx: &mut DbTx, payment: &Payment) -> Result<Option<Account>> {
+        if payment.account_token.len() > ID_BYTES_MAX {
+            return Ok(None);
+        }
+        let buyer = self.buyers.get(tx, &payment.account_token.to_ascii_lowercase())?;
+        buyer.map(|buyer| account(&buyer.account)).transpose()
     }
 
     /// Posts the goods, and queues the acknowledgement.
-    fn deliver(
-        &self,
-        tx: &mut DbTx,
-        player: &Account,
-        Verified { receipt, payment }: &Verified,
-    ) -> Result<Purchase> {
+    fn deliver(&self, tx: &mut DbTx, player: &Account, verified: &Verified) -> Result<Purchase> {
+        let Verified { receipt, payment, .. } = verified;
         let product = self.ledger.catalog.product(tx, &receipt.store, &payment.product)?;
-        let mut product =
+        let product =
             product.ok_or_else(|| Error::detailed(&PurchaseError::UnknownProduct, &payment.product))?;
-        product.goods.iter_mut().for_each(|it| it.amount = it.amount.saturating_mul(payment.quantity.into()));
+        let is_consumable = product.is_consumable;
+
         let id = self.ids.next(tx)?;
-        let origin = if payment.is_sandbox { "sandbox" } else { "store" };
-        let source = Holder::source(&format!("{origin}/{}", receipt.store));
-        let entry = Entry::new("purchase", id).transfer(&source, &Holder::player(player), product.goods);
-        let granted = self.ledger.post(tx, &entry)?.goods.into_iter();
+        let origin = source(&receipt.store, payment.is_sandbox);
+        let goods = self.post_goods(tx, &origin, player, id, product.times(payment.quantity))?;
         if payment.needs_acknowledgement {
-            let entry = Acknowledgement { receipt: receipt.clone(), is_consumable: product.is_consumable };
-            self.acknowledgements.send(tx, entry)?;
+            self.acknowledgements.send(tx, Acknowledgement { receipt: receipt.clone(), is_consumable })?;
         }
-        let unrefunded =
-            |Goods { asset, amount, item, .. }| PurchasedGoods { asset, amount, item, ..Default::default() };
         Ok(Purchase {
             id,
             account: player.to_string(),
@@ -207,12 +282,34 @@ impl Purchases {
             transaction: payment.status.transaction.clone(),
             product: payment.product.clone(),
             quantity: payment.quantity,
-            goods: granted.map(unrefunded).collect(),
+            goods,
             is_sandbox: payment.is_sandbox,
             is_refunded: false,
             paid_ms: payment.paid_ms,
             granted_ms: now_ms(tx),
         })
+    }
+
+    fn post_goods(
+        &self,
+        tx: &mut DbTx,
+        source: &Holder,
+        player: &Account,
+        purchase: u64,
+        goods: Vec<Goods>,
+    ) -> Result<Vec<PurchasedGoods>> {
+        let entry = Entry::new("purchase", purchase).transfer(source, &Holder::player(player), goods);
+        let unrefunded =
+            |Goods { asset, amount, item, .. }| PurchasedGoods { asset, amount, item, ..Default::default() };
+        Ok(self.ledger.post(tx, &entry)?.goods.into_iter().map(unrefunded).collect())
+    }
+
+    /// Adds a sale to the player's list, and returns its position.
+    fn list_under(&self, tx: &mut DbTx, player: &Account, key: &SaleKey) -> Result<u64> {
+        let position = self.by_player.len(tx, player)?;
+        let (store, transaction) = key.clone();
+        self.by_player.insert(tx, player, &position, Listed { store, transaction })?;
+        Ok(position)
     }
 }
 
@@ -223,11 +320,13 @@ impl PlayerData for Purchases {
 
     /// The store can identify a person by a transaction ID, so the sale loses its links to the account and the ledger.
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
+        self.buyers.remove(tx, &account_token(account))?;
         let page = self.by_player.page(tx, account, None, self.common.page_size(0)?)?;
         for (position, listed) in &page.entries {
-            let sale = self.sales.get_or_default(tx, &(listed.store.clone(), listed.transaction.clone()))?;
-            sale.purchase =
-                Some(Purchase::default().with_store(&listed.store).with_transaction(&listed.transaction));
+            let sale = self.sales.get(tx, &listed.key())?.unwrap_or_default();
+            if let Some(purchase) = sale.listed_at(account, *position) {
+                self.anonymize(tx, account, purchase)?;
+            }
             self.by_player.remove(tx, account, position)?;
         }
         Ok(page.entries.is_empty())
@@ -238,6 +337,21 @@ impl PlayerData for Purchases {
 pub fn account_token(account: &Account) -> String {
     let hex = hex::encode(digest(&SHA256, format!("linkstead purchases {account}").as_bytes()));
     format!("{}-{}-8{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32])
+}
+
+fn sandbox_versions(texts: &[String]) -> Result<Arc<[AppVersion]>> {
+    let parse = |text: &String| {
+        // A client without a version has 0.
+        let version = text.parse().ok().filter(|version| *version != AppVersion::default());
+        let why = format!("{text:?} is not a client's version; use one such as 1.4.2");
+        version.ok_or_else(|| misconfigured("game.kit.purchases.sandbox_versions", why))
+    };
+    texts.iter().map(parse).collect()
+}
+
+fn source(store: &str, is_sandbox: bool) -> Holder {
+    let origin = if is_sandbox { "sandbox" } else { "store" };
+    Holder::source(&format!("{origin}/{store}"))
 }
 
 /// `why` is for the log, and must not quote the receipt.

@@ -2,7 +2,7 @@
 
 use linkstead::prelude::*;
 
-use crate::messages::{Purchase, Receipt};
+use crate::messages::{Goods, Purchase, Receipt};
 
 /// A complete refund, in billionths.
 pub(super) const WHOLE: u64 = 1_000_000_000;
@@ -28,9 +28,33 @@ pub(super) struct Sale {
     pub purchase: Option<Purchase>,
     #[prost(message, required, tag = "2")]
     pub refund: RefundState,
+    /// After a restore, the position of the only [`Listed`] that counts.
+    #[prost(uint64, optional, tag = "3")]
+    pub position: Option<u64>,
+    /// The times of the players' latest restores.
+    #[prost(uint64, repeated, tag = "4")]
+    pub restored_ms: Vec<u64>,
+    /// The part of a non-consumable that its erased account no longer had.
+    #[prost(message, repeated, tag = "5")]
+    pub missing: Vec<Goods>,
+    /// The end of the ban that its account had at its erasure.
+    #[prost(uint64, tag = "6")]
+    pub banned_until_ms: u64,
+    /// A notification has granted the goods, and no client has sent the receipt yet.
+    #[prost(bool, tag = "7")]
+    pub is_unreported: bool,
 }
 
-/// Lists a sale under its player, until an erasure. The second part of the key counts from 0.
+/// The account of an [`account_token`](super::account_token), until an erasure. A notification names only the token.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "kit_buyer", id = 0xF100_0092, key = String, durability = "sync")]
+pub(super) struct Buyer {
+    #[prost(string, tag = "1")]
+    pub account: String,
+}
+
+/// Lists a sale under its player, until an erasure. The second part of the key counts from 0 without gaps, so a restore
+/// leaves the former player's record in place.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_sale_player", id = 0xF100_0091, key = (Account, u64), durability = "sync")]
 pub(super) struct Listed {
@@ -49,6 +73,20 @@ pub(super) struct Acknowledgement {
     pub is_consumable: bool,
 }
 
+impl Sale {
+    /// Returns the purchase, unless a restore has moved it from this position of the player's list.
+    pub fn listed_at(&self, player: &Account, position: u64) -> Option<&Purchase> {
+        let is_current = self.position.is_none_or(|current| current == position);
+        self.purchase.as_ref().filter(|purchase| is_current && purchase.account == player.as_str())
+    }
+}
+
+impl Listed {
+    pub fn key(&self) -> SaleKey {
+        (self.store.clone(), self.transaction.clone())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use prost::Message;
@@ -63,7 +101,7 @@ mod tests {
         let sale = Sale::decode(&sale[..]).unwrap();
         let expected = serde_json::json!({
             "id": 1, "account": "a", "store": "s", "transaction": "t", "product": "p", "quantity": 2,
-            "goods": [{ "asset": "g", "amount": 9, "item": 8, "refunded": 7, "taken_back": 6 }],
+            "goods": [{ "asset": "g", "amount": 9, "item": 8, "refunded": 7, "taken_back": 6, "left_behind": 0 }],
             "is_sandbox": true, "is_refunded": true, "paid_ms": 3, "granted_ms": 4,
         });
         assert_eq!(serde_json::json!(sale.purchase), expected);

@@ -6,7 +6,7 @@ use linkstead::prelude::*;
 
 use super::records::WHOLE;
 use super::{Purchases, Status};
-use crate::common::{account, paging};
+use crate::common::account;
 use crate::economy::{Entry, Holder};
 use crate::hooks::Action;
 use crate::messages::{Goods, Purchase, PurchasedGoods};
@@ -45,14 +45,9 @@ impl Purchases {
 
     fn take_back(&self, tx: &mut DbTx, player: &Account, id: u64, goods: &mut PurchasedGoods) -> Result<()> {
         let holder = Holder::player(player);
-        let due = goods.refunded - goods.taken_back;
+        let due = goods.refunded.min(goods.amount - goods.left_behind).saturating_sub(goods.taken_back);
         if self.held(tx, &holder, goods)? < due {
-            // Otherwise an open trade would shelter the goods in its escrow.
-            for trade in
-                paging::all(|page| self.trades.list(tx, player, page).map(|it| (it.trades, it.next)))?
-            {
-                self.trades.cancel(tx, player, trade.id)?;
-            }
+            self.trades.cancel_all(tx, player)?;
         }
         let amount = due.min(self.held(tx, &holder, goods)?);
         if amount > 0 {
@@ -75,7 +70,7 @@ impl Purchases {
         Ok(())
     }
 
-    fn held(&self, tx: &mut DbTx, holder: &Holder, goods: &PurchasedGoods) -> Result<u64> {
+    pub(super) fn held(&self, tx: &mut DbTx, holder: &Holder, goods: &PurchasedGoods) -> Result<u64> {
         match goods.item {
             0 => self.ledger.balance(tx, holder, &goods.asset),
             item => Ok(self.ledger.item(tx, item)?.is_some_and(|(owner, _)| owner == *holder).into()),

@@ -40,6 +40,52 @@ pub trait Store: Send + Sync + 'static {
     ) -> impl Future<Output = Result<Option<Status>>> + Send {
         async { Err(PurchaseError::InvalidReceipt.into()) }
     }
+
+    /// Replaces [`notification`](Self::notification) for a store that reports more than refunds, with the same errors.
+    fn event(&self, headers: &HeaderMap, body: &[u8]) -> impl Future<Output = Result<Option<Event>>> + Send {
+        async { Ok(self.notification(headers, body).await?.map(Event::Refund)) }
+    }
+}
+
+/// The content of an authentic notification.
+#[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
+pub enum Event {
+    /// A transaction is refunded, or its refund is reversed.
+    Refund(Status),
+    /// A payment is complete. The kit verifies the receipt, and grants its goods to the account of its token.
+    Paid(Receipt),
+    /// The store asks for facts about a purchase.
+    ConsumptionRequest(ConsumptionRequest),
+    /// The notification is for the app with this ID, and not for the game.
+    OtherApp(String),
+}
+
+impl Event {
+    pub(super) fn into_refund(self) -> Option<Status> {
+        if let Self::Refund(status) = self { Some(status) } else { None }
+    }
+}
+
+/// A store's request for the facts about a purchase, for the hook
+/// [`consumption_requested`](crate::Hooks::consumption_requested).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ConsumptionRequest {
+    /// The name under which the game has added the store. The kit sets it.
+    pub store: String,
+    /// The notification's ID, which a repetition has too.
+    pub id: String,
+    /// The transaction ID of the kit's purchase.
+    pub transaction: String,
+    /// The transaction ID for the reply to the store.
+    pub store_transaction: String,
+    /// The buyer's reason, such as `UNINTENDED_PURCHASE`, or empty.
+    pub reason: String,
+    /// Whether it is a test purchase.
+    pub is_sandbox: bool,
+    /// The store's time of the request, in Unix milliseconds.
+    pub requested_ms: u64,
 }
 
 /// How much of a transaction is refunded. Of two statuses, the later one counts, and otherwise the larger refund.
@@ -110,7 +156,7 @@ type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 pub(super) trait DynStore: Send + Sync {
     fn verify<'a>(&'a self, receipt: &'a Receipt) -> Pending<'a, Payment>;
     fn acknowledge<'a>(&'a self, receipt: &'a Receipt, is_consumable: bool) -> Pending<'a, ()>;
-    fn notification<'a>(&'a self, headers: &'a HeaderMap, body: &'a [u8]) -> Pending<'a, Option<Status>>;
+    fn event<'a>(&'a self, headers: &'a HeaderMap, body: &'a [u8]) -> Pending<'a, Option<Event>>;
 }
 
 impl<S: Store> DynStore for S {
@@ -122,8 +168,8 @@ impl<S: Store> DynStore for S {
         Box::pin(Store::acknowledge(self, receipt, is_consumable))
     }
 
-    fn notification<'a>(&'a self, headers: &'a HeaderMap, body: &'a [u8]) -> Pending<'a, Option<Status>> {
-        Box::pin(Store::notification(self, headers, body))
+    fn event<'a>(&'a self, headers: &'a HeaderMap, body: &'a [u8]) -> Pending<'a, Option<Event>> {
+        Box::pin(Store::event(self, headers, body))
     }
 }
 
@@ -153,6 +199,10 @@ impl Stores {
             stores.insert(name.clone(), make(setup)?);
         }
         Ok(Self(stores))
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        self.0.keys()
     }
 
     pub fn get(&self, name: &str) -> Result<&dyn DynStore> {

@@ -1,4 +1,4 @@
-//! Shows store purchases to operators, and applies a refund whose notification was lost.
+//! Shows store purchases to operators, restores them, and applies a refund whose notification was lost.
 
 use linkstead::prelude::*;
 use schemars::JsonSchema;
@@ -29,6 +29,19 @@ struct Sale {
     transaction: String,
 }
 
+#[derive(Deserialize, JsonSchema)]
+struct Restore {
+    /// The name under which the game has added the store.
+    store: String,
+    /// The store's transaction or order ID.
+    transaction: String,
+    /// The account ID of the new holder.
+    account: String,
+    /// The product's ID. Only a purchase that release 0.1.2 has erased needs it.
+    #[serde(default)]
+    product: String,
+}
+
 impl PurchaseSupport {
     pub fn open(setup: &Setup) -> Result<Self> {
         Purchases::open(setup).map(Self)
@@ -51,6 +64,14 @@ impl PurchaseSupport {
     #[gm_function(id = "economy.purchase.find", risk = "read")]
     async fn find(&self, tx: &mut Tx, sale: Sale) -> Result<Value> {
         Ok(json!(self.0.find(tx, sale.store.trim(), sale.transaction.trim())?))
+    }
+
+    /// Moves a non-consumable to a player, from another or an erased account.
+    #[gm_function(id = "economy.purchase.restore", risk = "danger")]
+    async fn restore(&self, tx: &mut Tx, restore: Restore) -> Result<Value> {
+        let Restore { store, transaction, product, .. } = &restore;
+        let player = account(&restore.account)?;
+        Ok(json!(self.0.restore(tx, &player, store.trim(), transaction.trim(), product.trim())?))
     }
 
     /// Treats a purchase as wholly refunded. It moves no money at the store.

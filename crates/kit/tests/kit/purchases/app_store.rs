@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use linkstead::testing::{Result, eventually};
-use linkstead_kit::economy::{LedgerError, TradeRequests};
+use linkstead_kit::economy::{LedgerError, TradeRequests, WalletRequests};
 use linkstead_kit::privacy::PrivacyRequests;
 use linkstead_kit::purchases::{AppStore, PurchaseError};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, CustomExtension, IsCa, KeyPair};
@@ -78,8 +78,8 @@ impl Signer {
     }
 
     fn notification(&self, kind: &str, later_ms: u64, transaction: &str) -> Value {
-        let data = json!({ "bundleId": APP, "signedTransactionInfo": transaction });
-        let payload = json!({ "notificationType": kind, "signedDate": SIGNED_MS + later_ms, "data": data });
+        let data = json!({ "bundleId": APP, "signedTransactionInfo": transaction, "consumptionRequestReason": "OTHER" });
+        let payload = json!({ "notificationUUID": "u", "notificationType": kind, "signedDate": SIGNED_MS + later_ms, "data": data });
         json!({ "signedPayload": self.sign(&payload) })
     }
 
@@ -121,6 +121,73 @@ async fn chain_signature_and_app_are_checked() {
         apple.refuses(proof, "malformed").await;
     }
     assert!(AppStore::new(APP, b"AppleRootCA-G3.cer").is_err());
+}
+
+#[tokio::test]
+async fn unsupported_proofs_name_their_cause() {
+    let apple = Signer::new();
+    apple
+        .refuses("MIAGCSqGSIb3DQEHAqCAMIACAQExDzANBglghkgBZQMEAgEFADCABgkq", "(it is a StoreKit 1 receipt")
+        .await;
+    let mut xcode = Signer::new();
+    xcode.chain.truncate(1);
+    apple.refuses(&xcode.transaction(1, &json!({ "environment": "Xcode" })), "local purchase of Xcode").await;
+    apple.refuses(&xcode.gems(1), "three certificates").await;
+}
+
+#[tokio::test]
+async fn sandbox_is_admitted_by_version_or_hook() -> Result {
+    let apple = Signer::new();
+    let cluster = apple.start(&[("purchases.sandbox_versions", r#"["1.4.2"]"#)]).await?;
+    let cases =
+        [("old", "1.4.1", false), ("none", "", false), ("reviewer", "1.4.2", true), ("beta", "1.9", true)];
+    for (number, (account, version, is_admitted)) in cases.into_iter().enumerate() {
+        let mut options = cluster.options(account);
+        options.app_version = version.to_owned();
+        let player = cluster.player_with(options).await?;
+        let result =
+            redeem(&player, "gems", &apple.transaction(number, &json!({ "environment": "Sandbox" }))).await;
+        if is_admitted {
+            assert!(result?.purchase.is_some_and(|it| it.is_sandbox));
+            let changes = player.request(WalletRequests::HISTORY, empty()).await?.changes;
+            assert_eq!(changes[0].counterpart, "source:sandbox/test");
+        } else {
+            refused(result, PurchaseError::SandboxRefused);
+        }
+    }
+
+    let error =
+        apple.start(&[("purchases.sandbox_versions", r#"[""]"#)]).await.err().expect("the start fails");
+    assert!(error.to_string().contains("sandbox_versions"), "{error}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn consumption_request_reaches_the_hook() -> Result {
+    let apple = Signer::new();
+    let cluster = apple.start(&[]).await?;
+    let player = cluster.player("player").await?;
+    redeem(&player, "sword", &apple.sword(1)).await?;
+    for proof in [apple.sword(5), apple.gems(7)] {
+        apple.send(&cluster, "CONSUMPTION_REQUEST", 1, &proof).await;
+    }
+    assert_eq!(refund_log(&cluster, &player).await?, "test u 5 OTHER;");
+    assert_eq!(cluster.record::<Purse>("unknown").await?.unwrap_or_default().note, "test u 7 OTHER;");
+    assert_eq!(wallet(&player).await?, "1 sword");
+    Ok(())
+}
+
+#[tokio::test]
+async fn wrong_root_and_app_are_counted() -> Result {
+    let apple = Signer::new();
+    let before = ["rejected", "other_app"].map(notifications);
+    let cluster = apple.start(&[]).await?;
+    assert_eq!(notify(&cluster, "", &Signer::new().notification("REFUND", 1, &apple.gems(1))).await, 401);
+    let test =
+        json!({ "notificationType": "TEST", "signedDate": SIGNED_MS, "data": { "bundleId": "other" } });
+    assert_eq!(notify(&cluster, "", &json!({ "signedPayload": apple.sign(&test) })).await, 200);
+    assert!(notifications("rejected") > before[0] && notifications("other_app") > before[1]);
+    Ok(())
 }
 
 #[tokio::test]

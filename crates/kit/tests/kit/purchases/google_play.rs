@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 
 use super::*;
 use crate::economy::wallet;
-use crate::world::refused;
+use crate::world::{empty, refused};
 
 const SENDER: &str = "push@example.com";
 
@@ -150,6 +150,64 @@ fn voided(package: &str, token: &str, refund_type: u32) -> Value {
     let voided = json!({ "purchaseToken": token, "orderId": format!("GPA.{token}"), "productType": 2, "refundType": refund_type });
     let data = json!({ "version": "1.0", "packageName": package, "voidedPurchaseNotification": voided });
     json!({ "message": { "data": BASE64_STANDARD.encode(data.to_string()) } })
+}
+
+/// Sends `ONE_TIME_PRODUCT_PURCHASED`, and returns the HTTP status.
+async fn purchased(cluster: &Cluster, token: &str) -> u16 {
+    let bought = json!({ "version": "1.0", "notificationType": 1, "purchaseToken": token, "sku": "gems" });
+    let data = json!({ "version": "1.0", "packageName": APP, "oneTimeProductNotification": bought });
+    let body = json!({ "message": { "data": BASE64_STANDARD.encode(data.to_string()) } });
+    notify(cluster, &push_token(&json!({})), &body).await
+}
+
+#[tokio::test]
+async fn completed_payment_is_granted_without_a_client() -> Result {
+    let google = Mock::start();
+    let cluster = google.cluster().await?;
+    let player = cluster.player("player").await?;
+    let token = player.request(PurchaseRequests::ACCOUNT_TOKEN, empty()).await?.token;
+    google.sell("a", &json!({ "obfuscatedExternalAccountId": token, "purchaseState": 2 }));
+    assert_eq!(purchased(&cluster, "a").await, 503);
+
+    google.sell("a", &json!({ "obfuscatedExternalAccountId": token }));
+    assert_eq!([purchased(&cluster, "a").await, purchased(&cluster, "a").await], [200, 200]);
+    eventually("it is consumed", async || Ok(google.0.lock().purchases["a"]["consumptionState"] == 1))
+        .await?;
+    assert_eq!(wallet(&player).await?, "100 gems");
+
+    for is_repeated in [false, true] {
+        assert_eq!(redeem(&player, "gems", "a").await?.is_repeated, is_repeated);
+    }
+    assert_eq!(wallet(&player).await?, "100 gems");
+    Ok(())
+}
+
+#[tokio::test]
+async fn payment_of_an_unknown_buyer_waits_for_a_client() -> Result {
+    let before = notifications("not_granted");
+    let google = Mock::start();
+    let cluster = google.cluster().await?;
+    google.sell("a", &json!({}));
+    assert_eq!([purchased(&cluster, "a").await, purchased(&cluster, "unknown").await], [200, 200]);
+    assert!(notifications("not_granted") >= before + 2);
+    assert_eq!(google.0.lock().purchases["a"]["consumptionState"], 0);
+    assert!(!redeem(&cluster.player("player").await?, "gems", "a").await?.is_repeated);
+    Ok(())
+}
+
+#[tokio::test]
+async fn banned_buyers_payment_and_refund_are_recorded() -> Result {
+    let google = Mock::start();
+    let cluster = google.cluster().await?;
+    let token =
+        cluster.player("player").await?.request(PurchaseRequests::ACCOUNT_TOKEN, empty()).await?.token;
+    cluster.call_function("player.ban", json!({ "account": "player", "reason": "cheats" }))?.await?;
+    google.sell("a", &json!({ "obfuscatedExternalAccountId": token }));
+    assert_eq!(purchased(&cluster, "a").await, 200);
+    assert_eq!(notify(&cluster, &push_token(&json!({})), &voided(APP, "a", 1)).await, 200);
+    let list = cluster.call_function("economy.purchase.list", json!({ "account": "player" }))?.await?;
+    assert_eq!(list["purchases"][0]["goods"][0]["taken_back"], 100);
+    Ok(())
 }
 
 #[tokio::test]

@@ -2,16 +2,18 @@
 
 mod app_store;
 mod google_play;
+mod restores;
 
 use linkstead::client::Error;
 use linkstead::crates::net::Tcp;
 use linkstead::crates::node::fetch::Url;
+use linkstead::identifiers::AppVersion;
 use linkstead::prelude::*;
 use linkstead::routes::http::Request;
 use linkstead::testing::{self, Cluster, PATIENCE, Player};
 use linkstead_kit::economy::Product;
 use linkstead_kit::messages::*;
-use linkstead_kit::purchases::{PurchaseRequests, Store};
+use linkstead_kit::purchases::{ConsumptionRequest, PurchaseRequests, Store};
 use linkstead_kit::{Action, Hooks, Kit};
 use serde_json::{Value, json};
 
@@ -20,7 +22,7 @@ use crate::world::Purse;
 
 const APP: &str = "com.example.game";
 
-/// Appends the spent part of each refund to the player's note.
+/// Appends the spent part of each refund, each restore and each consumption request to the player's note.
 struct RefundLog(Table<String, Purse>);
 
 impl Hooks for RefundLog {
@@ -29,6 +31,26 @@ impl Hooks for RefundLog {
             let spent: u64 = purchase.goods.iter().map(|it| it.refunded - it.taken_back).sum();
             self.0.get_or_default(tx, &account.to_string())?.note += &format!("{spent};");
         }
+        if let Action::RestorePurchase { other, .. } = action {
+            let other = other.map_or("erased", Account::as_str);
+            self.0.get_or_default(tx, &account.to_string())?.note += &format!("from {other};");
+        }
+        Ok(())
+    }
+
+    fn admits_sandbox(&self, _: &mut DbTx, account: &Account, version: AppVersion) -> Result<bool> {
+        Ok(account.as_str() == "beta" && version.main() == 1)
+    }
+
+    fn consumption_requested(
+        &self,
+        tx: &mut DbTx,
+        request: &ConsumptionRequest,
+        purchase: Option<&Purchase>,
+    ) -> Result<()> {
+        let ConsumptionRequest { store, id, store_transaction, reason, .. } = request;
+        let account = purchase.map_or("unknown", |purchase| &purchase.account).to_owned();
+        self.0.get_or_default(tx, &account)?.note += &format!("{store} {id} {store_transaction} {reason};");
         Ok(())
     }
 }
@@ -41,11 +63,15 @@ async fn start<S: Store>(
         let store = store.clone();
         let kit = Kit::new().purchases("test", move |_| store()).economy(|_| {
             let sword = Product::non_consumable([Goods::new("sword", 1)]);
-            Ok(catalog().product("gems", Product::consumable([gems(100)])).product("sword", sword))
+            let bundle = Product::non_consumable([gems(30), Goods::new("sword", 2).with_data("gold")]);
+            Ok(catalog()
+                .product("bundle", bundle)
+                .product("gems", Product::consumable([gems(100)]))
+                .product("sword", sword))
         });
         linkstead::provider("game").with(kit.hooks(|setup| setup.table().map(RefundLog)))
     };
-    let builder = Cluster::builder(game).providers(2);
+    let builder = Cluster::builder(game).providers(2).set("provider.control.bans", true);
     settings
         .iter()
         .fold(builder, |builder, (key, value)| builder.set(&format!("game.kit.{key}"), value))
@@ -63,6 +89,13 @@ async fn notify(cluster: &Cluster, token: &str, body: &Value) -> u16 {
     let url = Url::new(&format!("http://{}", cluster.http_addr(0).unwrap()), None).unwrap();
     let request = Request::post("/purchases/test").header("authorization", format!("Bearer {token}"));
     url.send(&Tcp, request.body(body.to_string()).unwrap(), PATIENCE).await.unwrap().0.as_u16()
+}
+
+/// Returns the number of notifications with this outcome. Other tests of the process may add to it.
+fn notifications(outcome: &str) -> u64 {
+    let page = linkstead::crates::node::telemetry::metrics().unwrap().render();
+    let series = format!("linkstead_purchase_notifications_total{{store=\"test\",outcome=\"{outcome}\"}} ");
+    page.lines().find_map(|line| line.strip_prefix(&series)).map_or(0, |count| count.parse().unwrap())
 }
 
 async fn refund_log(cluster: &Cluster, player: &Player) -> testing::Result<String> {
