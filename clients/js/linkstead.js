@@ -251,6 +251,11 @@ function retryIn(body) {
 
 /** @typedef {Record<string, Record<string, { module: number, code: number, name: string, text: string }>>} GameErrors */
 
+/** The result of the kit's RATE_LIMITED, the only code of a game after which a retry helps. */
+const KIT_RATE_LIMITED = (11_200n << 32n) | 1_120_002n;
+/** @type {{ retry: Retry, retryAfterMs: number }} */
+const LATER = { retry: "after", retryAfterMs: 1000 };
+
 /** @param {bigint} result not 0 @param {Uint8Array} [body] @param {GameErrors} [errors] @returns {LinksteadError} */
 function refusal(result, body, errors = {}) {
   const module = Number(result >> 32n);
@@ -260,7 +265,8 @@ function refusal(result, body, errors = {}) {
     const listed = all.find((it) => it.module === module && it.code === number);
     const gameName = (body && nameIn(body)) || listed?.name || "";
     const message = listed?.text || `${gameName && `${gameName}: `}module ${module} refuses with its code ${number}`;
-    return new LinksteadError("refused", message, { game: { module, code: number }, gameName });
+    const retry = result === KIT_RATE_LIMITED ? LATER : {};
+    return new LinksteadError("refused", message, { game: { module, code: number }, gameName, ...retry });
   }
   const row = CODES.find((code) => BigInt(code.result) === result);
   if (!row) return new LinksteadError("refused", `refused with the unknown code ${result}`);

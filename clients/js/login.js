@@ -47,8 +47,15 @@ const message = (name, kinds) => ({
   name: `linkstead.login.${name}`,
   fields: Object.entries(kinds).map(([field, kind], index) => ({ tag: index + 1, name: field, kind })),
 });
-/** @type {MessageType<Credential>} */
-const CREDENTIAL = message("Credential", { method: "string", name: "string", secret: "string", code: "string", device: "string" });
+/** @type {MessageType<Credential & { savedToken: string }>} */
+const CREDENTIAL = message("Credential", {
+  method: "string",
+  name: "string",
+  secret: "string",
+  code: "string",
+  device: "string",
+  savedToken: "string",
+});
 /** @type {MessageType<{ deviceSecret: string, refreshToken: string, isNew: boolean }>} */
 const ISSUED = message("Issued", { deviceSecret: "string", refreshToken: "string", isNew: "bool" });
 /** @type {MessageType<Saved>} */
@@ -104,11 +111,20 @@ class Keyring {
     this.#storage = storage;
   }
 
-  /** @param {string} device */
+  /**
+   * Another tab may have replaced the refresh token. Only the server knows whether the storage's token belongs to the
+   * same account, so it receives both.
+   * @param {string} device
+   */
   async token(device) {
+    const stored = await this.#load();
     // Another tab may save a guest while the first login is retried, and a second guest would overwrite it.
-    if (!this.#hasLoggedIn) this.#saved = parse((await this.#storage?.load()) ?? "");
-    return encodeMessage(CREDENTIAL, { ...this.#credential(), device: this.#device || device });
+    if (!this.#hasLoggedIn) this.#saved = stored;
+    this.#saved.deviceSecret ||= stored.deviceSecret;
+
+    const next = this.#credential();
+    const savedToken = stored.refreshToken === next.secret ? "" : stored.refreshToken;
+    return encodeMessage(CREDENTIAL, { ...next, device: this.#device || device, savedToken });
   }
 
   /** A saved device secret is never replaced, since it may be the only way into its account. @param {Uint8Array} body */
@@ -133,6 +149,16 @@ class Keyring {
     const fallsBack = cause.gameName === "REFRESH_REFUSED" && this.#refreshesGuest();
     if (fallsBack) this.#given = { method: "guest" };
     return fallsBack;
+  }
+
+  /** After the first login, the client's own secrets serve if the storage has become unreadable. */
+  async #load() {
+    try {
+      return parse((await this.#storage?.load()) ?? "");
+    } catch (error) {
+      if (!this.#hasLoggedIn) throw error;
+      return parse("");
+    }
   }
 
   /** @returns {Credential} */

@@ -1,5 +1,7 @@
 //! An authenticator with one account and fixed secrets, so that a scenario knows which credential comes next.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use linkstead::authentication::{AuthRequest, Credential, Issued, Issuer, Login};
 use linkstead::prelude::*;
 use prost::Message;
@@ -46,6 +48,39 @@ impl Issuer for Accounts {
     fn error_module(&self) -> Option<i32> {
         Some(3)
     }
+}
+
+#[derive(Debug, Clone, Copy, linkstead::ErrorCode)]
+enum KitError {
+    /// too many requests
+    RateLimited = 1_120_002,
+}
+
+/// Refuses its first login with the kit's code for a rate limit.
+#[derive(Default)]
+struct Limited {
+    has_refused: AtomicBool,
+}
+
+#[module(id = 11200, errors(KitError))]
+impl Limited {}
+
+impl Issuer for Limited {
+    async fn log_in(&self, request: AuthRequest) -> Result<Login> {
+        if self.has_refused.swap(true, Ordering::Relaxed) {
+            Accounts.log_in(request).await
+        } else {
+            Err(KitError::RateLimited.into())
+        }
+    }
+
+    fn error_module(&self) -> Option<i32> {
+        Some(11200)
+    }
+}
+
+pub(crate) fn rate_limited() -> Builder {
+    game::without_sessions().issuer(|_| Ok(Limited::default())).module(|_| Ok(Limited::default()))
 }
 
 pub(crate) fn provider() -> Builder {

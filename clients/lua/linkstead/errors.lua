@@ -43,6 +43,8 @@ end
 local errors = {}
 
 local RETRY_FIELD, NAME_FIELD, RETRY_MAX_MS = 2, 4095, 60000
+-- The kit's RATE_LIMITED, the only code of a game after which a retry helps.
+local KIT_RATE_LIMITED = { module = 11200, code = 1120002 }
 
 ---@type fun(kind: string, message: string, retry: linkstead.Retry?, fields: table?): linkstead.Error
 function errors.new(kind, message, retry, fields)
@@ -82,7 +84,9 @@ function errors.of_result(result, name, delay_ms)
     if type(name) ~= "string" or #name > 64 or name:find("[^A-Za-z0-9_]") then name = "" end
     local game = { module = module, code = fixed.signed(code) }
     local message = ("module %d returned its code %d %s"):format(game.module, game.code, name)
-    return errors.new("refused", (message:gsub(" $", "")), "never", { game = game, name = name })
+    local err = errors.new("refused", (message:gsub(" $", "")), "never", { game = game, name = name })
+    if err:is(KIT_RATE_LIMITED) then err.retry, err.retry_after_ms = "after", 1000 end
+    return err
   end
   local row = codes.by_result[result]
   if not row then return errors.new("refused", "the server returned the unknown code " .. int64.tostring(result)) end

@@ -18,7 +18,8 @@ local protobuf = require("linkstead.protobuf")
 local Keyring = {}
 Keyring.__index = Keyring
 
-local CREDENTIAL = protobuf.describe("Credential", "method:string name:string secret:string code:string device:string")
+local CREDENTIAL =
+  protobuf.describe("Credential", "method:string name:string secret:string code:string device:string saved_token:string")
 local SAVED = protobuf.describe("Saved", "device_secret:string refresh_token:string is_guest:bool")
 
 ---Returns nil for a client that logs in with an account or a token.
@@ -37,15 +38,20 @@ local function load_saved(storage)
   return bytes and protobuf.decode(SAVED, bytes) or error("it is damaged; restore or delete it", 0)
 end
 
----Returns the encoded credential for the next login.
+---Returns the encoded credential for the next login, with the storage's refresh token. Another client may have
+---replaced that token, and only the server knows whether it belongs to the same account.
 ---@type fun(self: linkstead.Keyring): string?, linkstead.Error?
 function Keyring:token()
-  if not self.saved then
-    local ok, saved = pcall(load_saved, self.storage)
-    if not ok then return nil, errors.new("no_token", "failed to load the saved login: " .. tostring(saved)) end
-    self.saved = saved
-  end
-  return protobuf.encode(CREDENTIAL, self:credential())
+  local ok, stored = pcall(load_saved, self.storage)
+  if not ok and not self.saved then return nil, errors.new("no_token", "failed to load the saved login: " .. tostring(stored)) end
+  -- The client's own secrets serve if the storage has become unreadable.
+  if not ok then stored = load_saved(nil) end
+  self.saved = self.saved or stored
+  if self.saved.device_secret == "" then self.saved.device_secret = stored.device_secret end
+
+  local credential = self:credential()
+  if stored.refresh_token ~= credential.secret then credential.saved_token = stored.refresh_token end
+  return protobuf.encode(CREDENTIAL, credential)
 end
 
 ---@return linkstead.Credential

@@ -138,6 +138,8 @@ pub enum Cause {
 }
 
 const SOON: Retry = Retry::After(Span::millis(200));
+/// The result of the kit's RATE_LIMITED, the only code of a game after which a retry helps.
+const KIT_RATE_LIMITED: i64 = (11_200 << 32) | 1_120_002;
 
 impl Error {
     pub(crate) fn refused(code: i64) -> Self {
@@ -195,6 +197,7 @@ impl Error {
             | Error::Unproven { .. }
             | Error::TooLarge { .. }
             | Error::Closed(_) => Retry::Never,
+            Error::Refused { code: KIT_RATE_LIMITED, .. } => Retry::After(Span::secs(1)),
             Error::Refused { code, .. } => Code::of_result(*code).map_or(Retry::Never, |entry| entry.retry),
             Error::Unreachable { .. } | Error::ConnectTimeout { .. } | Error::NoToken(_) => {
                 Retry::After(Span::secs(1))

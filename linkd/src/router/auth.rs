@@ -18,6 +18,9 @@ use super::login::Login;
 use super::provider::{OVERLOAD, Provider, ProviderRef};
 use super::{Action, Router};
 
+/// The result of the kit's RATE_LIMITED, which the SDKs also know.
+const KIT_RATE_LIMITED: i64 = (11_200 << 32) | 1_120_002;
+
 /// Which component verifies an Auth's credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Verifier {
@@ -139,7 +142,11 @@ impl Router {
     pub(super) fn refused_by_game(&mut self, sid: LinkSid, refusal: GameRefusal, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get_mut(sid) else { return };
         let Some(authing) = session.authing.take() else { return };
-        actions.push(Action::AuthFailed { addr: session.addr, code: &code::AUTH_REFUSED });
+
+        // A rate limit is no wrong credential, and must not lock out the address's other players.
+        let code =
+            if refusal.result() == KIT_RATE_LIMITED { &code::TOO_MANY_ATTEMPTS } else { &code::AUTH_REFUSED };
+        actions.push(Action::AuthFailed { addr: session.addr, code });
         self.attachments.options.remove(&sid);
         self.emit(SessionAction::RefuseLogin {
             sid,
@@ -147,7 +154,7 @@ impl Router {
             rpc: authing.session,
             refusal,
         });
-        self.close(sid, &code::AUTH_REFUSED, actions);
+        self.close(sid, code, actions);
     }
 
     fn verified(

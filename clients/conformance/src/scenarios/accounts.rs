@@ -27,6 +27,13 @@ struct Saved {
     is_guest: bool,
 }
 
+/// The field that follows a credential.
+#[derive(Message)]
+struct SavedToken {
+    #[prost(string, tag = "6")]
+    token: String,
+}
+
 fn saved(device_secret: &str, refresh_token: &str, is_guest: bool) -> String {
     hex::encode_message(&Saved {
         device_secret: device_secret.into(),
@@ -75,6 +82,19 @@ impl Device {
     async fn expect_close(&mut self, cause: &str, sent: &[Credential], saved: &str) -> Result<()> {
         self.setup.driver.expect_event("closed", cause).await?;
         self.check(sent, saved)
+    }
+
+    /// Waits for a login, and checks the storage's token that came with its credential.
+    async fn expect_saved_token(&mut self, expected: &str) -> Result<()> {
+        self.setup.driver.event("connected").await?;
+        self.setup.round_trip().await?;
+
+        let state = self.setup.proxy.state();
+        let login = state.from_client.iter().rfind(|frame| frame.type_id == AUTH);
+        let login = login.ok_or_else(|| anyhow!("the client has not logged in"))?;
+        let sent = SavedToken::decode(Auth::decode(&login.body)?.token)?.token;
+        ensure!(sent == expected, "expected the saved token `{expected}`, got `{sent}`");
+        Ok(())
     }
 
     /// Checks the credentials since the previous check, and the storage.
@@ -168,6 +188,31 @@ pub async fn password(sdk: &Sdk) -> Result<()> {
     device.expect_close("game REFRESH_REFUSED", &[refresh(REVOKED_TOKEN)], &revoked).await?;
     device.connect(Some(&guest("")), RECONNECTING)?;
     device.expect_login(&[guest(DEVICE_SECRET)], &saved(DEVICE_SECRET, FIRST_TOKEN, true)).await?;
+    device.setup.finish().await
+}
+
+/// Each login carries the token that another client has saved, and keeps that client's device secret.
+pub async fn shared_storage(sdk: &Sdk) -> Result<()> {
+    let mut device = Device::start(sdk, accounts::without_sessions).await?;
+    fs::write(&device.file, saved("", "earlier", false))?;
+    let password = Credential::new("password").with_secret(PASSWORD);
+    device.connect(Some(&password), RECONNECTING)?;
+    device.expect_saved_token("earlier").await?;
+    device.check(&[password], &saved("", FIRST_TOKEN, false))?;
+
+    fs::write(&device.file, saved(DEVICE_SECRET, "other", true))?;
+    device.setup.proxy.disconnect();
+    device.expect_saved_token("other").await?;
+    device.check(&[refresh(FIRST_TOKEN)], &saved(DEVICE_SECRET, REVOKED_TOKEN, false))?;
+    device.setup.finish().await
+}
+
+/// The kit's RATE_LIMITED is the one code of a game after which a login is retried.
+pub async fn rate_limit(sdk: &Sdk) -> Result<()> {
+    let mut device = Device::start(sdk, accounts::rate_limited).await?;
+    device.setup.driver.send("retry_first_login")?;
+    device.connect(None, RECONNECTING)?;
+    device.expect_login(&[guest(""), guest("")], &saved(DEVICE_SECRET, FIRST_TOKEN, true)).await?;
     device.setup.finish().await
 }
 

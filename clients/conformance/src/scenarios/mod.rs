@@ -35,7 +35,8 @@ macro_rules! scenarios {
 pub const ALL: &[Scenario] = scenarios! {
     login: open, ticket, jwt, module, wrong_ticket, wrong_password, queue, assigned_account,
         assigned_account_without_sessions, first_retry;
-    accounts: new_guest, returning_guest, moving_guest, lost_reply, password, unusable_storage;
+    accounts: new_guest, returning_guest, moving_guest, lost_reply, password, shared_storage, rate_limit,
+        unusable_storage;
     bans: while_playing, at_login, while_offline, without_sessions, kick;
     network: silent_request, timeout_after_a_push, reported_change, forced_reconnect, congested, slow_reply,
         stalled_process;

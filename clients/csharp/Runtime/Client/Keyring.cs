@@ -42,8 +42,9 @@ namespace Linkstead
         /// <summary>Returns the credential for the next login, or throws why there is none.</summary>
         public byte[] Token()
         {
-            if (!_isLoaded) Load();
-            return Texts(Method, _given?.Name ?? "", Secret, _given?.Code ?? "", _device).ToArray();
+            // Another client may have replaced the token. Only the server knows whether the stored one belongs to the same account.
+            var storedToken = Load();
+            return Texts(Method, _given?.Name ?? "", Secret, _given?.Code ?? "", _device, storedToken == Secret ? "" : storedToken).ToArray();
         }
 
         /// <summary>Saves an Issued, and returns the failure or null. A device secret is never replaced: it may be the only way into its account.</summary>
@@ -80,7 +81,8 @@ namespace Linkstead
             return writer;
         }
 
-        private void Load()
+        /// <summary>Reads the storage, and returns its refresh token. Only the first call adopts that token.</summary>
+        private string Load()
         {
             try
             {
@@ -88,10 +90,18 @@ namespace Linkstead
                 if (text.Length % 2 != 0 || !text.All(Uri.IsHexDigit)) throw new FormatException("it is damaged");
                 var bytes = Enumerable.Range(0, text.Length / 2).Select(i => Convert.ToByte(text.Substring(i * 2, 2), 16));
                 var saved = Fields.Read(new ArraySegment<byte>(bytes.ToArray()));
-                _deviceSecret = saved.Text(1);
+                if (_deviceSecret.Length == 0) _deviceSecret = saved.Text(1);
+                if (_isLoaded) return saved.Text(2);
+
                 _refreshToken = saved.Text(2);
                 _isGuest = saved.Flag(3);
                 _isLoaded = true;
+                return _refreshToken;
+            }
+            catch (Exception) when (_isLoaded)
+            {
+                // The client's own secrets still serve.
+                return "";
             }
             catch (Exception error)
             {

@@ -28,6 +28,9 @@ namespace Linkstead
         private const int NameField = 4095;
         private const long RetryMaxMs = 60_000;
 
+        /// <summary>The result of the kit's RATE_LIMITED, the only code of a game after which a retry helps.</summary>
+        private const long KitRateLimited = (11_200L << 32) | 1_120_002L;
+
         internal LinksteadException(ErrorKind kind, string message, Retry retry = Retry.Never, Exception? cause = null)
             : base(message, cause)
         {
@@ -95,8 +98,10 @@ namespace Linkstead
                     ?? new(ErrorKind.Refused, $"the server refused with the unknown result {result}; update the SDK");
             }
             name = name.Length <= 64 && name.All(c => c == '_' || (c < 128 && char.IsLetterOrDigit(c))) ? name : "";
-            return new(ErrorKind.Refused, $"module {module} refused with its code {number} {name}".TrimEnd())
+            var isRateLimited = result == KitRateLimited;
+            return new(ErrorKind.Refused, $"module {module} refused with its code {number} {name}".TrimEnd(), isRateLimited ? Retry.After : Retry.Never)
             {
+                RetryAfter = TimeSpan.FromSeconds(isRateLimited ? 1 : 0),
                 Game = new GameCode(module, number, name),
             };
         }

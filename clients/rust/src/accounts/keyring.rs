@@ -35,6 +35,14 @@ struct Saved {
     is_guest: bool,
 }
 
+/// Appended to a credential.
+#[derive(Message)]
+#[prost(skip_debug)]
+struct SavedToken {
+    #[prost(string, tag = "6")]
+    token: String,
+}
+
 impl Keyring {
     /// Reads the storage. Returns `None` for a client that logs in with an account or a token.
     pub fn load(options: &Options) -> Result<Option<Self>, Error> {
@@ -54,8 +62,23 @@ impl Keyring {
         Ok(Some(Self { given, device, saved, storage: login.storage.clone(), issued: None }))
     }
 
-    /// Returns the credential for the next login.
-    pub fn credential(&self) -> Credential {
+    /// Encodes the credential for the next login, with the storage's refresh token. Another client may have replaced
+    /// that token, and only the server knows whether it belongs to the same account.
+    pub fn token(&mut self) -> Vec<u8> {
+        // The client's own secrets serve if the storage has become unreadable.
+        let text = self.storage.as_ref().and_then(|storage| storage.load().ok().flatten());
+        let stored = text.and_then(|text| Saved::parse(text.trim())).unwrap_or_default();
+        if self.saved.device_secret.is_empty() {
+            self.saved.device_secret = stored.device_secret;
+        }
+
+        let credential = self.credential();
+        let token =
+            Some(stored.refresh_token).filter(|token| *token != credential.secret).unwrap_or_default();
+        [credential.encode_to_vec(), SavedToken { token }.encode_to_vec()].concat()
+    }
+
+    fn credential(&self) -> Credential {
         let method = if self.saved.refresh_token.is_empty() { GUEST } else { REFRESH };
         let mut credential = self.given.clone().unwrap_or_else(|| Credential::new(method));
         credential.device.clone_from(&self.device);
@@ -66,7 +89,7 @@ impl Keyring {
         }
     }
 
-    /// Saves the secrets that were issued for [`credential`](Self::credential). A saved device secret is never
+    /// Saves the secrets that were issued for [`token`](Self::token). A saved device secret is never
     /// replaced, since it may be the only way into its account.
     pub fn accept(&mut self, mut issued: Issued) -> Result<(), Error> {
         let used = self.credential();

@@ -189,7 +189,9 @@ impl Bot {
     {
         for _ in 0..retries_max {
             match self.request(rpc, message.clone()).await {
-                Err(Failure::Request { error, .. }) if let Retry::After(wait) = error.retry() => {
+                Err(Failure::Request { error, .. })
+                    if let (Retry::After(wait), None) = (error.retry(), error.game_code()) =>
+                {
                     self.run.tally.retried();
                     let wait = Duration::from(wait);
                     let requested = self.client.requested_wait(&error);

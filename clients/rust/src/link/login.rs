@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use base::Secret;
-use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use wire::auth::{AUTH, Auth};
@@ -84,7 +83,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection<S> {
         let account = account.filter(|account| !account.is_empty()).unwrap_or(&options.account);
         let token = match (&resume, &shared.keyring) {
             (Some(_), _) => Secret::default(),
-            (None, Some(keyring)) => Secret::new(keyring.lock().credential().encode_to_vec()),
+            (None, Some(keyring)) => Secret::new(keyring.lock().token()),
             (None, None) => {
                 timeout_at(give_up, options.token.get()).await.map_err(|_| late())?.map_err(Error::NoToken)?
             }
