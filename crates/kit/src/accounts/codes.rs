@@ -14,7 +14,7 @@ use crate::hooks::Action;
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct EmailCode {
-    /// The account that has the address.
+    /// The account that has the address, or is changing to it.
     pub account: Account,
     /// One address, without spaces, line breaks or separators.
     pub email: String,
@@ -32,13 +32,15 @@ pub enum CodePurpose {
     VerifyEmail,
     /// For a login with the method `reset`.
     ResetPassword,
+    /// For the request `Passwords.confirm_email`. The code goes to the new address.
+    ChangeEmail,
 }
 
 impl Passwords {
     pub async fn send_verification(&self, cx: &Cx) -> Result<()> {
         self.count_address(cx)?;
         let identity = self.db().transact(|tx| self.identity(tx, cx.account())).await?.identity;
-        self.codes_by_email.take(&identity.subject)?;
+        self.count_code(cx.account(), &identity.subject)?;
         self.db().transact(|tx| self.send_code(tx, cx.account(), CodePurpose::VerifyEmail)).await
     }
 
@@ -85,31 +87,57 @@ impl Passwords {
             .map(|(account, _)| account))
     }
 
-    fn send_code(&self, tx: &mut DbTx, account: &Account, purpose: CodePurpose) -> Result<()> {
-        let common = &self.accounts.common;
-        let code = format!("{:08}", u64::from_le_bytes(secrets::random()) % 100_000_000);
-        let expires_ms = after_ms(tx, common.settings.accounts.code_life.0);
-        let attempts_left = common.settings.accounts.code_attempts_max;
-        let stored = self.identity_mut(tx, account)?;
-        let email = stored.identity.subject.clone();
-        ensure(email.contains('@'), AccountError::InvalidEmail)?;
-        ensure(
-            purpose == CodePurpose::ResetPassword || !stored.identity.is_verified,
-            AccountError::AlreadyVerified,
-        )?;
-        stored.code = Some(StoredCode { code_hash: secrets::hash(&code), expires_ms, attempts_left });
-        common.hooks()?.deliver_code(tx, &EmailCode { account: account.clone(), email, code, purpose })
+    /// Counts a code that a player requests. The account's own limit also covers changing addresses.
+    pub fn count_code(&self, account: &Account, email: &str) -> Result<()> {
+        self.codes_by_account.take(account)?;
+        self.codes_by_email.take(email)
     }
 
-    /// Uses up a valid code, or one attempt. A wrong guess is no error, because its count must commit.
+    fn send_code(&self, tx: &mut DbTx, account: &Account, purpose: CodePurpose) -> Result<()> {
+        let identity = self.identity(tx, account)?.identity;
+        ensure(identity.subject.contains('@'), AccountError::InvalidEmail)?;
+        ensure(
+            purpose == CodePurpose::ResetPassword || !identity.is_verified,
+            AccountError::AlreadyVerified,
+        )?;
+
+        let code = self.deliver(tx, account, &identity.subject, purpose)?;
+        self.identity_mut(tx, account)?.code = Some(code);
+        Ok(())
+    }
+
+    /// Passes a new code to the game's hook, and returns its stored form.
+    pub(super) fn deliver(
+        &self,
+        tx: &mut DbTx,
+        account: &Account,
+        email: &str,
+        purpose: CodePurpose,
+    ) -> Result<StoredCode> {
+        let common = &self.accounts.common;
+        let code = format!("{:08}", u64::from_le_bytes(secrets::random()) % 100_000_000);
+        let stored = StoredCode {
+            code_hash: secrets::hash(&code),
+            expires_ms: after_ms(tx, common.settings.accounts.code_life.0),
+            attempts_left: common.settings.accounts.code_attempts_max,
+        };
+
+        let code = EmailCode { account: account.clone(), email: email.to_owned(), code, purpose };
+        common.hooks()?.deliver_code(tx, &code).map(|()| stored)
+    }
+
     fn redeem(&self, tx: &mut DbTx, account: &Account, typed: &str) -> Result<bool> {
         let now = now_ms(tx);
-        let slot = &mut self.identity_mut(tx, account)?.code;
-        let Some(code) = slot.take().filter(|code| now < code.expires_ms) else { return Ok(false) };
-        let is_valid = code.code_hash == secrets::hash(&typed.split_whitespace().collect::<String>());
-        if !is_valid && code.attempts_left > 1 {
-            *slot = Some(StoredCode { attempts_left: code.attempts_left - 1, ..code });
-        }
-        Ok(is_valid)
+        Ok(redeem(&mut self.identity_mut(tx, account)?.code, typed, now))
     }
+}
+
+/// Uses up a valid code, or one attempt. A wrong guess is no error, because its count must commit.
+pub(super) fn redeem(slot: &mut Option<StoredCode>, typed: &str, now_ms: u64) -> bool {
+    let Some(code) = slot.take().filter(|code| now_ms < code.expires_ms) else { return false };
+    let is_valid = code.code_hash == secrets::hash(&typed.split_whitespace().collect::<String>());
+    if !is_valid && code.attempts_left > 1 {
+        *slot = Some(StoredCode { attempts_left: code.attempts_left - 1, ..code });
+    }
+    is_valid
 }

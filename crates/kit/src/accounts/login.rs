@@ -15,7 +15,7 @@ use crate::common::error::ensure;
 /// All login methods of the game.
 pub(crate) struct Logins {
     pub(super) accounts: Accounts,
-    verifiers: Verifiers,
+    pub(super) verifiers: Verifiers,
     #[cfg(feature = "passwords")]
     passwords: Option<Passwords>,
 }
@@ -23,10 +23,12 @@ pub(crate) struct Logins {
 impl Logins {
     pub fn open(setup: &Setup, verifiers: &Declared) -> Result<Self> {
         let accounts = Accounts::open(setup)?;
+        let verifiers = verifiers.open(setup)?;
+        accounts.verifier_names.get_or_init(|| verifiers.names());
         Ok(Self {
             #[cfg(feature = "passwords")]
             passwords: accounts.common.has("passwords").then(|| Passwords::open(setup)).transpose()?,
-            verifiers: verifiers.open(setup)?,
+            verifiers,
             accounts,
         })
     }
@@ -42,43 +44,40 @@ impl Logins {
         self.accounts.common.db.transact(link).await
     }
 
+    /// Fails unless a credential proves one of the caller's identities.
+    pub(super) async fn check(&self, cx: &Cx, credential: &Credential) -> Result<()> {
+        #[cfg(feature = "passwords")]
+        if let (PASSWORD, Some(passwords)) = (credential.method.as_str(), &self.passwords) {
+            return passwords.check_password(cx, &credential.secret).await.map(drop);
+        }
+
+        let subject = self.verifiers.verify(credential).await?;
+        let find = |tx: &mut DbTx| self.accounts.find(tx, &credential.method, &subject);
+        let owner = self.accounts.common.db.transact(find).await?;
+        ensure(owner.as_ref() == Some(cx.account()), AccountError::WrongCredential)
+    }
+
     async fn admit(&self, attempt: &Attempt) -> Result<Admitted> {
         let method = attempt.credential.method.as_str();
         #[cfg(feature = "passwords")]
         if let (PASSWORD | "register" | "forgot" | "reset", Some(passwords)) = (method, &self.passwords) {
             return Box::pin(passwords.admit(attempt)).await;
         }
-        let db = &self.accounts.common.db;
         match method {
-            GUEST if attempt.credential.secret.is_empty() => self.new_guest(attempt).await,
-            GUEST => db.transact(|tx| self.returning_guest(tx, attempt)).await,
-            "refresh" => db.transact(|tx| self.accounts.refresh(tx, attempt)).await,
+            GUEST if attempt.credential.secret.is_empty() => self.accounts.new_guest(attempt).await,
+            GUEST => self.accounts.returning_guest(attempt).await,
+            "refresh" => self.refresh(attempt).await,
             _ => self.verified(attempt).await,
         }
     }
 
-    async fn new_guest(&self, attempt: &Attempt) -> Result<Admitted> {
+    async fn refresh(&self, attempt: &Attempt) -> Result<Admitted> {
         let accounts = &self.accounts;
-        ensure(accounts.common.settings.accounts.guests, AccountError::UnknownMethod)?;
-        accounts.count_signup(attempt)?;
-        let account = secrets::new_account();
-        let secret = secrets::new_secret(&account);
-        let identity = StoredIdentity::new(GUEST, "", secrets::hash(&secret));
-        let mut admitted =
-            accounts.common.db.transact(|tx| accounts.sign_up(tx, attempt, &account, &identity)).await?;
-        admitted.issued.device_secret = secret;
-        Ok(admitted)
-    }
-
-    fn returning_guest(&self, tx: &mut DbTx, attempt: &Attempt) -> Result<Admitted> {
-        let secret = &attempt.credential.secret;
-        let account = secrets::account_of(secret).ok_or(AccountError::WrongCredential)?;
-        let identity = self.accounts.table.get_mut(tx, &account)?.and_then(|record| record.identity(GUEST));
-        ensure(
-            identity.is_some_and(|it| it.secret_hash == secrets::hash(secret)),
-            AccountError::WrongCredential,
-        )?;
-        self.accounts.add_device(tx, attempt, &account, GUEST)
+        let admitted = accounts.common.db.transact(|tx| accounts.refresh(tx, attempt)).await?;
+        if admitted.is_none() {
+            accounts.reuses.increment(1);
+        }
+        Ok(admitted.ok_or(AccountError::RefreshRefused)?)
     }
 
     async fn verified(&self, attempt: &Attempt) -> Result<Admitted> {

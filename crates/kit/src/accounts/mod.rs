@@ -1,24 +1,31 @@
 //! Accounts: logins as a guest, with a password or through a [`Verifier`], their identities, and their devices.
 
+mod banned;
 #[cfg(feature = "passwords")]
 mod codes;
+#[cfg(feature = "passwords")]
+mod email;
+mod guests;
 #[cfg(feature = "passwords")]
 mod hasher;
 mod login;
 #[cfg(feature = "passwords")]
 mod passwords;
 pub(crate) mod records;
+mod recovery;
+mod refresh;
 mod requests;
 mod secrets;
 mod tokens;
 pub(crate) mod verifier;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use linkstead::code;
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
+use self::banned::BannedIdentities;
 #[cfg(feature = "passwords")]
 pub use self::codes::{CodePurpose, EmailCode};
 pub(crate) use self::login::Logins;
@@ -73,6 +80,12 @@ pub enum AccountError {
     CodesUnsupported = 1_120_215,
     /// The email address is already verified.
     AlreadyVerified = 1_120_216,
+    /// This change needs a recent `Accounts.prove` on the same connection.
+    ProofRequired = 1_120_217,
+    /// The ID token or the credential has no nonce; if the sign-in SDK cannot set one, the game needs `Nonce::Unchecked`.
+    NonceMissing = 1_120_218,
+    /// The game has not set this method up to revoke authorizations.
+    RevocationUnsupported = 1_120_219,
 }
 
 /// Reads and changes the identities and devices of accounts. Cheap to clone.
@@ -82,7 +95,11 @@ pub struct Accounts {
     profiles: Profiles,
     table: Table<Account, AccountRecord>,
     pub(crate) owners: Table<(String, String), Owner>,
+    banned: BannedIdentities,
     signups: Arc<Throttle>,
+    reuses: metrics::Counter,
+    /// Set late, because the game's verifiers may hold this handle.
+    verifier_names: Arc<OnceLock<Vec<String>>>,
 }
 
 impl Accounts {
@@ -90,9 +107,17 @@ impl Accounts {
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
             let common = Common::open_for(setup, "accounts")?;
-            let signups = Arc::new(Throttle::per_hour(common.settings.rates.signups_per_hour));
-            let profiles = Profiles::open(setup)?;
-            Ok(Self { common, profiles, table: setup.table()?, owners: setup.table()?, signups })
+            let signups = Throttle::per_hour(common.settings.rates.signups_per_hour);
+            Ok(Self {
+                common,
+                profiles: Profiles::open(setup)?,
+                table: setup.table()?,
+                owners: setup.table()?,
+                banned: BannedIdentities::open(setup)?,
+                signups: Arc::new(signups.named("rates.signups_per_hour")),
+                reuses: metrics::counter!("linkstead_kit_token_reuses_total"),
+                verifier_names: Arc::default(),
+            })
         })
     }
 
@@ -103,6 +128,7 @@ impl Accounts {
             identities: record.identities.iter().map(|it| it.identity.clone()).collect(),
             devices: record.devices.iter().map(|it| it.device.clone()).collect(),
             logins: record.logins.clone(),
+            new_email: record.identity(PASSWORD).map(|it| it.new_email.clone()).unwrap_or_default(),
         })
     }
 
@@ -124,13 +150,11 @@ impl Accounts {
     /// Removes an identity, unless it is the last, and revokes the refresh tokens that began with it.
     pub fn unlink(&self, tx: &mut DbTx, account: &Account, method: &str) -> Result<()> {
         let record = self.table.get_mut(tx, account)?.ok_or(AccountError::NotLinked)?;
-        let key = record.identity(method).ok_or(AccountError::NotLinked)?.key();
+        ensure(record.identity(method).is_some(), AccountError::NotLinked)?;
         ensure(record.identities.len() > 1, AccountError::LastIdentity)?;
-        record.identities.retain(|it| it.identity.method != method);
-        record.devices.retain(|it| it.device.method != method);
-        if method != GUEST {
-            self.owners.remove(tx, &key)?;
-        }
+
+        self.take_identity(tx, account, method)?;
+        self.revoke_tokens(tx, account, method)?;
         self.common.action(tx, account, Action::Unlink { method })
     }
 
@@ -146,8 +170,13 @@ impl Accounts {
     }
 
     fn add_identity(&self, tx: &mut DbTx, account: &Account, new: &StoredIdentity) -> Result<()> {
-        let method = &new.identity.method;
         self.profiles.require(tx, account)?;
+        self.store_identity(tx, account, new)?;
+        self.common.action(tx, account, Action::Link { method: &new.identity.method })
+    }
+
+    fn store_identity(&self, tx: &mut DbTx, account: &Account, new: &StoredIdentity) -> Result<()> {
+        let method = &new.identity.method;
         if method != GUEST {
             let owner = self.owners.get_or_default(tx, &new.key())?;
             ensure(
@@ -155,11 +184,36 @@ impl Accounts {
                 AccountError::IdentityTaken,
             )?;
             owner.account = account.to_string();
+            self.banned.check(tx, new)?;
         }
+
         let record = self.table.get_or_default(tx, account)?;
         ensure(record.identity(method).is_none(), AccountError::AlreadyLinked)?;
         record.identities.push(new.clone());
-        self.common.action(tx, account, Action::Link { method })
+        Ok(())
+    }
+
+    /// Removes and returns the identity of a method. Its refresh tokens stay.
+    fn take_identity(
+        &self,
+        tx: &mut DbTx,
+        account: &Account,
+        method: &str,
+    ) -> Result<Option<StoredIdentity>> {
+        let Some(record) = self.table.get_mut(tx, account)? else { return Ok(None) };
+        let Some(at) = record.identities.iter().position(|it| it.identity.method == method) else {
+            return Ok(None);
+        };
+
+        let identity = record.identities.remove(at);
+        self.owners.remove(tx, &identity.key())?;
+        Ok(Some(identity))
+    }
+
+    /// Revokes the refresh tokens that began with a method.
+    fn revoke_tokens(&self, tx: &mut DbTx, account: &Account, method: &str) -> Result<()> {
+        self.table.get_or_default(tx, account)?.devices.retain(|it| it.device.method != method);
+        Ok(())
     }
 
     /// Ends the sessions on other connections. A session resumes without a credential, so it would outlast a revoked one.
@@ -186,7 +240,8 @@ impl PlayerData for Accounts {
 
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
         let record = self.table.get(tx, account)?.unwrap_or_default();
-        for identity in record.identities.iter().filter(|it| it.identity.method != GUEST) {
+        self.banned.remember(tx, account, &record.identities)?;
+        for identity in &record.identities {
             self.owners.remove(tx, &identity.key())?;
         }
         self.table.remove(tx, account)?;

@@ -26,6 +26,7 @@ pub(super) struct Passwords {
     by_name: Arc<Throttle>,
     by_address: Arc<Throttle>,
     pub codes_by_email: Arc<Throttle>,
+    pub codes_by_account: Arc<Throttle>,
 }
 
 impl Passwords {
@@ -33,11 +34,18 @@ impl Passwords {
         setup.shared(|| {
             let accounts = Accounts::open(setup)?;
             let settings = &accounts.common.settings;
+            let rates = &settings.rates;
+            let per_minute = |count, setting| Arc::new(Throttle::per_minute(count).named(setting));
+            let codes = || Arc::new(Throttle::per_hour(rates.codes_per_hour).named("rates.codes_per_hour"));
             Ok(Self {
                 hasher: Arc::new(Hasher::start(&settings.accounts)?),
-                by_name: Arc::new(Throttle::per_minute(settings.rates.attempts_per_minute)),
-                by_address: Arc::new(Throttle::per_minute(settings.rates.address_attempts_per_minute)),
-                codes_by_email: Arc::new(Throttle::per_hour(settings.rates.codes_per_hour)),
+                by_name: per_minute(rates.attempts_per_minute, "rates.attempts_per_minute"),
+                by_address: per_minute(
+                    rates.address_attempts_per_minute,
+                    "rates.address_attempts_per_minute",
+                ),
+                codes_by_email: codes(),
+                codes_by_account: codes(),
                 accounts,
             })
         })
@@ -85,10 +93,8 @@ impl Passwords {
     }
 
     pub async fn change(&self, cx: &Cx, request: &ChangePassword) -> Result<()> {
-        self.count_address(cx)?;
         let account = cx.account();
-        let old = self.db().transact(|tx| self.identity(tx, account)).await?.secret_hash;
-        ensure(self.hasher.verify(&request.old_password, Some(&old)).await?, AccountError::WrongCredential)?;
+        let old = self.check_password(cx, &request.old_password).await?;
         let new = self.hash_new(&request.new_password).await?;
         let change = |tx: &mut DbTx| {
             ensure(self.identity(tx, account)?.secret_hash == old, AccountError::WrongCredential)?;
@@ -97,7 +103,15 @@ impl Passwords {
         self.db().transact(change).await
     }
 
-    /// Stores a new password, and ends the refresh tokens, the code and the sessions of the old one.
+    /// Validates the caller's password, and returns its stored hash.
+    pub async fn check_password(&self, cx: &Cx, password: &str) -> Result<String> {
+        self.count_address(cx)?;
+        let hash = self.db().transact(|tx| self.identity(tx, cx.account())).await?.secret_hash;
+        ensure(self.hasher.verify(password, Some(&hash)).await?, AccountError::WrongCredential)?;
+        Ok(hash)
+    }
+
+    /// Stores a new password, and ends the refresh tokens, the codes and the sessions of the old one.
     pub fn replace(
         &self,
         tx: &mut DbTx,
@@ -108,7 +122,10 @@ impl Passwords {
         let stored = self.identity_mut(tx, account)?;
         hash.clone_into(&mut stored.secret_hash);
         stored.code = None;
-        self.accounts.table.get_or_default(tx, account)?.devices.retain(|it| it.device.method != PASSWORD);
+        stored.new_email.clear();
+        stored.new_email_code = None;
+
+        self.accounts.revoke_tokens(tx, account, PASSWORD)?;
         self.accounts.end_sessions(tx, account, caller)?;
         self.accounts.common.action(tx, account, Action::ChangePassword)
     }
@@ -150,7 +167,7 @@ impl Passwords {
 }
 
 /// Returns the stored form of a login name. One with `@` must be a single, plain email address.
-fn login_name(typed: &str) -> Result<String> {
+pub(super) fn login_name(typed: &str) -> Result<String> {
     let name = text::name(typed, &(1..=NAME_CHARACTERS_MAX))?;
     let folded = text::fold(&name);
     if !folded.contains('@') {

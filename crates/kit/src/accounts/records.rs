@@ -2,6 +2,7 @@
 
 use linkstead::prelude::*;
 
+use super::GUEST;
 use crate::messages::{Device, Identity, PastLogin};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -29,6 +30,11 @@ pub(crate) struct StoredIdentity {
     /// A verification code until the address is verified, and a reset code afterwards.
     #[prost(message, optional, tag = "3")]
     pub code: Option<StoredCode>,
+    /// The address that replaces the subject once the player has confirmed it.
+    #[prost(string, tag = "4")]
+    pub new_email: String,
+    #[prost(message, optional, tag = "5")]
+    pub new_email_code: Option<StoredCode>,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Shape)]
@@ -53,15 +59,31 @@ pub(crate) struct StoredDevice {
     /// The key that derives each token from the one before it.
     #[prost(string, tag = "4")]
     pub seed_hash: String,
+    /// Identifies all tokens of the device. A device from before 0.1.3 gets it at its next refresh.
+    #[prost(string, tag = "5")]
+    pub chain_hash: String,
+    /// The number of times that the token has been replaced.
+    #[prost(uint64, tag = "6")]
+    pub generation: u64,
 }
 
 /// The account of an identity. The key is the subject and then the method, so that support staff can search by
-/// subject. A guest has none, since a device secret names its account.
+/// subject. A guest has one only if its device secret names another account; the subject is then the secret's hash.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_identity", id = 0xF100_0011, key = (String, String), durability = "sync")]
 pub(crate) struct Owner {
     #[prost(string, tag = "1")]
     pub account: String,
+}
+
+/// An identity of an account that was erased during a ban. The key is a hash of the identity.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "kit_banned_identity", id = 0xF100_0012, key = String, durability = "sync")]
+pub(crate) struct BannedIdentity {
+    #[prost(string, tag = "1")]
+    pub account: String,
+    #[prost(bool, tag = "2")]
+    pub is_verified: bool,
 }
 
 impl AccountRecord {
@@ -75,11 +97,13 @@ impl StoredIdentity {
         Self {
             identity: Identity::default().with_method(method).with_subject(subject),
             secret_hash,
-            code: None,
+            ..Self::default()
         }
     }
 
     pub fn key(&self) -> (String, String) {
-        (self.identity.subject.clone(), self.identity.method.clone())
+        let Identity { method, subject, .. } = &self.identity;
+        let subject = if method == GUEST { &self.secret_hash } else { subject };
+        (subject.clone(), method.clone())
     }
 }

@@ -1,17 +1,27 @@
 //! The client requests of a logged-in account.
 
+use std::sync::Arc;
+
 use linkstead::authentication::Credential;
 use linkstead::prelude::*;
 
 #[cfg(feature = "passwords")]
 use super::passwords::Passwords;
-use super::{AccountError, Logins};
+use super::{AccountError, GUEST, Logins};
+use crate::common::error::ensure;
+use crate::common::{after_ms, now_ms};
 use crate::messages::{
-    AccountDetails, ChangePassword, DeviceId, Empty, LinkIdentity, LoginMethod, VerificationCode,
+    AccountDetails, ChangeEmail, ChangePassword, DeviceId, Empty, IdentityProof, LinkIdentity, LoginMethod,
+    VerificationCode,
 };
 
 /// The module `Accounts`.
 pub struct AccountRequests(pub(crate) Logins);
+
+/// The end of a proof's validity. It belongs to one connection, so that another session cannot use it.
+struct Proven {
+    until_ms: u64,
+}
 
 #[module(id = 11202, name = "Accounts", choice = "hash_account", movable, errors(AccountError))]
 impl AccountRequests {
@@ -24,13 +34,19 @@ impl AccountRequests {
     async fn link(&self, cx: &Cx, request: LinkIdentity) -> Result<()> {
         let LinkIdentity { method, name, secret, code } = request;
         let credential = Credential::new(method).with_name(name).with_secret(secret).with_code(code);
-        self.0.link(cx, &credential).await
+        // Otherwise a session could link an identity of its choice, and then prove that one.
+        self.db().transact(|tx| self.require_proof(tx, cx.account(), cx.data())).await?;
+        self.0.link(cx, &credential).await?;
+        self.note_proof(cx).await
     }
 
     #[handler]
     async fn unlink(&self, tx: &mut Tx, request: LoginMethod) -> Result<()> {
         let player = tx.account().clone();
         let link = tx.link();
+        let proven = tx.data();
+        self.require_proof(tx, &player, proven)?;
+
         self.0.accounts.unlink(tx, &player, &request.method)?;
         self.0.accounts.end_sessions(tx, &player, Some(&link))
     }
@@ -39,9 +55,54 @@ impl AccountRequests {
     async fn revoke_device(&self, tx: &mut Tx, device: DeviceId) -> Result<()> {
         let player = tx.account().clone();
         let link = tx.link();
+        let proven = tx.data();
+        self.require_proof(tx, &player, proven)?;
+
         self.0.accounts.revoke_device(tx, &player, device.id)?;
         self.0.accounts.end_sessions(tx, &player, Some(&link))
     }
+
+    #[handler]
+    async fn prove(&self, cx: &Cx, proof: IdentityProof) -> Result<()> {
+        self.0.check(cx, &credential(proof)).await?;
+        self.note_proof(cx).await
+    }
+
+    #[handler]
+    async fn revoke_authorization(&self, cx: &Cx, proof: IdentityProof) -> Result<()> {
+        let credential = credential(proof);
+        self.0.check(cx, &credential).await?;
+        self.0.verifiers.revoke_authorization(&credential).await
+    }
+}
+
+impl AccountRequests {
+    fn db(&self) -> &Db {
+        &self.0.accounts.common.db
+    }
+
+    async fn note_proof(&self, cx: &Cx) -> Result<()> {
+        let life = self.0.accounts.common.settings.accounts.proof_life.0;
+        let until_ms = self.db().transact(|tx| Ok(after_ms(tx, life))).await?;
+        cx.set_data(Proven { until_ms })
+    }
+
+    /// A mere guest has nothing to prove: its device secret is saved beside its refresh token.
+    fn require_proof(&self, tx: &mut DbTx, account: &Account, proven: Option<Arc<Proven>>) -> Result<()> {
+        let accounts = &self.0.accounts;
+        let is_proven = proven.is_some_and(|it| now_ms(tx) < it.until_ms);
+        if is_proven || accounts.common.settings.accounts.proof_life.0.is_zero() {
+            return Ok(());
+        }
+
+        let record = accounts.table.get(tx, account)?.unwrap_or_default();
+        ensure(record.identities.iter().all(|it| it.identity.method == GUEST), AccountError::ProofRequired)
+    }
+}
+
+fn credential(proof: IdentityProof) -> Credential {
+    let IdentityProof { method, secret, code, authorization_code } = proof;
+    Credential::new(method).with_name(authorization_code).with_secret(secret).with_code(code)
 }
 
 /// The module `Passwords`.
@@ -71,5 +132,15 @@ impl PasswordRequests {
     #[handler]
     async fn verify_email(&self, cx: &Cx, request: VerificationCode) -> Result<()> {
         self.0.verify_email(cx.account(), &request.code).await
+    }
+
+    #[handler]
+    async fn change_email(&self, cx: &Cx, request: ChangeEmail) -> Result<()> {
+        self.0.change_email(cx, &request).await
+    }
+
+    #[handler]
+    async fn confirm_email(&self, cx: &Cx, request: VerificationCode) -> Result<()> {
+        self.0.confirm_email(cx.account(), &request.code).await
     }
 }

@@ -1,4 +1,4 @@
-//! Account IDs, device secrets and refresh tokens. A secret is the account ID, a dot and 256 random bits.
+//! Account IDs, device secrets and refresh tokens. A new secret is the account ID, a dot and 256 random bits.
 
 use linkstead::prelude::Account;
 use ring::{digest, hmac, rand};
@@ -16,11 +16,13 @@ pub(super) fn new_secret(account: &Account) -> String {
     format!("{account}.{}", hex::encode(random::<32>()))
 }
 
-/// Returns the refresh token that follows `token`. It is always the same, so that a late duplicate of a login cannot
-/// invalidate the token that the client has received.
-pub(super) fn successor(account: &Account, seed: &str, token: &str) -> String {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, seed.as_bytes());
-    format!("{account}.{}", hex::encode(hmac::sign(&key, token.as_bytes())))
+/// Returns whether a secret has the form of a new one.
+pub(super) fn is_well_formed(secret: &str) -> bool {
+    secret.rsplit_once('.').is_some_and(|(_, bits)| bits.len() == 64 && hex::decode(bits).is_ok())
+}
+
+pub(super) fn sign(key: &str, text: &str) -> String {
+    hex::encode(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), text.as_bytes()))
 }
 
 pub(super) fn account_of(secret: &str) -> Option<Account> {

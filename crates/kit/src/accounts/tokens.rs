@@ -1,5 +1,6 @@
-//! The transactions of a login: creating the account, and issuing or rotating the device's refresh token.
+//! The transactions of a login: creating the account, and issuing the device's refresh token.
 
+use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::slice;
 
@@ -7,20 +8,32 @@ use linkstead::authentication::{AuthRequest, Credential, Issued, Login};
 use linkstead::prelude::*;
 
 use super::records::{StoredDevice, StoredIdentity};
+use super::refresh::Standing;
 use super::{AccountError, Accounts, GUEST, secrets};
-use crate::common::error::ensure;
 use crate::common::{millis, now_ms};
 use crate::hooks::Action;
 use crate::messages::{Device, PastLogin};
 
 /// A longer label of a device is cut.
 const LABEL_CHARACTERS_MAX: usize = 64;
+/// Limits the hashing for a token, which is compared with every device.
+pub(super) const TOKEN_BYTES_MAX: usize = 512;
 
 /// A client's attempt to log in.
 pub(super) struct Attempt {
     pub credential: Credential,
+    /// The refresh token in the client's storage, unless it is the credential's secret.
+    pub saved_token: String,
     address: Option<IpAddr>,
     client_version: String,
+}
+
+/// The field that an SDK appends to a credential.
+#[derive(prost::Message)]
+#[prost(skip_debug)]
+struct SavedToken {
+    #[prost(string, tag = "6")]
+    token: String,
 }
 
 /// The result of a login's transaction.
@@ -31,10 +44,12 @@ pub(super) struct Admitted {
 
 impl Attempt {
     pub fn read(request: &AuthRequest) -> Result<Self> {
-        let credential =
-            prost::Message::decode(request.token.expose()).map_err(|_| AccountError::UnknownMethod)?;
+        let bytes = request.token.expose();
+        let credential = prost::Message::decode(bytes).map_err(|_| AccountError::UnknownMethod)?;
+        let saved: SavedToken = prost::Message::decode(bytes).map_err(|_| AccountError::UnknownMethod)?;
         Ok(Self {
             credential,
+            saved_token: if saved.token.len() <= TOKEN_BYTES_MAX { saved.token } else { String::new() },
             address: ip(&request.client_addr),
             client_version: request.app_version.to_string(),
         })
@@ -89,35 +104,30 @@ impl Accounts {
     ) -> Result<Admitted> {
         let token = secrets::new_secret(account);
         let record = self.table.get_or_default(tx, account)?;
-        // A device secret is on one device.
-        record.devices.retain(|it| method != GUEST || it.device.method != GUEST);
+        // The new token overwrites the saved one. A guest's device also stands for its secret, which is on one device.
+        record.devices.retain(|it| match it.device.method.as_str() {
+            GUEST => method != GUEST,
+            _ => it.standing(&attempt.saved_token) != Standing::Valid,
+        });
+
         record.last_device_id = record.last_device_id.wrapping_add(1);
         let label = attempt.credential.device.chars().filter(|it| !it.is_control());
         let label: String = label.take(LABEL_CHARACTERS_MAX).collect();
-        let device = StoredDevice {
+        let mut device = StoredDevice {
             device: Device::default().with_id(record.last_device_id).with_label(label).with_method(method),
             seed_hash: secrets::hash(&secrets::new_secret(account)),
             ..StoredDevice::default()
         };
+        device.begin_chain(&token);
         self.admit(tx, attempt, account, device, token)
     }
 
-    pub(super) fn refresh(&self, tx: &mut DbTx, attempt: &Attempt) -> Result<Admitted> {
-        let token = &attempt.credential.secret;
-        let account = secrets::account_of(token).ok_or(AccountError::RefreshRefused)?;
-        let hash = secrets::hash(token);
-        let devices = &mut self.table.get_mut(tx, &account)?.ok_or(AccountError::RefreshRefused)?.devices;
-        let at = devices.iter().position(|it| it.token_hash == hash || it.previous_hash == hash);
-        let mut device = devices.remove(at.ok_or(AccountError::RefreshRefused)?);
-        let expires_ms = device.device.used_ms + millis(self.common.settings.accounts.refresh_life.0);
-        ensure(now_ms(tx) < expires_ms, AccountError::RefreshRefused)?;
-        device.previous_hash = hash;
-        let next = secrets::successor(&account, &device.seed_hash, token);
-        self.admit(tx, attempt, &account, device, next)
+    pub(super) fn has_expired(&self, device: &StoredDevice, now_ms: u64) -> bool {
+        device.device.used_ms + millis(self.common.settings.accounts.refresh_life.0) <= now_ms
     }
 
     /// The session's own login then refuses an account that is banned or being erased.
-    fn admit(
+    pub(super) fn admit(
         &self,
         tx: &mut DbTx,
         attempt: &Attempt,
@@ -136,16 +146,30 @@ impl Accounts {
         device.token_hash = secrets::hash(&token);
         device.device.used_ms = login.at_ms;
         let record = self.table.get_or_default(tx, account)?;
-        push_capped(&mut record.devices, device, limits.devices_max);
-        push_capped(&mut record.logins, login, limits.logins_kept);
+        record.devices.push(device);
+        while record.devices.len() > limits.devices_max {
+            record.devices.remove(self.least_needed(&record.devices, login.at_ms));
+        }
+        record.logins.push(login);
+        record.logins.drain(..record.logins.len().saturating_sub(limits.logins_kept));
+
         self.common.action(tx, account, Action::LogIn { method })?;
         Ok(Admitted { account: account.clone(), issued: Issued::new(token) })
     }
-}
 
-fn push_capped<T>(list: &mut Vec<T>, new: T, len_max: usize) {
-    list.push(new);
-    list.drain(..list.len().saturating_sub(len_max));
+    /// Selects an expired token, or else the oldest of the most similar ones. A client that saves nothing leaves a
+    /// similar token at each login, which must not displace the player's other devices.
+    fn least_needed(&self, devices: &[StoredDevice], now_ms: u64) -> usize {
+        let is_similar = |one: &StoredDevice, other: &StoredDevice| {
+            one.device.label == other.device.label
+                && one.device.method == other.device.method
+                && one.previous_hash.is_empty() == other.previous_hash.is_empty()
+        };
+        let similar = |one| devices.iter().filter(|other| is_similar(one, other)).count();
+        let rank =
+            |at: &usize| (self.has_expired(&devices[*at], now_ms), similar(&devices[*at]), Reverse(*at));
+        (0..devices.len()).max_by_key(rank).unwrap_or(0)
+    }
 }
 
 pub(super) fn ip(client_addr: &str) -> Option<IpAddr> {

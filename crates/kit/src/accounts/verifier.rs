@@ -13,7 +13,7 @@ use super::AccountError;
 use crate::common::error::misconfigured;
 
 const BUILT_IN_METHODS: [&str; 6] = ["guest", "refresh", "password", "register", "forgot", "reset"];
-const SUBJECT_BYTES_MAX: usize = 768;
+pub(super) const SUBJECT_BYTES_MAX: usize = 768;
 
 /// Validates the credentials of one login method. Register it with [`Kit::verifier`](crate::Kit::verifier).
 pub trait Verifier: Send + Sync + 'static {
@@ -24,18 +24,33 @@ pub trait Verifier: Send + Sync + 'static {
     ///
     /// [`AccountError::WrongCredential`], [`AccountError::VerifierUnavailable`] or a code of the game.
     fn verify(&self, credential: &Credential) -> impl Future<Output = Result<String>> + Send;
+
+    /// Makes the issuer revoke the game's authorization, for the request `Accounts.revoke_authorization`. It runs after
+    /// [`verify`](Self::verify) has accepted the same credential, whose `name` is the authorization code.
+    ///
+    /// # Errors
+    ///
+    /// As `verify`, and by default [`AccountError::RevocationUnsupported`].
+    fn revoke_authorization(&self, _credential: &Credential) -> impl Future<Output = Result<()>> + Send {
+        std::future::ready(Err(AccountError::RevocationUnsupported.into()))
+    }
 }
 
-type Verification<'a> = Pin<Box<dyn Future<Output = Result<String>> + Send + 'a>>;
+type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
 /// [`Verifier`] as a trait object.
 trait Erased: Send + Sync {
-    fn verify<'a>(&'a self, credential: &'a Credential) -> Verification<'a>;
+    fn verify<'a>(&'a self, credential: &'a Credential) -> Call<'a, String>;
+    fn revoke_authorization<'a>(&'a self, credential: &'a Credential) -> Call<'a, ()>;
 }
 
 impl<V: Verifier> Erased for V {
-    fn verify<'a>(&'a self, credential: &'a Credential) -> Verification<'a> {
+    fn verify<'a>(&'a self, credential: &'a Credential) -> Call<'a, String> {
         Box::pin(Verifier::verify(self, credential))
+    }
+
+    fn revoke_authorization<'a>(&'a self, credential: &'a Credential) -> Call<'a, ()> {
+        Box::pin(Verifier::revoke_authorization(self, credential))
     }
 }
 
@@ -72,6 +87,15 @@ impl Declared {
 }
 
 impl Verifiers {
+    pub fn names(&self) -> Vec<String> {
+        self.0.keys().cloned().collect()
+    }
+
+    pub async fn revoke_authorization(&self, credential: &Credential) -> Result<()> {
+        let verifier = self.0.get(&credential.method).ok_or(AccountError::RevocationUnsupported)?;
+        verifier.revoke_authorization(credential).await
+    }
+
     pub async fn verify(&self, credential: &Credential) -> Result<String> {
         let verifier = self.0.get(&credential.method).ok_or(AccountError::UnknownMethod)?;
         let subject = verifier.verify(credential).await?;

@@ -75,11 +75,7 @@ impl Endpoint {
 
     pub(super) async fn get(&self, parameters: &[(&str, &str)]) -> Result<Vec<u8>> {
         let _permit = self.permit().map_err(|why| self.unavailable(why))?;
-        let pairs: Vec<_> = parameters
-            .iter()
-            .map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, ENCODED)))
-            .collect();
-        self.url.get(&Tcp, &pairs.join("&"), self.timeout).await.map_err(|why| self.unavailable(why))
+        self.url.get(&Tcp, &encode(parameters), self.timeout).await.map_err(|why| self.unavailable(why))
     }
 
     /// Sends a request to the URL's path followed by `suffix`. Returns the status, and the body of a success.
@@ -105,4 +101,10 @@ impl Endpoint {
         tracing::warn!(url = %self.url, "failed to query an identity provider: {why}; refusing the logins that need it");
         Error::detailed(&AccountError::VerifierUnavailable, format_args!("{}: {why}", self.url))
     }
+}
+
+/// Returns a query, or the body of a form.
+pub(super) fn encode(parameters: &[(&str, &str)]) -> String {
+    let pair = |(name, value): &(&str, &str)| format!("{name}={}", utf8_percent_encode(value, ENCODED));
+    parameters.iter().map(pair).collect::<Vec<_>>().join("&")
 }

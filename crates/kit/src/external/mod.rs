@@ -1,6 +1,7 @@
 //! Verifiers for the credentials of identity providers: [`OpenId`], [`Steam`] and [`WeChat`]. Add them with
 //! [`Kit::verifier`](crate::Kit::verifier). They return only a player's stable ID, and store no token or profile.
 
+mod apple;
 mod endpoint;
 mod key_cache;
 mod open_id;
@@ -12,6 +13,7 @@ use std::fmt::Display;
 use linkstead::Error;
 use linkstead::embedding::StartError;
 
+pub use self::apple::AppleRevocation;
 pub use self::endpoint::Endpoint;
 pub use self::open_id::{Nonce, OpenId};
 pub use self::steam::Steam;

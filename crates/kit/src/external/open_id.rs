@@ -1,6 +1,7 @@
 //! Verifies OpenID Connect ID tokens. The client runs the authorisation flow; this only checks its result.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use jsonwebtoken::{DecodingKey, Validation};
 use linkstead::Result;
@@ -11,8 +12,9 @@ use ring::digest::{SHA256, digest};
 use serde_json::Value;
 
 use super::key_cache::KeyCache;
-use super::{Endpoint, invalid_setting, required, subject, wrong_credential};
-use crate::accounts::Verifier;
+use super::{AppleRevocation, Endpoint, invalid_setting, required, subject, wrong_credential};
+use crate::accounts::{AccountError, Verifier};
+use crate::common::throttle::LogLimit;
 
 const TOKEN_BYTES_MAX: usize = 8 * 1024;
 /// The tolerated difference between the issuer's clock and the provider's.
@@ -27,6 +29,8 @@ pub struct OpenId {
     audiences: Vec<String>,
     nonce: Nonce,
     keys: Arc<KeyCache>,
+    revocation: Option<Box<AppleRevocation>>,
+    log: LogLimit,
 }
 
 /// How a token's claim `nonce` must relate to the credential's `code`.
@@ -37,7 +41,7 @@ pub enum Nonce {
     Sha256,
     /// The claim equals the code. This detects a mix-up in the client, but the token reveals the code.
     Plain,
-    /// The issuer has no nonces.
+    /// The issuer has no nonces, or the client's sign-in SDK cannot set one.
     Unchecked,
 }
 
@@ -60,6 +64,8 @@ impl OpenId {
                 .collect::<Result<_>>()?,
             nonce: Nonce::Sha256,
             keys: KeyCache::new(keys),
+            revocation: None,
+            log: LogLimit::default(),
         })
     }
 
@@ -112,10 +118,36 @@ impl OpenId {
         Self { keys: KeyCache::new(keys), ..self }
     }
 
+    /// Enables `Accounts.revoke_authorization` for Sign in with Apple.
+    #[must_use]
+    pub fn revocation(self, revocation: AppleRevocation) -> Self {
+        Self { revocation: Some(Box::new(revocation)), ..self }
+    }
+
     /// Returns the claims of a valid token.
     pub(crate) async fn claims(&self, token: &str, code: &str) -> Result<Value> {
         let claims = self.signed_claims(token).await?;
-        self.check_claims(&claims, code).map_err(wrong_credential).map(|()| claims)
+        self.check_claims(&claims).map_err(wrong_credential)?;
+        self.check_nonce(&claims, code).map(|()| claims)
+    }
+
+    /// Returns the claims of a player's token. The refusal of one that the issuer has signed is logged, since it often
+    /// means that the game's settings do not fit its client.
+    async fn player_claims(&self, credential: &Credential) -> Result<Value> {
+        let claims = self.signed_claims(&credential.secret).await?;
+        let checked = self.check_claims(&claims).map_err(wrong_credential);
+        let Err(error) = checked.and_then(|()| self.check_nonce(&claims, &credential.code)) else {
+            return Ok(claims);
+        };
+
+        if let Some(refused) = self.log.count(Instant::now()) {
+            tracing::warn!(
+                refused,
+                verifier = credential.method,
+                "refused an ID token with a valid signature: {error}; if this recurs, check the verifier's settings"
+            );
+        }
+        Err(error)
     }
 
     /// Returns the claims of a token that the issuer has signed. The key determines the allowed algorithms.
@@ -138,7 +170,7 @@ impl OpenId {
             .ok_or_else(|| wrong_credential("the token's signature is invalid"))
     }
 
-    fn check_claims(&self, claims: &Value, code: &str) -> Result<(), &'static str> {
+    fn check_claims(&self, claims: &Value) -> Result<(), &'static str> {
         let now = unix_seconds() as f64;
         let is_past = |time: &Value| time.as_f64().is_some_and(|time| time <= now + LEEWAY_SECONDS);
         if !self.issuers.iter().any(|issuer| claims["iss"] == *issuer) {
@@ -149,8 +181,6 @@ impl OpenId {
             Err("the token has expired")
         } else if !["iat", "nbf", "auth_time"].iter().filter_map(|name| claims.get(name)).all(is_past) {
             Err("the token is not valid yet")
-        } else if !self.has_nonce(claims, code) {
-            Err("the token's nonce does not match the credential's code")
         } else {
             Ok(())
         }
@@ -164,6 +194,16 @@ impl OpenId {
                 all.iter().any(is_ours) && (all.iter().all(is_ours) || is_ours(&claims["azp"]))
             }
             one => is_ours(one),
+        }
+    }
+
+    fn check_nonce(&self, claims: &Value, code: &str) -> Result<()> {
+        if self.has_nonce(claims, code) {
+            Ok(())
+        } else if code.is_empty() || claims["nonce"].is_null() {
+            Err(AccountError::NonceMissing.into())
+        } else {
+            Err(wrong_credential("the token's nonce does not match the credential's code"))
         }
     }
 
@@ -183,8 +223,16 @@ impl OpenId {
 
 impl Verifier for OpenId {
     async fn verify(&self, credential: &Credential) -> Result<String> {
-        let claims = self.claims(&credential.secret, &credential.code).await?;
+        let claims = self.player_claims(credential).await?;
         subject(&claims["sub"]).ok_or_else(|| wrong_credential("the token has no valid subject"))
+    }
+
+    async fn revoke_authorization(&self, credential: &Credential) -> Result<()> {
+        let revocation = self.revocation.as_ref().ok_or(AccountError::RevocationUnsupported)?;
+        let claims = self.player_claims(credential).await?;
+        let client_id =
+            claims["aud"].as_str().ok_or_else(|| wrong_credential("the token has several audiences"))?;
+        revocation.revoke(client_id, &credential.name).await
     }
 }
 

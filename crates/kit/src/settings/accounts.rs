@@ -9,12 +9,18 @@ section! {
     AccountSettings "accounts." {
         /// Whether new guest accounts are created.
         guests: bool = true;
-        /// Refresh tokens per account. A further device replaces the least recently used one.
+        /// Whether a guest whose account is gone, as after a restore or an erasure, gets a new one.
+        renew_lost_guests: bool = false;
+        /// Refresh tokens per account. A further one replaces an expired one, or the oldest of the most similar ones.
         devices_max: usize = 10, 1..=100;
         /// Past logins that an account keeps.
         logins_kept: usize = 10, 0..=100;
         /// How long an unused refresh token stays valid.
         refresh_life: Time = Time::secs(90 * DAY), TIMES;
+        /// Whether the reuse of a replaced refresh token revokes its successors and ends the account's sessions.
+        revoke_on_reuse: bool = false;
+        /// How long `Accounts.prove` permits changes of identities and devices; with 0, they need no proof.
+        proof_life: Time = Time::secs(0), Time::secs(0)..=Time::secs(DAY);
         /// The fewest characters in a new password.
         password_min: usize = 8, 1..=64;
         /// The most characters in a new password.

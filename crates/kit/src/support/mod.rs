@@ -4,6 +4,8 @@
 //! The control plane relies on three field names. It records no `search_text` and no `page_token`, which may hold a
 //! player's name. It traces a call to a player by the fields `account` of the result.
 
+#[cfg(feature = "accounts")]
+mod accounts;
 #[cfg(feature = "chat")]
 mod chat;
 #[cfg(feature = "economy")]
@@ -48,6 +50,9 @@ struct Search {
 
 pub(crate) fn add_to(builder: Builder, enabled: &Enabled) -> Builder {
     let builder = builder.module(players::PlayerSupport::open).module(privacy::PrivacySupport::open);
+    #[cfg(feature = "accounts")]
+    let builder =
+        if enabled.0.contains("accounts") { builder.module(accounts::AccountSupport::open) } else { builder };
     #[cfg(feature = "guilds")]
     let builder =
         if enabled.0.contains("guilds") { builder.module(guilds::GuildSupport::open) } else { builder };

@@ -1,5 +1,9 @@
 //! Guests, verifiers, identities and refresh tokens.
 
+mod limits;
+mod recovery;
+mod saved_logins;
+
 use linkstead::authentication::Credential;
 use linkstead::testing::{Player, Result};
 use linkstead_kit::accounts::{AccountError, AccountRequests};
@@ -91,11 +95,44 @@ async fn revoked_guest_device_cannot_fall_back() -> Result {
     refused(world.log_in(refresh(&phone)).await, AccountError::RefreshRefused);
     refused(world.log_in(device_secret(&phone)).await, AccountError::WrongCredential);
     refused(world.log_in(refresh(&tablet)).await, AccountError::RefreshRefused);
-    let laptop = world.log_in(refresh(&laptop)).await?;
-    for _ in 0..3 {
-        world.log_in(badge("own")).await?;
-    }
-    refused(world.log_in(refresh(&laptop)).await, AccountError::RefreshRefused);
+    world.log_in(refresh(&laptop)).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn changes_need_a_recent_proof_on_the_connection() -> Result {
+    let world = World::with_logins(&["accounts.proof_life=1h", "rates.attempts_per_minute=99"]).await?;
+    let proof = |method, secret| IdentityProof::default().with_method(method).with_secret(secret);
+    let password =
+        LinkIdentity::default().with_method("password").with_name("own").with_secret("long enough");
+    let unlink = LoginMethod::default().with_method("guest");
+    world.log_in(badge("other")).await?;
+    let guest = world.cluster.guest().await?;
+    guest.request(AccountRequests::LINK, link_badge("own")).await?;
+
+    let player = world.log_in(refresh(&guest)).await?;
+    refused(
+        player.request(AccountRequests::PROVE, proof("badge", "valid:other")).await,
+        AccountError::WrongCredential,
+    );
+    refused(player.request(AccountRequests::UNLINK, unlink.clone()).await, AccountError::ProofRequired);
+    refused(player.request(AccountRequests::LINK, password.clone()).await, AccountError::ProofRequired);
+    let device = DeviceId::default().with_id(1);
+    refused(player.request(AccountRequests::REVOKE_DEVICE, device).await, AccountError::ProofRequired);
+    player.request(AccountRequests::PROVE, proof("badge", "valid:own")).await?;
+    player.request(AccountRequests::LINK, password).await?;
+
+    world.cluster.advance(DAY).await?;
+    refused(
+        player.request(AccountRequests::PROVE, proof("password", "a guess")).await,
+        AccountError::WrongCredential,
+    );
+    refused(player.request(AccountRequests::UNLINK, unlink.clone()).await, AccountError::ProofRequired);
+    player.request(AccountRequests::PROVE, proof("password", "long enough")).await?;
+    player.request(AccountRequests::UNLINK, unlink).await?;
+
+    let revocation = player.request(AccountRequests::REVOKE_AUTHORIZATION, proof("badge", "valid:own")).await;
+    refused(revocation, AccountError::RevocationUnsupported);
     Ok(())
 }
 

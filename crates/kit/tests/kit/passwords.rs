@@ -3,7 +3,7 @@
 use linkstead::authentication::Credential;
 use linkstead::testing::{Player, Result};
 use linkstead_kit::KitError;
-use linkstead_kit::accounts::{AccountError, PasswordRequests};
+use linkstead_kit::accounts::{AccountError, AccountRequests, PasswordRequests};
 use linkstead_kit::messages::*;
 
 use crate::world::*;
@@ -87,5 +87,93 @@ async fn reset_code_works_once_for_a_verified_address() -> Result {
     refused(world.log_in(valid).await, AccountError::WrongCode);
     refused(world.log_in(refresh(&player)).await, AccountError::RefreshRefused);
     world.log_in(with("password", "remembered")).await?;
+    Ok(())
+}
+
+fn change_to(email: &str) -> ChangeEmail {
+    ChangeEmail::default().with_email(email).with_password("long enough")
+}
+
+async fn request_code(world: &World, player: &Player, email: &str) -> Result<VerificationCode> {
+    player.request(PasswordRequests::CHANGE_EMAIL, change_to(email)).await?;
+    Ok(VerificationCode::default().with_code(world.purse(player).await?.note))
+}
+
+#[tokio::test]
+async fn address_changes_with_the_password_and_a_code() -> Result {
+    const NEW: &str = "new@example.com";
+    let world = World::with_logins(&["rates.attempts_per_minute=99"]).await?;
+    let player = world.log_in(with("register", "long enough")).await?;
+    let change = |request| player.request(PasswordRequests::CHANGE_EMAIL, request);
+    let confirm = |code| player.request(PasswordRequests::CONFIRM_EMAIL, code);
+    refused(change(change_to(NEW).with_password("a guess")).await, AccountError::WrongCredential);
+    refused(change(change_to("no address")).await, AccountError::InvalidEmail);
+    verify(&world, &player).await?;
+    refused(world.log_in(with("forgot", "")).await, AccountError::CodeSent);
+    let old_reset = with("reset", "another one").with_code(world.purse(&player).await?.note);
+
+    let code = request_code(&world, &player, "New@Example.com").await?;
+    refused(confirm(VerificationCode::default().with_code(&old_reset.code)).await, AccountError::WrongCode);
+    let pending = player.request(AccountRequests::MINE, empty()).await?;
+    assert_eq!([&pending.identities[0].subject, &pending.new_email], [EMAIL, NEW]);
+    confirm(code.clone()).await?;
+    refused(confirm(code).await, AccountError::WrongCode);
+    let changed = player.request(AccountRequests::MINE, empty()).await?;
+    assert!(changed.identities[0].is_verified && changed.new_email.is_empty());
+
+    refused(world.log_in(old_reset.with_name(NEW)).await, AccountError::WrongCode);
+    assert_eq!(
+        world.log_in(with("password", "long enough").with_name(NEW)).await?.account(),
+        player.account()
+    );
+    assert!(world.log_in(with("register", "long enough")).await?.is_new_account());
+    world.log_in(refresh(&player)).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn new_password_voids_a_pending_address() -> Result {
+    let world = World::with_logins(&[]).await?;
+    let player = world.log_in(with("register", "long enough")).await?;
+    let code = request_code(&world, &player, "thief@example.com").await?;
+    let change =
+        ChangePassword::default().with_old_password("long enough").with_new_password("a new password");
+    player.request(PasswordRequests::CHANGE, change).await?;
+    refused(player.request(PasswordRequests::CONFIRM_EMAIL, code).await, AccountError::WrongCode);
+    Ok(())
+}
+
+#[tokio::test]
+async fn unverified_address_yields_to_its_owner() -> Result {
+    let world = World::with_logins(&[]).await?;
+    let holder = world.log_in(with("register", "long enough")).await?;
+    let owner = world.log_in(with("register", "long enough").with_name("owner")).await?;
+    let late = world.log_in(with("register", "long enough").with_name("late")).await?;
+    let late_code = request_code(&world, &late, EMAIL).await?;
+    owner.request(PasswordRequests::CONFIRM_EMAIL, request_code(&world, &owner, EMAIL).await?).await?;
+    assert_eq!(world.log_in(with("password", "long enough")).await?.account(), owner.account());
+
+    refused(late.request(PasswordRequests::CONFIRM_EMAIL, late_code).await, AccountError::IdentityTaken);
+    refused(
+        holder.request(PasswordRequests::CHANGE_EMAIL, change_to(EMAIL)).await,
+        AccountError::IdentityTaken,
+    );
+    let spare_name = holder.request(AccountRequests::MINE, empty()).await?.identities.remove(0).subject;
+    for credential in [refresh(&holder), with("password", "long enough").with_name(spare_name)] {
+        assert_eq!(world.log_in(credential).await?.account(), holder.account());
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn codes_are_limited_per_account() -> Result {
+    let world = World::with_logins(&["rates.codes_per_hour=1"]).await?;
+    let player = world.log_in(with("register", "long enough")).await?;
+    request_code(&world, &player, "one@example.com").await?;
+    refused(
+        player.request(PasswordRequests::CHANGE_EMAIL, change_to("two@example.com")).await,
+        KitError::RateLimited,
+    );
+    refused(player.request(PasswordRequests::SEND_VERIFICATION, empty()).await, KitError::RateLimited);
     Ok(())
 }

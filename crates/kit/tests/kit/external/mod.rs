@@ -15,11 +15,12 @@ use linkstead_kit::external::Endpoint;
 use tokio::sync::watch;
 
 const WRONG: &str = "wrong credential";
+const NO_NONCE: &str = "nonce missing";
 const UNAVAILABLE: &str = "unavailable";
 /// The game's secret at the service, which no error may contain.
 const SECRET: &str = "s3cret";
 
-/// A service that records the queries, and sends a prepared response. Without one, it lets the requests wait.
+/// A service that records the queries and forms, and sends a prepared response. Without one, it lets the requests wait.
 struct Mock {
     url: String,
     response: watch::Sender<Option<(StatusCode, String)>>,
@@ -33,11 +34,15 @@ impl Mock {
         let mock =
             Arc::new(Self { url, response: watch::Sender::default(), queries: watch::Sender::default() });
         let served = mock.clone();
-        let handler = move |uri: Uri| async move {
-            served.queries.send_modify(|queries| queries.push(uri.query().unwrap_or_default().to_owned()));
+        let handler = move |uri: Uri, form: String| async move {
+            let query = uri.query().unwrap_or_default().to_owned();
+            let request = if form.is_empty() { query } else { format!("{} {form}", uri.path()) };
+            served.queries.send_modify(|queries| queries.push(request));
             served.response.subscribe().wait_for(Option::is_some).await.unwrap().clone().unwrap()
         };
-        let router = Router::new().route("/api", axum::routing::get(handler));
+        let router = Router::new()
+            .route("/api", axum::routing::get(handler.clone()))
+            .route("/api/{step}", axum::routing::post(handler));
         tokio::spawn(axum::serve(listener, router).into_future());
         mock
     }
@@ -69,6 +74,7 @@ async fn verify(verifier: &impl Verifier, secret: &str, code: &str) -> String {
         Ok(subject) => subject,
         Err(error) if error.to_string().contains(SECRET) => panic!("the error reveals the secret: {error}"),
         Err(error) if error.is(AccountError::WrongCredential) => WRONG.to_owned(),
+        Err(error) if error.is(AccountError::NonceMissing) => NO_NONCE.to_owned(),
         Err(error) if error.is(AccountError::VerifierUnavailable) => UNAVAILABLE.to_owned(),
         Err(error) => panic!("unexpected error: {error}"),
     }

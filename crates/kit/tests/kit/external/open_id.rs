@@ -6,12 +6,14 @@ use axum::http::StatusCode;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::{EncodingKey, Header};
+use linkstead::authentication::Credential;
 use linkstead::crates::node::clock::unix_seconds;
-use linkstead_kit::external::{Nonce, OpenId};
+use linkstead_kit::accounts::{AccountError, Verifier};
+use linkstead_kit::external::{AppleRevocation, Nonce, OpenId};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 
-use super::{Mock, UNAVAILABLE, WRONG, verify};
+use super::{Mock, NO_NONCE, UNAVAILABLE, WRONG, verify};
 
 const NONCE: &str = "abc";
 const NONCE_SHA256: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
@@ -84,7 +86,7 @@ async fn every_claim_is_checked() {
         (json!({ "iat": now + 600 }), WRONG),
         (json!({ "nbf": "soon" }), WRONG),
         (json!({ "nonce": NONCE }), WRONG),
-        (json!({ "nonce": null }), WRONG),
+        (json!({ "nonce": null }), NO_NONCE),
         (json!({ "sub": "" }), WRONG),
         (json!({ "sub": "a".repeat(256) }), WRONG),
         (json!({ "padding": "a".repeat(8_192) }), WRONG),
@@ -119,14 +121,64 @@ async fn nonce_is_required_where_it_is_supported() {
     for (nonce, is_supported, code, outcome) in [
         (Some(NONCE_SHA256), true, NONCE, "ann"),
         (Some(NONCE_SHA256), true, NONCE_SHA256, WRONG),
-        (Some(NONCE_SHA256), true, "", WRONG),
-        (None, true, "", WRONG),
+        (Some(NONCE_SHA256), true, "", NO_NONCE),
+        (None, true, "", NO_NONCE),
         (None, false, NONCE, "ann"),
     ] {
         let changes =
             json!({ "iss": "https://appleid.apple.com", "nonce": nonce, "nonce_supported": is_supported });
         assert_eq!(verify(&apple, &token(1, &changes), code).await, outcome, "{changes} {code}");
     }
+}
+
+/// Google's older SDKs set no nonce on Android, and one that the app cannot read on iOS.
+#[tokio::test]
+async fn sdk_without_nonces_needs_them_unchecked() {
+    let mock = Mock::start();
+    for changes in [json!({ "nonce": null }), json!({ "nonce": "drawn by the SDK" })] {
+        assert_eq!(verify(&google(&mock), &token(1, &changes), "").await, NO_NONCE);
+        assert_eq!(verify(&google(&mock).nonce(Nonce::Unchecked), &token(1, &changes), "").await, "ann");
+    }
+}
+
+#[tokio::test]
+async fn apple_revokes_the_token_of_a_fresh_code() {
+    let keys = Mock::start();
+    keys.respond(key_set(&[1]));
+    let api = Mock::start();
+    api.respond(json!({ "refresh_token": "r/1" }));
+    let key = rcgen::KeyPair::generate().unwrap();
+    let revocation = AppleRevocation::new("TEAM", "KEY", &key.serialize_pem()).unwrap();
+    let revocation = revocation.redirect_uri("web", "https://game.example").endpoint(api.endpoint());
+    let apple = OpenId::apple(&["ios", "web"]).unwrap().endpoint(keys.endpoint()).revocation(revocation);
+    let id_token = token(1, &json!({ "iss": "https://appleid.apple.com" }));
+    let credential = Credential::new("apple").with_secret(id_token).with_code(NONCE).with_name("c&1");
+
+    apple.revoke_authorization(&credential).await.unwrap();
+    let mut validation = jsonwebtoken::Validation::new(jsonwebtoken::Algorithm::ES256);
+    validation.set_audience(&["https://appleid.apple.com"]);
+    let public_key = jsonwebtoken::DecodingKey::from_ec_der(key.public_key_raw());
+    let mut forms = Vec::new();
+    for query in api.queries() {
+        let secret = query.split('&').find_map(|pair| pair.strip_prefix("client_secret=")).unwrap();
+        let signed = jsonwebtoken::decode::<Value>(secret, &public_key, &validation).unwrap();
+        assert_eq!(
+            json!([signed.header.kid, signed.claims["iss"], signed.claims["sub"]]),
+            json!(["KEY", "TEAM", "web"])
+        );
+        forms.push(query.replace(&format!("&client_secret={secret}"), ""));
+    }
+    let exchange = "/api/token client_id=web&grant_type=authorization_code&code=c%261&redirect_uri=https%3A%2F%2Fgame.example";
+    assert_eq!(forms, [exchange, "/api/revoke client_id=web&token=r%2F1&token_type_hint=refresh_token"]);
+
+    for (status, code) in [
+        (StatusCode::BAD_REQUEST, AccountError::WrongCredential),
+        (StatusCode::BAD_GATEWAY, AccountError::VerifierUnavailable),
+    ] {
+        api.fail(status);
+        assert!(apple.revoke_authorization(&credential).await.unwrap_err().is(code));
+    }
+    assert!(AppleRevocation::new("TEAM", "KEY", "no key").unwrap_err().to_string().contains(".p8"));
 }
 
 /// The file has a key set, and a token for the project `cards` that OpenSSL has signed with RS256.
