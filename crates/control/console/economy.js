@@ -6,20 +6,42 @@ import { visible } from "./code.js";
 import { el } from "./dom.js";
 import { field, form, input, required, select, submitButton } from "./forms.js";
 import { number, t } from "./language.js";
-import { entryMoves, holderHistory, holderLink, itemOwners } from "./ledger.js";
-import { live } from "./live.js";
+import { entryMoves, holderHistory, holderLink, itemOwners, loadHolders } from "./ledger.js";
+import { live, pager } from "./live.js";
+import { searchOf } from "./support.js";
 import { badge, card, empty, facts, padded, table, text, time } from "./widgets.js";
 
+/** @import { Child } from "./dom.js" */
 /** @import { Page } from "./page.js" */
-/** @import { LedgerAudit } from "./types.js" */
+/** @import { LedgerAudit, Named } from "./types.js" */
+
+/** Returns the parameters of the view for a search. @param {Page} page @param {string} wanted */
+async function destination(page, wanted) {
+  if (/^#\d+$/.test(wanted)) return { item: wanted.slice(1) };
+  if (/^(player|guild|escrow|source|sink):/.test(wanted)) return { holder: wanted };
+  const asAccount = { holder: `player:${wanted}` };
+  if (page.refusal("support.player.search")) return asAccount;
+  /** @type {{ players: Named[] }} */
+  const { players } = await page.read("support.player.search", { search_text: wanted });
+  // An erased account has postings, but no profile.
+  return players.every((it) => it.account === wanted) ? asAccount : { search: wanted };
+}
+
+/** @param {Page} page */
+async function matchingPlayers(page) {
+  /** @type {{ players: Named[], next: string }} */
+  const { players, next } = await page.read("support.player.search", searchOf(page));
+  const holders = players.map((it) => `player:${it.account}`);
+  await loadHolders(page, holders);
+  const list = table(holders, (it) => it, t("noPlayers"), [[t("ledgerHolder"), (it) => holderLink(page, it)]]);
+  return [card(null, null, list), pager(page, "economy", next)];
+}
 
 /** @param {Page} page */
 function searchForm(page) {
-  const control = input({ name: "search", maxlength: "256" });
-  function submit() {
-    const wanted = required(control).trim();
-    const holder = /^(player|guild|escrow|source|sink):/.test(wanted) ? wanted : `player:${wanted}`;
-    page.go("economy", wanted.startsWith("#") ? { item: wanted.slice(1) } : { holder });
+  const control = input({ name: "search", value: page.parameter("search"), maxlength: "256" });
+  async function submit() {
+    page.go("economy", await destination(page, required(control).trim()));
   }
   return form([field(t("ledgerSearch"), control)], [submitButton(t("search"))], submit, "toolbar");
 }
@@ -34,6 +56,7 @@ async function lastAudit(page) {
     page.go("tasks", { id: Object(task).id });
   });
   if (!report) return [card(t("lastAudit"), button, empty(t("noAudit")))];
+  await loadHolders(page, report.mismatches.map((it) => it.holder));
   const summary = facts([
     [t("result"), badge(report.mismatch_count > 0 ? "failed" : "ok")],
     [t("time"), time(report.started_ms)],
@@ -71,12 +94,16 @@ async function flows(page) {
   ];
 }
 
-/** @param {Page} page */
+/** @param {Page} page @returns {((page: Page, refresh: () => unknown) => Promise<Child[]>)[]} */
 function regions(page) {
+  if (page.parameter("search")) return [matchingPlayers];
   if (page.parameter("item")) return [itemOwners];
   if (page.parameter("posting")) return [entryMoves];
   return page.parameter("holder") ? [holderHistory] : [lastAudit, flows];
 }
 
 /** @param {Page} page */
-export const economy = (page) => [searchForm(page), ...regions(page).map((show) => live(page.signal, () => show(page)))];
+export const economy = (page) => [
+  searchForm(page),
+  ...regions(page).map((show) => live(page.signal, (refresh) => show(page, refresh))),
+];

@@ -5,7 +5,7 @@ import { el } from "./dom.js";
 import { confirm, field, input, reasonField, required } from "./forms.js";
 import { t } from "./language.js";
 import { live, pager } from "./live.js";
-import { confirmedAction, idOf, paragraph, playerLink, searchForm, searchOf } from "./support.js";
+import { confirmedAction, idOf, loadPlayers, paragraph, playerLink, searchForm, searchOf } from "./support.js";
 import { badge, card, facts, link, mono, padded, row, table, text, time } from "./widgets.js";
 
 /** @import { Page } from "./page.js" */
@@ -60,6 +60,7 @@ async function details(page, refresh) {
   const page_token = page.parameter("after");
   /** @type {{ guild: Guild, members: GuildMember[], next: string }} */
   const { guild, members, next } = await page.read("support.guild.show", { ...args, page_token });
+  await loadPlayers(page, [guild.leader, ...members.map((it) => it.account)]);
   const buttons = row(
     page.action("support.guild.edit", t("edit"), () => edit(page, guild, refresh)),
     confirmedAction(

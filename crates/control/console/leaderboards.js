@@ -1,14 +1,16 @@
 /** The kit's leaderboards: their list, and the page of one board with its seasons and entries. */
 
 import { field, form, input, select, submitButton } from "./forms.js";
+import { pages } from "./holdings.js";
 import { dateTime, t } from "./language.js";
 import { live, pager } from "./live.js";
-import { confirmedAction, playerLink, searchOf } from "./support.js";
+import { confirmedAction, loadPlayers, playerLink, searchOf } from "./support.js";
 import { badge, card, facts, link, padded, row, table, text, time } from "./widgets.js";
 
 /** @import { Page } from "./page.js" */
 /** @typedef {{ account: string, name: string, points?: number | bigint | null }} Entry */
 /** @typedef {{ entries: (Entry & { rank: number })[], rank_error: number, total: number, bracket: number, season: number, next: string }} Standings */
+/** @typedef {{ board: string, season: number, points: number | bigint | null, is_removed: boolean }} PlayerEntry */
 /** @typedef {{ season: number, ends_ms: number, pays_ms: number, state: string, brackets: number, prizes: number }} Season */
 
 /** Returns a numeric parameter. Other text is left for the provider to reject. @param {Page} page @param {string} name */
@@ -59,6 +61,7 @@ async function entries(page, seasons, refresh) {
   const selection = { board, season: numberOf(page, "season"), bracket: numberOf(page, "bracket") };
   /** @type {{ standings: Standings, removed: Entry | null }} */
   const { standings, removed } = await page.read("support.board.show", { ...selection, ...searchOf(page) });
+  await loadPlayers(page, [removed?.account, ...standings.entries.map((it) => it.account)]);
   const { season, rank_error, next } = standings;
   /** @param {Entry} entry @param {string} id @param {"remove" | "restoreEntry" | "resetEntry"} verb */
   function button({ account, name }, id, verb) {
@@ -84,6 +87,21 @@ async function entries(page, seasons, refresh) {
     removed ? removedCard(removed) : card(null, null, list),
     !page.parameter("search") && pager(page, "leaderboards", next),
   ];
+}
+
+/** Returns a player's entries on all boards. @param {Page} page @param {string} account */
+export async function boardEntries(page, account) {
+  if (page.refusal("support.board.entries")) return null;
+  /** @type {{ entries: PlayerEntry[], next: string }} */
+  const found = await page.read("support.board.entries", { account, page_token: page.parameter("entries") });
+  /** @param {PlayerEntry} entry */
+  const address = ({ board, season }) => page.href("leaderboards", { board, season: String(season || ""), search: account });
+  const list = table(found.entries, (it) => `${it.season} ${it.board}`, t("noScores"), [
+    [t("leaderboard"), (it) => link(address(it), text(it.board))],
+    [t("season"), (it) => it.season > 0 && time(it.season)],
+    [t("points"), (it) => row(String(it.points ?? "–"), it.is_removed && badge("removed"))],
+  ]);
+  return card(t("view.leaderboards"), null, list, pages(page, "players", "entries", found.next));
 }
 
 /** @param {Page} page */

@@ -5,6 +5,7 @@ import { confirm, reasonField } from "./forms.js";
 import { assetOf, holdings } from "./holdings.js";
 import { number, t } from "./language.js";
 import { pager } from "./live.js";
+import { loadPlayers, withBan } from "./support.js";
 import { card, link, muted, row, table, text, time, toast } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
@@ -22,9 +23,31 @@ const integer = (value) => (/^\d+$/.test(value) ? BigInt(value) : value);
 /** @param {Posting} one */
 const keyOf = ({ posting }) => `${posting.server} ${posting.number} ${posting.holder}`;
 
+/** Returns the player of a holder, which may be that player's escrow for trades. @param {string} holder */
+const accountOf = (holder) => /^(?:player:|escrow:trade\/)(.*)/s.exec(holder)?.[1] ?? "";
+
+/** @param {Page} page @param {string[]} holders */
+export const loadHolders = (page, holders) => loadPlayers(page, holders.map(accountOf));
+
+/** @param {Page} page @param {Posting[]} postings */
+const loadPostings = (page, postings) =>
+  loadHolders(page, postings.flatMap((it) => [it.posting.holder, it.change.counterpart]));
+
+/**
+ * Returns a holder after its player's name. The holder stays visible, because a name can imitate one.
+ * @param {Page} page @param {string} holder @param {Child} [label]
+ */
+function named(page, holder, label = text(holder)) {
+  const account = accountOf(holder);
+  const name = page.players.get(account)?.name;
+  return name ? el("div", {}, el("div", {}, withBan(page, account, text(name))), label) : withBan(page, account, label);
+}
+
 /** A source or sink has no history of its own. @param {Page} page @param {string} holder */
 export const holderLink = (page, holder, query = {}) =>
-  /^(player|guild|escrow):/.test(holder) ? link(page.href("economy", { holder, ...query }), text(holder)) : text(holder);
+  /^(player|guild|escrow):/.test(holder)
+    ? named(page, holder, link(page.href("economy", { holder, ...query }), text(holder)))
+    : text(holder);
 
 /** @param {Page} page @param {Posting} one */
 const ownerLink = (page, { posting, change }) =>
@@ -43,9 +66,10 @@ async function reverse(page, chosen) {
   if (postings.length === 0 || postings.length > REVERSED_MAX) return toast(t("chooseEntries", REVERSED_MAX));
   const entries = await Promise.all(postings.map((posting) => readEntry(page, posting)));
   const credits = entries.flat().filter(({ change }) => change.amount > 0);
+  await loadPostings(page, credits);
   const moves = credits.map(({ posting, change }) => {
     const goods = el("strong", {}, text(`${number(change.amount)} × ${change.asset}`));
-    return row(goods, text(posting.holder), "→", text(change.counterpart));
+    return row(goods, named(page, posting.holder), "→", named(page, change.counterpart));
   });
   const reason = reasonField();
   const write = page.writer("economy.reverse");
@@ -79,14 +103,15 @@ function reversibleList(page, title, postings, columns) {
   return card(title, page.action("economy.reverse", t("reverseChosen"), () => reverse(page, chosen()), "danger"), list);
 }
 
-/** @param {Page} page */
-export async function holderHistory(page) {
+/** @param {Page} page @param {() => unknown} refresh */
+export async function holderHistory(page, refresh) {
   const holder = page.parameter("holder");
   /** @type {{ changes: Posting["change"][], next: string }} */
   const { changes, next } = await page.read("economy.history", { holder, page_token: page.parameter("after") });
   const postings = changes.map((change) => ({ posting: { holder, server: 0, number: change.number }, change }));
-  const account = /^player:(.*)/s.exec(holder)?.[1];
-  const title = account ? link(page.href("players", { account }), text(holder)) : text(holder);
+  await loadHolders(page, [holder, ...changes.map((it) => it.counterpart)]);
+  const account = accountOf(holder);
+  const title = account ? named(page, holder, link(page.href("players", { account }), text(holder))) : text(holder);
   return [
     reversibleList(page, title, postings, [
       [t("asset"), ({ change }) => assetOf(page, change)],
@@ -95,7 +120,7 @@ export async function holderHistory(page) {
       [t("counterpart"), ({ change }) => holderLink(page, change.counterpart, { entry: String(change.entry) })],
     ]),
     pager(page, "economy", next),
-    ...(await holdings(page, "economy", holder)),
+    ...(await holdings(page, "economy", holder, refresh)),
   ];
 }
 
@@ -106,6 +131,7 @@ export async function entryMoves(page) {
     server: integer(page.parameter("server")),
     number: integer(page.parameter("posting")),
   });
+  await loadPostings(page, postings);
   // Each move is the payer's posting and then the recipient's.
   const moves = postings.flatMap((credit, at) => (at % 2 ? [{ debit: postings[at - 1], credit }] : []));
   const list = table(moves, (it) => keyOf(it.debit), "", [
@@ -127,6 +153,7 @@ export async function itemOwners(page) {
   const before = cursor && { server: BigInt(cursor[1]), number: BigInt(cursor[2]), holder: cursor[3] };
   /** @type {Posting[]} */
   const steps = await page.read("economy.trace", { item, before });
+  await loadPostings(page, steps);
   const oldest = steps.at(-1);
   return [
     reversibleList(page, text(t("ownersOf", `${oldest?.change.asset ?? ""} #${item}`)), steps, [

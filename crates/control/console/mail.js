@@ -14,7 +14,7 @@ import { badge, card, muted, row, stack, table, text, time } from "./widgets.js"
 const DAY_SECONDS = 86_400n;
 
 /** @param {HTMLInputElement} control */
-function positiveInteger(control) {
+export function positiveInteger(control) {
   const digits = required(control).trim();
   if (/^\d{1,19}$/.test(digits) && BigInt(digits) > 0n) return BigInt(digits);
   throw new FieldError(control, t("notPositive", control.labels?.[0]?.textContent ?? ""));
@@ -101,19 +101,20 @@ export async function letters(page, account, refresh) {
   /** @type {{ letters: Letter[], next: string }} */
   const found = await page.read("support.mail.list", { account, page_token: page.parameter("after") });
   /** @param {Letter} letter */
-  const recall = ({ id, subject }) =>
-    confirmedAction(
-      page,
-      { id: "support.mail.recall", args: { id }, verb: "recall", target: subject, help: "recallHelp", danger: true },
-      refresh,
-    );
+  function recall({ id, subject }) {
+    const call = { id: "support.mail.recall", args: { id, account }, target: subject, danger: true };
+    return confirmedAction(page, { ...call, verb: "recall", help: account ? "recallOneHelp" : "recallHelp" }, refresh);
+  }
+  /** @type {[string, typeof stateOf][]} */
+  const state = account ? [[t("state"), stateOf]] : [];
   const list = table(found.letters, (it) => it.id, t("noLetters"), [
     [t("subject"), (it) => el("div", {}, text(it.subject), it.body && muted(paragraph(it.body)))],
     [t("sender"), (it) => text(it.sender)],
     [t("attachments"), (it) => paragraph(it.attachments.map(({ kind, amount }) => `${amount} × ${kind}`).join("\n"))],
     [t("sent"), (it) => time(it.sent_ms)],
     [t("expires"), (it) => time(it.expires_ms)],
-    account ? [t("state"), stateOf] : ["", recall],
+    ...state,
+    ["", recall],
   ]);
   return [
     card(t(account ? "view.mail" : "lettersToEveryone"), null, list),

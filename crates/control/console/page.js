@@ -24,6 +24,8 @@ export class Page {
     this.functions = functions;
     this.parameters = parameters;
     this.signal = signal;
+    /** The kit's players that the view shows, by account ID. @type {Map<string, { name: string, is_banned: boolean }>} */
+    this.players = new Map();
   }
 
   /** @param {string} name */

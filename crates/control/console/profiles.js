@@ -2,14 +2,15 @@
 
 import { visible } from "./code.js";
 import { el } from "./dom.js";
-import { confirm, field, input, reasonField, required } from "./forms.js";
-import { holdings, purchases } from "./holdings.js";
+import { checkbox, confirm, field, input, reasonField, required } from "./forms.js";
+import { holdings, purchases, trades } from "./holdings.js";
 import { dateTime, t } from "./language.js";
+import { boardEntries } from "./leaderboards.js";
 import { live, pager } from "./live.js";
 import { compose, letters } from "./mail.js";
 import { banActions, banFacts, lookup, lookupCards } from "./players.js";
-import { confirmedAction, download, muteAction, playerLink, searchForm, searchOf } from "./support.js";
-import { action, badge, card, facts, hint, link, mono, padded, row, table, text, time } from "./widgets.js";
+import { confirmedAction, download, loadPlayers, muteAction, playerLink, searchForm, searchOf } from "./support.js";
+import { action, badge, card, facts, hint, link, mono, muted, padded, row, table, text, time } from "./widgets.js";
 
 /** @import { Page } from "./page.js" */
 /** @import { Access, Profile, ProfileSummary } from "./types.js" */
@@ -21,8 +22,9 @@ const presence = (player) => badge(player.is_being_erased ? "erasing" : player.i
 async function results(page) {
   /** @type {{ players: ProfileSummary[], next: string }} */
   const { players, next } = await page.read("support.player.search", searchOf(page));
+  await loadPlayers(page, players.map((it) => it.account));
   const list = table(players, (it) => it.account, t("noPlayers"), [
-    [t("name"), (it) => playerLink(page, it)],
+    [t("name"), (it) => row(playerLink(page, it), it.former_name && muted(t("formerly"), " ", text(it.former_name)))],
     [t("accountId"), (it) => mono(it.account)],
     [t("state"), presence],
     [t("lastSeen"), (it) => it.seen_ms > 0 && time(it.seen_ms)],
@@ -38,14 +40,16 @@ async function results(page) {
 }
 
 /** @param {Page} page @param {Profile} player @param {() => unknown} after */
-function rename(page, { account, name }, after) {
+function rename(page, { account, name, is_name_locked }, after) {
   const control = input({ value: name });
+  const lock = checkbox(Boolean(is_name_locked));
   const reason = reasonField(false);
   const write = page.writer("support.player.rename");
-  const submit = () => write({ account, name: required(control) }, reason.read(), t("saved"));
+  const submit = () => write({ account, name: required(control), lock: lock.checked || undefined }, reason.read(), t("saved"));
   confirm(
     { title: t("actionTitle", t("rename"), visible(name)), verb: t("rename"), submit, after },
     field(t("name"), control),
+    page.offers("support.player.unlock_name") && field(t("lockName"), lock, t("lockNameHelp")),
     reason.element,
   );
 }
@@ -79,11 +83,13 @@ function erasureActions(page, { account, name, erasure_ms }, refresh) {
 /** @param {Page} page @param {Profile} player @param {() => unknown} refresh */
 function profileCard(page, player, refresh) {
   const { account, name, ban, mute, guild, matches } = player;
-  const badges = [presence(player), mute && badge("muted"), ban && badge("banned")];
+  const badges = [presence(player), mute && badge("muted"), ban && badge("banned"), player.is_name_locked && badge("name_locked")];
   const title = el("span", { class: "row" }, text(name), ...badges);
   const buttons = row(
     action(t("refresh"), refresh),
     page.action("support.player.rename", t("rename"), () => rename(page, player, refresh)),
+    player.is_name_locked &&
+      confirmedAction(page, { id: "support.player.unlock_name", args: { account }, verb: "unlockName", target: name }, refresh),
     page.offers("support.mail.send") &&
       page.action("support.mail.send", t("sendMail"), () => compose(page, [account], refresh)),
     page.action("support.player.export", t("exportData"), () => exportData(page, account)),
@@ -92,6 +98,7 @@ function profileCard(page, player, refresh) {
     ...erasureActions(page, player, refresh),
   );
   const seats = matches.map(({ type, id }) => link(page.href("matches", { id: String(id) }), text(`${type} ${id}`)));
+  const formerNames = (player.former_names ?? []).map((it) => row(text(it.name), muted(t("untilTime", dateTime(it.until_ms)))));
   const details = padded(
     player.erasure_ms > 0 && hint(t("erasurePending", dateTime(player.erasure_ms))),
     facts([
@@ -101,6 +108,7 @@ function profileCard(page, player, refresh) {
       [t("session.app_version"), player.access && mono(player.access.logins.at(-1)?.client_version)],
       [t("guild"), guild && link(page.href("guilds", { id: String(guild.id) }), text(guild.name))],
       [t("currentMatch"), seats.length > 0 ? row(...seats) : "–"],
+      [t("formerNames"), formerNames.length > 0 && el("div", {}, ...formerNames)],
       [t("gameData"), player.data && text(player.data)],
     ]),
     mute &&
@@ -143,8 +151,10 @@ async function details(page, refresh) {
   if (player.is_being_erased) return [hint(t("beingErased")), row(action(t("refresh"), refresh))];
   return [
     profileCard(page, player, refresh),
-    ...(await holdings(page, "players", `player:${account}`)),
+    ...(await holdings(page, "players", `player:${account}`, refresh)),
+    await trades(page, account),
     await purchases(page, account, refresh),
+    await boardEntries(page, account),
     player.access && loginsCard(player.access),
     ...(page.refusal("support.mail.list") ? [] : await letters(page, account, refresh)),
     ...(mayLookUp ? await lookupCards(page, refresh) : []),

@@ -3,7 +3,7 @@
 import { el } from "./dom.js";
 import { t, term } from "./language.js";
 import { live, pager } from "./live.js";
-import { confirmedAction, idOf, muteAction, paragraph, playerLink } from "./support.js";
+import { confirmedAction, idOf, loadPlayers, muteAction, paragraph, playerLink } from "./support.js";
 import { badge, card, facts, link, muted, padded, row, table, tabs, text, time } from "./widgets.js";
 
 /** @import { Page } from "./page.js" */
@@ -13,6 +13,7 @@ import { badge, card, facts, link, muted, padded, row, table, tabs, text, time }
 async function queue(page, closed) {
   /** @type {{ reports: Report[], next: string }} */
   const found = await page.read("support.report.list", { closed, page_token: page.parameter("after") });
+  await loadPlayers(page, found.reports.flatMap((it) => [it.author.account, it.reporter.account]));
   const list = table(found.reports, (it) => it.id, t("noReports"), [
     [t("time"), (it) => time(it.reported_ms)],
     [t("author"), (it) => playerLink(page, it.author)],
@@ -29,6 +30,7 @@ async function details(page, refresh) {
   const args = { id: idOf(page) };
   /** @type {Report & { lines: ChatLine[], mute: Mute | null }} */
   const report = await page.read("support.report.show", args);
+  await loadPlayers(page, [report.author, report.reporter, ...report.lines].map((it) => it.account));
   const call = { args, target: t("reportTitle", report.id) };
   const reported = report.lines.find((it) => it.number === report.number);
   const buttons = row(

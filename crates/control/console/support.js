@@ -5,17 +5,48 @@ import { el } from "./dom.js";
 import { confirm, field, form, input, reasonField, submitButton } from "./forms.js";
 import { t } from "./language.js";
 import { durationSelect, reasonAndNote } from "./players.js";
-import { link, text } from "./widgets.js";
+import { badge, link, text } from "./widgets.js";
 
 /** @import { Key } from "./language.js" */
 /** @import { Page } from "./page.js" */
+/** @import { Child } from "./dom.js" */
 /** @import { Named } from "./types.js" */
 
-/** @param {Page} page @param {Named} player */
-export const playerLink = (page, { account, name }) => link(page.href("players", { account }), text(name || account));
+/** The limit of `support.player.summaries`. */
+const SUMMARIES_MAX = 100;
+/** Right-to-left writing needs these marks. Unlike overrides and embeddings, they cannot reverse letters. */
+const DIRECTION_MARK = /([\u061c\u200e\u200f])/;
 
-/** Returns untrusted text with its line breaks. @param {string} value */
-export const paragraph = (value) => el("div", { class: "paragraph" }, text(value));
+/**
+ * Loads the names and bans of the players that a view is about to show. Without the permission, it shows neither.
+ * @param {Page} page
+ * @param {(string | undefined)[]} listed account IDs
+ */
+export async function loadPlayers(page, listed) {
+  if (page.refusal("support.player.summaries")) return;
+  const all = [...new Set(listed.flatMap((account) => account || []))];
+  for (let at = 0; at < all.length; at += SUMMARIES_MAX) {
+    /** @type {{ players: (Named & { is_banned: boolean })[] }} */
+    const { players } = await page.read("support.player.summaries", { accounts: all.slice(at, at + SUMMARIES_MAX) });
+    for (const player of players) page.players.set(player.account, player);
+  }
+}
+
+/** Adds a badge if {@link loadPlayers} has found a ban. @param {Page} page @param {string} account @param {Child} label */
+export const withBan = (page, account, label) =>
+  page.players.get(account)?.is_banned ? el("span", {}, label, " ", badge("banned")) : label;
+
+/** @param {Page} page @param {{ account: string, name?: string }} player */
+export function playerLink(page, { account, name }) {
+  const label = text(name || page.players.get(account)?.name || account);
+  return withBan(page, account, link(page.href("players", { account }), label));
+}
+
+/** Returns untrusted text with its line breaks and its direction marks. @param {string} value */
+export function paragraph(value) {
+  const parts = value.split(DIRECTION_MARK).map((part, at) => (at % 2 ? part : visible(part)));
+  return el("div", { class: "paragraph" }, el("bdi", {}, parts.join("") || "–"));
+}
 
 /** @param {Page} page @param {string} view @param {string} label */
 export function searchForm(page, view, label) {

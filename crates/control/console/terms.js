@@ -91,6 +91,8 @@ export const TERMS = {
   ended: ["ended", "已结束"],
   active: ["active", "正常"],
   sandbox: ["sandbox", "沙盒"],
+  confirmed: ["confirmed", "已确认"],
+  name_locked: ["name locked", "名字已锁定"],
   refunded: ["refunded", "已退款"],
   invited: ["invited", "已邀请"],
   disabled: ["disabled", "已停用"],

@@ -247,7 +247,13 @@ export type Token = { id: string; name: string; owner: string; read_only: boolea
 // The results of the kit's functions. A field of a part that the game has not enabled is absent.
 
 export type Named = { account: string; name: string };
-export type ProfileSummary = Named & { created_ms: number; seen_ms: number; is_online: boolean; is_being_erased: boolean };
+export type ProfileSummary = Named & {
+  created_ms: number;
+  seen_ms: number;
+  is_online: boolean;
+  is_being_erased: boolean;
+  former_name?: string;
+};
 export type Mute = { until_ms: number | bigint; reason: string };
 export type Access = {
   identities: { method: string; subject: string; is_verified: boolean }[];
@@ -257,6 +263,8 @@ export type Access = {
 export type Profile = ProfileSummary & {
   data: string;
   erasure_ms: number;
+  former_names?: { name: string; until_ms: number }[];
+  is_name_locked?: boolean;
   ban: Player["ban"];
   matches: { type: string; id: number | bigint }[];
   access?: Access;
@@ -358,12 +366,18 @@ export interface Posting {
   };
 }
 
+export interface Trade {
+  id: number | bigint;
+  sides: { account: string; goods: Goods[]; is_confirmed: boolean }[];
+  expires_ms: number;
+}
+
 export interface Purchase {
   id: number | bigint;
   store: string;
   transaction: string;
   product: string;
-  goods: (Omit<Goods, "data"> & { refunded: number | bigint; taken_back: number | bigint })[];
+  goods: (Omit<Goods, "data"> & { refunded: number | bigint; taken_back: number | bigint; left_behind: number | bigint })[];
   is_sandbox: boolean;
   is_refunded: boolean;
   granted_ms: number;
