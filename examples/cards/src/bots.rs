@@ -113,8 +113,9 @@ async fn trade(bot: &mut Bot) -> Result<(), Failure> {
 }
 
 async fn put_goods(bot: &mut Bot, trade: &Trade) -> Result<(), Failure> {
-    let balances = bot.request(WalletRequests::BALANCES, Paging::default()).await?.goods;
-    let Some(owned) = bot.random.pick(&balances) else { return Ok(()) };
+    let mut cards = bot.request(WalletRequests::BALANCES, Paging::default()).await?.goods;
+    cards.retain(|goods| goods.asset != crate::collection::COINS);
+    let Some(owned) = bot.random.pick(&cards) else { return Ok(()) };
     let goods = Goods::new(&owned.asset, 1 + bot.random.below(owned.amount.div_ceil(4)));
     bot.request(TradeRequests::PUT, PutGoods::default().with_id(trade.id).with_goods(goods)).await.map(drop)
 }

@@ -19,6 +19,8 @@ pub enum CardError {
     NotEnoughCoins = 1,
     /// A deck has three cards that you own.
     InvalidDeck = 2,
+    /// The price of a pack has changed.
+    PriceChanged = 3,
 }
 
 /// Takes coins out of the game. The page shows the text of the game's own error.
@@ -65,10 +67,15 @@ impl Cards {
 
     /// With `once`, a repeated request gets the same cards and does not pay twice.
     #[handler(once = "request_id")]
-    async fn open_pack(&self, tx: &mut Tx, _request: OpenPack) -> Result<Pack> {
+    async fn open_pack(&self, tx: &mut Tx, request: OpenPack) -> Result<Pack> {
         let player = tx.account().clone();
         let price = self.event.current(tx)?.pack_price;
+        // No pack is free, so 0 comes from a client that does not have the field.
+        if request.price != 0 && request.price != price {
+            return Err(CardError::PriceChanged.into());
+        }
         pay(&self.ledger, tx, &player, "packs", price)?;
+
         let data = self.data.current(tx)?;
         let names: Vec<String> = (0..PACK_SIZE).map(|_| draw(data.rows())).collect::<Result<_>>()?;
         let cards = names.iter().map(|name| Goods::new(name, 1));

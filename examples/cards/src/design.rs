@@ -102,6 +102,11 @@ impl Catalog for TableCatalog {
         })
     }
 
+    /// Only cards, because coins and medals are sold for money.
+    fn is_tradable(&self, tx: &mut DbTx, name: &str) -> Result<bool> {
+        Ok(self.0.current(tx)?.get::<CardRow, _>(name).is_some())
+    }
+
     fn offers(&self, tx: &mut DbTx, _player: &Account) -> Result<Vec<Offer>> {
         let offer = |row: &OfferRow| {
             let offer = Offer::default().with_id(&row.id).with_limit(row.limit.unwrap_or(0));

@@ -37,7 +37,7 @@ pub fn provider_with<M: Match<Setup = DuelSetup, Summary = DuelSummary>>() -> li
         .live_settings::<design::Event>("game.event")
         .check_settings(design::Event::check)
         .module(collection::Cards::open)
-        .with(kit.economy(design::TableCatalog::open).hooks(hooks::CardHooks::open))
+        .with(kit.economy(design::TableCatalog::open).trades().hooks(hooks::CardHooks::open))
         .matches(duels::hooks::<M>)
         .module(duels::Duels::open)
         .bots(bots::Collector::default)

@@ -76,7 +76,7 @@ function showCollection() {
     showCards();
   });
   onClick(find("#open"), async () => {
-    drawn = (await client.requestOnce(Cards.open_pack)).names;
+    drawn = (await client.requestOnce(Cards.open_pack, { price: collection.value?.packPrice })).names;
     notify(`You drew ${drawn.join(", ")}.`);
     showCards();
   });

@@ -7,10 +7,12 @@ mod stored;
 
 use cards::collection::{CardError, Cards};
 use cards::messages::OpenPack;
+use linkstead::serde_json::json;
 use linkstead::testing::{Cluster, Player, Result};
+use linkstead_kit::economy::{TradeError, TradeRequests};
 use linkstead_kit::guilds::GuildRequests;
 use linkstead_kit::mail::MailRequests;
-use linkstead_kit::messages::{FoundGuild, LetterId, Paging};
+use linkstead_kit::messages::{FoundGuild, Goods, LetterId, Paging, PlayerId, PutGoods};
 
 async fn claim_welcome(player: &Player) -> Result {
     let inbox = player.request(MailRequests::INBOX, Paging::default()).await?;
@@ -42,6 +44,39 @@ async fn welcome_coins_buy_ten_packs() -> Result {
     assert!(open().await.is_err_and(|error| error.is(CardError::NotEnoughCoins)));
     let collection = ann.request(Cards::COLLECTION, ()).await?;
     assert_eq!(collection.cards.iter().map(|card| card.count).sum::<u32>(), 30);
+    Ok(())
+}
+
+#[tokio::test]
+async fn pack_is_sold_only_at_the_price_seen() -> Result {
+    let cluster = Cluster::start(cards::provider).await?;
+    let ann = cluster.player("ann").await?;
+    claim_welcome(&ann).await?;
+    let event = json!({ "subject": "game.event", "values": { "pack_price": 50 } });
+    cluster.call_function("data.set", event)?.await?;
+    let open = |price| ann.request_once(Cards::OPEN_PACK, OpenPack { price, ..OpenPack::default() });
+    assert!(open(20).await.is_err_and(|error| error.is(CardError::PriceChanged)));
+    open(50).await?;
+    assert_eq!(ann.request(Cards::COLLECTION, ()).await?.coins, 150);
+    Ok(())
+}
+
+#[tokio::test]
+async fn cards_are_tradable_but_coins_are_not() -> Result {
+    let cluster = Cluster::start(cards::provider).await?;
+    let ann = cluster.player("ann").await?;
+    cluster.player("bob").await?;
+    claim_welcome(&ann).await?;
+    let pack = ann.request_once(Cards::OPEN_PACK, OpenPack::default()).await?;
+    let trade = ann.request(TradeRequests::BEGIN, PlayerId::default().with_account("bob")).await?;
+    let put = |asset| {
+        ann.request(
+            TradeRequests::PUT,
+            PutGoods::default().with_id(trade.id).with_goods(Goods::new(asset, 1)),
+        )
+    };
+    assert!(put("coins").await.is_err_and(|error| error.is(TradeError::NotTradable)));
+    put(&pack.names[0]).await?;
     Ok(())
 }
 
