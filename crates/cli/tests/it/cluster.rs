@@ -206,7 +206,8 @@ async fn service_manager_outage_disconnects_no_player() {
     plays(&cid, "attic").await;
     assert!(started.elapsed() < Duration::from_secs(10), "{:?}", started.elapsed());
     assert!(ann.closed().is_none() && bob.closed().is_none());
-    assert!(one.is_ready());
+    // The new player needs only one worker of the new linkd, and the provider may still be connecting to the other.
+    within(one.ready()).await;
 }
 
 /// Players are notified of a crashed provider, and its next instance serves them under a newer epoch.

@@ -41,7 +41,8 @@ async fn writing_provider_survives_global_cache_restarts() {
     let mut paying = Vec::new();
     for index in 0..SESSIONS {
         let defaults = Options::new(&cluster.players, format!("player-{index}"));
-        let options = Options { in_flight_max: IN_FLIGHT, deadline: PATIENCE, ..defaults };
+        // Each payment pushes an event, and replies would wait behind a full queue of them.
+        let options = Options { in_flight_max: IN_FLIGHT, deadline: PATIENCE, events_max: 0, ..defaults };
         let client = Client::connect(options).await.unwrap();
         let first_request = client.request(Bank::OPEN, Open {}).await.unwrap().first_request;
         let payments = pay(client, first_request, format!("player-{}", index ^ 1), paid.clone());
