@@ -66,7 +66,7 @@ pub struct Attempt {
     until: Option<Mono>,
     pins: Pins,
     aborts: Option<Aborts>,
-    /// The code of the last denied acquire.
+    /// The code of the last denied acquire, until a wait succeeds.
     denial: Option<i32>,
     /// The cause of its timeout.
     timeout_cause: Option<String>,
@@ -211,7 +211,10 @@ impl Attempt {
         let waited = tokio::time::timeout(left.into(), waiting).await;
         let waited = waited.unwrap_or_else(|_| Err(self.late(Awaited::Other(other_wait))));
         match waited {
-            Ok(()) => None,
+            Ok(()) => {
+                self.denial = None;
+                None
+            }
             Err(error) => self.retry(until, error).await.err().map(End::Failed),
         }
     }
