@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::marker::PhantomData;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use prost::Message;
@@ -17,7 +18,7 @@ use crate::matchmaking::{Queue, QueueRules, Removal};
 type EventHook = Box<dyn Fn(&mut Tx, (u64, u64), &[u8]) -> Result<(), Error> + Send + Sync>;
 type Hook<T> = Box<dyn Fn(&mut Tx, &T) -> Result<(), Error> + Send + Sync>;
 
-/// The reward hooks and the matchmaking queues of one match type.
+/// The reward hooks and the matchmaking queues of one match type. A panic in a hook counts as its error.
 #[must_use]
 pub struct Hooks<M> {
     pub(crate) erased: ErasedHooks,
@@ -62,7 +63,7 @@ impl<M: Match> Hooks<M> {
     ) -> Self {
         self.erased.event = Some(Box::new(move |tx, (match_id, number), bytes| {
             let event = M::Event::decode(bytes).map_err(failed)?;
-            hook(tx, Delivery { match_id, number, event }).map_err(failed)
+            run(|| hook(tx, Delivery { match_id, number, event })).map_err(failed)
         }));
         self
     }
@@ -73,8 +74,10 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Outcome<M>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.result =
-            Some(Box::new(move |tx, result| hook(tx, &Outcome::of(result)?).map_err(failed)));
+        self.erased.result = Some(Box::new(move |tx, result| {
+            let outcome = Outcome::of(result)?;
+            run(|| hook(tx, &outcome)).map_err(failed)
+        }));
         self
     }
 
@@ -85,8 +88,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &mut Entrant) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.entries.entry =
-            Some(Arc::new(move |tx, entrant| hook(tx, entrant).map_err(|it| it.to_string())));
+        self.erased.entries.entry = Some(Arc::new(move |tx, entrant| run(|| hook(tx, entrant))));
         self
     }
 
@@ -97,8 +99,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Entrant) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.entries.refund =
-            Some(Arc::new(move |tx, entrant| hook(tx, entrant).map_err(|it| it.to_string())));
+        self.erased.entries.refund = Some(Arc::new(move |tx, entrant| run(|| hook(tx, entrant))));
         self
     }
 
@@ -108,7 +109,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Turn) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.turn = Some(Box::new(move |tx, turn| hook(tx, turn).map_err(failed)));
+        self.erased.turn = Some(Box::new(move |tx, turn| run(|| hook(tx, turn)).map_err(failed)));
         self
     }
 
@@ -118,7 +119,7 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Removal) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.removal = Some(Box::new(move |tx, removal| hook(tx, removal).map_err(failed)));
+        self.erased.removal = Some(Box::new(move |tx, removal| run(|| hook(tx, removal)).map_err(failed)));
         self
     }
 
@@ -126,6 +127,16 @@ impl<M: Match> Hooks<M> {
     pub fn queue(mut self, queue: Queue<M>) -> Self {
         self.erased.queues.push(queue.rules);
         self
+    }
+}
+
+/// Runs a hook, and turns its panic into an error. Otherwise one player's data could stop a queue or a match's task.
+fn run<E: Display>(hook: impl FnOnce() -> Result<(), E>) -> Result<(), String> {
+    match catch_unwind(AssertUnwindSafe(hook)) {
+        Ok(result) => result.map_err(|error| error.to_string()),
+        Err(panic) => {
+            Err(format!("the hook panicked: {}", base::fault::panic_text(&*panic).unwrap_or("no message")))
+        }
     }
 }
 

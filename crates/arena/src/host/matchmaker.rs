@@ -142,7 +142,10 @@ async fn commit(
         let mut is_full = false;
         while let Some(joined) = tasks.join_next().await {
             let Ok((outcome, change)) = joined else {
-                tracing::warn!(queue, "failed to form a match: a hook has panicked; its parties stay queued");
+                tracing::warn!(
+                    queue,
+                    "failed to form a match: its task has panicked; its parties stay queued"
+                );
                 continue;
             };
             for (id, party) in change.parties().iter().filter_map(|id| parties.get_key_value(id)) {

@@ -66,14 +66,14 @@ impl Host {
         let shared = &self.0;
         shared.spawn(essential("the heartbeat of a match host", membership::heartbeats(shared.clone())));
         shared.spawn(congestion::watch(shared.clone()));
-        shared.spawn_loop("the takeover of matches", takeover::watch);
-        shared.spawn_loop("the handover of matches", handover::drain);
+        shared.spawn_restarting("the takeover of matches", takeover::watch);
+        shared.spawn_restarting("the handover of matches", handover::drain);
         shared.spawn(unreachable::watch(shared.clone()));
-        shared.spawn_loop("the start of reserved matches", upkeep::follow_reservations);
-        shared.spawn_loop("the removal of ended matches", upkeep::clean_up);
-        shared.spawn_loop("the matchmaker", matchmaker::run);
+        shared.spawn_restarting("the start of reserved matches", upkeep::follow_reservations);
+        shared.spawn_restarting("the removal of ended matches", upkeep::clean_up);
+        shared.spawn_restarting("the matchmaker", matchmaker::run);
         if shared.game.is_event_driven {
-            shared.spawn_loop("the loading of due matches", waking::watch);
+            shared.spawn_restarting("the loading of due matches", waking::watch);
         }
     }
 

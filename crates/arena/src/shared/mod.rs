@@ -150,9 +150,9 @@ impl Shared {
             .spawn(self.cancel.clone().run_until_cancelled_owned(scope.around(node::task::boxed(task))));
     }
 
-    /// Spawns a loop that may run the game's hooks, and starts it again after a panic. Failing liveness instead would
+    /// Spawns a loop that may run the game's code, and starts it again after a panic. Failing liveness instead would
     /// restart one host after another.
-    pub fn spawn_loop<F>(self: &Arc<Self>, name: &'static str, run: fn(Arc<Self>) -> F)
+    pub fn spawn_restarting<F>(self: &Arc<Self>, name: &'static str, run: fn(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -164,7 +164,7 @@ impl Shared {
                 if !matches!(running.join_next().await, Some(Err(error)) if error.is_panic()) {
                     return;
                 }
-                tracing::error!("{name} has panicked, probably in a hook of the game; starting it again");
+                tracing::error!("{name} has panicked; starting it again");
                 tokio::time::sleep(RESTART_DELAY).await;
             }
         });

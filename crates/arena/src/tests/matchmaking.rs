@@ -1,6 +1,7 @@
 //! Entries, refunds and the options of queues, with a host that runs its rounds.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -46,6 +47,7 @@ impl Fixture {
             })
             .on_removal(move |_, removal| {
                 log.lock().push(removal.clone());
+                assert_ne!(removal.accounts, ["cursed"], "the hook panics");
                 Err("the party is removed anyway")
             });
         host.set_hooks(hooks).unwrap();
@@ -91,16 +93,32 @@ async fn refused_entry_removes_only_its_party() {
     assert_eq!(it.host.list(0).await.unwrap()["queues"][0]["players"], 1);
 }
 
-/// The second pair is formed in the same round as the panic, and the third in a later one.
+/// Both `on_entry` and `on_removal` panic for one account.
 #[tokio::test]
-async fn matchmaking_survives_a_panic_in_a_hook() {
+async fn panic_in_a_hook_removes_only_its_party() {
     let it = Fixture::start(Queue::new("q", 2..=2, &1).require("map")).await;
     let on_ice = |account| solo(account).attribute("map", "ice");
     it.enqueue([on_ice("cursed"), on_ice("eve"), solo("ann"), solo("bob")]).await;
     assert_eq!(it.matched("ann").await.players, ["ann", "bob"]);
 
-    it.enqueue([solo("cat"), solo("dan")]).await;
-    assert_eq!(it.matched("cat").await.players, ["cat", "dan"]);
+    it.enqueue([on_ice("cat")]).await;
+    assert_eq!(it.matched("cat").await.players, ["eve", "cat"]);
+    let cause = it.removals.lock()[0].cause.clone();
+    assert!(
+        matches!(&cause, RemovalCause::EntryRefused(why) if why.contains("the hook panics")),
+        "{cause:?}"
+    );
+    assert_eq!(it.world.rewards(FEES).await, (4, 0));
+}
+
+#[tokio::test]
+async fn loop_of_a_host_restarts_after_a_panic() {
+    static RUNS: AtomicU32 = AtomicU32::new(0);
+    let it = Fixture::start(Queue::new("q", 2..=2, &1)).await;
+    it.host.0.spawn_restarting("a loop", |_| async {
+        assert_ne!(RUNS.fetch_add(1, Ordering::Relaxed), 0, "the first run panics");
+    });
+    eventually(async || (RUNS.load(Ordering::Relaxed) == 2).then_some(())).await;
 }
 
 /// Without bullets, `init` fails. Matchmaking tries three times on one fee.
