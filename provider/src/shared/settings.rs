@@ -25,6 +25,14 @@ impl GameSettings {
         self.values.get(&TypeId::of::<T>())?.clone().downcast().ok()
     }
 
+    /// Adds the values of the types that only `other` has.
+    #[cfg(feature = "dev")]
+    pub fn fill_from(&mut self, other: Self) {
+        for (kind, value) in other.values {
+            self.values.entry(kind).or_insert(value);
+        }
+    }
+
     pub fn violations(&self) -> Vec<BadSetting> {
         self.checks.iter().filter_map(|check| check(self)).collect()
     }

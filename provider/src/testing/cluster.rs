@@ -99,7 +99,9 @@ impl Cluster {
 
     async fn host(&self, index: usize, game: Option<Builder>) -> Result<Host> {
         let mut game = game.unwrap_or_else(|| (self.game)());
-        game.game = self.inputs.clone();
+        // A restart may bring a version of the game with further settings.
+        let own = std::mem::replace(&mut game.game, self.inputs.clone());
+        game.game.settings.fill_from(own.settings);
         let database = Connection::new(self.storage.clone(), self.paused.subscribe());
         Host::start(game, u16::try_from(index)?, &self.plan, database, (&self.services, &self.background.1))
             .await
