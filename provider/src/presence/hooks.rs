@@ -110,6 +110,12 @@ pub trait SessionHooks: Send + Sync + 'static {
     fn role_logout(&self, tx: &mut tables::Tx, session: &SessionInfo, role: Role) -> Result<()> {
         Ok(())
     }
+
+    /// An operator has banned an account, whose sessions have ended, or has lifted its ban.
+    /// [`PersonalData::ban`](crate::players::PersonalData::ban) returns the result. It does not run when a ban expires.
+    fn ban_changed(&self, tx: &mut tables::Tx, account: &Account) -> Result<()> {
+        Ok(())
+    }
 }
 
 impl SessionHooks for () {}

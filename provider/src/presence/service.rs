@@ -182,6 +182,10 @@ impl Service {
         }
     }
 
+    pub fn notify_ban(&self, tx: &mut Tx, account: &Account) {
+        self.machine(tx).store.notify("ban_changed", |hooks, tx| hooks.ban_changed(tx, account));
+    }
+
     /// Returns monotonic milliseconds.
     pub(super) fn now(&self) -> u64 {
         self.gateways.common.clock.now().since(base::Mono::ZERO).0 / 1_000

@@ -149,7 +149,9 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
         bans.put(tx, &account, ban.clone())?;
         let log_out =
             |presence: &Presence| presence.log_out(tx, &account, code::KICKED.number, &ban.notice());
-        Ok((presence.as_ref().map(log_out).transpose()?, ban))
+        let ended = presence.as_ref().map(log_out).transpose()?;
+        notify_hooks(&status, tx, &account);
+        Ok((ended, ban))
     });
     let (ended, ban) = store.await?;
     let mut reply = match ended {
@@ -168,9 +170,16 @@ pub(super) async fn unban(status: Status, player: Player, _: GmCall) -> Outcome 
     let remove = transact(db, |tx| {
         let was_banned = Ban::find(bans, tx, &account)?.is_some();
         bans.remove(tx, &account)?;
+        notify_hooks(&status, tx, &account);
         Ok(json!({ "was_banned": was_banned }))
     });
     remove.await
+}
+
+fn notify_hooks(status: &Status, tx: &mut tables::Tx, account: &Account) {
+    if let Some(service) = &status.table.presence {
+        service.notify_ban(tx, account);
+    }
 }
 
 async fn kick_everywhere(status: &Status, account: &Account, text: String) -> Value {
