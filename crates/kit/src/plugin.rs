@@ -223,7 +223,9 @@ impl Kit {
     #[cfg(feature = "leaderboards")]
     pub fn leaderboards(mut self, boards: impl IntoIterator<Item = crate::leaderboards::Board>) -> Self {
         self.boards.0.extend(boards);
-        self.part("leaderboards", crate::leaderboards::BoardRequests::open, |builder| builder)
+        self.part("leaderboards", crate::leaderboards::BoardRequests::open, |builder| {
+            builder.session_hooks(crate::leaderboards::bans::BanReview::open)
+        })
     }
 
     /// Enables leaderboards, mail and seasons, and adds a board that starts empty in each season.

@@ -47,6 +47,8 @@ pub enum KitError {
     PlayerBanned = 1_120_018,
     /// Support staff have locked the player's name.
     NameLocked = 1_120_019,
+    /// A word of the name has letters of several scripts, or a letter has too many marks.
+    MixedScripts = 1_120_025,
 }
 
 /// Returns `error` unless the condition holds.

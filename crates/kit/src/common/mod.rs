@@ -1,8 +1,11 @@
 //! The state and helpers that all parts share. It knows no part's records.
 
+mod bans;
 pub(crate) mod error;
 pub(crate) mod invitations;
+pub(crate) mod names;
 pub(crate) mod paging;
+pub(crate) mod spelling;
 pub(crate) mod text;
 pub(crate) mod throttle;
 
@@ -11,6 +14,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, UNIX_EPOCH};
 
 use linkstead::code;
+use linkstead::players::PersonalData;
 use linkstead::prelude::*;
 use serde_json::Value;
 
@@ -30,6 +34,7 @@ pub(crate) struct Common {
     pub settings: Arc<Settings>,
     pub db: Db,
     pub presence: Presence,
+    pub framework: PersonalData,
     enabled: Arc<Enabled>,
     /// Set late and weak, because the game's hooks may hold the kit's handles.
     pub hooks: OnceLock<Weak<dyn Hooks>>,
@@ -54,7 +59,14 @@ impl Common {
             // An embedded provider reads no configuration, so nothing has checked its settings yet.
             settings.check().map_err(linkstead::embedding::StartError::from)?;
             let presence = setup.presence();
-            Ok(Arc::new(Self { settings, db: setup.db()?, presence, enabled, hooks: OnceLock::new() }))
+            Ok(Arc::new(Self {
+                settings,
+                db: setup.db()?,
+                presence,
+                framework: setup.personal_data()?,
+                enabled,
+                hooks: OnceLock::new(),
+            }))
         })
     }
 
@@ -79,6 +91,9 @@ impl Common {
     }
 
     pub fn action(&self, tx: &mut DbTx, account: &Account, action: Action<'_>) -> Result<()> {
+        if bans::refuses(action) {
+            self.require_not_banned(tx, account)?;
+        }
         self.hooks()?.action(tx, account, action)
     }
 
@@ -94,7 +109,9 @@ impl Common {
     pub fn name(&self, tx: &mut DbTx, author: &Account, kind: TextKind, name: &str) -> Result<String> {
         let length = self.settings.name_min..=self.settings.name_max;
         let filtered = self.hooks()?.filter(tx, author, kind, text::name(name, &length)?)?;
-        text::name(&filtered, &length)
+        let name = text::name(&filtered, &length)?;
+        ensure(!self.settings.strict_names || spelling::is_strict(&name), KitError::MixedScripts)?;
+        Ok(name)
     }
 
     pub fn check_data(&self, data: &str) -> Result<()> {

@@ -1,11 +1,11 @@
 //! The size and the cursor of a page.
 
 use linkstead::prelude::*;
-use linkstead::transactions::{DbError, Index, IndexPage, Key};
+use linkstead::transactions::DbError;
 
+use super::Common;
 use super::error::{KitError, ensure};
-use super::{Common, text};
-use crate::messages::{NameSearch, Paging};
+use crate::messages::Paging;
 
 const COUNT_DEFAULT: usize = 50;
 /// Leaves room below the 256 KiB of a view's value.
@@ -16,20 +16,6 @@ impl Common {
     pub fn page_size(&self, count: u32) -> Result<usize> {
         ensure(count as usize <= self.settings.page_max, KitError::PageTooLarge)?;
         Ok(if count == 0 { COUNT_DEFAULT.min(self.settings.page_max) } else { count as usize })
-    }
-
-    /// Reads a page of the records whose names begin with a text.
-    pub async fn search<K: Key, V: Record<Key = K>>(
-        &self,
-        table: &Table<K, V>,
-        by_name: Index<V, String, true>,
-        search: &NameSearch,
-    ) -> Result<IndexPage<K, V>> {
-        let page = search.page.clone().unwrap_or_default();
-        let prefix = text::name(&search.prefix, &(0..=text::NAME_MAX))?;
-        // Records are up to 12 KiB, and the cursor does not allow a page to be cut afterwards.
-        let count = self.page_size(page.count)?.min(100);
-        table.query(by_name).starts_with(&prefix).after(&page.after).page(count).await.map_err(query_error)
     }
 }
 

@@ -1,19 +1,19 @@
-//! Validation and normal forms of players' text. It does not detect look-alike letters of different scripts.
+//! Validation and normal forms of players' text. The rules of single scripts are in `spelling`.
 
 use std::ops::RangeInclusive;
 
 use linkstead::Result;
 use unicode_normalization::UnicodeNormalization;
-use unicode_normalization::char::is_combining_mark;
 
 use super::error::{KitError, ensure};
+use super::spelling::{is_name_character, without_stray_joiners};
 
 /// The most characters in a name under any settings.
 pub(crate) const NAME_MAX: usize = 64;
 /// Keeps a folded name within the size of a key. One character can expand to 33 bytes.
 pub(crate) const FOLDED_BYTES_MAX: usize = 256;
 
-/// Returns the form in which names are compared. Indexes store its results, so it must never change.
+/// Returns a name without its case and Unicode form. Indexes store its results, so it must never change.
 pub(crate) fn fold(name: &str) -> String {
     // The round trip through upper case also equates ß with ss, and both forms of sigma.
     let lower = name.nfkc().flat_map(char::to_lowercase);
@@ -23,7 +23,7 @@ pub(crate) fn fold(name: &str) -> String {
 /// Returns a name in composed form, with single spaces between its words.
 pub(crate) fn name(typed: &str, length: &RangeInclusive<usize>) -> Result<String> {
     ensure(typed.len() <= 4 * FOLDED_BYTES_MAX, KitError::TextTooLong)?;
-    let words = typed.split_whitespace().collect::<Vec<_>>().join(" ");
+    let words = without_stray_joiners(typed).split_whitespace().collect::<Vec<_>>().join(" ");
     // Phone keyboards type a curly apostrophe.
     let name: String = words.replace('\u{2019}', "'").nfc().collect();
     check_length(&name, length)?;
@@ -46,14 +46,4 @@ fn check_length(text: &str, length: &RangeInclusive<usize>) -> Result<()> {
     let count = text.chars().count();
     ensure(count >= *length.start(), KitError::TextTooShort)?;
     ensure(count <= *length.end(), KitError::TextTooLong)
-}
-
-fn is_name_character(character: char) -> bool {
-    // These letters and marks have no glyph, so they would let two names look the same.
-    let is_invisible = matches!(
-        u32::from(character),
-        0x34F | 0x115F | 0x1160 | 0x17B4 | 0x17B5 | 0x180B..=0x180F | 0x3164 | 0xFE00..=0xFE0F | 0xFFA0 | 0xE0100..
-    );
-    let is_separator = matches!(character, ' ' | '·' | '・') || character.is_ascii_punctuation();
-    is_separator || (character.is_alphanumeric() || is_combining_mark(character)) && !is_invisible
 }

@@ -11,8 +11,8 @@ use crate::common::PlayerData;
 use crate::hooks::Action;
 
 impl Guilds {
-    /// Leaves the guild. A leader's successor is the longest-standing member of the highest rank. The last member's
-    /// departure ends the guild.
+    /// Leaves the guild. A leader's successor is the longest-standing member of the highest rank who is not banned. The
+    /// last member's departure ends the guild.
     pub fn leave(&self, tx: &mut DbTx, player: &Account) -> Result<()> {
         let guild = self.guild_of(tx, player)?.ok_or(GuildError::NotInGuild)?;
         let mut actions = self.remove_member(tx, guild, player)?.into_iter();
@@ -48,8 +48,7 @@ impl Guilds {
         self.players.remove(tx, account)?;
         let mut actions = vec![(account.clone(), Action::LeaveGuild { guild })];
         if was_leader {
-            let members = self.all(tx, guild, MEMBERS)?.into_iter();
-            if let Some((successor, _)) = members.min_by_key(|(_, it)| (Reverse(it.rank), it.since_ms)) {
+            if let Some(successor) = self.successor(tx, guild)? {
                 self.set_leader(tx, guild, &successor)?;
                 actions.push((successor, Action::LeadGuild { guild }));
             } else {
@@ -58,6 +57,21 @@ impl Guilds {
             }
         }
         Ok(actions)
+    }
+
+    /// A banned member succeeds only if all are banned.
+    fn successor(&self, tx: &mut DbTx, guild: u64) -> Result<Option<Account>> {
+        let mut members = self.all(tx, guild, MEMBERS)?;
+        members.sort_by_key(|(_, it)| (Reverse(it.rank), it.since_ms));
+        let accounts: Vec<_> = members.into_iter().map(|(account, _)| account).collect();
+        self.common.framework.prefetch_bans(tx, &accounts)?;
+
+        for account in &accounts {
+            if !self.common.is_banned(tx, account)? {
+                return Ok(Some(account.clone()));
+            }
+        }
+        Ok(accounts.into_iter().next())
     }
 
     pub(crate) fn remove_guild(&self, tx: &mut DbTx, guild: u64) -> Result<()> {
@@ -72,6 +86,8 @@ impl Guilds {
         }
         self.remove_all_bars(tx, guild)?;
         self.lists.clear(tx, &(guild, MEMBERS))?;
+        let name = self.require(tx, guild)?.name;
+        self.names.release(tx, &guild, &name)?;
         self.table.remove(tx, &guild)?;
         Ok(())
     }

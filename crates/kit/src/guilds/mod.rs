@@ -16,7 +16,8 @@ use linkstead::transactions::AutoKey;
 
 use self::records::{APPLICANTS, Bars, GuildRecord, MEMBERS, Member, Player};
 pub use self::requests::GuildRequests;
-use crate::common::error::{KitError, ensure};
+use crate::common::error::ensure;
+use crate::common::names::Names;
 use crate::common::{Common, invitations, known, now_ms, text};
 use crate::hooks::{Action, TextKind};
 use crate::messages::{
@@ -64,6 +65,7 @@ pub struct Guilds {
     common: Arc<Common>,
     profiles: Profiles,
     pub(crate) table: Table<u64, GuildRecord>,
+    pub(crate) names: Names<GuildRecord>,
     lists: OrderedMap<(u64, u8), Account, Member>,
     players: Table<Account, Player>,
     bars: Table<Account, Bars>,
@@ -78,6 +80,7 @@ impl Guilds {
                 common: Common::open_for(setup, "guilds")?,
                 profiles: Profiles::open(setup)?,
                 table: setup.table()?,
+                names: Names::open(setup)?,
                 lists: setup.ordered_map()?,
                 players: setup.table()?,
                 bars: setup.table()?,
@@ -115,9 +118,9 @@ impl Guilds {
 
     /// Returns a page of the guilds whose names begin with a text.
     pub async fn search(&self, search: &NameSearch) -> Result<GuildPage> {
-        let page = self.common.search(&self.table, GuildRecord::BY_NAME, search).await?;
+        let page = self.names.search(search).await?;
         let guilds = page.records.iter().map(|(id, record)| self.describe(*id, record)).collect();
-        Ok(GuildPage { guilds, next: page.next.unwrap_or_default() })
+        Ok(GuildPage { guilds, next: page.next })
     }
 
     /// Returns a page of a guild's members, ordered by account ID.
@@ -140,7 +143,7 @@ impl Guilds {
         ensure(self.guild_of(tx, player)?.is_none(), GuildError::AlreadyInGuild)?;
         let guild = self.ids.next(tx)?;
         let record = GuildRecord {
-            name: self.free_name(tx, player, guild, &request.name)?,
+            name: self.claim_name(tx, player, guild, &request.name)?,
             description: self.description(tx, player, &request.description)?,
             access: known::<GuildAccess>(request.access)?.into(),
             leader: player.to_string(),
@@ -159,7 +162,7 @@ impl Guilds {
     pub fn edit(&self, tx: &mut DbTx, player: &Account, request: &EditGuild) -> Result<Guild> {
         let guild = self.authorize(tx, player, |rank| rank.can_edit)?.guild;
         if let Some(name) = &request.name {
-            self.require_mut(tx, guild)?.name = self.free_name(tx, player, guild, name)?;
+            self.require_mut(tx, guild)?.name = self.claim_name(tx, player, guild, name)?;
         }
         if let Some(description) = &request.description {
             self.require_mut(tx, guild)?.description = self.description(tx, player, description)?;
@@ -185,10 +188,10 @@ impl Guilds {
         Ok(())
     }
 
-    fn free_name(&self, tx: &mut DbTx, author: &Account, guild: u64, name: &str) -> Result<String> {
+    fn claim_name(&self, tx: &mut DbTx, author: &Account, guild: u64, name: &str) -> Result<String> {
         let name = self.common.name(tx, author, TextKind::GuildName, name)?;
-        let owner = self.table.find(tx, GuildRecord::BY_NAME, &name)?;
-        ensure(owner.is_none_or(|(owner, _)| owner == guild), KitError::NameTaken).map(|()| name)
+        let old = self.table.get(tx, &guild)?.unwrap_or_default();
+        self.names.claim(tx, &guild, &old.name, &name).map(|()| name)
     }
 
     fn description(&self, tx: &mut DbTx, author: &Account, typed: &str) -> Result<String> {

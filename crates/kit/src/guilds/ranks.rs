@@ -62,6 +62,9 @@ impl Guilds {
         ensure((rank as usize) < self.require(tx, guild)?.ranks.len(), GuildError::NoSuchRank)?;
         ensure(rank < authority.level, KitError::NotPermitted)?;
         self.check_above(tx, &authority, other)?;
+        if rank > self.member(tx, guild, other)?.rank {
+            self.common.require_not_banned(tx, other)?;
+        }
         self.set_rank(tx, guild, other, rank)?;
         self.common.action(tx, player, Action::AssignRank { guild, other, rank })
     }
@@ -77,11 +80,12 @@ impl Guilds {
     pub fn transfer(&self, tx: &mut DbTx, player: &Account, other: &Account) -> Result<()> {
         let guild = self.led_by(tx, player)?;
         ensure(player != other, KitError::SamePlayer)?;
+        self.common.require_not_banned(tx, other)?;
         self.set_leader(tx, guild, other)?;
         self.common.action(tx, other, Action::LeadGuild { guild })
     }
 
-    /// Fails unless the player leads a guild or has a rank with the permission.
+    /// Fails unless the player leads a guild or has a rank with the permission, and is not banned.
     pub(crate) fn authorize(
         &self,
         tx: &mut DbTx,
@@ -89,6 +93,7 @@ impl Guilds {
         permits: fn(&GuildRank) -> bool,
     ) -> Result<Authority> {
         let guild = self.guild_of(tx, player)?.ok_or(GuildError::NotInGuild)?;
+        self.common.require_not_banned(tx, player)?;
         let record = self.require(tx, guild)?;
         if record.leader == player.as_str() {
             return Ok(Authority { guild, level: u32::MAX });

@@ -1,8 +1,10 @@
 //! The records of guilds.
 
 use linkstead::prelude::*;
+use linkstead::transactions::Index;
 
 use crate::common::invitations::Invitation;
+use crate::common::names::Named;
 use crate::common::text::fold;
 use crate::messages::GuildRank;
 
@@ -83,5 +85,18 @@ impl GuildRecord {
             rank.id = last_id;
         }
         (ranks, last_id)
+    }
+}
+
+impl Named for GuildRecord {
+    const KIND: u8 = 1;
+    const INDEX: Index<Self, String, true> = Self::BY_NAME;
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn parse_key(text: &str) -> Option<u64> {
+        text.parse().ok()
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! For a top list of members that are not players, see `linkstead::ranks`.
 
+pub(crate) mod bans;
 pub(crate) mod board;
 mod histogram;
 pub(crate) mod records;
@@ -55,6 +56,8 @@ pub enum Submitted {
     NotJoined,
     /// The player's entry is [removed](Leaderboards::remove).
     Removed,
+    /// The player is banned.
+    Banned,
 }
 
 /// Submits scores and reads ranks. A `season` is a start time in Unix milliseconds, or 0 for the latest season and for a
@@ -91,8 +94,13 @@ impl Leaderboards {
     pub fn submit(&self, tx: &mut DbTx, board: &str, player: &Account, score: i64) -> Result<Submitted> {
         let rules = self.board(board)?;
         let fetched = self.store.scores.prefetch_mut(tx, std::slice::from_ref(player));
+        let is_banned = self.store.common.is_banned(tx, player);
         self.store.profiles.require(tx, player)?;
         fetched?;
+        if is_banned? {
+            return Ok(Submitted::Banned);
+        }
+
         let season = self.resolve(tx, board, 0)?;
         let old = self.store.entry(tx, player, board, season)?;
         #[cfg(feature = "seasons")]
@@ -102,9 +110,15 @@ impl Leaderboards {
             return Ok(refusal);
         }
         let mut entry = old.unwrap_or_else(|| Entry { board: board.to_owned(), season, ..Entry::default() });
+        if entry.is_removed_by_ban {
+            // The ban has just ended, and its review is still to come.
+            entry = entry.with_ban(false);
+            self.store.put(tx, player, &entry)?;
+        }
         if entry.is_removed {
             return Ok(Submitted::Removed);
         }
+
         let points = rules.combine(entry.points, score)?;
         if entry.points.replace(points) != Some(points) {
             let entry = Entry { achieved_ms: now_ms(tx), is_lowest_first: rules.is_lowest_first, ..entry };
@@ -122,19 +136,25 @@ impl Leaderboards {
     /// Takes a player's entry out of all rankings and rewards. Further scores are ignored until the next season.
     pub fn remove(&self, tx: &mut DbTx, board: &str, season: u64, player: &Account) -> Result<()> {
         let entry = self.entry(tx, board, season, player)?.ok_or(BoardError::NoEntry)?;
-        self.store.put(tx, player, &Entry { is_removed: true, ..entry })
+        self.store.put(tx, player, &Entry { is_removed: true, is_removed_by_ban: false, ..entry })
     }
 
     /// Undoes [`remove`](Self::remove). A payout that has passed the entry is not repeated.
     pub fn restore(&self, tx: &mut DbTx, board: &str, season: u64, player: &Account) -> Result<()> {
         let entry = self.entry(tx, board, season, player)?.ok_or(BoardError::NoEntry)?;
-        self.store.put(tx, player, &Entry { is_removed: false, ..entry })
+        self.readmit(tx, player, entry)
     }
 
     /// Deletes a player's points, and accepts scores again after a removal. The player stays in the season.
     pub fn reset(&self, tx: &mut DbTx, board: &str, season: u64, player: &Account) -> Result<()> {
         let entry = self.entry(tx, board, season, player)?.ok_or(BoardError::NoEntry)?;
-        self.store.put(tx, player, &Entry { is_removed: false, points: None, achieved_ms: 0, ..entry })
+        self.readmit(tx, player, Entry { points: None, achieved_ms: 0, ..entry })
+    }
+
+    /// Stores an entry without a removal, other than that of a ban.
+    fn readmit(&self, tx: &mut DbTx, player: &Account, entry: Entry) -> Result<()> {
+        let is_banned = self.store.common.is_banned(tx, player)?;
+        self.store.put(tx, player, &entry.with_ban(is_banned))
     }
 
     pub(crate) fn entry(

@@ -44,6 +44,9 @@ pub struct Entry {
     pub is_lowest_first: bool,
     #[prost(bool, tag = "7")]
     pub is_removed: bool,
+    /// The removal ends with the player's ban.
+    #[prost(bool, tag = "8")]
+    pub is_removed_by_ban: bool,
 }
 
 /// The entries in rank order. Unlike an index query, a scan of it takes no records from the providers that write them.

@@ -24,7 +24,7 @@ pub(super) struct Eraser {
 impl Eraser {
     pub fn open(setup: &Setup) -> Result<Self> {
         let common = Common::open(setup)?;
-        let mut parts = Parts::new();
+        let mut parts: Parts = vec![("former_names", Box::new(Profiles::open(setup)?))];
         macro_rules! add {
             ($($name:literal => $handle:ty,)*) => {$(
                 #[cfg(feature = $name)]

@@ -154,6 +154,8 @@ impl Privacy {
 /// Ends the account's sessions, empties its profile and starts the job.
 fn begin(tx: &mut DbTx, eraser: &Eraser, jobs: &Outbox<String>, account: &Account) -> Result<()> {
     eraser.common.presence.log_out(tx, account, code::KICKED.number, "the account has been erased")?;
+    let name = eraser.profiles.table.get(tx, account)?.unwrap_or_default().name.clone();
+    eraser.profiles.names.release(tx, account, &name)?;
     // Removed first, so that the fields of newer versions go too.
     eraser.profiles.table.remove(tx, account)?;
     eraser.profiles.table.put(tx, account, ProfileRecord { is_being_erased: true, ..Default::default() })?;

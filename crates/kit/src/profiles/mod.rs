@@ -1,18 +1,21 @@
 //! Profiles with unique display names. An account gets one at its first login, by any method of authentication.
 
+pub(crate) mod former_names;
 pub(crate) mod records;
 mod requests;
 
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use linkstead::players::{ActiveBan, LogoutReason, PersonalData, SessionHooks, SessionInfo};
+use linkstead::players::{ActiveBan, LogoutReason, SessionHooks, SessionInfo};
 use linkstead::prelude::*;
 use ring::digest::{SHA256, digest};
 
+use self::former_names::FormerName;
 use self::records::{Block, ProfileRecord, is_active};
 pub use self::requests::ProfileRequests;
 use crate::common::error::{KitError, ensure};
+use crate::common::names::Names;
 use crate::common::{Common, millis, now_ms, text};
 use crate::hooks::{Action, TextKind};
 use crate::messages::{NameSearch, OwnProfile, Profile, ProfilePage};
@@ -23,7 +26,8 @@ pub struct Profiles {
     common: Arc<Common>,
     pub(crate) table: Table<Account, ProfileRecord>,
     pub(crate) blocks: Table<(Account, Account), Block>,
-    framework: PersonalData,
+    pub(crate) names: Names<ProfileRecord>,
+    pub(crate) former: Table<(Account, u32), FormerName>,
 }
 
 impl Profiles {
@@ -33,7 +37,8 @@ impl Profiles {
             common: Common::open(setup)?,
             table: setup.table()?,
             blocks: setup.table()?,
-            framework: setup.personal_data()?,
+            names: Names::open(setup)?,
+            former: setup.table()?,
         })
     }
 
@@ -55,21 +60,22 @@ impl Profiles {
         })
     }
 
-    /// Finds the player with this display name, in any case and Unicode form.
+    /// Finds the player with this display name, in any of its spellings.
     pub fn find(&self, tx: &mut DbTx, name: &str) -> Result<Option<Profile>> {
         let Ok(name) = text::name(name, &(1..=text::NAME_MAX)) else { return Ok(None) };
-        Ok(self.table.find(tx, ProfileRecord::BY_NAME, &name)?.map(|(account, it)| it.public(&account)))
+        Ok(self.names.find(tx, &name)?.map(|(account, it)| it.public(&account)))
     }
 
     /// Returns a page of the players whose names begin with a text.
     pub async fn search(&self, search: &NameSearch) -> Result<ProfilePage> {
-        let page = self.common.search(&self.table, ProfileRecord::BY_NAME, search).await?;
+        let page = self.names.search(search).await?;
         let profiles = page.records.iter().map(|(account, record)| record.public(account)).collect();
-        Ok(ProfilePage { profiles, next: page.next.unwrap_or_default() })
+        Ok(ProfilePage { profiles, next: page.next })
     }
 
-    /// Sets a display name, and frees the former one.
+    /// Sets a display name, and frees the former one. Fails with `NAME_LOCKED` if support staff have locked it.
     pub fn rename(&self, tx: &mut DbTx, account: &Account, name: &str) -> Result<Profile> {
+        ensure(!self.require_mut(tx, account)?.is_name_locked, KitError::NameLocked)?;
         let name = self.common.name(tx, account, TextKind::DisplayName, name)?;
         let profile = self.set_name(tx, account, &name)?;
         self.common.action(tx, account, Action::Rename { name: &name })?;
@@ -79,10 +85,20 @@ impl Profiles {
     /// Renames a player without the game's hooks, which might charge for it.
     pub(crate) fn set_name(&self, tx: &mut DbTx, account: &Account, name: &str) -> Result<Profile> {
         let name = text::name(name, &(self.common.settings.name_min..=self.common.settings.name_max))?;
-        let owner = self.table.find(tx, ProfileRecord::BY_NAME, &name)?;
-        ensure(owner.is_none_or(|(owner, _)| owner == *account), KitError::NameTaken)?;
+        let old = self.require(tx, account)?;
+        if old.name == name {
+            return Ok(old.public(account));
+        }
+
+        // Both are tried before an error is returned, so that their cache misses are fetched together.
+        let former = FormerName { name: old.name.clone(), until_ms: now_ms(tx) };
+        let kept = self.former.put(tx, &(account.clone(), old.renames % former_names::KEPT), former);
+        self.names.claim(tx, account, &old.name, &name)?;
+        kept?;
+
         let record = self.require_mut(tx, account)?;
         record.name = name;
+        record.renames = record.renames.wrapping_add(1);
         Ok(record.public(account))
     }
 
@@ -109,15 +125,12 @@ impl Profiles {
 
     /// Returns the ban that applies to an account now.
     pub fn ban(&self, tx: &mut DbTx, account: &Account) -> Result<Option<ActiveBan>> {
-        self.framework.ban(tx, account)
+        self.common.framework.ban(tx, account)
     }
 
     /// Fails with `PLAYER_BANNED` while a ban applies to the account.
     pub fn require_not_banned(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
-        match self.ban(tx, account)? {
-            Some(_) => Err(Error::detailed(&KitError::PlayerBanned, account)),
-            None => Ok(()),
-        }
+        self.common.require_not_banned(tx, account)
     }
 
     /// Fetches the records that [`create`](Self::create) needs for a new account, in one batch.
@@ -153,9 +166,12 @@ impl Profiles {
     pub(crate) fn reaches(&self, tx: &mut DbTx, sender: &Account, recipient: &Account) -> Result<bool> {
         ensure(sender != recipient, KitError::SamePlayer)?;
         self.require(tx, sender)?;
-        self.require(tx, recipient)?;
         let keys = [(sender.clone(), recipient.clone()), (recipient.clone(), sender.clone())];
-        self.blocks.prefetch(tx, &keys)?;
+        let fetched = self.blocks.prefetch(tx, &keys);
+        let bans = self.require_not_banned(tx, sender).and(self.require_not_banned(tx, recipient));
+        self.require(tx, recipient)?;
+        fetched?;
+        bans?;
         ensure(!self.blocks.contains(tx, &keys[0])?, KitError::PlayerBlocked)?;
         Ok(!self.blocks.contains(tx, &keys[1])?)
     }

@@ -2,7 +2,9 @@
 
 use linkstead::prelude::*;
 use linkstead::scheduling::TimerId;
+use linkstead::transactions::Index;
 
+use crate::common::names::Named;
 use crate::common::text::fold;
 use crate::messages::Profile;
 
@@ -29,6 +31,12 @@ pub(crate) struct ProfileRecord {
     /// While this is set, all other fields are empty, and no part accepts new data of the account.
     #[prost(bool, tag = "7")]
     pub is_being_erased: bool,
+    /// Only support staff can change the name.
+    #[prost(bool, tag = "8")]
+    pub is_name_locked: bool,
+    /// The number of renames so far, which selects the slot of the next former name.
+    #[prost(uint32, tag = "9")]
+    pub renames: u32,
 }
 
 /// Marks that the first account of the key has blocked the second. Only the part `friends` writes it.
@@ -43,5 +51,18 @@ pub(crate) fn is_active(profile: &ProfileRecord) -> bool {
 impl ProfileRecord {
     pub fn public(&self, account: &Account) -> Profile {
         Profile { account: account.to_string(), name: self.name.clone(), data: self.data.clone() }
+    }
+}
+
+impl Named for ProfileRecord {
+    const KIND: u8 = 0;
+    const INDEX: Index<Self, String, true> = Self::BY_NAME;
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn parse_key(text: &str) -> Option<Account> {
+        Account::new(text).ok()
     }
 }

@@ -58,6 +58,8 @@ section! {
         name_min: usize = 2, 1..=64;
         /// The most characters in the name of a player, guild, rank or room.
         name_max: usize = 24, 1..=64;
+        /// Whether a new name is refused if it mixes scripts in a word, as imitations of other names do.
+        strict_names: bool = false;
         /// Bytes of the game's data in a profile, guild, attachment or item.
         data_bytes_max: usize = 1_024, 0..=4_096;
         /// Open invitations per player, to guilds and to parties each.

@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 use super::{Search, paging};
 use crate::common::error::{KitError, ensure};
 use crate::common::{Common, account, text};
-use crate::guilds::records::GuildRecord;
 use crate::guilds::{GuildError, Guilds};
 use crate::hooks::Action;
 
@@ -76,8 +75,8 @@ impl GuildSupport {
     async fn edit(&self, tx: &mut Tx, edit: Edit) -> Result<()> {
         let settings = &self.common.settings;
         let name = text::name(&edit.name, &(settings.name_min..=settings.name_max))?;
-        let owner = self.guilds.table.find(tx, GuildRecord::BY_NAME, &name)?;
-        ensure(owner.is_none_or(|(owner, _)| owner == edit.id), KitError::NameTaken)?;
+        let old = self.guilds.get(tx, edit.id)?.ok_or(GuildError::NoSuchGuild)?;
+        self.guilds.names.claim(tx, &edit.id, &old.name, &name)?;
         let record = self.guilds.table.get_mut(tx, &edit.id)?.ok_or(GuildError::NoSuchGuild)?;
         record.name = name;
         record.description = text::prose(&edit.description, &(0..=settings.guilds.description_max))?;

@@ -73,6 +73,10 @@ pub struct League {
 
 impl League {
     pub async fn start(kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<Self> {
+        Self::start_with(kit, 2).await
+    }
+
+    pub async fn start_with(kit: impl Fn() -> Kit + Send + Sync + 'static, entries_max: u32) -> Result<Self> {
         let hosts = Arc::<Mutex<BTreeMap<_, _>>>::default();
         let started = hosts.clone();
         let game = move || {
@@ -87,7 +91,8 @@ impl League {
         let builder = Cluster::builder(game)
             .providers(2)
             .set("game.kit.leaderboards.exact_ranks", 10)
-            .set("game.kit.leaderboards.entries_max", 2)
+            .set("game.kit.leaderboards.entries_max", entries_max)
+            .set("provider.control.bans", true)
             .set("game.kit.mail.inbox_max", 2);
         Ok(Self { cluster: builder.start().await?, hosts })
     }

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod accounts;
+mod bans;
 mod chat;
 mod economy;
 mod external;
@@ -19,5 +20,6 @@ mod purchases;
 mod seasons;
 mod support;
 mod trades;
+mod upgrade;
 mod workload;
 mod world;

@@ -7,9 +7,9 @@ use linkstead::authentication::Credential;
 use linkstead::client::{self, Options};
 use linkstead::prelude::*;
 use linkstead::testing::{self, Cluster, Player};
-use linkstead_kit::accounts::{AccountError, EmailCode, Verifier};
+use linkstead_kit::accounts::{AccountError, Accounts, EmailCode, Verifier};
 use linkstead_kit::chat::{Chat, ChatRequests};
-use linkstead_kit::economy::{Auditor, Ledger};
+use linkstead_kit::economy::{AssetKind, Auditor, Catalog, FixedCatalog, Ledger};
 use linkstead_kit::guilds::{GuildRequests, Guilds};
 use linkstead_kit::hooks::TextKind;
 use linkstead_kit::mail::{Mail, MailError};
@@ -21,6 +21,8 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 
 pub const DAY: Duration = Duration::from_secs(86_400);
+/// An offer, and the purse that defines it.
+pub const BUNDLE: &str = "bundle";
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "purse", id = 1, key = String, durability = "sync", history = true)]
@@ -47,6 +49,7 @@ pub enum GameError {
 pub struct Game {
     pub db: Db,
     pub purses: Table<String, Purse>,
+    pub accounts: Accounts,
     pub guilds: Guilds,
     pub chat: Chat,
     pub mail: Mail,
@@ -60,6 +63,7 @@ impl Game {
         Ok(Self {
             db: setup.db()?,
             purses: setup.table()?,
+            accounts: Accounts::open(setup)?,
             guilds: Guilds::open(setup)?,
             chat: Chat::open(setup)?,
             mail: Mail::open(setup)?,
@@ -139,11 +143,30 @@ impl Verifier for Badge {
     }
 }
 
+/// The fixed catalog, and the offer [`BUNDLE`] while its purse exists.
+struct Changing(FixedCatalog, Table<String, Purse>);
+
+impl Catalog for Changing {
+    fn asset(&self, tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>> {
+        self.0.asset(tx, name)
+    }
+
+    fn offers(&self, tx: &mut DbTx, player: &Account) -> Result<Vec<Offer>> {
+        let mut offers = self.0.offers(tx, player)?;
+        if let Some(purse) = self.1.get(tx, &BUNDLE.to_owned())? {
+            let bundle = Offer::default().with_id(BUNDLE).with_goods(Goods::new("gems", purse.coins));
+            offers.push(bundle.with_goods(Goods::new("wood", 1_000 - purse.coins)));
+        }
+        Ok(offers)
+    }
+}
+
 pub fn kit() -> Kit {
     Kit::new()
-        .economy(|_| Ok(crate::economy::catalog()))
+        .economy(|setup| Ok(Changing(crate::economy::catalog(), setup.table()?)))
         .passwords()
         .verifier("badge", |_| Ok(Badge))
+        .verifier("anchor", |_| Ok(Badge))
         .friends()
         .guilds()
         .parties()
@@ -277,4 +300,15 @@ pub async fn texts(player: &Player, conversation: &Conversation) -> Result<Vec<S
         .into_iter()
         .map(|line| line.text)
         .collect())
+}
+
+/// Bans an account for a time, or permanently.
+pub async fn ban(cluster: &Cluster, account: &str, length: Option<Duration>) -> testing::Result {
+    let arguments =
+        json!({ "account": account, "reason": "cheats", "seconds": length.map(|it| it.as_secs()) });
+    Ok(cluster.call_function("player.ban", arguments)?.await.map(drop)?)
+}
+
+pub async fn unban(cluster: &Cluster, account: &str) -> testing::Result {
+    Ok(cluster.call_function("player.unban", json!({ "account": account }))?.await.map(drop)?)
 }

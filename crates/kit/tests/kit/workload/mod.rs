@@ -1,5 +1,7 @@
-//! A seeded random workload on two providers with crashes and erasures, followed by a check of all invariants.
+//! A seeded random workload on two providers with crashes, erasures, bans and data changes, and a check of all invariants.
 //! `LINKSTEAD_KILL_ROUNDS` is the number of seeds. A seed fixes each player's requests, but not their interleaving.
+
+mod changes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,13 +19,14 @@ use servers::Rng;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use self::changes::Banned;
 use crate::friends::listed;
 use crate::world::*;
 
 const PLAYERS: u64 = 12;
-/// Each round has one crash and erases one player.
+/// Each round has one crash and one data change, erases one player and bans another.
 const ROUNDS: u64 = 3;
-const STEPS: u64 = 40;
+const STEPS: u64 = 56;
 
 fn name(number: u64) -> String {
     format!("player-{number:02}")
@@ -38,7 +41,9 @@ async fn kit_invariants_hold_after_crashes() -> Result {
     for seed in 0..seeds()? {
         println!("seed {seed}");
         let mut random = Rng::new(seed);
-        let mut world = World::open(&["guilds.members_max=4", "rates.invitations_per_minute=999"]).await?;
+        let settings =
+            ["guilds.members_max=4", "rates.invitations_per_minute=999", "rates.attempts_per_minute=999"];
+        let mut world = World::open(&settings).await?;
         for round in 0..ROUNDS {
             play_round(&mut world, &mut random, round).await?;
         }
@@ -50,6 +55,9 @@ async fn kit_invariants_hold_after_crashes() -> Result {
         check_friends(&players).await?;
         check_guilds(&players).await?;
         check_players(&world, &players).await?;
+        changes::check_ranks(&players).await?;
+        changes::check_identities(&world, &players).await?;
+        changes::check_bundles(&world, &players).await?;
     }
     Ok(())
 }
@@ -64,6 +72,8 @@ async fn play_round(world: &mut World, random: &mut Rng, round: u64) -> Result {
     let accounts: Vec<Account> = players.iter().map(|player| account(player)).collect();
     world.transact(|game, tx| game.mail.send(tx, &accounts, &prize(0))).await?;
     world.transact(|game, tx| game.mail.send_to_everyone(tx, Everyone::IncludingLater, &prize(1))).await?;
+
+    changes::set_bundle(world, 2 * round + 1).await?;
 
     let (steps, mut progress) = watch::channel(0);
     let mut tasks = JoinSet::new();
@@ -82,18 +92,24 @@ async fn play_round(world: &mut World, random: &mut Rng, round: u64) -> Result {
     let crash_at = random.between(3 * STEPS, 7 * STEPS);
     progress.wait_for(|count| *count >= crash_at).await?;
     world.transact(|game, tx| game.privacy.erase_now(tx, &accounts[0])).await?;
+    changes::set_bundle(world, 2 * round + 2).await?;
+    let banned =
+        Banned::begin(world, &accounts[random.between(1, accounts.len() as u64 - 1) as usize]).await?;
     let victim = random.below(2) as usize;
     world.cluster.kill_provider(victim).await?;
     world.cluster.restart_provider(victim).await?;
     tasks.join_all().await;
-    Ok(())
+    banned.check_and_lift(world).await
 }
 
 async fn step(player: &Player, mut random: Rng) -> Result<(), Error> {
     let other = PlayerId::default().with_account(name(random.below(PLAYERS)));
     let word = format!("{}{}", ["name", "NAME"][random.below(2) as usize], random.below(8));
     let text = format!("written by {}", player.account());
-    match random.below(28) {
+    match random.below(40) {
+        28..=33 => changes::edit_ranks(player, &mut random).await,
+        34..=36 => changes::change_identity(player, &mut random).await,
+        37..=39 => changes::buy_bundle(player).await,
         0..=5 => player.request(FriendRequests::REQUEST, other).await.map(drop),
         6..=8 => {
             let requests = [
