@@ -21,20 +21,40 @@ impl Gate {
         let invitations =
             ["Friends.request", "Guilds.join", "Guilds.invite", "Parties.invite", "Trades.begin"];
         let edits = ["Profiles.rename", "Guilds.found", "Guilds.edit", "Guilds.set_ranks"];
-        let attempts = ["Accounts.link", "Passwords.change", "Passwords.verify_email"];
+        let attempts = [
+            "Accounts.link",
+            "Passwords.change",
+            "Passwords.verify_email",
+            "Accounts.prove",
+            "Accounts.revoke_authorization",
+            "Passwords.change_email",
+            "Passwords.confirm_email",
+        ];
         let rankings =
             ["Leaderboards.top", "Leaderboards.around", "Leaderboards.friends", "Leaderboards.guild"];
         let classes: [(&[&str], Throttle); 10] = [
-            (requests, Throttle::per_minute(rates.requests_per_minute)),
-            (&["Chat.send"], Throttle::per_minute(rates.lines_per_minute)),
-            (&invitations, Throttle::per_minute(rates.invitations_per_minute)),
-            (&["Profiles.search", "Guilds.search"], Throttle::per_minute(rates.searches_per_minute)),
-            (&rankings, Throttle::per_minute(rates.rankings_per_minute)),
-            (&edits, Throttle::per_hour(rates.edits_per_hour)),
-            (&["Chat.report"], Throttle::per_hour(rates.reports_per_hour)),
-            (&["Privacy.export_data"], Throttle::per_hour(rates.exports_per_hour)),
-            (&["Purchases.redeem"], Throttle::per_minute(rates.receipts_per_minute)),
-            (&attempts, Throttle::per_minute(rates.attempts_per_minute)),
+            (requests, Throttle::per_minute(rates.requests_per_minute).named("rates.requests_per_minute")),
+            (&["Chat.send"], Throttle::per_minute(rates.lines_per_minute).named("rates.lines_per_minute")),
+            (
+                &invitations,
+                Throttle::per_minute(rates.invitations_per_minute).named("rates.invitations_per_minute"),
+            ),
+            (
+                &["Profiles.search", "Guilds.search"],
+                Throttle::per_minute(rates.searches_per_minute).named("rates.searches_per_minute"),
+            ),
+            (&rankings, Throttle::per_minute(rates.rankings_per_minute).named("rates.rankings_per_minute")),
+            (&edits, Throttle::per_hour(rates.edits_per_hour).named("rates.edits_per_hour")),
+            (&["Chat.report"], Throttle::per_hour(rates.reports_per_hour).named("rates.reports_per_hour")),
+            (
+                &["Privacy.export_data"],
+                Throttle::per_hour(rates.exports_per_hour).named("rates.exports_per_hour"),
+            ),
+            (
+                &["Purchases.redeem"],
+                Throttle::per_minute(rates.receipts_per_minute).named("rates.receipts_per_minute"),
+            ),
+            (&attempts, Throttle::per_minute(rates.attempts_per_minute).named("rates.attempts_per_minute")),
         ];
         let mut rules = HashMap::new();
         for (names, throttle) in classes {

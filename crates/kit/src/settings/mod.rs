@@ -114,7 +114,7 @@ section! {
         attempts_per_minute: u32 = 10;
         /// Attempts with a password or a code, per address.
         address_attempts_per_minute: u32 = 60;
-        /// Verification and reset codes per email address.
+        /// Email codes per address, and those that one account requests.
         codes_per_hour: u32 = 5;
         /// Receipts of store purchases.
         receipts_per_minute: u32 = 30;
