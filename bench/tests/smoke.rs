@@ -74,3 +74,10 @@ fn migration_changes_each_record_once_despite_kills() {
 fn rolling_upgrade_adds_an_index_under_load() {
     assert_eq!(disturb_table_job("index-rollout")["errors"], 0);
 }
+
+/// The workload itself checks that each audit counts every entry, and that the later ones are incremental.
+#[test]
+fn reaudit_compares_incremental_audits_with_a_full_one() {
+    let rows = run("kit --workload reaudit --count 200 --json");
+    assert_eq!(rows.iter().map(|row| &row["subject"]).collect::<Vec<_>>(), ["full audit", "linkstead"]);
+}

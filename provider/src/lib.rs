@@ -47,7 +47,7 @@
 extern crate self as linkstead;
 
 // A folder imports only from those before it: bean, shared, records, types, gateway, api, presence, redirect, tx, timers,
-// views, functions, dispatch, runtime, dev, testing, command_line, data, topics, old_paths.
+// jobs, views, functions, dispatch, runtime, dev, testing, command_line, data, topics, old_paths.
 mod api;
 pub mod bean;
 mod command_line;
@@ -59,6 +59,7 @@ pub mod dev;
 mod dispatch;
 mod functions;
 mod gateway;
+pub mod jobs;
 mod old_paths;
 mod presence;
 mod records;

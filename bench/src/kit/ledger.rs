@@ -1,6 +1,6 @@
-//! The workloads `transfers`, `grants` and `audit`. Each ends with an audit, which must count every posting.
+//! The workloads `transfers`, `grants`, `audit` and `reaudit`. Each ends with an audit, which must count every posting.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::ensure;
 use client::Client;
@@ -23,6 +23,10 @@ const CLIENTS: u32 = 64;
 const PLAYERS_MAX: u32 = 10_000;
 /// The entries of one request that fills the ledger.
 const BATCH: u32 = 10;
+/// The entries before each incremental audit, and the number of those audits.
+const NEW_ENTRIES: u32 = 1_000;
+const ROUNDS: usize = 3;
+const AUDIT_TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub struct Payments {
@@ -34,7 +38,19 @@ pub struct Payments {
     count: u32,
 }
 
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub struct Verified {
+    #[prost(uint64, tag = "1")]
+    entries: u64,
+    #[prost(bool, tag = "2")]
+    is_incremental: bool,
+    /// Without the wait for a scheduled audit.
+    #[prost(uint64, tag = "3")]
+    duration_ms: u64,
+}
+
 pub struct Treasury {
+    db: Db,
     profiles: Profiles,
     ledger: Ledger,
     auditor: Auditor,
@@ -44,6 +60,7 @@ pub struct Treasury {
 impl Treasury {
     pub fn open(setup: &Setup) -> Result<Self> {
         Ok(Self {
+            db: setup.db()?,
             profiles: Profiles::open(setup)?,
             ledger: Ledger::open(setup)?,
             auditor: Auditor::open(setup)?,
@@ -86,6 +103,19 @@ impl Treasury {
             Err(Error::code(1, "the audit has failed"))
         }
     }
+
+    #[handler]
+    async fn verify(&self, _cx: &Cx, is_full: bool) -> Result<Verified> {
+        let report =
+            if is_full { self.auditor.verify_all().await? } else { self.auditor.verify_new().await? };
+        if report.mismatch_count > 0 {
+            return Err(Error::code(1, "the audit has failed"));
+        }
+
+        let now = self.db.transact(|tx| Ok(tx.now().duration_since(UNIX_EPOCH).unwrap_or_default())).await?;
+        let duration_ms = (now.as_millis() as u64).saturating_sub(report.started_ms);
+        Ok(Verified { entries: report.postings / 2, is_incremental: report.is_incremental, duration_ms })
+    }
 }
 
 pub async fn transfers(options: &Options, addr: &str, duration: Duration) -> anyhow::Result<()> {
@@ -117,14 +147,8 @@ pub async fn grants(options: &Options, addr: &str, duration: Duration) -> anyhow
 
 pub async fn audit(options: &Options, addr: &str, provider_pid: u32) -> anyhow::Result<()> {
     let (clients, players) = funded(options, addr).await?;
-    let batches = options.count / BATCH;
-    let mut random = Rng::new(1);
-    let filling = clients.iter().cycle().take(batches as usize).map(|client| {
-        let batch = payments(&mut random, players, BATCH);
-        async move { anyhow::Ok(client.request(Treasury::PAY, batch).await?) }
-    });
-    saturate(filling).await?;
-    let entries = u64::from(players + batches * BATCH);
+    let entries =
+        u64::from(players) + fill(&clients, players, options.count / BATCH, BATCH, &mut Rng::new(1)).await?;
     let before = resident(provider_pid)?;
     let mut peak = before;
     let began = Instant::now();
@@ -148,6 +172,53 @@ pub async fn audit(options: &Options, addr: &str, provider_pid: u32) -> anyhow::
         Target { figure: "memory_ratio", least: false, measured: peak as f64 / before as f64, target: 1.1 };
     report::target(super::BENCH, "audit", &growth, options.json);
     Ok(())
+}
+
+/// Compares the median of the incremental audits with a full one.
+pub async fn reaudit(options: &Options, addr: &str) -> anyhow::Result<()> {
+    let (clients, players) = funded(options, addr).await?;
+    let mut random = Rng::new(1);
+    let mut entries =
+        u64::from(players) + fill(&clients, players, options.count / BATCH, BATCH, &mut random).await?;
+    let limits = format!("{entries} entries and {NEW_ENTRIES} new ones, {players} players");
+    let full = clients[0].request_within(Treasury::VERIFY, true, AUDIT_TIMEOUT).await?;
+    ensure!(full.entries == entries, "the ledger has {} of {entries} entries", full.entries);
+    let first = Duration::from_millis(full.duration_ms.max(1));
+
+    let mut times = Vec::new();
+    for _ in 0..ROUNDS {
+        entries += fill(&clients, players, NEW_ENTRIES, 1, &mut random).await?;
+        let began = Instant::now();
+        let verified = clients[0].request_within(Treasury::VERIFY, false, AUDIT_TIMEOUT).await?;
+        times.push(began.elapsed());
+        ensure!(
+            verified.is_incremental && verified.entries == entries,
+            "expected {entries} entries: {verified:?}"
+        );
+    }
+
+    times.sort();
+    let measured = times[ROUNDS / 2].as_secs_f64() / first.as_secs_f64();
+    let target = Target { figure: "ratio_time", least: false, measured, target: 0.05 };
+    options.print_baseline("reaudit", "full audit", report::percentiles(vec![first]), &limits);
+    options.print_result("reaudit", report::percentiles(times), &limits, &target);
+    Ok(())
+}
+
+/// Posts batches of entries, each between two random players, and returns the number of entries.
+async fn fill(
+    clients: &[Client],
+    players: u32,
+    batches: u32,
+    size: u32,
+    random: &mut Rng,
+) -> anyhow::Result<u64> {
+    let filling = clients.iter().cycle().take(batches as usize).map(|client| {
+        let batch = payments(random, players, size);
+        async move { anyhow::Ok(client.request(Treasury::PAY, batch).await?) }
+    });
+    saturate(filling).await?;
+    Ok(u64::from(batches * size))
 }
 
 /// Returns the clients and the number of players.
@@ -192,7 +263,7 @@ async fn repeat<Q: prost::Message>(
 }
 
 async fn check(client: &Client, entries: u64) -> anyhow::Result<()> {
-    let audited = client.request_within(Treasury::AUDIT, (), Duration::from_secs(600)).await?;
+    let audited = client.request_within(Treasury::AUDIT, (), AUDIT_TIMEOUT).await?;
     ensure!(audited == entries, "the ledger has {audited} of {entries} entries");
     Ok(())
 }

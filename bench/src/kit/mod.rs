@@ -28,7 +28,7 @@ use crate::transfer::LINKD_SETTINGS;
 /// The program name under which this binary is a provider of the game.
 pub const PROVIDER: &str = "kit-provider";
 const BENCH: &str = "kit";
-const WORKLOADS: [&str; 11] = [
+const WORKLOADS: [&str; 12] = [
     "guests",
     "passwords",
     "mail",
@@ -37,6 +37,7 @@ const WORKLOADS: [&str; 11] = [
     "transfers",
     "grants",
     "audit",
+    "reaudit",
     "ranks",
     "workbook",
     "publication",
@@ -99,7 +100,7 @@ async fn run_workload(options: &Options, name: &str) -> Result<()> {
         "publication" => return data::publication(options, duration).await,
         _ => {}
     }
-    let site = start(if matches!(name, "transfers" | "audit") { 1 } else { 2 }).await?;
+    let site = start(if matches!(name, "transfers" | "audit" | "reaudit") { 1 } else { 2 }).await?;
     let addr = site.addr.clone();
     match name {
         "guests" => logins::guests(options, &addr).await,
@@ -110,6 +111,7 @@ async fn run_workload(options: &Options, name: &str) -> Result<()> {
         "transfers" => ledger::transfers(options, &addr, duration).await,
         "grants" => ledger::grants(options, &addr, duration).await,
         "audit" => ledger::audit(options, &addr, site.cluster.providers[0].pid()?).await,
+        "reaudit" => ledger::reaudit(options, &addr).await,
         "ranks" => ranks::run(options, &site, duration).await,
         _ => unreachable!("the command line admits only the listed workloads"),
     }

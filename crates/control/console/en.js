@@ -285,6 +285,8 @@ export const en = {
   indexNamed: "Index {0}",
   migrationNumbered: "Migration {0}",
   visitedRecords: "Records visited",
+  runningJobs: "Running jobs",
+  jobKey: "Key",
   jobDetails: "Details",
   waitingFor: "Waiting for {0}",
   sameValue: "Records {0} and {1} have the value {2}",

@@ -286,6 +286,8 @@ export const zh = {
   indexNamed: "索引 {0}",
   migrationNumbered: "迁移 {0}",
   visitedRecords: "已处理记录",
+  runningJobs: "运行中的作业",
+  jobKey: "键",
   jobDetails: "详情",
   waitingFor: "正在等待 {0}",
   sameValue: "记录 {0} 与 {1} 的值同为 {2}",

@@ -319,7 +319,7 @@ impl Status {
             "drain": super::leave::status(parts),
             "matches": parts.matches.status(false),
             "lifecycle": node::ops::lifecycle_json(statistics),
-            "records": parts.records.get().map(|records| records.json()),
+            "records": parts.records.get().map(|records| parts.jobs.add_status(records.json())),
             "tables": self.tables_json(),
             "calls_here": parts.redirects.executor.len(),
             "control": super::functions::connection::status(parts),

@@ -13,6 +13,7 @@ pub(crate) mod discovery;
 pub(crate) mod functions;
 pub(crate) mod handle;
 pub(crate) mod health;
+mod jobs;
 pub(crate) mod leaderboard;
 mod leave;
 mod lifecycle;

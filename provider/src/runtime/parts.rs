@@ -10,6 +10,7 @@ use super::commands::Commands;
 use super::matches::Matches;
 use super::unsaved::UnsavedCommits;
 use crate::gateway::state::Gateways;
+use crate::jobs::runner::Jobs;
 use crate::records::Records;
 use crate::redirect::Redirects;
 use crate::shared::common::Common;
@@ -25,6 +26,7 @@ pub(crate) struct Parts {
     /// Unix time in microseconds.
     pub started_at: u64,
     pub timers: Timers,
+    pub jobs: Jobs,
     pub matches: Matches,
     /// Set if the game has data tables or live settings.
     #[cfg(feature = "data")]
@@ -53,6 +55,7 @@ impl Parts {
             records: OnceLock::new(),
             started_at: node::clock::unix_micros(),
             timers: Timers::default(),
+            jobs: Jobs::default(),
             matches: Matches::default(),
             #[cfg(feature = "data")]
             data: OnceLock::new(),

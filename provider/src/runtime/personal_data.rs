@@ -139,25 +139,31 @@ impl PersonalData {
     ///
     /// Fails if the storage or a record is unavailable. It works in batches; repeat it after an error or a crash.
     pub async fn erase(&self, account: &Account) -> Result<()> {
-        let parts = self.parts()?;
-        let end = self.db.transact(|tx| {
-            if parts.gateways.presence.get().is_some() {
-                let presence = Presence(parts.gateways.clone());
-                presence.log_out(tx, account, code::KICKED.number, "the account was erased")?;
-            }
-            if let Some(ban) = self.bans.get_mut(tx, account)? {
-                ban.reason.clear();
-            }
-            Ok(())
-        });
-        end.await?;
-        self.blank_replies(parts.common.once.get().ok_or(tables::Error::Stopping)?, account).await?;
+        self.erase_all(std::slice::from_ref(account)).await
+    }
+
+    /// Like [`erase`](Self::erase) for each account, but reads the history only once.
+    ///
+    /// # Errors
+    ///
+    /// As for `erase`.
+    pub async fn erase_all(&self, accounts: &[Account]) -> Result<()> {
+        if accounts.is_empty() {
+            return Ok(());
+        }
+        for account in accounts {
+            self.erase_records(account).await?;
+        }
 
         // A number may have the same bytes as a short account. A table that is not open here may have any key.
         let mut others = self.db.tables();
         others.retain(|table| table.key != "text" && !table.key.starts_with("(text,"));
-        let prefix = encode(account);
-        let selector = |id, key: &[u8]| key.starts_with(&prefix) && others.iter().all(|table| table.id != id);
+        let prefixes: BTreeSet<_> = accounts.iter().map(encode).collect();
+        let selector = |id, key: &[u8]| {
+            // No encoded account begins with another, so only the nearest one can match.
+            let nearest = prefixes.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back();
+            nearest.is_some_and(|prefix| key.starts_with(prefix)) && others.iter().all(|table| table.id != id)
+        };
         Ok(self.db.erase_history(&selector).await?)
     }
 
@@ -174,6 +180,22 @@ impl PersonalData {
             return Ok(());
         }
         Ok(self.db.erase_history(&|id, key| id == V::ID && keys.contains(key)).await?)
+    }
+
+    async fn erase_records(&self, account: &Account) -> Result<()> {
+        let parts = self.parts()?;
+        let end = self.db.transact(|tx| {
+            if parts.gateways.presence.get().is_some() {
+                let presence = Presence(parts.gateways.clone());
+                presence.log_out(tx, account, code::KICKED.number, "the account was erased")?;
+            }
+            if let Some(ban) = self.bans.get_mut(tx, account)? {
+                ban.reason.clear();
+            }
+            Ok(())
+        });
+        end.await?;
+        self.blank_replies(parts.common.once.get().ok_or(tables::Error::Stopping)?, account).await
     }
 
     async fn blank_replies(&self, replies: &Table<(String, u64), Done>, account: &Account) -> Result<()> {

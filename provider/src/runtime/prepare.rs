@@ -72,6 +72,7 @@ pub(super) async fn prepare<N: NetIo>(
         health::publish(parts, records.unavailable());
     }
     parts.timers.start(&CallContext::without_client(&parts.gateways));
+    parts.jobs.start(&parts.common);
     Ok(table)
 }
 

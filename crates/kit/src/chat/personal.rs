@@ -4,55 +4,71 @@ use linkstead::prelude::*;
 use serde_json::{Value, json};
 
 use super::Chat;
-use super::records::{Authorship, Log};
+use super::records::{Authorship, Log, LogKey};
+use crate::common::error::KitError;
 use crate::common::{PlayerData, account};
-use crate::messages::ChatKind;
+use crate::messages::{ChatKind, Paging};
 
 /// Lines or reports that one transaction reads.
 const BATCH: usize = 200;
 
 impl Chat {
-    /// Returns the stored lines that a player has written. They may be too many for one transaction.
-    pub(crate) async fn export_lines(&self, author: &Account) -> Result<Vec<Value>> {
-        let db = &self.common.db;
-        let mut lines = Vec::new();
-        let mut after = None;
-        while let Some((key, _)) =
-            db.run(|tx| self.authors.page(tx, author, after.as_ref(), 1)).await?.entries.pop()
-        {
-            let log = Log::from_key(key.clone());
-            // The recipient's log would repeat the lines, and reveal a block.
-            let mut number = (log.owner.is_empty() || log.owner == author.as_str()).then_some(0);
-            while number.is_some() {
-                let page = db.run(|tx| self.lines.page(tx, &key, number, BATCH)).await?;
-                number = page.next;
-                for (_, line) in page.into_iter().filter(|(_, line)| line.account == author.as_str()) {
-                    let kind = log.kind().as_str_name();
-                    lines.push(
-                        json!({ "kind": kind, "id": log.id, "sent_ms": line.sent_ms, "text": line.text }),
-                    );
-                }
+    /// Returns the player's lines in the next page of the logs that the player has written to, and the next cursor.
+    pub(crate) fn export_lines(
+        &self,
+        tx: &mut DbTx,
+        author: &Account,
+        after: &str,
+    ) -> Result<(Vec<Value>, String)> {
+        // A log, and the last line read unless it is finished.
+        let cursor: Option<(LogKey, Option<u64>)> = match after {
+            "" => None,
+            text => serde_json::from_str(text).map_err(|_| KitError::InvalidCursor)?,
+        };
+        let (key, number) = match cursor {
+            Some((key, Some(number))) => (key, number),
+            finished => {
+                let previous = finished.map(|(key, _)| key);
+                let next = self.authors.page(tx, author, previous.as_ref(), 1)?.entries.pop();
+                let Some((key, _)) = next else { return Ok((Vec::new(), String::new())) };
+                (key, 0)
             }
-            after = Some(key);
+        };
+
+        let log = Log::from_key(key.clone());
+        // The recipient's log would repeat the lines, and reveal a block.
+        if !log.owner.is_empty() && log.owner != author.as_str() {
+            return Ok((Vec::new(), json!([key, null]).to_string()));
         }
-        Ok(lines)
+
+        let page = self.lines.page(tx, &key, Some(number), BATCH)?;
+        let next = json!([key, page.next]).to_string();
+        let kind = log.kind().as_str_name();
+        let own = page.into_iter().map(|(_, line)| line).filter(|line| line.account == author.as_str());
+        let lines =
+            own.map(|line| json!({ "kind": kind, "id": log.id, "sent_ms": line.sent_ms, "text": line.text }));
+        Ok((lines.collect(), next))
     }
 
-    /// Returns the reports that a player has made. Those about the player would name their reporters.
-    pub(crate) async fn export_reports(&self, reporter: &Account) -> Result<Vec<Value>> {
-        let db = &self.common.db;
+    /// Returns a page of the reports that a player has made, and the next cursor. Those about the player would name
+    /// their reporters.
+    pub(crate) fn export_reports(
+        &self,
+        tx: &mut DbTx,
+        reporter: &Account,
+        after: &str,
+    ) -> Result<(Vec<Value>, String)> {
+        let after = Paging::default().with_after(after).after_number()?;
+        let page = self.reports.by_player.page(tx, reporter, after.as_ref(), BATCH)?;
+        let ids: Vec<_> = page.entries.iter().map(|(id, _)| *id).collect();
+        self.reports.table.prefetch(tx, &ids)?;
+
         let mut reports = Vec::new();
-        let mut after = Some(0);
-        while after.is_some() {
-            let page = db.run(|tx| self.reports.by_player.page(tx, reporter, after.as_ref(), BATCH)).await?;
-            after = page.next;
-            for (id, _) in page {
-                let report = db.run(|tx| self.reports.table.get(tx, &id)).await?;
-                let own = report.filter(|it| it.reporter == reporter.as_str());
-                reports.extend(own.map(|it| json!({ "reported_ms": it.reported_ms, "reason": it.reason })));
-            }
+        for id in ids {
+            let own = self.reports.table.get(tx, &id)?.filter(|it| it.reporter == reporter.as_str());
+            reports.extend(own.map(|it| json!({ "reported_ms": it.reported_ms, "reason": it.reason })));
         }
-        Ok(reports)
+        Ok((reports, page.next.map(|id| id.to_string()).unwrap_or_default()))
     }
 
     /// Deletes the author's lines among the batch that ends at `last_number`.

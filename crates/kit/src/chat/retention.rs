@@ -1,8 +1,11 @@
-//! Removes expired lines. Each author of a log has one timer for as long as the log has a line of theirs.
+//! Removes expired lines. Each author of a log has one timer for as long as the log has a line of theirs. The timer
+//! removes the first batch, which is usually all, and leaves a longer backlog to a job.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::collections::{OrderedMap, Queue};
+use linkstead::jobs::{Progress, Step, Stepped};
 use linkstead::prelude::*;
 use linkstead::scheduling::{Fired, Timer};
 
@@ -22,34 +25,72 @@ pub(super) struct Sweep {
     pub log: Log,
 }
 
+struct Sweeper {
+    retention: Duration,
+    lines: Queue<LogKey, Line>,
+    authors: OrderedMap<Account, LogKey, Authorship>,
+    groups: Groups,
+}
+
 pub(super) fn open(setup: &Setup) -> Result<Timer<Sweep>> {
-    let retention = Common::open(setup)?.settings.chat.retention.0;
-    let lines: Queue<LogKey, Line> = setup.queue()?;
-    let authors: OrderedMap<Account, LogKey, Authorship> = setup.ordered_map()?;
-    let groups = Groups::open(setup)?;
+    let sweeper = Arc::new(Sweeper {
+        retention: Common::open(setup)?.settings.chat.retention.0,
+        lines: setup.queue()?,
+        authors: setup.ordered_map()?,
+        groups: Groups::open(setup)?,
+    });
+    let backlogs = setup.job("kit_chat_retention", {
+        let sweeper = sweeper.clone();
+        move |step| sweeper.clone().remove_backlog(step)
+    })?;
+
     setup.timer("kit_chat_retention", move |tx, fired: Fired<Sweep>| {
-        let key = fired.message.log.key();
-        let author = account(&fired.message.author)?;
-        let last_number = authors.get(tx, &author, &key)?.map_or(0, |it| it.last_number);
-        for _ in 0..BATCH_LINES {
-            match lines.front(tx, &key)? {
-                Some((_, line)) if line.sent_ms + millis(retention) <= now_ms(tx) => {
-                    lines.pop_front(tx, &key)?;
-                    continue;
-                }
-                Some((number, _)) if number <= last_number => {
-                    return fired.timer.schedule(tx, INTERVAL.min(retention), fired.message).map(drop);
-                }
-                // The id of a guild or party is never used again, so its numbering can go too.
-                None if fired.message.log.is_group()
-                    && groups.members(tx, &fired.message.log)?.is_empty() =>
-                {
-                    lines.reset(tx, &key)?;
-                }
-                _ => {}
-            }
-            return Ok(authors.remove(tx, &author, &key).map(drop)?);
+        let log = &fired.message.log;
+        if !sweeper.remove_batch(tx, log)? {
+            backlogs.start(tx, &format!("{}/{}/{}", log.kind().as_str_name(), log.owner, log.id), log)?;
         }
-        fired.timer.schedule(tx, Duration::ZERO, fired.message).map(drop)
+        if sweeper.release_author(tx, &fired.message)? {
+            return Ok(());
+        }
+        fired.timer.schedule(tx, INTERVAL.min(sweeper.retention), fired.message).map(drop)
     })
+}
+
+impl Sweeper {
+    async fn remove_backlog(self: Arc<Self>, step: Step<Log>) -> Result<Stepped> {
+        let commit = step.commit(|tx, log| {
+            Ok(if self.remove_batch(tx, log)? { Progress::done() } else { Progress::more(BATCH_LINES) })
+        });
+        commit.await
+    }
+
+    /// Returns whether no expired line is left.
+    fn remove_batch(&self, tx: &mut DbTx, log: &Log) -> Result<bool> {
+        let key = log.key();
+        for _ in 0..BATCH_LINES {
+            let front = self.lines.front(tx, &key)?;
+            if front.is_none_or(|(_, line)| now_ms(tx) < line.sent_ms + millis(self.retention)) {
+                return Ok(true);
+            }
+            self.lines.pop_front(tx, &key)?;
+        }
+        Ok(false)
+    }
+
+    /// Removes the authorship if the log has no line of the author left, and returns whether it is gone.
+    fn release_author(&self, tx: &mut DbTx, sweep: &Sweep) -> Result<bool> {
+        let key = sweep.log.key();
+        let author = account(&sweep.author)?;
+        let last_number = self.authors.get(tx, &author, &key)?.map_or(0, |it| it.last_number);
+        match self.lines.front(tx, &key)? {
+            Some((number, _)) if number <= last_number => return Ok(false),
+            // The id of a guild or party is never used again, so its numbering can go too.
+            None if sweep.log.is_group() && self.groups.members(tx, &sweep.log)?.is_empty() => {
+                self.lines.reset(tx, &key)?;
+            }
+            _ => {}
+        }
+        self.authors.remove(tx, &author, &key)?;
+        Ok(true)
+    }
 }

@@ -1,6 +1,5 @@
 //! Reads past postings, and reverses their entries.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use linkstead::prelude::*;
@@ -123,22 +122,6 @@ impl Ledger {
                     None => flows.push(DailyFlow { holder, asset, amount: flow.amount }),
                 }
             }
-        }
-    }
-
-    pub(super) async fn remove_flows_before(&self, day: u32) -> Result<()> {
-        let range = (Bound::Unbounded, Bound::Excluded((day, String::new(), String::new(), 0)));
-        loop {
-            let keys: Vec<_> =
-                self.flows.scan(range.clone(), SCAN_RECORDS).await?.into_iter().map(|it| it.0).collect();
-            if keys.is_empty() {
-                return Ok(());
-            }
-            let remove = |tx: &mut DbTx| {
-                self.flows.prefetch_mut(tx, &keys)?;
-                keys.iter().try_for_each(|key| self.flows.remove(tx, key).map(drop))
-            };
-            self.common.db.run(remove).await?;
         }
     }
 

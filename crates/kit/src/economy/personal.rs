@@ -20,19 +20,17 @@ impl Economy {
         Ok(Self { ledger: Ledger::open(setup)?, shop: Shop::open(setup)?, trades: Trades::open(setup)? })
     }
 
-    /// Returns the player's stored changes. They may be too many for one transaction.
-    pub async fn export_history(&self, account: &Account) -> Result<Value> {
-        let holder = Holder::player(account);
-        let mut changes = Vec::new();
-        let mut paging = Paging::default();
-        loop {
-            let page = self.ledger.common.db.transact(|tx| self.ledger.history(tx, &holder, &paging)).await?;
-            changes.extend(page.changes);
-            paging.after = page.next;
-            if paging.after.is_empty() {
-                return Ok(json!(changes));
-            }
-        }
+    /// Returns a page of the player's stored changes, and the next cursor.
+    pub fn export_history(
+        &self,
+        tx: &mut DbTx,
+        account: &Account,
+        after: &str,
+    ) -> Result<(Vec<Value>, String)> {
+        let paging =
+            Paging::default().with_after(after).with_count(self.ledger.common.settings.page_max as u32);
+        let page = self.ledger.history(tx, &Holder::player(account), &paging)?;
+        Ok((page.changes.iter().map(|change| json!(change)).collect(), page.next))
     }
 }
 

@@ -245,6 +245,8 @@ impl Ledger {
         }
         let book = self.books.get_or_default(tx, &key)?;
         book.last_number += 1;
+        book.dated_number = book.last_number;
+        book.dated_period = posting.period;
         posting.number = book.last_number;
         // Concatenated protobuf messages decode as one, with their repeated fields joined.
         book.tail.extend(Segment { postings: vec![posting] }.encode_to_vec());

@@ -81,6 +81,11 @@ pub(super) struct Book {
     /// The period of the last removed posting.
     #[prost(uint64, tag = "4")]
     pub checkpoint_period: u64,
+    /// The number and the period of a posting. It is the last one, unless release 0.1.2 has added others.
+    #[prost(uint64, tag = "5")]
+    pub dated_number: u64,
+    #[prost(uint64, tag = "6")]
+    pub dated_period: u64,
 }
 
 /// Never changes. The last part of the key counts from 0.
@@ -172,6 +177,11 @@ impl PostingId {
 }
 
 impl Book {
+    /// Returns the period of the last posting, if it is known without reading that.
+    pub fn last_period(&self) -> Option<u64> {
+        (self.dated_number == self.last_number).then_some(self.dated_period)
+    }
+
     pub fn decode_tail(&self) -> Result<Segment> {
         let damaged =
             |error| format!("failed to decode a record of kit_book: {error}; restore it from a backup");

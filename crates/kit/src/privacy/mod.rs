@@ -1,6 +1,7 @@
 //! The export and the erasure of a player's data, in all enabled parts and, through [hooks](crate::Hooks), in the game.
 
 mod eraser;
+mod export;
 mod requests;
 
 use std::sync::Arc;
@@ -10,15 +11,16 @@ use linkstead::collections::EntryPage;
 use linkstead::prelude::*;
 use linkstead::scheduling::{Fired, Timer};
 use linkstead::transactions::Outbox;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use self::eraser::Eraser;
+use self::eraser::{Erased, Eraser};
+use self::export::{Exporter, Position};
 pub use self::requests::PrivacyRequests;
 use crate::common::account;
 use crate::hooks::Action;
 use crate::profiles::records::ProfileRecord;
 
-/// The owner of the only queue of erasures.
+/// The owner of the only queue of finished erasures, and of the only map of pending ones.
 const LOG: u8 = 0;
 
 /// A finished erasure.
@@ -34,16 +36,23 @@ pub struct Erasure {
     pub erased_ms: u64,
 }
 
+/// A piece of an export. All pieces together are one JSON document.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
+pub struct ExportText {
+    /// At most 250 KiB of the document.
+    pub json: String,
+    /// The token of the next piece; empty after the last.
+    pub next: String,
+}
+
 /// Exports and erases players' data. Cheap to clone.
 #[derive(Clone)]
 pub struct Privacy {
     eraser: Arc<Eraser>,
+    exporter: Arc<Exporter>,
     jobs: Outbox<String>,
     grace: Timer<String>,
-    #[cfg(feature = "chat")]
-    chat: Option<crate::chat::Chat>,
-    #[cfg(feature = "economy")]
-    economy: Option<crate::economy::Economy>,
 }
 
 impl Privacy {
@@ -51,59 +60,42 @@ impl Privacy {
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
             let eraser = Arc::new(Eraser::open(setup)?);
-            // Weak, because the database owns this handler and the eraser owns the database.
-            let worker = Arc::downgrade(&eraser);
-            let jobs = setup.outbox_to("kit_erasure", move |_, id: String| {
-                let worker =
-                    worker.upgrade().ok_or_else(|| Error::framework(&code::BUSY, "the provider is stopping"));
-                async move { worker?.run(&account(&id)?).await }
+            let erasures = eraser.clone().open_jobs(setup)?;
+            // Release 0.1.2 has stored its running erasures in this outbox.
+            let jobs = setup.outbox("kit_erasure", move |tx, _, id: &String| {
+                erasures.start(tx, id, &Erased::default()).map(drop)
             })?;
             let grace = setup.timer("kit_erasure_grace", {
                 let eraser = eraser.clone();
                 let jobs = jobs.clone();
                 move |tx, fired: Fired<String>| begin(tx, &eraser, &jobs, &account(&fired.message)?)
             })?;
-            Ok(Self {
-                #[cfg(feature = "chat")]
-                chat: eraser.common.has("chat").then(|| crate::chat::Chat::open(setup)).transpose()?,
-                #[cfg(feature = "economy")]
-                economy: eraser
-                    .common
-                    .has("economy")
-                    .then(|| crate::economy::Economy::open(setup))
-                    .transpose()?,
-                eraser,
-                jobs,
-                grace,
-            })
+            let exporter = Arc::new(Exporter::open(setup, eraser.clone())?);
+            Ok(Self { eraser, exporter, jobs, grace })
         })
     }
 
-    /// Returns a player's data as one JSON object, without secrets. Each part is read in transactions of its own.
+    /// Returns a player's data as one JSON object, without secrets. Each part is read in transactions of its own. The
+    /// result has no size limit; [`export_piece`](Self::export_piece) needs bounded memory.
     pub async fn export(&self, account: &Account) -> Result<Value> {
-        let Eraser { common, profiles, parts, framework, .. } = &*self.eraser;
-        let first = common.db.transact(|tx| {
-            Ok(json!({
-                "profile": profiles.own(tx, account)?,
-                "seen_ms": profiles.require(tx, account)?.seen_ms,
-                "ban": framework.ban(tx, account)?.map(|ban| ban.notice()),
-                "game": common.hooks()?.export(tx, account)?,
-            }))
-        });
-        let mut export = first.await?;
-        for (name, part) in parts {
-            export[name] = common.db.transact(|tx| part.export(tx, account)).await?;
+        let mut json = String::new();
+        let mut next = Some(Position::default());
+        while let Some(position) = next {
+            let text;
+            (text, next) = self.exporter.chunk(account, &position).await?;
+            json += &text;
         }
-        #[cfg(feature = "chat")]
-        if let Some(chat) = &self.chat {
-            export["chat"]["lines"] = chat.export_lines(account).await?.into();
-            export["chat"]["reports"] = chat.export_reports(account).await?.into();
-        }
-        #[cfg(feature = "economy")]
-        if let Some(economy) = &self.economy {
-            export["economy"]["history"] = economy.export_history(account).await?;
-        }
-        Ok(export)
+        Ok(serde_json::from_str(&json).map_err(std::io::Error::from)?)
+    }
+
+    /// Returns a piece of the text of [`export`](Self::export). `token` is empty for the first piece, and then the
+    /// `next` of the previous one, from any provider. Do not accept a token from a player.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_CURSOR` if data that is split over two pieces has changed in between. Export it again.
+    pub async fn export_piece(&self, account: &Account, token: &str) -> Result<ExportText> {
+        self.exporter.piece(account, token).await
     }
 
     /// Schedules the erasure for the end of `erasure_grace`, unless one is pending. The player can play until then.

@@ -3,6 +3,7 @@
 use linkstead::prelude::*;
 
 use super::Privacy;
+use super::export::Position;
 use crate::common::error::KitError;
 use crate::messages::{Empty, ExportOffset, ExportPiece, OwnProfile};
 
@@ -12,11 +13,37 @@ const PIECE_BYTES_MAX: usize = 256 * 1024;
 pub struct PrivacyRequests(Privacy);
 
 /// A session's export, until its last piece has been sent.
-struct Export(String);
+struct Export {
+    /// The text from the piece that was sent last up to the end of its last chunk, and its offset in the document.
+    text: String,
+    offset: usize,
+    /// The start of the rest.
+    next: Option<Position>,
+}
 
 impl PrivacyRequests {
     pub(crate) fn open(setup: &Setup) -> Result<Self> {
         Privacy::open(setup).map(Self)
+    }
+
+    /// Reads chunks until the piece is full. The session keeps it, so that the client may ask for it again.
+    async fn piece(&self, cx: &Cx, mut export: Export) -> Result<ExportPiece> {
+        while export.text.len() <= PIECE_BYTES_MAX
+            && let Some(position) = &export.next
+        {
+            let (text, next) = self.0.exporter.chunk(cx.account(), position).await?;
+            export.text += &text;
+            export.next = next;
+        }
+
+        let json = export.text[..export.text.floor_char_boundary(PIECE_BYTES_MAX)].to_owned();
+        if json.len() == export.text.len() {
+            cx.remove_data::<Export>();
+            return Ok(ExportPiece { json, next: 0 });
+        }
+        let next = u32::try_from(export.offset + json.len()).map_err(|_| KitError::DataTooLarge)?;
+        cx.set_data(export)?;
+        Ok(ExportPiece { json, next })
     }
 }
 
@@ -24,13 +51,16 @@ impl PrivacyRequests {
 impl PrivacyRequests {
     #[handler(level = "sheddable")]
     async fn export_data(&self, cx: &Cx, _request: Empty) -> Result<ExportPiece> {
-        cx.set_data(Export(self.0.export(cx.account()).await?.to_string()))?;
-        piece(cx, 0)
+        self.piece(cx, Export { text: String::new(), offset: 0, next: Some(Position::default()) }).await
     }
 
     #[handler]
     async fn export_more(&self, cx: &Cx, request: ExportOffset) -> Result<ExportPiece> {
-        piece(cx, request.offset as usize)
+        let export = cx.data::<Export>().ok_or(KitError::InvalidCursor)?;
+        let offset = request.offset as usize;
+        let rest = offset.checked_sub(export.offset).and_then(|sent| export.text.get(sent..));
+        let text = rest.ok_or(KitError::InvalidCursor)?.to_owned();
+        self.piece(cx, Export { text, offset, next: export.next.clone() }).await
     }
 
     #[handler]
@@ -45,15 +75,4 @@ impl PrivacyRequests {
         let player = tx.account().clone();
         self.0.cancel_erasure(tx, &player)
     }
-}
-
-fn piece(cx: &Cx, offset: usize) -> Result<ExportPiece> {
-    let export = cx.data::<Export>().ok_or(KitError::InvalidCursor)?;
-    let rest = export.0.get(offset..).ok_or(KitError::InvalidCursor)?;
-    let json = rest[..rest.floor_char_boundary(PIECE_BYTES_MAX)].to_owned();
-    let next = if json.len() < rest.len() { (offset + json.len()) as u32 } else { 0 };
-    if next == 0 {
-        cx.remove_data::<Export>();
-    }
-    Ok(ExportPiece { json, next })
 }

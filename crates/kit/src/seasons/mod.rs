@@ -67,7 +67,7 @@ impl Seasons {
             Ok(Self {
                 rules: Arc::new(rules),
                 closer: closer.clone(),
-                timer: setup.timer("kit_season", move |tx, fired| closer.handle_timer(tx, fired))?,
+                timer: closer.open_timer(setup)?,
                 ledger: common.has("economy").then(|| Ledger::open(setup)).transpose()?,
             })
         })

@@ -75,7 +75,7 @@ pub(super) struct Seats {
     pub taken: u32,
 }
 
-/// The message of a season's timer.
+/// The message of a season's timer, and the state of its jobs.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(super) struct Due {
     #[prost(string, tag = "1")]
@@ -93,6 +93,12 @@ pub(super) struct Prize {
     pub rank: u64,
     #[prost(message, required, tag = "3")]
     pub reward: SeasonReward,
+}
+
+impl Due {
+    pub fn key(&self) -> SeasonKey {
+        (self.board.clone(), self.season)
+    }
 }
 
 impl SeasonRecord {

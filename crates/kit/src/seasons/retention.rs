@@ -1,35 +1,44 @@
-//! Removes an expired season. Each step removes records that are still there, so it can restart from its beginning.
+//! Removes an expired season: its entries, then its counts, and last the season itself.
 
-use std::time::Instant;
+use std::sync::Arc;
 
+use linkstead::jobs::{Progress, Step, Stepped};
 use linkstead::prelude::*;
 
 use super::closer::{Closer, writer_keys};
-use super::records::SeasonKey;
+use super::records::{Due, SeasonKey};
 use crate::common::account;
 use crate::leaderboards::records::RowKey;
 
 const STEP_RECORDS: usize = 128;
 
 impl Closer {
-    pub async fn remove(&self, key: &SeasonKey, deadline: Instant) -> Result<()> {
+    pub async fn remove(self: Arc<Self>, mut step: Step<Due>) -> Result<Stepped> {
+        let key = step.state().key();
         let first_row = |season| ((key.0.clone(), season, 0), (i64::MIN, 0, String::new()));
-        let mut last = None;
-        while Instant::now() < deadline {
-            let from = last.clone().unwrap_or_else(|| first_row(key.1));
-            let rows = self.store.rows.scan(from..first_row(key.1 + 1), STEP_RECORDS).await?;
-            // Only an empty scan from the start is the end, since a restored entry moves its row back.
-            if rows.is_empty() && last.is_none() {
-                return self.remove_counts_and_season(key).await;
-            }
-            let mut rows: Vec<_> = rows.into_iter().map(|(row, _)| row).collect();
-            self.store.common.db.transact(|tx| self.remove_entries(tx, key, &rows)).await?;
-            last = rows.pop();
+        let range = first_row(key.1)..first_row(key.1 + 1);
+        let mut rows = step.scan(&self.store.rows, range.clone(), STEP_RECORDS).await?;
+        // Only an empty scan from the start is the end, since a restored entry moves its row back.
+        if rows.is_empty() {
+            rows = step.scan(&self.store.rows, range, STEP_RECORDS).await?;
         }
-        Ok(())
+        if !rows.is_empty() {
+            let rows: Vec<_> = rows.into_iter().map(|(row, _)| row).collect();
+            return step.commit(|tx, _| self.remove_entries(tx, &key, &rows)).await;
+        }
+
+        let pages = self.store.counts.scan_prefix(&((key.0.clone(), key.1, 0),), None, STEP_RECORDS).await?;
+        let pages: Vec<_> = pages.into_iter().map(|(page, _)| page).collect();
+        let commit = step.commit(|tx, _| {
+            if pages.is_empty() {
+                return self.remove_season(tx, &key);
+            }
+            remove_all(tx, &self.store.counts, &pages).map(|()| Progress::more(pages.len()))
+        });
+        commit.await
     }
 
-    fn remove_entries(&self, tx: &mut DbTx, key: &SeasonKey, rows: &[RowKey]) -> Result<()> {
+    fn remove_entries(&self, tx: &mut DbTx, key: &SeasonKey, rows: &[RowKey]) -> Result<Progress> {
         let (board, season) = key;
         let players: Vec<_> = rows.iter().map(|(_, (_, _, id))| account(id)).collect::<Result<_>>()?;
         self.store.rows.prefetch_mut(tx, rows).and(self.store.scores.prefetch_mut(tx, &players))?;
@@ -41,27 +50,15 @@ impl Closer {
                 self.store.scores.remove(tx, player)?;
             }
         }
-        Ok(())
+        Ok(Progress::more(rows.len()))
     }
 
-    async fn remove_counts_and_season(&self, key: &SeasonKey) -> Result<()> {
-        let db = &self.store.common.db;
-        loop {
-            let pages =
-                self.store.counts.scan_prefix(&((key.0.clone(), key.1, 0),), None, STEP_RECORDS).await?;
-            if pages.is_empty() {
-                break;
-            }
-            let pages: Vec<_> = pages.into_iter().map(|(page, _)| page).collect();
-            db.transact(|tx| remove_all(tx, &self.store.counts, &pages)).await?;
-        }
-        let finish = db.transact(|tx| {
-            let record = self.seasons.get(tx, key)?.unwrap_or_default();
-            remove_all(tx, &self.writers, &writer_keys(key, &record))?;
-            self.seats.remove(tx, key)?;
-            Ok(self.seasons.remove(tx, key).map(drop)?)
-        });
-        finish.await
+    fn remove_season(&self, tx: &mut DbTx, key: &SeasonKey) -> Result<Progress> {
+        let record = self.seasons.get(tx, key)?.unwrap_or_default();
+        remove_all(tx, &self.writers, &writer_keys(key, &record))?;
+        self.seats.remove(tx, key)?;
+        self.seasons.remove(tx, key)?;
+        Ok(Progress::done())
     }
 }
 

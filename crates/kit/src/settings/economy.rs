@@ -17,6 +17,8 @@ section! {
         retention: Time = Time::secs(365 * DAY), TIMES;
         /// The time between scheduled audits.
         audit_interval: Time = Time::secs(DAY), TIMES;
+        /// The time after which a scheduled audit replays all postings again.
+        full_audit_interval: Time = Time::secs(30 * DAY), TIMES;
         /// Open trades per player.
         trades_max: u64 = 10, 1..=20;
         /// Goods on one side of a trade.

@@ -188,6 +188,12 @@ impl EconomySupport {
         Ok(json!(self.auditor.run().await?))
     }
 
+    /// Verifies the totals of all balances, and the postings since the last audit.
+    #[gm_function(id = "economy.audit_new", risk = "write", task, timeout = "24h")]
+    async fn audit_new(&self, _cx: &Cx) -> Result<Value> {
+        Ok(json!(self.auditor.verify_new().await?))
+    }
+
     /// Shows the result of the last audit.
     #[gm_function(id = "economy.last_audit", risk = "read")]
     async fn last_audit(&self, tx: &mut Tx) -> Result<Value> {

@@ -1,7 +1,5 @@
 //! Exports and erases players for operators, and lists the erasures for backups and the control plane.
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-
 use linkstead::collections::RANGE_ENTRIES_MAX;
 use linkstead::prelude::*;
 use schemars::JsonSchema;
@@ -10,12 +8,9 @@ use serde_json::{Value, json};
 
 use super::Player;
 use crate::common::account;
-use crate::common::error::{KitError, ensure};
+use crate::common::error::KitError;
 use crate::privacy::Privacy;
 use crate::profiles::Profiles;
-
-/// Escaping may double a piece, and a result has at most 512 KiB.
-const PIECE_BYTES_MAX: usize = 250 * 1024;
 
 pub(super) struct PrivacySupport {
     db: Db,
@@ -27,7 +22,7 @@ pub(super) struct PrivacySupport {
 struct Export {
     /// The player's account ID.
     account: String,
-    /// The `next` of the previous piece. It is refused if the player's data has changed since.
+    /// The `next` of the previous piece. It is refused if data that the two pieces share has changed since.
     #[serde(default)]
     page_token: String,
 }
@@ -62,18 +57,7 @@ impl PrivacySupport {
     /// Returns a player's data as JSON text, in pieces if `next` is not empty.
     #[gm_function(id = "support.player.export", risk = "read")]
     async fn export(&self, _cx: &Cx, export: Export) -> Result<Value> {
-        let whole = self.privacy.export(&account(&export.account)?).await?.to_string();
-        // Each piece may come from another provider, so the token identifies the text.
-        let version = format!("{:x}.", BuildHasherDefault::<DefaultHasher>::new().hash_one(&whole));
-        let offset = export.page_token.strip_prefix(&version).and_then(|offset| offset.parse().ok());
-        let changed =
-            Error::detailed(&KitError::InvalidCursor, "the player's data has changed; export it again");
-        ensure(offset.is_some() || export.page_token.is_empty(), changed)?;
-        let rest = whole.get(offset.unwrap_or(0)..).ok_or(KitError::InvalidCursor)?;
-        let (piece, rest) = rest.split_at(rest.floor_char_boundary(PIECE_BYTES_MAX));
-        let next =
-            if rest.is_empty() { String::new() } else { format!("{version}{}", whole.len() - rest.len()) };
-        Ok(json!({ "json": piece, "next": next }))
+        Ok(json!(self.privacy.export_piece(&account(&export.account)?, &export.page_token).await?))
     }
 
     /// Schedules a player's erasure for the end of the grace period. The player or an operator can cancel it.

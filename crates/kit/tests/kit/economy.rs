@@ -1,5 +1,7 @@
 //! The ledger, the shop, trades, and audits beside traffic and crashes.
 
+mod audits;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::UNIX_EPOCH;
 
@@ -252,11 +254,12 @@ async fn operator_reverses_spent_goods_latest_first() -> Result {
     let owners = call("economy.trace", json!({ "item": sword.item })).await?;
     assert_eq!([&owners[0]["posting"]["holder"], &owners[1]["posting"]["holder"]], ["source:shop", &own]);
     assert_eq!(call("economy.audit", json!({})).await?["mismatch_count"], 0);
+    assert_eq!(call("economy.audit_new", json!({})).await?["is_incremental"], true);
     Ok(())
 }
 
 #[tokio::test]
-async fn scheduled_audit_replaces_old_postings_with_a_checkpoint() -> Result {
+async fn retention_replaces_old_postings_with_a_checkpoint() -> Result {
     let world = World::open(&["economy.retention=30days"]).await?;
     let [player] = world.players().await?;
     let balances = async || -> Result<Vec<i64>> {
@@ -279,7 +282,8 @@ async fn scheduled_audit_replaces_old_postings_with_a_checkpoint() -> Result {
     );
     let day = (world.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() / 86_400) as u32;
     world.cluster.advance(32 * DAY).await?;
-    eventually("the audit has ended", async || Ok(world.game().ledger.flows(day).await?.is_empty())).await?;
+    eventually("the removal has ended", async || Ok(world.game().ledger.flows(day).await?.is_empty()))
+        .await?;
     assert_eq!(balances().await?, Vec::from_iter((33..=40).rev()));
     assert_eq!(audit(&world).await?.postings, 16);
     assert_eq!(wallet(&player).await?, "40 gems");
@@ -338,6 +342,10 @@ async fn ledger_invariants_hold_beside_traffic_and_crashes() -> Result {
             let due = *progress.borrow() + 50;
             progress.wait_for(|count| *count >= due).await?;
             audit(&world).await?;
+            let due = *progress.borrow() + 20;
+            progress.wait_for(|count| *count >= due).await?;
+            let report = world.game().auditor.verify_new().await?;
+            assert!(report.is_incremental && report.mismatch_count == 0, "{report:?}");
             if round % 3 == 1 {
                 world.cluster.kill_provider(round % 2).await?;
                 world.cluster.restart_provider(round % 2).await?;

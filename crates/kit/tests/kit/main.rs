@@ -9,6 +9,7 @@ mod economy;
 mod external;
 mod friends;
 mod guilds;
+mod jobs;
 mod leaderboards;
 mod mail;
 mod parties;

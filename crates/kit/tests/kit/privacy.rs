@@ -1,5 +1,7 @@
 //! Export and erasure.
 
+mod pages;
+
 use linkstead::authentication::Credential;
 use linkstead::testing::{Player, Result, eventually};
 use linkstead_kit::KitError;
@@ -109,6 +111,30 @@ async fn erasure_resumes_after_a_crash() -> Result {
     world.cluster.restart_provider(1).await?;
     world.erased(1).await?;
     assert!(!world.cluster.storage_contains("private note")?);
+    Ok(())
+}
+
+/// The remaining ID begins with an erased one, and sorts between two of them.
+#[tokio::test]
+async fn simultaneous_erasures_remove_only_their_history() -> Result {
+    let world = World::open(&[]).await?;
+    let players: [Player; 12] = world.players().await?;
+    for player in &players {
+        for version in ["former", "present"] {
+            let note = format!("{version} note of {}.", player.account());
+            world.cluster.put_record(player.account(), Purse { note, ..empty() }).await?;
+        }
+    }
+
+    let erased = || players.iter().filter(|player| player.account() != "player-10");
+    world
+        .transact(|game, tx| erased().try_for_each(|player| game.privacy.erase_now(tx, &account(player))))
+        .await?;
+    world.erased(11).await?;
+    for player in erased() {
+        assert!(!world.cluster.storage_contains(&format!("note of {}.", player.account()))?);
+    }
+    assert!(world.cluster.storage_contains("former note of player-10.")?);
     Ok(())
 }
 

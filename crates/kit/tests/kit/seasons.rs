@@ -1,5 +1,7 @@
 //! Schedules, fees, brackets, retention, and payouts beside crashes.
 
+mod bans;
+
 use std::time::{Duration, UNIX_EPOCH};
 
 use linkstead::prelude::{Account, DbExt};
@@ -19,7 +21,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const HOUR_MS: u64 = 3_600_000;
 /// Midnight before Monday, 22 March 2100, in Berlin. Daylight saving time begins in that week.
 const MONDAY_MS: u64 = 4_109_353_200_000;
-/// Longer than the time after which the timer of a season starts another task.
+/// Makes the prizes that were just issued due.
 const RETRY: Duration = Duration::from_secs(6);
 
 fn weekly() -> Season {

@@ -86,6 +86,35 @@ impl<O: Key, K: Key, V: Record<Key = (O, K)>> OrderedMap<O, K, V> {
         V::decode(value).map_err(|error| self.collection.damaged(&error.to_string()))
     }
 
+    /// Returns the maps of up to `count` owners, in their order, outside any transaction and without the record cache.
+    /// It reads the same commits as [`Table::scan`](crate::Table::scan), and only an empty result marks the end.
+    ///
+    /// An owner comes without entries if its map is above 4 MiB, or visibly changed while it was read. Read that one in
+    /// a transaction.
+    ///
+    /// # Errors
+    ///
+    /// As for `Table::scan`.
+    pub async fn scan_owners(
+        &self,
+        owners: impl RangeBounds<O>,
+        count: usize,
+    ) -> Result<Vec<(O, Option<Vec<(K, V)>>)>, Error> {
+        let start = owners.start_bound().map(encoded);
+        let end = owners.end_bound().map(encoded);
+        let invalid = || self.collection.damaged("a key is invalid");
+        let mut maps = Vec::new();
+        for tree in self.collection.scan_trees(start, end, count).await? {
+            let mut entries = Vec::new();
+            let is_whole = tree.visit(&mut |key, value| {
+                entries.push((catalog::decode(key).ok_or_else(invalid)?, self.decode(value)?));
+                Ok(())
+            })?;
+            maps.push((catalog::decode(&tree.owner).ok_or_else(invalid)?, is_whole.then_some(entries)));
+        }
+        Ok(maps)
+    }
+
     /// Returns the exact number of entries.
     pub fn len(&self, tx: &mut Tx, owner: &O) -> Result<u64, Error> {
         Ok(self.tree(owner).totals(tx)?.total)

@@ -9,6 +9,7 @@
 //! | `table` | the pages of all owners, as records |
 //! | `tree` | lookups, insertions and removals in the tree of one owner |
 //! | `range` | range reads |
+//! | `stored` | reads trees from the storage, outside transactions |
 //! | `clear` | detaches a tree, and frees its pages through an outbox |
 //! | `map`, `queue` | the typed API |
 
@@ -17,6 +18,7 @@ mod map;
 mod page;
 mod queue;
 mod range;
+mod stored;
 mod table;
 mod tree;
 

@@ -17,8 +17,8 @@ use crate::schema::keep;
 use crate::table::own;
 use crate::tx::Tx;
 
-const ROOT: u64 = 0;
-const TOTALS: u64 = 1;
+pub(super) const ROOT: u64 = 0;
+pub(super) const TOTALS: u64 = 1;
 
 /// Stands for a page that does not exist.
 static EMPTY: Page = Page::new(0);

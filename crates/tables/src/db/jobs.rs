@@ -10,7 +10,7 @@ use storage::{Backend, TableId};
 use super::Db;
 use crate::error::{Error, OpenError};
 use crate::index::{self, IndexTables, Indexes};
-use crate::jobs::{Job, JobKind, JobStatus, JobThread, Jobs};
+use crate::jobs::{Job, JobKind, JobStatus, JobThread, Jobs, run_uncached};
 use crate::key::Key;
 use crate::lock_order;
 use crate::migration::{self, Change, Migration};
@@ -55,6 +55,19 @@ impl Db {
     /// Returns the progress of the indexes and migrations of this provider's tables.
     pub fn jobs(&self) -> Vec<JobStatus> {
         self.shared.table_jobs.jobs.lock().as_ref().map(|jobs| jobs.statuses()).unwrap_or_default()
+    }
+
+    /// Like [`run`](Self::run), but then evicts the records that it had to load, unless they have unwritten changes. A
+    /// pass over many records thus displaces no others from the cache.
+    ///
+    /// # Errors
+    ///
+    /// As for `run`.
+    pub async fn run_uncached<T, E: From<Error>>(
+        &self,
+        code: impl FnMut(&mut Tx) -> Result<T, E>,
+    ) -> Result<T, E> {
+        run_uncached(self.cache_handle(), code).await
     }
 
     /// Declares a migration, which runs `change` once on each record of the table. It begins when every running

@@ -211,3 +211,25 @@ impl Job {
         Attempt::new(self.jobs.cache.clone(), Options::default()).run(code).await
     }
 }
+
+/// Runs a transaction, and then evicts the records that it had to load.
+pub(crate) async fn run_uncached<T, E: From<Error>>(
+    cache: &CacheHandle,
+    mut code: impl FnMut(&mut Tx) -> Result<T, E>,
+) -> Result<T, E> {
+    let mut loaded = Vec::new();
+    let mut attempt = Attempt::new(cache.clone(), Options::default());
+    let running = attempt.run(|tx| {
+        let result = code(tx);
+        loaded.extend(tx.wants.iter().map(|(cell, _)| cell.clone()));
+        result
+    });
+    let result = running.await;
+
+    // The attempt may still pin the records.
+    drop(attempt);
+    if !loaded.is_empty() {
+        cache.evict_recent(&loaded);
+    }
+    result
+}

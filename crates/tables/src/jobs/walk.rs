@@ -179,17 +179,9 @@ impl Job {
     /// Runs a transaction, and then evicts the records that it had to load.
     pub async fn transaction_uncached<T>(
         &self,
-        mut code: impl FnMut(&mut Tx) -> Result<T, Failure>,
+        code: impl FnMut(&mut Tx) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let mut loaded = Vec::new();
-        let running = self.transaction(|tx| {
-            let result = code(tx);
-            loaded.extend(tx.wants.iter().map(|(cell, _)| cell.clone()));
-            result
-        });
-        let result = running.await;
-        self.jobs.cache.evict_recent(&loaded);
-        result
+        super::run_uncached(&self.jobs.cache, code).await
     }
 }
 

@@ -1,6 +1,5 @@
-//! Replays one book from its checkpoint up to a state that was read in a transaction.
+//! Replays one book from its checkpoint up to its balances. A mismatch counts only if it is repeated in transactions.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -9,77 +8,116 @@ use linkstead::collections::{OrderedMap, RANGE_ENTRIES_MAX};
 use linkstead::prelude::*;
 use linkstead::transactions::Key;
 
-use crate::economy::records::{Book, BookKey, Posting, SEGMENT_POSTINGS, Segment};
-use crate::economy::{AssetKind, Holder, Ledger};
+use super::batch::{Amounts, Checked, Scanned, amounts};
+use super::items::Listed;
+use crate::economy::Ledger;
+use crate::economy::records::{Book, BookKey, Checkpoint, Posting, SEGMENT_POSTINGS, Segment};
 
-const BATCH_SEGMENTS: u64 = 64;
+pub(super) const BATCH_SEGMENTS: u64 = 64;
 
-type Amounts = BTreeMap<String, i128>;
-
-/// The state of a replay, and its result.
-#[derive(Default)]
-pub(super) struct Checked {
-    /// The postings of the audited period and before.
-    pub postings: u64,
-    /// The balances after those postings.
-    pub closing: Amounts,
-    /// The first mismatch.
-    pub problem: Option<String>,
-    running: Amounts,
-    last_number: u64,
-}
-
-/// A book's records as of one moment.
-struct Snapshot {
-    book: Arc<Book>,
-    balances: Amounts,
+/// A book's records, apart from its segments.
+pub(super) struct Snapshot {
+    pub book: Arc<Book>,
+    pub balances: Amounts,
+    pub item_problem: Option<String>,
     checkpoint: Amounts,
-    item_problem: Option<String>,
 }
 
 #[derive(Clone, Copy)]
-enum Reading {
+pub(super) enum Reading {
     Scan,
     Transaction,
 }
 
+/// The state of a walk from a book's checkpoint on.
+pub(super) struct Replay {
+    period: u64,
+    running: Amounts,
+    last_number: u64,
+    pub checked: Checked,
+}
+
 impl Ledger {
-    pub(super) async fn check_book(&self, key: &BookKey, period: u64) -> Result<Checked> {
-        let checked = self.replay(key, period, Reading::Scan).await?;
+    pub(super) async fn check_book(&self, key: &BookKey, scanned: Scanned, period: u64) -> Result<Checked> {
+        let snapshot = match self.scan_snapshot(key, scanned, period).await? {
+            Some(snapshot) => snapshot,
+            None => self.read_snapshot(key).await?,
+        };
+        let checked = self.replay(key, snapshot, period, Reading::Scan).await?;
         if checked.problem.is_none() {
-            Ok(checked)
-        } else {
-            self.replay(key, period, Reading::Transaction).await
+            return Ok(checked);
         }
+
+        let snapshot = self.read_snapshot(key).await?;
+        self.replay(key, snapshot, period, Reading::Transaction).await
     }
 
-    async fn replay(&self, key: &BookKey, period: u64, reading: Reading) -> Result<Checked> {
-        let Snapshot { book, balances, checkpoint, item_problem } =
-            self.common.db.transact(|tx| self.snapshot(tx, key)).await?;
-        if book.checkpoint_period > period {
-            return Err(overtaken());
-        }
-        let last_number = book.first_segment * SEGMENT_POSTINGS;
-        let mut checked =
-            Checked { closing: checkpoint.clone(), running: checkpoint, last_number, ..Checked::default() };
+    /// Returns `None` for a book that is in use, whose scans would probably disagree.
+    async fn scan_snapshot(&self, key: &BookKey, scanned: Scanned, period: u64) -> Result<Option<Snapshot>> {
+        let Scanned { book, balances } = scanned;
+        let Some(balances) = balances.filter(|_| book.last_period() <= Some(period)) else { return Ok(None) };
+        let found = self.checkpoints.scan_owners(key.clone()..=key.clone(), 1).await?.pop();
+        let Some(checkpoint) = found.map_or(Some(Vec::new()), |(_, entries)| entries) else {
+            return Ok(None);
+        };
+        let Some(listed) = self.scan_listed(&key.0).await? else { return Ok(None) };
+
+        let item_problem =
+            self.common.db.transact(|tx| self.check_inventory(tx, &key.0, &listed, &balances)).await?;
+        Ok(Some(Snapshot { book, balances, item_problem, checkpoint: checkpoint_amounts(checkpoint) }))
+    }
+
+    /// Reads the records as of one moment.
+    pub(super) async fn read_snapshot(&self, key: &BookKey) -> Result<Snapshot> {
+        let read = self.common.db.run_uncached(|tx| -> Result<Snapshot> {
+            // No `?` in between, so that the cache misses are fetched together.
+            let book = self.books.get(tx, key);
+            let balances = all(tx, &self.balances, key);
+            let checkpoint = self.read_checkpoint(tx, key);
+            let ids: Vec<_> = all(tx, &self.inventories, &key.0)?.into_iter().map(|(id, _)| id).collect();
+            self.items.prefetch(tx, &ids)?;
+
+            let listed =
+                ids.iter().map(|id| Ok((*id, self.items.get(tx, id)?))).collect::<Result<Listed>>()?;
+            let balances = amounts(balances?);
+            Ok(Snapshot {
+                book: book?.unwrap_or_default(),
+                checkpoint: checkpoint?,
+                item_problem: self.check_inventory(tx, &key.0, &listed, &balances)?,
+                balances,
+            })
+        });
+        read.await
+    }
+
+    pub(super) fn read_checkpoint(&self, tx: &mut DbTx, key: &BookKey) -> Result<Amounts> {
+        all(tx, &self.checkpoints, key).map(checkpoint_amounts)
+    }
+
+    async fn replay(
+        &self,
+        key: &BookKey,
+        snapshot: Snapshot,
+        period: u64,
+        reading: Reading,
+    ) -> Result<Checked> {
+        let Snapshot { book, balances, checkpoint, item_problem } = snapshot;
+        let mut replay = Replay::new(&book, checkpoint, period);
         let end = book.last_number / SEGMENT_POSTINGS;
         for start in (book.first_segment..end).step_by(BATCH_SEGMENTS as usize) {
             for segment in self.read_segments(key, start..end.min(start + BATCH_SEGMENTS), reading).await? {
-                segment.postings.iter().for_each(|posting| checked.apply(posting, period));
+                replay.apply_all(&segment);
             }
         }
         // A damaged tail shows as missing postings.
-        book.decode_tail()
-            .unwrap_or_default()
-            .postings
-            .iter()
-            .for_each(|posting| checked.apply(posting, period));
-        checked.finish(book.last_number, &balances);
+        replay.apply_all(&book.decode_tail().unwrap_or_default());
+
+        let mut checked = replay.finish(book.last_number, &balances);
         checked.problem = checked.problem.or(item_problem);
         Ok(checked)
     }
 
-    async fn read_segments(
+    pub(super) async fn read_segments(
         &self,
         key: &BookKey,
         indexes: Range<u64>,
@@ -89,102 +127,80 @@ impl Ledger {
             let keys = (key.clone(), indexes.start)..(key.clone(), indexes.end);
             return Ok(self.segments.scan(keys, indexes.count()).await?.into_iter().map(|it| it.1).collect());
         }
+
         let keys: Vec<_> = indexes.clone().map(|index| (key.clone(), index)).collect();
-        let read = self.common.db.transact(|tx| {
+        let read = self.common.db.run_uncached(|tx| {
             self.segments.prefetch(tx, &keys)?;
             if self.books.get(tx, key)?.is_some_and(|book| book.first_segment > indexes.start) {
-                return Err(overtaken());
+                return Err(Error::framework(
+                    &code::BUSY,
+                    "the retention has removed postings during their audit",
+                ));
             }
             keys.iter().map(|key| Ok(self.segments.get(tx, key)?.unwrap_or_default())).collect()
         });
         read.await
     }
-
-    fn snapshot(&self, tx: &mut DbTx, key: &BookKey) -> Result<Snapshot> {
-        // No `?` in between, so that the cache misses are fetched together.
-        let book = self.books.get(tx, key);
-        let balances = all(tx, &self.balances, key);
-        let checkpoint = all(tx, &self.checkpoints, key);
-        let items: Vec<_> = all(tx, &self.inventories, &key.0)?.into_iter().map(|(id, _)| id).collect();
-        let balances = balances?.into_iter().map(|(asset, it)| (asset, it.amount.into())).collect();
-        Ok(Snapshot {
-            book: book?.unwrap_or_default(),
-            checkpoint: checkpoint?.into_iter().map(|(asset, it)| (asset, it.amount.into())).collect(),
-            item_problem: self.check_inventory(tx, &key.0, &items, &balances)?,
-            balances,
-        })
-    }
-
-    fn check_inventory(
-        &self,
-        tx: &mut DbTx,
-        holder: &str,
-        ids: &[u64],
-        balances: &Amounts,
-    ) -> Result<Option<String>> {
-        self.items.prefetch(tx, ids)?;
-        let mut counts = Amounts::new();
-        for id in ids {
-            match self.items.get(tx, id)?.filter(|item| item.owner.holder == holder) {
-                Some(item) => *counts.entry(item.asset.clone()).or_default() += 1,
-                None => {
-                    return Ok(Some(format!(
-                        "the inventory lists item {id}, which this holder does not own"
-                    )));
-                }
-            }
-        }
-        if !Holder(holder.to_owned()).is_external() {
-            for asset in balances.keys() {
-                if self.kind_of(tx, asset)? == Some(AssetKind::Unique) {
-                    counts.entry(asset.clone()).or_default();
-                }
-            }
-        }
-        let wrong = counts.iter().find(|(asset, count)| balances.get(*asset) != Some(count));
-        Ok(wrong
-            .map(|(asset, count)| format!("the inventory has {count} of {asset}, which is not its balance")))
-    }
 }
 
-impl Checked {
-    fn apply(&mut self, posting: &Posting, period: u64) {
+impl Replay {
+    pub fn new(book: &Book, checkpoint: Amounts, period: u64) -> Self {
+        let removed = book.first_segment * SEGMENT_POSTINGS;
+        let checked = Checked {
+            closing: checkpoint.clone(),
+            closing_number: removed,
+            removed,
+            is_overtaken: book.checkpoint_period > period,
+            ..Checked::default()
+        };
+        Self { period, running: checkpoint, last_number: removed, checked }
+    }
+
+    pub fn apply_all(&mut self, segment: &Segment) {
+        segment.postings.iter().for_each(|posting| self.apply(posting));
+    }
+
+    fn apply(&mut self, posting: &Posting) {
         let Posting { number, asset, amount, balance, .. } = posting;
         if *number != self.last_number + 1 {
-            self.problem.get_or_insert(format!("posting {number} follows posting {}", self.last_number));
+            self.checked
+                .problem
+                .get_or_insert(format!("posting {number} follows posting {}", self.last_number));
         }
         self.last_number = *number;
+
         let sum = self.running.entry(asset.clone()).or_default();
         *sum += i128::from(*amount);
         if *sum != i128::from(*balance) {
-            self.problem.get_or_insert(format!(
-                "posting {number} states {balance} {asset}, but the postings sum to {sum}"
-            ));
+            let problem = format!("posting {number} states {balance} {asset}, but the postings sum to {sum}");
+            self.checked.problem.get_or_insert(problem);
         }
-        if posting.period <= period {
-            self.postings += 1;
-            self.closing.insert(asset.clone(), *sum);
+
+        if posting.period <= self.period {
+            self.checked.checked += 1;
+            self.checked.closing_number += 1;
+            self.checked.closing.insert(asset.clone(), *sum);
         }
     }
 
-    fn finish(&mut self, last_number: u64, balances: &Amounts) {
+    fn finish(mut self, last_number: u64, balances: &Amounts) -> Checked {
         if self.last_number != last_number {
-            self.problem
-                .get_or_insert(format!("the postings end at {} instead of {last_number}", self.last_number));
+            let problem = format!("the postings end at {} instead of {last_number}", self.last_number);
+            self.checked.problem.get_or_insert(problem);
         }
         for asset in balances.keys().chain(self.running.keys()) {
             let [balance, sum] = [balances, &self.running].map(|amounts| amounts.get(asset).unwrap_or(&0));
             if balance != sum {
-                self.problem.get_or_insert(format!(
-                    "the balance is {balance} {asset}, but the postings sum to {sum}"
-                ));
+                let problem = format!("the balance is {balance} {asset}, but the postings sum to {sum}");
+                self.checked.problem.get_or_insert(problem);
             }
         }
+        self.checked
     }
 }
 
-fn overtaken() -> Error {
-    Error::framework(&code::BUSY, "another audit has removed postings that this one needs")
+fn checkpoint_amounts(entries: Vec<(String, Checkpoint)>) -> Amounts {
+    entries.into_iter().map(|(asset, checkpoint)| (asset, checkpoint.amount.into())).collect()
 }
 
 fn all<O: Key, K: Key, V: Record<Key = (O, K)>>(

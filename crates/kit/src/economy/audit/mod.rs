@@ -1,28 +1,37 @@
-//! Verifies the whole ledger beside live traffic, and then removes expired postings.
+//! Verifies the ledger beside live traffic, and removes expired postings. Each is a resumable job of its own.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `job` | the stages of an audit |
+//! | `batch` | reads the next books and balances from the storage |
+//! | `recent` | checks a book's postings since the last audit |
+//! | `book` | replays all of a book |
+//! | `items` | checks that each unique item is in its owner's inventory |
+//! | `retention` | removes expired postings |
+//! | `command` | serves the command line |
 
+mod batch;
 mod book;
 mod command;
+mod items;
+mod job;
+mod recent;
 mod retention;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-use std::ops::Bound;
-
-use linkstead::code;
+use linkstead::jobs::Job;
 use linkstead::prelude::*;
-use tokio::task::JoinSet;
 
-use super::records::ONLY;
-use super::{Holder, Ledger};
+use self::job::{Audit, Checker};
+use self::retention::Retention;
+use super::records::{BookKey, ONLY};
+use super::{DAY_MS, Ledger};
 use crate::common::{millis, now_ms};
 
-/// Books that are checked at once.
-const BATCH_BOOKS: usize = 64;
-const BATCH_ITEMS: usize = 64;
 const LISTED_MAX: usize = 100;
-/// Passes over all books until two agree.
-const PASSES_MAX: usize = 5;
+/// The key of the only job of each kind.
+const JOB_KEY: &str = "ledger";
 
 /// The result of an audit.
 #[derive(Clone, PartialEq, prost::Message, Shape, serde::Serialize)]
@@ -34,7 +43,7 @@ pub struct AuditReport {
     /// The stored postings from before its start. Each move has two.
     #[prost(uint64, tag = "2")]
     pub postings: u64,
-    /// The unique items.
+    /// The unique items. An incremental audit counts their moves since the previous audit instead.
     #[prost(uint64, tag = "3")]
     pub items: u64,
     /// 0 if the ledger is correct.
@@ -43,6 +52,12 @@ pub struct AuditReport {
     /// The first 100 mismatches.
     #[prost(message, repeated, tag = "5")]
     pub mismatches: Vec<Mismatch>,
+    /// Whether it has left out the postings that the previous audit covered.
+    #[prost(bool, tag = "6")]
+    pub is_incremental: bool,
+    /// Those of the `postings` that it has checked.
+    #[prost(uint64, tag = "7")]
+    pub checked_postings: u64,
 }
 
 /// A fault that an audit has found.
@@ -65,157 +80,163 @@ struct Schedule {
     last_ms: u64,
     #[prost(message, optional, tag = "2")]
     report: Option<AuditReport>,
+    /// The period that the last audit has covered.
+    #[prost(uint64, optional, tag = "3")]
+    period: Option<u64>,
+    /// The same for the last full audit.
+    #[prost(uint64, optional, tag = "4")]
+    full_period: Option<u64>,
+    /// The start of the last full audit; 0 if the next audit must be one.
+    #[prost(uint64, tag = "5")]
+    full_ms: u64,
+    /// The start of the last removal of expired postings.
+    #[prost(uint64, tag = "6")]
+    retention_ms: u64,
 }
 
-/// The result of one pass over all books.
-#[derive(Default)]
-struct Pass {
-    report: AuditReport,
-    /// Each asset's sum at the end of the audited period, unless it is 0.
-    totals: BTreeMap<String, i128>,
+/// A [`BookKey`] in the state of a job.
+#[derive(Clone, PartialEq, prost::Message)]
+struct BookCursor {
+    #[prost(string, tag = "1")]
+    holder: String,
+    #[prost(uint32, tag = "2")]
+    server: u32,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Scope {
+    Full,
+    Incremental,
 }
 
 /// Verifies that every balance equals its postings, that each asset sums to zero, and that each unique item has one
 /// owner. Cheap to clone.
 #[derive(Clone)]
 pub struct Auditor {
-    ledger: Ledger,
-    schedule: Table<u8, Schedule>,
-    mismatches: metrics::Counter,
+    checker: Checker,
+    audits: Job<Audit>,
+    removals: Job<Retention>,
 }
 
 impl Auditor {
     /// Returns the handle. Fails without [`Kit::economy`](crate::Kit::economy).
     pub fn open(setup: &Setup) -> Result<Self> {
-        let mismatches = metrics::counter!("linkstead_ledger_mismatches_total");
-        Ok(Self { ledger: Ledger::open(setup)?, schedule: setup.table()?, mismatches })
+        setup.shared(|| {
+            let checker = Checker {
+                ledger: Ledger::open(setup)?,
+                schedule: setup.table()?,
+                totals: setup.ordered_map()?,
+                mismatches: metrics::counter!("linkstead_ledger_mismatches_total"),
+            };
+            let audits = setup.job("kit_ledger_audit", {
+                let checker = checker.clone();
+                move |step| checker.clone().audit(step)
+            })?;
+            let removals = setup.job("kit_ledger_retention", {
+                let checker = checker.clone();
+                move |step| checker.clone().remove_expired(step)
+            })?;
+            Ok(Self { checker, audits, removals })
+        })
     }
 
     /// Returns the report of the audit that has ended last.
     pub fn last_report(&self, tx: &mut DbTx) -> Result<Option<AuditReport>> {
-        Ok(self.schedule.get(tx, &ONLY)?.and_then(|schedule| schedule.report.clone()))
+        Ok(self.checker.schedule(tx)?.report.clone())
     }
 
-    /// Runs an audit, and logs and counts each mismatch. If there is none, it removes the expired postings.
+    /// Runs a [full audit](Self::verify_all). If it finds no mismatch, this then removes the expired postings.
     ///
     /// # Errors
     ///
-    /// Fails if records are unavailable. That is no mismatch; run it again.
+    /// As for `verify_all`.
     pub async fn run(&self) -> Result<AuditReport> {
-        let db = &self.ledger.common.db;
-        let close_period = db.transact(|tx| {
-            let period = self.ledger.period.get_or_default(tx, &ONLY)?;
-            period.number += 1;
-            Ok((period.number - 1, now_ms(tx)))
-        });
-        let (period, started_ms) = close_period.await?;
-        let mut report = AuditReport { started_ms, ..self.check_books(period).await? };
-        self.check_items(&mut report).await?;
-        for Mismatch { holder, problem } in &report.mismatches {
-            tracing::error!(
-                holder,
-                problem,
-                "the ledger's audit has found a mismatch; compare these records with a backup"
-            );
+        let report = self.verify_all().await?;
+        if report.mismatch_count > 0 {
+            return Ok(report);
         }
-        self.mismatches.increment(report.mismatch_count);
-        db.run(|tx| self.schedule.get_or_default(tx, &ONLY).map(|it| it.report = Some(report.clone())))
-            .await?;
-        if report.mismatch_count == 0 {
-            self.ledger.remove_expired(period, started_ms).await?;
+
+        // A running removal may have passed postings that have expired since.
+        let mut has_started = false;
+        while !has_started {
+            has_started = self.checker.ledger.common.db.transact(|tx| self.start_removal(tx)).await?;
+            self.removals.wait(JOB_KEY).await?;
         }
         Ok(report)
     }
 
-    /// An audit that fails or loses its provider is not repeated before the next interval.
-    pub(super) fn start_if_due(&self, tx: &mut Tx) -> Result<()> {
+    /// Runs an audit that replays every stored posting, and logs and counts each mismatch. It first waits for a running
+    /// audit.
+    ///
+    /// # Errors
+    ///
+    /// Fails if records are unavailable. That is no mismatch, and the audit continues without its caller.
+    pub async fn verify_all(&self) -> Result<AuditReport> {
+        self.verify(Scope::Full).await
+    }
+
+    /// Runs the audit that the schedule runs. It checks the totals of all balances, and the postings since the previous
+    /// audit. It becomes a full one if it finds a fault, if the previous one did, or after `full_audit_interval`.
+    ///
+    /// # Errors
+    ///
+    /// As for [`verify_all`](Self::verify_all).
+    pub async fn verify_new(&self) -> Result<AuditReport> {
+        self.verify(Scope::Incremental).await
+    }
+
+    /// Starts the audit and the removal of expired postings, each if its interval has passed.
+    pub(super) fn start_if_due(&self, tx: &mut DbTx) -> Result<()> {
         let now = now_ms(tx);
-        let interval_ms = millis(self.ledger.common.settings.economy.audit_interval.0);
-        let last_ms = self.schedule.get(tx, &ONLY)?.map_or(0, |schedule| schedule.last_ms);
-        if last_ms + interval_ms <= now {
-            self.schedule.get_or_default(tx, &ONLY)?.last_ms = now;
-            let auditor = self.clone();
-            tx.after(async move |_| {
-                if let Err(error) = auditor.run().await {
-                    tracing::error!(%error, "failed to audit the ledger; run the function economy.audit, or wait for the next audit");
-                }
-            });
+        let interval_ms = millis(self.checker.ledger.common.settings.economy.audit_interval.0);
+        let schedule = self.checker.schedule(tx)?;
+        if schedule.last_ms + interval_ms <= now && self.start_audit(tx, Scope::Incremental)? {
+            self.checker.schedule.get_or_default(tx, &ONLY)?.last_ms = now;
+        }
+        if schedule.retention_ms + interval_ms.min(DAY_MS) <= now {
+            self.start_removal(tx)?;
         }
         Ok(())
     }
 
-    /// A scan misses a new book whose commit at another provider is not durable yet. Reading the other side of that
-    /// entry has made it durable, so a total is wrong only if the next pass finds no further postings.
-    async fn check_books(&self, period: u64) -> Result<AuditReport> {
-        let mut previous = None;
-        for _ in 0..PASSES_MAX {
-            let Pass { mut report, totals } = self.pass(period).await?;
-            if totals.is_empty() || previous.as_ref() == Some(&(report.postings, totals.clone())) {
-                totals
-                    .iter()
-                    .for_each(|(asset, sum)| report.add("", format!("{asset} sums to {sum} instead of 0")));
-                return Ok(report);
-            }
-            previous = Some((report.postings, totals));
-        }
-        Err(Error::framework(&code::BUSY, "the ledger's past kept changing during the audit"))
-    }
-
-    async fn pass(&self, period: u64) -> Result<Pass> {
-        let mut pass = Pass::default();
-        let mut after = Bound::Unbounded;
+    async fn verify(&self, scope: Scope) -> Result<AuditReport> {
+        let Ledger { common, period, .. } = &self.checker.ledger;
+        let open_period = common.db.run(|tx| period.get(tx, &ONLY)).await?.map_or(0, |period| period.number);
         loop {
-            let page = self.ledger.books.scan((after, Bound::Unbounded), BATCH_BOOKS).await?;
-            let Some((last, _)) = page.last() else { break };
-            after = Bound::Excluded(last.clone());
-            let mut checks = JoinSet::new();
-            for (key, _) in page {
-                let ledger = self.ledger.clone();
-                checks.spawn(
-                    async move { ledger.check_book(&key, period).await.map(|checked| (key.0, checked)) },
-                );
-            }
-            while let Some(result) = checks.join_next().await {
-                let (holder, checked) = result.map_err(std::io::Error::from)??;
-                pass.report.postings += checked.postings;
-                checked.problem.into_iter().for_each(|problem| pass.report.add(&holder, problem));
-                checked
-                    .closing
-                    .into_iter()
-                    .for_each(|(asset, sum)| *pass.totals.entry(asset).or_default() += sum);
-            }
-        }
-        pass.totals.retain(|_, sum| *sum != 0);
-        Ok(pass)
-    }
-
-    /// Checks that each item's owner lists it. The books' checks show that no other holder does.
-    async fn check_items(&self, report: &mut AuditReport) -> Result<()> {
-        let Ledger { common, items, .. } = &self.ledger;
-        let mut after = 0;
-        loop {
-            let ids: Vec<_> =
-                items.scan(after + 1.., BATCH_ITEMS).await?.into_iter().map(|(id, _)| id).collect();
-            let Some(last) = ids.last() else { return Ok(()) };
-            after = *last;
-            report.items += ids.len() as u64;
-            let check = common.db.transact(|tx| {
-                // All are tried before an error is returned, so that their cache misses are fetched together.
-                let results: Vec<_> = ids.iter().map(|id| self.owner_if_unlisted(tx, *id)).collect();
-                results.into_iter().collect::<Result<Vec<_>>>()
+            let poll = common.db.transact(|tx| {
+                let schedule = self.checker.schedule(tx)?;
+                let covered = if scope == Scope::Full { schedule.full_period } else { schedule.period };
+                if covered >= Some(open_period) {
+                    return Ok(schedule.report.clone());
+                }
+                self.start_audit(tx, scope).map(|_| None)
             });
-            for (id, owner) in ids.iter().zip(check.await?) {
-                owner.iter().for_each(|owner| {
-                    report.add(&owner.0, format!("item {id} is missing from the inventory"))
-                });
+            match poll.await? {
+                Some(report) => return Ok(report),
+                None => self.audits.wait(JOB_KEY).await?,
             }
         }
     }
 
-    fn owner_if_unlisted(&self, tx: &mut DbTx, id: u64) -> Result<Option<Holder>> {
-        let Some((owner, _)) = self.ledger.item(tx, id)? else { return Ok(None) };
-        let is_listed = owner.is_external() || self.ledger.inventories.contains(tx, &owner.0, &id)?;
-        Ok((!is_listed).then_some(owner))
+    /// Returns false if an audit is running.
+    fn start_audit(&self, tx: &mut DbTx, scope: Scope) -> Result<bool> {
+        if self.audits.state(tx, JOB_KEY)?.is_some() {
+            return Ok(false);
+        }
+        let audit = self.checker.begin(tx, scope)?;
+        self.audits.start(tx, JOB_KEY, &audit)
+    }
+
+    /// Returns false if a removal is running.
+    fn start_removal(&self, tx: &mut DbTx) -> Result<bool> {
+        let now = now_ms(tx);
+        let kept_ms = millis(self.checker.ledger.common.settings.economy.retention.0);
+        let has_started =
+            self.removals.start(tx, JOB_KEY, &Retention::before(now.saturating_sub(kept_ms)))?;
+        if has_started {
+            self.checker.schedule.get_or_default(tx, &ONLY)?.retention_ms = now;
+        }
+        Ok(has_started)
     }
 }
 
@@ -225,5 +246,21 @@ impl AuditReport {
         if self.mismatches.len() < LISTED_MAX {
             self.mismatches.push(Mismatch { holder: holder.to_owned(), problem });
         }
+    }
+}
+
+impl Schedule {
+    fn has_mismatches(&self) -> bool {
+        self.report.as_ref().is_some_and(|report| report.mismatch_count > 0)
+    }
+}
+
+impl BookCursor {
+    fn new((holder, server): &BookKey) -> Self {
+        Self { holder: holder.clone(), server: *server }
+    }
+
+    fn key(&self) -> BookKey {
+        (self.holder.clone(), self.server)
     }
 }

@@ -1,53 +1,168 @@
-//! Replaces expired, audited postings with a checkpoint of their balances. It removes only whole segments.
+//! Replaces expired postings with a checkpoint of their balances. It removes only whole segments. It checks them itself,
+//! and so needs no audit to have ended.
 
 use std::ops::Bound;
+use std::sync::Arc;
 
+use linkstead::jobs::{Progress, Step, Stepped};
 use linkstead::prelude::*;
 
-use crate::common::millis;
-use crate::economy::posting::DAY_MS;
-use crate::economy::records::{BookKey, Checkpoint, Posting, Segment};
-use crate::economy::{Holder, Ledger};
+use super::BookCursor;
+use super::book::{BATCH_SEGMENTS, Reading, Replay};
+use super::job::Checker;
+use crate::economy::records::{BookKey, Checkpoint, ONLY, Posting, SEGMENT_POSTINGS, Segment};
+use crate::economy::{DAY_MS, Holder, Ledger};
 
-const SCAN_SEGMENTS: usize = 256;
+const STEP_BOOKS: usize = 64;
+const STEP_FLOWS: usize = 1_000;
+
+/// The state of a running removal.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct Retention {
+    /// Older postings have expired.
+    #[prost(uint64, tag = "1")]
+    before_ms: u64,
+    /// The last book that has no expired segment left.
+    #[prost(message, optional, tag = "2")]
+    after: Option<BookCursor>,
+}
+
+/// A book's first segments.
+struct Expired {
+    key: BookKey,
+    first_segment: u64,
+    segments: Vec<Arc<Segment>>,
+}
+
+impl Retention {
+    pub fn before(before_ms: u64) -> Self {
+        Self { before_ms, after: None }
+    }
+
+    fn has_expired(&self, segment: &Segment) -> bool {
+        segment.postings.iter().all(|posting| posting.at_ms < self.before_ms)
+    }
+}
+
+impl Checker {
+    /// Passes the next books up to the first with expired segments, and removes a batch of those.
+    pub async fn remove_expired(self, step: Step<Retention>) -> Result<Stepped> {
+        let start =
+            step.state().after.as_ref().map_or(Bound::Unbounded, |after| Bound::Excluded(after.key()));
+        let books = self.ledger.books.scan((start, Bound::Unbounded), STEP_BOOKS).await?;
+        if books.is_empty() {
+            return self.remove_flows(&step).await;
+        }
+
+        let mut passed = Vec::new();
+        let mut expired = None;
+        for (key, book) in books {
+            let indexes = book.first_segment..book.last_number / SEGMENT_POSTINGS;
+            let segments = self.ledger.expired_segments(&key, indexes, step.state()).await?;
+            if !segments.is_empty() {
+                expired = Some(Expired { key, first_segment: book.first_segment, segments });
+                break;
+            }
+            passed.push(key);
+        }
+
+        let commit = step.commit(|tx, retention| {
+            // The postings may explain the mismatches.
+            if self.schedule(tx)?.has_mismatches() {
+                return Ok(Progress::done());
+            }
+            let mut last = passed.last();
+            if let Some(expired) = &expired
+                && self.remove_batch(tx, expired)?
+            {
+                last = Some(&expired.key);
+            }
+            retention.after = last.map(BookCursor::new).or(retention.after.take());
+            Ok(Progress::more(passed.len() + usize::from(expired.is_some())))
+        });
+        commit.await
+    }
+
+    /// Returns whether the book needs no further step.
+    fn remove_batch(&self, tx: &mut DbTx, expired: &Expired) -> Result<bool> {
+        let Expired { key, first_segment, segments } = expired;
+        let ledger = &self.ledger;
+        let keys: Vec<_> =
+            (*first_segment..).take(segments.len()).map(|index| (key.clone(), index)).collect();
+        let is_external = Holder(key.0.clone()).is_external();
+        let items = segments.iter().flat_map(|segment| &segment.postings).map(|posting| posting.item);
+        let items: Vec<_> = items.filter(|id| is_external && *id != 0).collect();
+        ledger.segments.prefetch_mut(tx, &keys).and(ledger.items.prefetch_mut(tx, &items))?;
+        let Some(book) = ledger.books.get(tx, key)?.filter(|book| book.first_segment == *first_segment)
+        else {
+            return Ok(false);
+        };
+
+        let mut replay = Replay::new(&book, ledger.read_checkpoint(tx, key)?, u64::MAX);
+        segments.iter().for_each(|segment| replay.apply_all(segment));
+        if replay.checked.problem.is_some() || replay.checked.checked != keys.len() as u64 * SEGMENT_POSTINGS
+        {
+            self.schedule.get_or_default(tx, &ONLY)?.full_ms = 0;
+            let holder = key.0.clone();
+            tx.on_commit(move || {
+                tracing::warn!(
+                    holder,
+                    "failed to remove expired postings: they are inconsistent; run a full audit"
+                );
+            });
+            return Ok(true);
+        }
+
+        for ((_, index), segment) in keys.iter().zip(segments) {
+            ledger.remove_segment(tx, key, *index, segment)?;
+        }
+        Ok(segments.len() < BATCH_SEGMENTS as usize)
+    }
+
+    async fn remove_flows(&self, step: &Step<Retention>) -> Result<Stepped> {
+        let flows = &self.ledger.flows;
+        let first_kept = ((step.state().before_ms / DAY_MS) as u32, String::new(), String::new(), 0);
+        let keys: Vec<_> =
+            flows.scan(..first_kept, STEP_FLOWS).await?.into_iter().map(|(key, _)| key).collect();
+        let commit = step.commit(|tx, _| {
+            if keys.is_empty() || self.schedule(tx)?.has_mismatches() {
+                return Ok(Progress::done());
+            }
+            flows.prefetch_mut(tx, &keys)?;
+            keys.iter().try_for_each(|key| flows.remove(tx, key).map(drop))?;
+            Ok(Progress::more(keys.len()))
+        });
+        commit.await
+    }
+}
 
 impl Ledger {
-    pub(super) async fn remove_expired(&self, period: u64, now_ms: u64) -> Result<()> {
-        let before_ms = now_ms.saturating_sub(millis(self.common.settings.economy.retention.0));
-        let is_expired =
-            |segment: &Segment| segment.postings.iter().all(|it| it.period <= period && it.at_ms < before_ms);
-        let mut after = Bound::Unbounded;
-        loop {
-            let mut page = self.segments.scan((after, Bound::Unbounded), SCAN_SEGMENTS).await?;
-            let Some(((book, index), last)) = page.last() else { break };
-            // After a segment that stays, the rest of its book stays too.
-            after = Bound::Excluded((book.clone(), if is_expired(last) { *index } else { u64::MAX }));
-            page.retain(|(_, segment)| is_expired(segment));
-            for of_book in page.chunk_by(|(one, _), (other, _)| one.0 == other.0) {
-                let keys: Vec<_> = of_book.iter().map(|(key, _)| key.clone()).collect();
-                let items =
-                    of_book.iter().flat_map(|(_, segment)| &segment.postings).map(|posting| posting.item);
-                let is_external = Holder(keys[0].0.0.clone()).is_external();
-                let items: Vec<_> = items.filter(|id| is_external && *id != 0).collect();
-                let remove = self.common.db.transact(|tx| {
-                    self.segments.prefetch_mut(tx, &keys)?;
-                    self.items.prefetch_mut(tx, &items)?;
-                    of_book.iter().try_for_each(|((book, index), segment)| {
-                        self.remove_segment(tx, book, *index, segment)
-                    })
-                });
-                remove.await?;
-            }
+    /// Returns a batch of the expired segments at the start of a range.
+    async fn expired_segments(
+        &self,
+        key: &BookKey,
+        indexes: std::ops::Range<u64>,
+        retention: &Retention,
+    ) -> Result<Vec<Arc<Segment>>> {
+        if indexes.is_empty() {
+            return Ok(Vec::new());
         }
-        self.remove_flows_before((before_ms / DAY_MS) as u32).await
+        // In most books, not even the first has expired.
+        let first = self.read_segments(key, indexes.start..indexes.start + 1, Reading::Scan).await?;
+        if !first.iter().any(|segment| retention.has_expired(segment)) {
+            return Ok(Vec::new());
+        }
+
+        let batch = indexes.start..indexes.end.min(indexes.start + BATCH_SEGMENTS);
+        let segments = self.read_segments(key, batch, Reading::Scan).await?;
+        Ok(segments.into_iter().take_while(|segment| retention.has_expired(segment)).collect())
     }
 
     fn remove_segment(&self, tx: &mut DbTx, key: &BookKey, index: u64, segment: &Segment) -> Result<()> {
-        let Some(book) = self.books.get_mut(tx, key)?.filter(|book| book.first_segment == index) else {
-            return Ok(());
-        };
-        book.first_segment += 1;
+        let book = self.books.get_or_default(tx, key)?;
+        book.first_segment = index + 1;
         book.checkpoint_period = segment.postings.last().map_or(0, |last| last.period);
+
         let is_external = Holder(key.0.clone()).is_external();
         for Posting { number, asset, item, balance, .. } in &segment.postings {
             match balance {

@@ -1,12 +1,14 @@
 //! Records that are edited behind the ledger's back. Only this crate can write them.
 
+use std::time::Duration;
+
 use linkstead::testing::{self, Cluster};
 use tokio::sync::watch;
 
 use super::*;
 use crate::Kit;
-use crate::economy::records::{Balance, BookKey, Owned};
-use crate::economy::{Entry, FixedCatalog};
+use crate::economy::records::{Balance, Owned};
+use crate::economy::{Entry, FixedCatalog, Holder};
 use crate::messages::Goods;
 
 fn book(guild: u64) -> BookKey {
@@ -23,8 +25,8 @@ fn damage(ledger: &Ledger, tx: &mut DbTx) -> Result<()> {
     Ok(ledger.books.remove(tx, &book(6)).map(drop)?)
 }
 
-#[tokio::test]
-async fn audit_names_each_damaged_holder() -> testing::Result {
+/// Returns a ledger after a full audit, in which each of 7 guilds has a segment and a tail.
+async fn start() -> testing::Result<(Cluster, Auditor)> {
     let (sender, opened) = watch::channel(None);
     let game = move || {
         let sender = sender.clone();
@@ -33,14 +35,118 @@ async fn audit_names_each_damaged_holder() -> testing::Result {
         linkstead::provider("game").with(kit)
     };
     let cluster = Cluster::start(game).await?;
+    // The first scheduled audit would otherwise come at any moment.
+    cluster.advance(Duration::from_secs(60)).await?;
+
     let auditor = opened.borrow().clone().unwrap();
     for guild in 1..=7 {
-        let goods = [Goods::new("sword", 1)].into_iter().chain(vec![Goods::new("coins", 1); 20]);
-        let entry = Entry::new("test", "").transfer(&Holder::source("test"), &Holder::guild(guild), goods);
-        cluster.db()?.transact(|tx| auditor.ledger.post(tx, &entry)).await?;
+        give(&auditor, guild).await?;
     }
     assert_eq!(auditor.run().await?.mismatches, []);
-    cluster.db()?.transact(|tx| damage(&auditor.ledger, tx)).await?;
+    Ok((cluster, auditor))
+}
+
+async fn give(auditor: &Auditor, guild: u64) -> Result<()> {
+    let goods = [Goods::new("sword", 1)].into_iter().chain(vec![Goods::new("coins", 1); 20]);
+    let entry = Entry::new("test", "").transfer(&Holder::source("test"), &Holder::guild(guild), goods);
+    edit(auditor, |ledger, tx| ledger.post(tx, &entry).map(drop)).await
+}
+
+async fn edit(auditor: &Auditor, change: impl Fn(&Ledger, &mut DbTx) -> Result<()>) -> Result<()> {
+    let ledger = &auditor.checker.ledger;
+    ledger.common.db.transact(|tx| change(ledger, tx)).await
+}
+
+fn alter_posting(ledger: &Ledger, tx: &mut DbTx, segment: u64) -> Result<()> {
+    ledger.segments.get_or_default(tx, &(book(1), segment))?.postings[10].amount += 1;
+    Ok(())
+}
+
+fn holders(report: &AuditReport) -> Vec<&str> {
+    report.mismatches.iter().map(|it| it.holder.as_str()).filter(|it| !it.is_empty()).collect()
+}
+
+/// Guild 1 has new postings in its second segment, and the new item 8. Guild 2 has neither.
+#[tokio::test]
+async fn incremental_audit_names_a_damaged_holder() -> testing::Result {
+    type Damage = fn(&Ledger, &mut DbTx) -> Result<()>;
+    let cases: [(Damage, &str); 5] = [
+        (|ledger, tx| alter_posting(ledger, tx, 1), "guild:1"),
+        (|ledger, tx| Ok(ledger.segments.remove(tx, &(book(1), 1)).map(drop)?), "guild:1"),
+        (|ledger, tx| Ok(ledger.inventories.remove(tx, &book(1).0, &8).map(drop)?), "guild:1"),
+        (|ledger, tx| Ok(ledger.balances.remove(tx, &book(2), &"coins".to_owned()).map(drop)?), "guild:2"),
+        (|ledger, tx| Ok(ledger.books.remove(tx, &book(2)).map(drop)?), "guild:2"),
+    ];
+    for (damage, holder) in cases {
+        let (_cluster, auditor) = start().await?;
+        give(&auditor, 1).await?;
+        edit(&auditor, damage).await?;
+        // The second audit has no new postings, and must not forget the fault.
+        for _ in 0..2 {
+            let report = auditor.verify_new().await?;
+            assert!(!report.is_incremental && holders(&report).first() == Some(&holder), "{report:?}");
+        }
+    }
+    Ok(())
+}
+
+/// Release 0.1.2 adds postings without updating the date of their book.
+#[tokio::test]
+async fn incremental_audit_reads_undated_books() -> testing::Result {
+    let (_cluster, auditor) = start().await?;
+    give(&auditor, 1).await?;
+    let undate = |ledger: &Ledger, tx: &mut DbTx| {
+        for (guild, dated_number) in [(1, 21), (2, 0)] {
+            let book = ledger.books.get_or_default(tx, &book(guild))?;
+            book.dated_number = dated_number;
+            book.dated_period = 0;
+        }
+        Ok(())
+    };
+    edit(&auditor, undate).await?;
+    let report = auditor.verify_new().await?;
+    assert_eq!((report.is_incremental, report.postings, report.checked_postings), (true, 8 * 42, 42));
+    Ok(())
+}
+
+#[tokio::test]
+async fn retention_keeps_a_damaged_posting_for_the_next_audit() -> testing::Result {
+    let (_cluster, auditor) = start().await?;
+    edit(&auditor, |ledger, tx| alter_posting(ledger, tx, 0)).await?;
+    assert!(auditor.verify_new().await?.is_incremental);
+
+    let ledger = &auditor.checker.ledger;
+    let all = Retention::before(u64::MAX);
+    assert!(ledger.common.db.transact(|tx| auditor.removals.start(tx, JOB_KEY, &all)).await?);
+    auditor.removals.wait(JOB_KEY).await?;
+    let kept: Vec<_> = ledger.segments.scan(.., 100).await?.into_iter().map(|(key, _)| key).collect();
+    assert_eq!(kept, [(book(1), 0)]);
+    assert_eq!(holders(&auditor.verify_new().await?), ["guild:1"]);
+    Ok(())
+}
+
+/// The job's record is written only after the retention has removed postings of the next period.
+#[tokio::test]
+async fn audit_that_retention_overtakes_starts_again() -> testing::Result {
+    let (_cluster, auditor) = start().await?;
+    let db = &auditor.checker.ledger.common.db;
+    let audit = db.transact(|tx| auditor.checker.begin(tx, Scope::Incremental)).await?;
+    give(&auditor, 1).await?;
+    db.transact(|tx| auditor.removals.start(tx, JOB_KEY, &Retention::before(u64::MAX))).await?;
+    auditor.removals.wait(JOB_KEY).await?;
+
+    assert!(db.transact(|tx| auditor.audits.start(tx, JOB_KEY, &audit)).await?);
+    auditor.audits.wait(JOB_KEY).await?;
+    let report = db.transact(|tx| auditor.last_report(tx)).await?.unwrap();
+    // The tails of guild 1, of the other guilds and of the source.
+    assert_eq!((report.mismatch_count, report.postings), (0, 10 + 6 * 5 + 8));
+    Ok(())
+}
+
+#[tokio::test]
+async fn audit_names_each_damaged_holder() -> testing::Result {
+    let (_cluster, auditor) = start().await?;
+    edit(&auditor, damage).await?;
     let report = auditor.run().await?;
     let mut found: Vec<_> =
         report.mismatches.iter().map(|it| format!("{}: {}", it.holder, it.problem)).collect();
@@ -54,6 +160,7 @@ async fn audit_names_each_damaged_holder() -> testing::Result {
         "guild:4: the inventory lists item 1, which this holder does not own",
         "guild:5: item 5 is missing from the inventory",
         "guild:5: the inventory has 0 of sword, which is not its balance",
+        "guild:6: the balance is 20 coins, but the postings sum to 0",
     ];
     assert_eq!(found, expected);
     Ok(())

@@ -1,0 +1,186 @@
+//! Produces an export as a sequence of chunks of JSON text, each from one transaction. The lists that grow with a
+//! player's activity are read a page at a time, so the memory does not depend on their length.
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+
+use linkstead::prelude::*;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::ExportText;
+use super::eraser::Eraser;
+use crate::common::error::{KitError, ensure};
+
+/// Escaping may double a piece, and the result of an operator's function has at most 512 KiB.
+const PIECE_BYTES_MAX: usize = 250 * 1024;
+
+/// Returns the entries after a cursor, and the next cursor. The cursor is empty before the first and after the last page.
+type ReadPage = Box<dyn Fn(&mut DbTx, &Account, &str) -> Result<(Vec<Value>, String)> + Send + Sync>;
+
+pub(super) struct Exporter {
+    eraser: Arc<Eraser>,
+    sections: Vec<Section>,
+}
+
+enum Section {
+    /// Opens the document, with the profile and the game's data.
+    Head,
+    /// The value of the part with this index.
+    Part(usize),
+    /// The same for a part with lists, without its closing brace.
+    OpenPart(usize),
+    /// A further field of the open part.
+    List(&'static str, ReadPage),
+    /// Closes the open part, or the document.
+    End,
+}
+
+/// The start of a chunk.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Position {
+    section: usize,
+    /// In a list: its cursor, and whether an entry precedes it.
+    after: String,
+    has_entries: bool,
+}
+
+/// The start of a piece. Any provider can continue from it.
+#[derive(Default, Serialize, Deserialize)]
+struct Token {
+    position: Position,
+    /// Inside a chunk that is larger than a piece: the bytes that were returned, and the hash of the chunk.
+    offset: usize,
+    hash: u64,
+}
+
+impl Exporter {
+    pub fn open(setup: &Setup, eraser: Arc<Eraser>) -> Result<Self> {
+        let mut sections = vec![Section::Head];
+        for (index, (name, _)) in eraser.parts.iter().enumerate() {
+            let lists = open_lists(setup, name)?;
+            if lists.is_empty() {
+                sections.push(Section::Part(index));
+                continue;
+            }
+            sections.push(Section::OpenPart(index));
+            sections.extend(lists);
+            sections.push(Section::End);
+        }
+        sections.push(Section::End);
+        Ok(Self { eraser, sections })
+    }
+
+    /// Returns a chunk, and the start of the next unless it is the last.
+    pub async fn chunk(&self, account: &Account, position: &Position) -> Result<(String, Option<Position>)> {
+        let section = self.sections.get(position.section).ok_or(KitError::InvalidCursor)?;
+        let read = self.eraser.common.db.run_uncached(|tx| self.read(tx, account, section, position));
+        let (text, within) = read.await?;
+
+        let following = Position { section: position.section + 1, ..Position::default() };
+        Ok((text, within.or(Some(following).filter(|next| next.section < self.sections.len()))))
+    }
+
+    /// Returns the whole chunks that fit into a piece, or a part of a larger one.
+    pub async fn piece(&self, account: &Account, token: &str) -> Result<ExportText> {
+        let mut token = match token {
+            "" => Token::default(),
+            text => serde_json::from_str(text).map_err(|_| KitError::InvalidCursor)?,
+        };
+        let mut json = String::new();
+        loop {
+            let (text, next) = self.chunk(account, &token.position).await?;
+            let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(&text);
+            let changed =
+                Error::detailed(&KitError::InvalidCursor, "the player's data has changed; export it again");
+            ensure(token.offset == 0 || token.hash == hash, changed)?;
+
+            let rest = text.get(token.offset..).ok_or(KitError::InvalidCursor)?;
+            if json.len() + rest.len() > PIECE_BYTES_MAX {
+                if json.is_empty() {
+                    rest[..rest.floor_char_boundary(PIECE_BYTES_MAX)].clone_into(&mut json);
+                    token = Token { position: token.position, offset: token.offset + json.len(), hash };
+                }
+                return Ok(ExportText { json, next: json!(token).to_string() });
+            }
+
+            json += rest;
+            let Some(position) = next else { return Ok(ExportText { json, next: String::new() }) };
+            token = Token { position, ..Token::default() };
+        }
+    }
+
+    /// Returns the next position only if it is in the same section.
+    fn read(
+        &self,
+        tx: &mut DbTx,
+        account: &Account,
+        section: &Section,
+        position: &Position,
+    ) -> Result<(String, Option<Position>)> {
+        let Eraser { common, profiles, parts, .. } = &*self.eraser;
+        let mut text = match section {
+            Section::Head => json!({
+                "profile": profiles.own(tx, account)?,
+                "seen_ms": profiles.require(tx, account)?.seen_ms,
+                "ban": profiles.ban(tx, account)?.map(|ban| ban.notice()),
+                "game": common.hooks()?.export(tx, account)?,
+            })
+            .to_string(),
+            Section::Part(index) | Section::OpenPart(index) => {
+                let (name, part) = &parts[*index];
+                format!(",\"{name}\":{}", part.export(tx, account)?)
+            }
+            Section::List(name, read_page) => {
+                let (entries, after) = read_page(tx, account, &position.after)?;
+                return Ok(list_chunk(name, position, &entries, after));
+            }
+            Section::End => "}".to_owned(),
+        };
+        if matches!(section, Section::Head | Section::OpenPart(_)) {
+            text.pop();
+        }
+        Ok((text, None))
+    }
+}
+
+/// Returns a part's lists. Its own value must be an object with at least one field.
+fn open_lists(setup: &Setup, part: &str) -> Result<Vec<Section>> {
+    #[cfg(feature = "chat")]
+    if part == "chat" {
+        let chat = crate::chat::Chat::open(setup)?;
+        let same = chat.clone();
+        let lines: ReadPage = Box::new(move |tx, account, after| chat.export_lines(tx, account, after));
+        let reports: ReadPage = Box::new(move |tx, account, after| same.export_reports(tx, account, after));
+        return Ok(vec![Section::List("lines", lines), Section::List("reports", reports)]);
+    }
+    #[cfg(feature = "economy")]
+    if part == "economy" {
+        let economy = crate::economy::Economy::open(setup)?;
+        let history: ReadPage =
+            Box::new(move |tx, account, after| economy.export_history(tx, account, after));
+        return Ok(vec![Section::List("history", history)]);
+    }
+    Ok(Vec::new())
+}
+
+fn list_chunk(
+    name: &str,
+    position: &Position,
+    entries: &[Value],
+    after: String,
+) -> (String, Option<Position>) {
+    let mut text = if position.after.is_empty() { format!(",\"{name}\":[") } else { String::new() };
+    let mut has_entries = position.has_entries;
+    for entry in entries {
+        if std::mem::replace(&mut has_entries, true) {
+            text.push(',');
+        }
+        text += &entry.to_string();
+    }
+
+    if after.is_empty() {
+        return (text + "]", None);
+    }
+    (text, Some(Position { section: position.section, after, has_entries }))
+}

@@ -1,0 +1,130 @@
+//! Starts, reads and cancels the jobs of one kind. It runs none.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use prost::Message;
+use tables::Tx;
+use wire::code;
+
+use super::record::{JobKey, StoredJob, StoredJobs, encode_state};
+use super::runner::Signals;
+use crate::shared::common::Common;
+use crate::shared::error::{Error, Result};
+
+const KEY_BYTES_MAX: usize = 448;
+/// The time between two reads of a job that is awaited.
+const WAIT_INTERVAL: Duration = Duration::from_millis(250);
+/// A wait ends when a step has failed this often.
+const WAIT_FAILURES_MAX: u32 = 3;
+
+/// A kind of resumable job, with states of type `S`. Create it with [`Setup::job`](crate::Setup::job). A key names
+/// each job of the kind, and operators see it. Cheap to clone.
+pub struct Job<S> {
+    name: &'static str,
+    node: String,
+    table: StoredJobs,
+    signals: Arc<Signals>,
+    /// Weak, because the database may own a handler that holds this handle.
+    common: Weak<Common>,
+    state: PhantomData<fn(S) -> S>,
+}
+
+impl<S> Clone for Job<S> {
+    fn clone(&self) -> Self {
+        Self {
+            name: self.name,
+            node: self.node.clone(),
+            table: self.table.clone(),
+            signals: self.signals.clone(),
+            common: self.common.clone(),
+            state: PhantomData,
+        }
+    }
+}
+
+impl<S> fmt::Debug for Job<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Job").field(&self.name).finish()
+    }
+}
+
+impl<S: Message + Default> Job<S> {
+    pub(crate) fn new(
+        name: &'static str,
+        table: StoredJobs,
+        signals: Arc<Signals>,
+        common: &Arc<Common>,
+    ) -> Self {
+        let node = common.identity.node.to_string();
+        Self { name, node, table, signals, common: Arc::downgrade(common), state: PhantomData }
+    }
+
+    /// Starts a job, if the transaction commits. Returns false and changes nothing if one with this key is running.
+    ///
+    /// # Errors
+    ///
+    /// `LIMIT` for a key above 448 bytes or a state above 64 KiB, and the errors of table operations.
+    pub fn start(&self, tx: &mut Tx, key: &str, state: &S) -> Result<bool> {
+        let key = self.key(key)?;
+        self.table.prefetch_mut(tx, std::slice::from_ref(&key))?;
+        if self.table.contains(tx, &key)? {
+            return Ok(false);
+        }
+
+        let job = StoredJob { state: encode_state(state)?, node: self.node.clone(), ..StoredJob::default() };
+        self.table.put(tx, &key, job)?;
+        let signals = self.signals.clone();
+        tx.on_commit(move || signals.started.notify_one());
+        Ok(true)
+    }
+
+    /// Returns the state of a running job.
+    ///
+    /// # Errors
+    ///
+    /// Those of table operations.
+    pub fn state(&self, tx: &mut Tx, key: &str) -> Result<Option<S>> {
+        self.table.get(tx, &self.key(key)?)?.map(|job| job.decode_state()).transpose()
+    }
+
+    /// Ends a job, if the transaction commits. Its earlier steps stay. Returns false if it was not running.
+    ///
+    /// # Errors
+    ///
+    /// Those of table operations.
+    pub fn cancel(&self, tx: &mut Tx, key: &str) -> Result<bool> {
+        Ok(self.table.remove(tx, &self.key(key)?)?)
+    }
+
+    /// Waits until no job with this key is running.
+    ///
+    /// # Errors
+    ///
+    /// `UNAVAILABLE` if the job's current step has failed three times, and the errors of transactions. The job continues.
+    pub async fn wait(&self, key: &str) -> Result<()> {
+        let key = self.key(key)?;
+        let db = self.common.upgrade().and_then(|common| common.db.get().cloned());
+        let db = db.ok_or(tables::Error::Stopping)?;
+        loop {
+            let ended = self.signals.ended.notified();
+            let Some(job) = db.run(|tx| self.table.get(tx, &key)).await? else { return Ok(()) };
+            if job.failures >= WAIT_FAILURES_MAX {
+                let text = format!("the job {} keeps failing and is being retried: {}", self.name, job.error);
+                return Err(Error::framework(&code::UNAVAILABLE, text));
+            }
+            // A job that ends at another provider sends no notification.
+            let _ = tokio::time::timeout(WAIT_INTERVAL, ended).await;
+        }
+    }
+
+    fn key(&self, key: &str) -> Result<JobKey> {
+        if key.len() > KEY_BYTES_MAX {
+            let text = format!("job {} needs a key of at most {KEY_BYTES_MAX} bytes", self.name);
+            return Err(Error::framework(&code::LIMIT, text));
+        }
+        Ok((self.name.to_owned(), key.to_owned()))
+    }
+}
