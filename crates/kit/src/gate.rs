@@ -10,64 +10,91 @@ use linkstead::requests::{Interceptor, Protocol};
 use crate::common::Common;
 use crate::common::error::KitError;
 use crate::common::throttle::Throttle;
+use crate::settings::Rates;
 
-/// The rate limit of each of the kit's requests, by name; `None` if it is switched off.
-pub(crate) struct Gate(HashMap<&'static str, Option<Arc<Throttle>>>);
+/// The rate limits of each of the kit's requests, by name; `None` if it is switched off.
+pub(crate) struct Gate(HashMap<&'static str, Option<Vec<Arc<Throttle>>>>);
 
 impl Gate {
     pub fn open(setup: &Setup, requests: &[&'static str], disabled: &[String]) -> Result<Self> {
         let settings = &Common::open(setup)?.settings;
         let rates = &settings.rates;
-        let invitations =
-            ["Friends.request", "Guilds.join", "Guilds.invite", "Parties.invite", "Trades.begin"];
-        let edits = ["Profiles.rename", "Guilds.found", "Guilds.edit", "Guilds.set_ranks"];
-        let attempts = [
-            "Accounts.link",
-            "Passwords.change",
-            "Passwords.verify_email",
-            "Accounts.prove",
-            "Accounts.revoke_authorization",
-            "Passwords.change_email",
-            "Passwords.confirm_email",
-        ];
-        let rankings =
-            ["Leaderboards.top", "Leaderboards.around", "Leaderboards.friends", "Leaderboards.guild"];
-        let classes: [(&[&str], Throttle); 10] = [
-            (requests, Throttle::per_minute(rates.requests_per_minute).named("rates.requests_per_minute")),
-            (&["Chat.send"], Throttle::per_minute(rates.lines_per_minute).named("rates.lines_per_minute")),
-            (
-                &invitations,
-                Throttle::per_minute(rates.invitations_per_minute).named("rates.invitations_per_minute"),
-            ),
-            (
-                &["Profiles.search", "Guilds.search"],
-                Throttle::per_minute(rates.searches_per_minute).named("rates.searches_per_minute"),
-            ),
-            (&rankings, Throttle::per_minute(rates.rankings_per_minute).named("rates.rankings_per_minute")),
-            (&edits, Throttle::per_hour(rates.edits_per_hour).named("rates.edits_per_hour")),
-            (&["Chat.report"], Throttle::per_hour(rates.reports_per_hour).named("rates.reports_per_hour")),
-            (
-                &["Privacy.export_data"],
-                Throttle::per_hour(rates.exports_per_hour).named("rates.exports_per_hour"),
-            ),
-            (
-                &["Purchases.redeem"],
-                Throttle::per_minute(rates.receipts_per_minute).named("rates.receipts_per_minute"),
-            ),
-            (&attempts, Throttle::per_minute(rates.attempts_per_minute).named("rates.attempts_per_minute")),
-        ];
-        let mut rules = HashMap::new();
-        for (names, throttle) in classes {
-            let throttle = Some(Arc::new(throttle));
-            // A game may have its own module with the name of a part that it has not enabled.
-            let names = names.iter().filter(|name| requests.contains(name));
-            rules.extend(names.map(|name| (*name, throttle.clone())));
+        let general =
+            Arc::new(Throttle::per_minute(rates.requests_per_minute).named("rates.requests_per_minute"));
+        let mut rules: HashMap<_, _> =
+            requests.iter().map(|name| (*name, Some(vec![general.clone()]))).collect();
+        for (classes, replaces) in [(own_rates(rates), true), (daily_rates(rates), false)] {
+            for (names, throttle) in classes {
+                let throttle = Arc::new(throttle);
+                for name in names {
+                    // A game may have its own module with the name of a part that it has not enabled.
+                    let Some(Some(throttles)) = rules.get_mut(name) else { continue };
+                    if replaces {
+                        throttles.clear();
+                    }
+                    throttles.push(throttle.clone());
+                }
+            }
         }
+
         for name in disabled.iter().chain(&settings.disabled) {
             rules.insert(find(requests, name).map_err(StartError::from)?, None);
         }
         Ok(Self(rules))
     }
+}
+
+/// Requests that share a limit.
+type Class = (&'static [&'static str], Throttle);
+
+/// Returns the limits that replace the general one.
+fn own_rates(rates: &Rates) -> Vec<Class> {
+    let invitations = &["Friends.request", "Guilds.join", "Guilds.invite", "Parties.invite", "Trades.begin"];
+    let edits = &["Profiles.rename", "Guilds.found", "Guilds.edit", "Guilds.set_ranks"];
+    let attempts = &[
+        "Accounts.link",
+        "Passwords.change",
+        "Passwords.verify_email",
+        "Accounts.prove",
+        "Accounts.revoke_authorization",
+        "Passwords.change_email",
+        "Passwords.confirm_email",
+    ];
+    let rankings = &["Leaderboards.top", "Leaderboards.around", "Leaderboards.friends", "Leaderboards.guild"];
+    vec![
+        (&["Chat.send"], Throttle::per_minute(rates.lines_per_minute).named("rates.lines_per_minute")),
+        (
+            invitations,
+            Throttle::per_minute(rates.invitations_per_minute).named("rates.invitations_per_minute"),
+        ),
+        (
+            &["Profiles.search", "Guilds.search"],
+            Throttle::per_minute(rates.searches_per_minute).named("rates.searches_per_minute"),
+        ),
+        (rankings, Throttle::per_minute(rates.rankings_per_minute).named("rates.rankings_per_minute")),
+        (edits, Throttle::per_hour(rates.edits_per_hour).named("rates.edits_per_hour")),
+        (&["Chat.report"], Throttle::per_hour(rates.reports_per_hour).named("rates.reports_per_hour")),
+        (
+            &["Privacy.export_data"],
+            Throttle::per_hour(rates.exports_per_hour).named("rates.exports_per_hour"),
+        ),
+        (
+            &["Purchases.redeem"],
+            Throttle::per_minute(rates.receipts_per_minute).named("rates.receipts_per_minute"),
+        ),
+        (attempts, Throttle::per_minute(rates.attempts_per_minute).named("rates.attempts_per_minute")),
+    ]
+}
+
+/// Returns the further limits of the requests whose data stays for weeks. Their defaults follow the other rates, so a
+/// game that has raised those is not held back.
+fn daily_rates(rates: &Rates) -> Vec<Class> {
+    let lines = rates.lines_per_day.unwrap_or(rates.lines_per_minute.saturating_mul(60));
+    let ledger = rates.ledger_requests_per_day.unwrap_or(rates.requests_per_minute.saturating_mul(2));
+    vec![
+        (&["Chat.send"], Throttle::per_day(lines).named("rates.lines_per_day")),
+        (&["Shop.buy", "Trades.put"], Throttle::per_day(ledger).named("rates.ledger_requests_per_day")),
+    ]
 }
 
 /// Finds a request that is to be switched off.
@@ -80,7 +107,7 @@ pub(crate) fn find(requests: &[&'static str], name: &str) -> Result<&'static str
 impl Interceptor for Gate {
     async fn before(&self, cx: &Cx, protocol: &Protocol) -> Result<()> {
         match self.0.get(protocol.name) {
-            Some(Some(throttle)) => throttle.take(cx.account()),
+            Some(Some(throttles)) => throttles.iter().try_for_each(|throttle| throttle.take(cx.account())),
             Some(None) => Err(KitError::Disabled.into()),
             None => Ok(()),
         }

@@ -9,6 +9,7 @@ mod guests;
 #[cfg(feature = "passwords")]
 mod hasher;
 mod login;
+mod login_names;
 #[cfg(feature = "passwords")]
 mod passwords;
 pub(crate) mod records;
@@ -35,6 +36,7 @@ pub use self::requests::AccountRequests;
 pub use self::requests::PasswordRequests;
 pub use self::verifier::Verifier;
 use crate::common::error::ensure;
+use crate::common::names::Spellings;
 use crate::common::throttle::Throttle;
 use crate::common::{Common, PlayerData, account};
 use crate::hooks::Action;
@@ -95,6 +97,7 @@ pub struct Accounts {
     profiles: Profiles,
     table: Table<Account, AccountRecord>,
     pub(crate) owners: Table<(String, String), Owner>,
+    spellings: Spellings,
     banned: BannedIdentities,
     signups: Arc<Throttle>,
     reuses: metrics::Counter,
@@ -113,6 +116,7 @@ impl Accounts {
                 profiles: Profiles::open(setup)?,
                 table: setup.table()?,
                 owners: setup.table()?,
+                spellings: login_names::open(setup)?,
                 banned: BannedIdentities::open(setup)?,
                 signups: Arc::new(signups.named("rates.signups_per_hour")),
                 reuses: metrics::counter!("linkstead_kit_token_reuses_total"),
@@ -134,7 +138,10 @@ impl Accounts {
 
     /// Returns the account of an identity. The subject of a password is its login name in lower case.
     pub fn find(&self, tx: &mut DbTx, method: &str, subject: &str) -> Result<Option<Account>> {
-        let owner = self.owners.get(tx, &(subject.to_owned(), method.to_owned()))?;
+        let owner = self.owners.get(tx, &(subject.to_owned(), method.to_owned()));
+        // Both are tried before an error is returned, so that their cache misses are fetched together.
+        let other = self.other_spelling(tx, method, subject);
+        let owner = owner?.or(other?);
         owner.map(|owner| account(&owner.account)).transpose()
     }
 
@@ -178,6 +185,7 @@ impl Accounts {
     fn store_identity(&self, tx: &mut DbTx, account: &Account, new: &StoredIdentity) -> Result<()> {
         let method = &new.identity.method;
         if method != GUEST {
+            self.claim_spelling(tx, account, new)?;
             let owner = self.owners.get_or_default(tx, &new.key())?;
             ensure(
                 owner.account.is_empty() || owner.account == account.as_str(),
@@ -206,7 +214,7 @@ impl Accounts {
         };
 
         let identity = record.identities.remove(at);
-        self.owners.remove(tx, &identity.key())?;
+        self.release_identity(tx, &identity)?;
         Ok(Some(identity))
     }
 
@@ -242,7 +250,7 @@ impl PlayerData for Accounts {
         let record = self.table.get(tx, account)?.unwrap_or_default();
         self.banned.remember(tx, account, &record.identities)?;
         for identity in &record.identities {
-            self.owners.remove(tx, &identity.key())?;
+            self.release_identity(tx, identity)?;
         }
         self.table.remove(tx, account)?;
         Ok(true)

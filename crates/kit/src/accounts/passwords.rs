@@ -11,8 +11,8 @@ use super::records::StoredIdentity;
 use super::tokens::{Admitted, Attempt, ip, network};
 use super::{AccountError, Accounts, PASSWORD, secrets};
 use crate::common::error::ensure;
-use crate::common::text;
 use crate::common::throttle::Throttle;
+use crate::common::{spelling, text};
 use crate::hooks::Action;
 use crate::messages::ChangePassword;
 
@@ -54,7 +54,7 @@ impl Passwords {
     pub async fn admit(&self, attempt: &Attempt) -> Result<Admitted> {
         self.by_address.take(attempt.network())?;
         let name = login_name(&attempt.credential.name)?;
-        self.by_name.take(&name)?;
+        self.by_name.take(spelling::key(&name))?;
         match attempt.credential.method.as_str() {
             "register" => self.register(attempt, &name).await,
             "forgot" => self.send_reset_code(&name).await.and(Err(AccountError::CodeSent.into())),

@@ -59,6 +59,10 @@ impl Throttle {
         Self { period: Duration::from_secs(3_600), ..Self::per_minute(count) }
     }
 
+    pub fn per_day(count: u32) -> Self {
+        Self { period: Duration::from_secs(86_400), ..Self::per_minute(count) }
+    }
+
     /// Names the limit in the log and in the counter of refusals, by its key below `game.kit`.
     pub fn named(self, setting: &'static str) -> Self {
         let refusals = metrics::counter!("linkstead_kit_rate_limited_total", "limit" => setting);

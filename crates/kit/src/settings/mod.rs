@@ -96,6 +96,10 @@ section! {
         requests_per_minute: u32 = 1_200;
         /// Chat lines.
         lines_per_minute: u32 = 60;
+        /// Chat lines. Unless it is set, 60 times `lines_per_minute`.
+        lines_per_day: Option<u32> = None;
+        /// Purchases in the shop and changes of a trade's goods, together. Unless it is set, twice `requests_per_minute`.
+        ledger_requests_per_day: Option<u32> = None;
         /// Friend requests, applications, invitations and new trades.
         invitations_per_minute: u32 = 30;
         /// Searches by name.

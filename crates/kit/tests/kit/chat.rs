@@ -134,3 +134,19 @@ async fn page_of_long_lines_ends_early() -> Result {
     assert_eq!(crate::privacy::export(&player).await?["chat"]["lines"].as_array().map(Vec::len), Some(20));
     Ok(())
 }
+
+#[tokio::test]
+async fn daily_limits_bound_lines_and_ledger_requests() -> Result {
+    let world = World::open(&["rates.lines_per_day=2", "rates.ledger_requests_per_day=1"]).await?;
+    let [player, other] = world.players().await?;
+    let direct = Conversation::direct(other.account());
+    send(&player, &direct, "one").await?;
+    send(&player, &direct, "two").await?;
+    refused(send(&player, &direct, "three").await, KitError::RateLimited);
+    send(&other, &Conversation::direct(player.account()), "one").await?;
+
+    crate::economy::grant(&world, &player, crate::economy::gems(20)).await?;
+    crate::economy::buy_sword(&player).await?;
+    refused(crate::economy::buy_sword(&player).await, KitError::RateLimited);
+    Ok(())
+}

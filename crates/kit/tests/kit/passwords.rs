@@ -177,3 +177,21 @@ async fn codes_are_limited_per_account() -> Result {
     refused(player.request(PasswordRequests::SEND_VERIFICATION, empty()).await, KitError::RateLimited);
     Ok(())
 }
+
+#[tokio::test]
+async fn login_name_works_in_any_spelling() -> Result {
+    let world = World::with_logins(&[]).await?;
+    let log_in =
+        |method, name, secret| world.log_in(Credential::new(method).with_name(name).with_secret(secret));
+    for (name, other) in [("İpek", "ipek"), ("ΝΙΚΟΣ", "Νίκος"), ("Ελένη", "Ἑλένη")] {
+        let owner = log_in("register", name, "long enough").await?;
+        refused(log_in("register", other, "another password").await, AccountError::IdentityTaken);
+        assert_eq!(log_in("password", other, "long enough").await?.account(), owner.account());
+    }
+
+    let owner = log_in("password", "ΕΛΕΝΗ", "long enough").await?;
+    world.transact(|game, tx| game.privacy.erase_now(tx, &account(&owner))).await?;
+    world.erased(1).await?;
+    assert!(!world.cluster.storage_contains("ελενη")?);
+    Ok(())
+}
