@@ -13,6 +13,7 @@ import { startPostgres } from "./postgres.js";
 /** @import { Page } from "playwright-core" */
 
 const BOOK_TABLE = 0xf100_0070;
+const SEARCH = "Name, account ID, guild:7, or an item such as #12";
 
 /** @param {string} name the start of a ledger entry's reason */
 const tick = (name) => page.getByRole("row", { name }).getByRole("checkbox").first().check();
@@ -61,7 +62,7 @@ describe("the economy of cards", { timeout: 300_000 }, () => {
   });
 
   it("reverses a spent payment only together with the later entry", async () => {
-    await type({ "Account ID, guild:7, or an item such as #12": account });
+    await type({ [SEARCH]: account });
     await press("Search");
     await page.getByRole("link", { name: "mail", exact: true }).click();
     await press("Reverse");
@@ -95,9 +96,13 @@ describe("the economy of cards", { timeout: 300_000 }, () => {
     await press("Refresh");
     await see("500 of 500 taken back");
     await follow("Medal #");
-    for (const name of [`source:sandbox/test player:${account}`, `player:${account} sink:refunds`])
-      await page.getByRole("row", { name }).waitFor();
+    for (const name of [`source:sandbox/test Player\\d+ player:${account}`, `player:${account} sink:refunds`])
+      await page.getByRole("row", { name: new RegExp(name) }).waitFor();
     await picture("economy-item");
+    await open(`players?account=${account}`);
+    await press("Restore a purchase");
+    await submit("Request approval", { Store: "test", "Transaction ID": "unknown", Reason: "lost phone" });
+    await approve(approver, "NOT_FOUND");
     await open(`economy?${new URLSearchParams({ holder: HOSTILE })}`);
     await see("is not a holder");
   });

@@ -14,6 +14,8 @@ import { approve, picture, pictures, press, see, setUp, startCards, stop, submit
 const EMAIL = "zelda@example.com";
 const MARKUP_NAME = "=<b>Ganon</b>";
 const GUILD_CHAT = { kind: 2 };
+/** Hebrew after a Latin word, with a right-to-left mark at each end. */
+const MARKED_LINE = "\u200fOK \u05e9\u05dc\u05d5\u05dd!\u200f";
 
 /** @param {{ site: string, url: string }} game @param {string} name @returns {Promise<Guest>} */
 async function logIn({ site, url }, name) {
@@ -166,8 +168,36 @@ describe("player support in cards", { timeout: 300_000 }, () => {
     assert.deepEqual(await ranked(), [MARKUP_NAME, "Zelda"]);
   });
 
+  it("shows a player's trades and entries, grants goods and recalls a letter", async () => {
+    await open(`players?account=${ganon.account}`);
+    await press("Grant goods");
+    await submit("Grant goods", { Asset: "Crown", Amount: "70", Reason: "lost in an outage" });
+    await page.getByRole("row", { name: /^Crown 7\d$/ }).waitFor();
+    const { id } = Object(await ganon.request("Trades.begin", { account: zelda.account }));
+    await ganon.request("Trades.put", { id, goods: [{ asset: "Crown", amount: 3n }] });
+    await press("Refresh");
+    await page.getByRole("row", { name: "Zelda 3 × Crown" }).waitFor();
+    await page.getByRole("row", { name: /^packs .* 2$/ }).waitFor();
+    await page.screenshot({ path: `${pictures}/console-player-whole.png`, fullPage: true });
+
+    await page.getByRole("row", { name: "Both" }).getByRole("button", { name: "Recall" }).click();
+    await submit("Recall", { Reason: "wrong player" });
+    assert.deepEqual((await inbox(ganon)).map(({ subject = "" }) => subject), ["Welcome"]);
+    assert.equal((await inbox(zelda))[0].subject, "Both");
+    await follow("Escrow history");
+    await page.getByRole("row", { name: `${MARKUP_NAME} player:${ganon.account}` }).waitFor();
+  });
+
+  it("finds a holder of the ledger by name", async () => {
+    await type({ "Name, account ID, guild:7, or an item such as #12": "zel" });
+    await press("Search");
+    await follow(`player:${zelda.account}`);
+    await page.getByRole("heading", { name: `Zelda player:${zelda.account}` }).waitFor();
+  });
+
   it("handles a report", async () => {
     await zelda.request("Chat.send", { requestId: 1n, conversation: GUILD_CHAT, text: "Welcome!" });
+    await zelda.request("Chat.send", { requestId: 2n, conversation: GUILD_CHAT, text: MARKED_LINE });
     const line = Object(await ganon.request("Chat.send", { requestId: 1n, conversation: GUILD_CHAT, text: HOSTILE }));
     await zelda.request("Chat.report", { ...line, reason: "spam" });
     await follow("Reports");
@@ -175,6 +205,9 @@ describe("player support in cards", { timeout: 300_000 }, () => {
     await picture("reports");
     await follow("Review");
     await see("Welcome!");
+    const marked = page.locator(".paragraph bdi", { hasText: "OK" });
+    assert.equal(await marked.textContent(), MARKED_LINE);
+    assert.equal(await marked.evaluate((it) => getComputedStyle(it).direction), "rtl");
     await remember("report");
     await act("Delete the line");
     await see("deleted");
@@ -203,6 +236,18 @@ describe("player support in cards", { timeout: 300_000 }, () => {
     await picture("sanctions");
     await act("Lift mute");
     await button("Mute").waitFor();
+  });
+
+  it("marks the banned player in every list", async () => {
+    const lists = ["players", routes.get("guild"), "reports?list=closed", routes.get("report"), "economy?search=gan"];
+    for (const route of [...lists, `players?account=${zelda.account}`, `economy?holder=escrow:trade/${ganon.account}`]) {
+      await open("mail");
+      await see("Letters to everyone");
+      await open(String(route));
+      await see("Ganon banned");
+      assert.equal(await page.getByText("Zelda banned").count(), 0, route);
+    }
+    await picture("banned-holder");
   });
 
   it("hides internal tables and the hashes of secrets", async () => {

@@ -86,12 +86,14 @@ fn own_rates(rates: &Rates) -> Vec<Class> {
     ]
 }
 
-/// Returns the further limits of the requests whose data stays for weeks. Their defaults follow the other rates, so a
-/// game that has raised those is not held back.
+/// Returns the further limits of the requests whose data stays for weeks, or that use a store's quota. Their defaults
+/// follow the other rates, so a game that has raised those is not held back.
 fn daily_rates(rates: &Rates) -> Vec<Class> {
     let lines = rates.lines_per_day.unwrap_or(rates.lines_per_minute.saturating_mul(60));
     let ledger = rates.ledger_requests_per_day.unwrap_or(rates.requests_per_minute.saturating_mul(2));
+    let receipts = rates.receipts_per_day.unwrap_or(rates.receipts_per_minute.saturating_mul(20));
     vec![
+        (&["Purchases.redeem"], Throttle::per_day(receipts).named("rates.receipts_per_day")),
         (&["Chat.send"], Throttle::per_day(lines).named("rates.lines_per_day")),
         (&["Shop.buy", "Trades.put"], Throttle::per_day(ledger).named("rates.ledger_requests_per_day")),
     ]

@@ -87,6 +87,7 @@
  * Buys three random cards.
  * @typedef {object} OpenPack
  * @property {bigint} requestId
+ * @property {bigint} price The `pack_price` that the player has seen. The purchase fails if it has changed. 0 accepts any.
  */
 
 /**
@@ -645,6 +646,7 @@
  * @property {bigint} item The id of a unique item; otherwise 0.
  * @property {bigint} refunded The part of `amount` that the store has refunded.
  * @property {bigint} takenBack The part of `refunded` that was taken back from the player.
+ * @property {bigint} leftBehind The part of `amount` that an earlier account no longer had when the purchase was restored.
  */
 
 /**
@@ -697,12 +699,14 @@
  * @property {string} store The name under which the game has added the store.
  * @property {string} product The store's product ID.
  * @property {string} proof StoreKit's `jwsRepresentation`, Google Play's purchase token, or another store's proof.
+ * @property {boolean} restore Moves a non-consumable from another account, if the game allows it. Set it only when the player asks to restore.
  */
 
 /**
  * @typedef {object} KitRedeemed
  * @property {KitPurchase} [purchase]
- * @property {boolean} isRepeated An earlier request has granted the goods.
+ * @property {boolean} isRepeated An earlier request has granted or reported the goods.
+ * @property {boolean} isRestored This request has moved the purchase from another account.
  */
 
 /**
@@ -977,6 +981,7 @@ export const messages = Object.freeze({
   ] },
   OpenPack: { name: "cards.OpenPack", fields: [
     { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "price", kind: "uint64" },
   ] },
   Pack: { name: "cards.Pack", fields: [
     { tag: 1, name: "names", kind: "string", repeated: true },
@@ -1356,6 +1361,7 @@ export const messages = Object.freeze({
     { tag: 3, name: "item", kind: "uint64" },
     { tag: 4, name: "refunded", kind: "uint64" },
     { tag: 5, name: "takenBack", kind: "uint64" },
+    { tag: 6, name: "leftBehind", kind: "uint64" },
   ] },
   KitPutGoods: { name: "linkstead.kit.PutGoods", fields: [
     { tag: 1, name: "id", kind: "uint64" },
@@ -1389,10 +1395,12 @@ export const messages = Object.freeze({
     { tag: 1, name: "store", kind: "string" },
     { tag: 2, name: "product", kind: "string" },
     { tag: 3, name: "proof", kind: "string" },
+    { tag: 4, name: "restore", kind: "bool" },
   ] },
   KitRedeemed: { name: "linkstead.kit.Redeemed", fields: [
     { tag: 1, name: "purchase", kind: "message", type: () => messages.KitPurchase },
     { tag: 2, name: "isRepeated", kind: "bool" },
+    { tag: 3, name: "isRestored", kind: "bool" },
   ] },
   KitReportLine: { name: "linkstead.kit.ReportLine", fields: [
     { tag: 1, name: "conversation", kind: "message", type: () => messages.KitConversation },
@@ -1792,6 +1800,7 @@ export const errors = Object.freeze({
   Cards: Object.freeze({
     "NOT_ENOUGH_COINS": { module: 1, code: 1, name: "NOT_ENOUGH_COINS", text: "You have too few coins." },
     "INVALID_DECK": { module: 1, code: 2, name: "INVALID_DECK", text: "A deck has three cards that you own." },
+    "PRICE_CHANGED": { module: 1, code: 3, name: "PRICE_CHANGED", text: "The price of a pack has changed." },
   }),
   Profiles: Object.freeze({
     "DISABLED": { module: 11200, code: 1120001, name: "DISABLED", text: "The game has switched this request off." },
@@ -1811,6 +1820,8 @@ export const errors = Object.freeze({
     "PLAYER_BLOCKED": { module: 11200, code: 1120015, name: "PLAYER_BLOCKED", text: "The sender has blocked this player; unblock them first." },
     "NOT_PERMITTED": { module: 11200, code: 1120016, name: "NOT_PERMITTED", text: "The player lacks the permission for this action." },
     "BEING_ERASED": { module: 11200, code: 1120017, name: "BEING_ERASED", text: "The account is being erased." },
+    "PLAYER_BANNED": { module: 11200, code: 1120018, name: "PLAYER_BANNED", text: "The player is banned." },
+    "NAME_LOCKED": { module: 11200, code: 1120019, name: "NAME_LOCKED", text: "Support staff have locked the player's name." },
   }),
   Accounts: Object.freeze({
     "WRONG_CREDENTIAL": { module: 11202, code: 1120201, name: "WRONG_CREDENTIAL", text: "The name, password, device secret or token is wrong." },
@@ -1881,13 +1892,15 @@ export const errors = Object.freeze({
   }),
   Purchases: Object.freeze({
     "UNKNOWN_STORE": { module: 11263, code: 1126301, name: "UNKNOWN_STORE", text: "The game has no store of this name." },
-    "INVALID_RECEIPT": { module: 11263, code: 1126302, name: "INVALID_RECEIPT", text: "The receipt is malformed, not authentic, or for another app or product." },
+    "INVALID_RECEIPT": { module: 11263, code: 1126302, name: "INVALID_RECEIPT", text: "The receipt is malformed, not authentic, for another app or product, or from StoreKit 1 or Xcode's local testing." },
     "STORE_UNAVAILABLE": { module: 11263, code: 1126303, name: "STORE_UNAVAILABLE", text: "The store cannot be reached; send the receipt again later." },
     "PAYMENT_PENDING": { module: 11263, code: 1126304, name: "PAYMENT_PENDING", text: "The payment is not complete; send the receipt again later." },
     "UNKNOWN_PRODUCT": { module: 11263, code: 1126305, name: "UNKNOWN_PRODUCT", text: "The game does not sell this product." },
     "SANDBOX_REFUSED": { module: 11263, code: 1126306, name: "SANDBOX_REFUSED", text: "This account may not redeem test purchases." },
     "OTHER_ACCOUNT": { module: 11263, code: 1126307, name: "OTHER_ACCOUNT", text: "The purchase belongs to another account." },
     "REFUNDED": { module: 11263, code: 1126308, name: "REFUNDED", text: "The store has refunded or cancelled the purchase." },
+    "TOO_MANY_RESTORES": { module: 11263, code: 1126309, name: "TOO_MANY_RESTORES", text: "This purchase has been restored too often; try again tomorrow." },
+    "NOT_RESTORABLE": { module: 11263, code: 1126310, name: "NOT_RESTORABLE", text: "The catalog does not have this product as a non-consumable." },
   }),
   Leaderboards: Object.freeze({
     "NO_SUCH_BOARD": { module: 11270, code: 1127001, name: "NO_SUCH_BOARD", text: "The game has no board of this name." },
@@ -1928,10 +1941,12 @@ export const errors = Object.freeze({
     "TOO_MANY_TRADES": { module: 11262, code: 1126203, name: "TOO_MANY_TRADES", text: "One of the two players has too many open trades." },
     "TOO_MANY_GOODS": { module: 11262, code: 1126204, name: "TOO_MANY_GOODS", text: "One side has too many goods." },
     "EMPTY_TRADE": { module: 11262, code: 1126205, name: "EMPTY_TRADE", text: "Neither side has any goods." },
+    "NOT_TRADABLE": { module: 11262, code: 1126206, name: "NOT_TRADABLE", text: "The game does not let players trade this asset." },
   }),
   Duels: Object.freeze({
     "NOT_ENOUGH_COINS": { module: 2, code: 1, name: "NOT_ENOUGH_COINS", text: "You have too few coins." },
     "INVALID_DECK": { module: 2, code: 2, name: "INVALID_DECK", text: "A deck has three cards that you own." },
+    "PRICE_CHANGED": { module: 2, code: 3, name: "PRICE_CHANGED", text: "The price of a pack has changed." },
     "NO_MATCH": { module: 2, code: 9001, name: "NO_MATCH", text: "the match does not exist, or the account is not in it" },
     "QUEUED": { module: 2, code: 9002, name: "QUEUED", text: "the account is still waiting in a matchmaking queue; retry" },
     "STARTING": { module: 2, code: 9003, name: "STARTING", text: "the match is not ready yet; retry" },

@@ -99,6 +99,8 @@ impl Ledger {
             // The store's refund would take the goods a second time.
             let is_store = to.0.starts_with("source:store/") || to.0.starts_with("source:sandbox/");
             ensure(!(is_store && debit.reason == "purchase"), LedgerError::StorePurchase)?;
+            // The purchase would stay with an account that lacks its goods.
+            ensure(debit.reason != "purchase restored", LedgerError::StorePurchase)?;
             self.check_recipient(tx, &to)?;
             let goods = Goods::new(&debit.asset, debit.amount.unsigned_abs()).with_item(debit.item);
             entry = entry.transfer(&from, &to, [goods]);

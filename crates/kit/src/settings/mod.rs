@@ -122,6 +122,8 @@ section! {
         codes_per_hour: u32 = 5;
         /// Receipts of store purchases.
         receipts_per_minute: u32 = 30;
+        /// Receipts of store purchases. Unless it is set, 20 times `receipts_per_minute`.
+        receipts_per_day: Option<u32> = None;
     }
 }
 

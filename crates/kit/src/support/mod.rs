@@ -20,6 +20,7 @@ mod players;
 mod privacy;
 #[cfg(feature = "purchases")]
 mod purchases;
+mod summaries;
 
 use linkstead::prelude::*;
 use schemars::JsonSchema;
@@ -50,6 +51,7 @@ struct Search {
 
 pub(crate) fn add_to(builder: Builder, enabled: &Enabled) -> Builder {
     let builder = builder.module(players::PlayerSupport::open).module(privacy::PrivacySupport::open);
+    let builder = builder.module(summaries::SummarySupport::open);
     #[cfg(feature = "accounts")]
     let builder =
         if enabled.0.contains("accounts") { builder.module(accounts::AccountSupport::open) } else { builder };

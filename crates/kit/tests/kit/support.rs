@@ -234,3 +234,22 @@ async fn only_enabled_parts_offer_functions() -> testing::Result {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn summaries_have_names_and_bans_in_force() -> testing::Result {
+    let world = World::open(&[]).await?;
+    let [player, cheater] = world.players().await?;
+    rename(&player, "Ann").await?;
+    rename(&cheater, "Bob").await?;
+    let ban = json!({ "account": cheater.account(), "reason": "cheats", "seconds": 60 });
+    world.cluster.call_function("player.ban", ban)?.await?;
+
+    let accounts = json!({ "accounts": [player.account(), "", cheater.account(), "unknown"] });
+    let found = call(&world, "player.summaries", accounts.clone()).await?;
+    assert_eq!(column(&found["players"], "name"), json!(["Ann", "Bob", ""]));
+    assert_eq!(column(&found["players"], "is_banned"), json!([false, true, false]));
+    world.cluster.advance(DAY).await?;
+    assert_eq!(call(&world, "player.summaries", accounts).await?["players"][1]["is_banned"], false);
+    assert!(call(&world, "player.summaries", json!({ "accounts": vec!["a"; 101] })).await.is_err());
+    Ok(())
+}

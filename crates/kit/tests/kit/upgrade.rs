@@ -8,6 +8,7 @@ use linkstead::testing::{Cluster, Result, eventually};
 use linkstead_kit::leaderboards::Board;
 use linkstead_kit::messages::*;
 use linkstead_kit::profiles::ProfileRequests;
+use linkstead_kit::settings::Settings;
 use linkstead_kit::{Kit, KitError};
 
 use self::boards::{Entry, Row, Scores};
@@ -48,7 +49,11 @@ async fn earlier_game() -> Result<Cluster> {
     let game = move || {
         let builder = linkstead::provider("game");
         if has_started.load(Ordering::Relaxed) {
-            return builder.with(Kit::new().leaderboards([Board::new(BOARD)]));
+            // The tests poll until a migration has run.
+            let mut settings = Settings::default();
+            settings.rates.requests_per_minute = 1_000_000;
+            settings.rates.rankings_per_minute = 1_000_000;
+            return builder.settings_value(settings).with(Kit::new().leaderboards([Board::new(BOARD)]));
         }
         let has_started = has_started.clone();
         builder.module(move |setup| {
