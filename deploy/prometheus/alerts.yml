@@ -117,6 +117,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} fails to fire timers. Its log names the timer."
+      - alert: LinksteadJobsFailing
+        expr: sum by (job, job_kind) (rate(linkstead_job_failures_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A job {{ $labels.job_kind }} keeps failing. linkstead record jobs gives the cause."
       - alert: LinksteadTimerScanFailing
         expr: rate(linkstead_timer_scan_failures_total[2m]) > 0
         for: 3m

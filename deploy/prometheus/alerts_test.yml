@@ -210,6 +210,16 @@ tests:
             exp_annotations: { summary: "bad fails to fire timers. Its log names the timer." }
   - interval: 1m
     input_series:
+      - { series: 'linkstead_job_failures_total{job_kind="bad",job="linkstead",instance="a"}', values: 0+1x30 }
+      - { series: 'linkstead_job_failures_total{job_kind="good",job="linkstead",instance="a"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadJobsFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, job_kind: bad }
+            exp_annotations: { summary: "A job bad keeps failing. linkstead record jobs gives the cause." }
+  - interval: 1m
+    input_series:
       - { series: 'linkstead_match_ended_total{type="t",cause="damaged",job="linkstead",instance="bad"}', values: 0x15 1x15 }
       - { series: 'linkstead_match_ended_total{type="t",cause="hash_mismatch",job="linkstead",instance="bad"}', values: 0x15 1x15 }
       - { series: 'linkstead_match_ended_total{type="t",cause="damaged",job="linkstead",instance="good"}', values: 3x30 }

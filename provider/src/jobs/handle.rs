@@ -1,4 +1,4 @@
-//! Starts, reads and cancels the jobs of one kind. It runs none.
+//! Starts, reads, awaits and cancels the jobs of one kind.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -10,7 +10,7 @@ use tables::Tx;
 use wire::code;
 
 use super::record::{JobKey, StoredJob, StoredJobs, encode_state};
-use super::runner::Signals;
+use super::runner::{Handler, RunStep, Signals, Waiter};
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 
@@ -29,6 +29,7 @@ pub struct Job<S> {
     signals: Arc<Signals>,
     /// Weak, because the database may own a handler that holds this handle.
     common: Weak<Common>,
+    run_step: Weak<RunStep>,
     state: PhantomData<fn(S) -> S>,
 }
 
@@ -40,6 +41,7 @@ impl<S> Clone for Job<S> {
             table: self.table.clone(),
             signals: self.signals.clone(),
             common: self.common.clone(),
+            run_step: self.run_step.clone(),
             state: PhantomData,
         }
     }
@@ -57,9 +59,18 @@ impl<S: Message + Default> Job<S> {
         table: StoredJobs,
         signals: Arc<Signals>,
         common: &Arc<Common>,
+        handler: &Handler,
     ) -> Self {
         let node = common.identity.node.to_string();
-        Self { name, node, table, signals, common: Arc::downgrade(common), state: PhantomData }
+        Self {
+            name,
+            node,
+            table,
+            signals,
+            common: Arc::downgrade(common),
+            run_step: Arc::downgrade(handler),
+            state: PhantomData,
+        }
     }
 
     /// Starts a job, if the transaction commits. Returns false and changes nothing if one with this key is running.
@@ -99,15 +110,19 @@ impl<S: Message + Default> Job<S> {
         Ok(self.table.remove(tx, &self.key(key)?)?)
     }
 
-    /// Waits until no job with this key is running.
+    /// Waits until no job with this key is running. While the provider starts or drains, the call runs the job itself.
     ///
     /// # Errors
     ///
     /// `UNAVAILABLE` if the job's current step has failed three times, and the errors of transactions. The job continues.
     pub async fn wait(&self, key: &str) -> Result<()> {
         let key = self.key(key)?;
-        let db = self.common.upgrade().and_then(|common| common.db.get().cloned());
-        let db = db.ok_or(tables::Error::Stopping)?;
+        let (common, handler) =
+            self.common.upgrade().zip(self.run_step.upgrade()).ok_or(tables::Error::Stopping)?;
+        let db = common.db.get().cloned().ok_or(tables::Error::Stopping)?;
+        let handlers = [(self.name, handler)].into();
+        let mut waiter = Waiter::new(common, db.clone(), self.table.clone(), self.signals.clone(), handlers);
+
         loop {
             let ended = self.signals.ended.notified();
             let Some(job) = db.run(|tx| self.table.get(tx, &key)).await? else { return Ok(()) };
@@ -115,6 +130,7 @@ impl<S: Message + Default> Job<S> {
                 let text = format!("the job {} keeps failing and is being retried: {}", self.name, job.error);
                 return Err(Error::framework(&code::UNAVAILABLE, text));
             }
+            Box::pin(waiter.run_if_due(&key, job)).await;
             // A job that ends at another provider sends no notification.
             let _ = tokio::time::timeout(WAIT_INTERVAL, ended).await;
         }

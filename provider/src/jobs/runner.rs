@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
 use std::ops::Bound;
 use std::pin::Pin;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -41,8 +41,9 @@ const LISTED_MAX: usize = 20;
 const ERROR_BYTES_MAX: usize = 1_024;
 
 /// Runs one step.
-pub(crate) type Handler =
-    Arc<dyn Fn(Claim) -> Pin<Box<dyn Future<Output = Result<Stepped>> + Send>> + Send + Sync>;
+pub(crate) type RunStep =
+    dyn Fn(Claim) -> Pin<Box<dyn Future<Output = Result<Stepped>> + Send>> + Send + Sync;
+pub(crate) type Handler = Arc<RunStep>;
 
 type Found = Vec<(JobKey, Arc<StoredJob>)>;
 
@@ -61,6 +62,7 @@ pub(crate) struct Jobs {
 pub(crate) struct Signals {
     pub(super) started: Notify,
     pub(super) ended: Notify,
+    has_scheduler: AtomicBool,
 }
 
 struct Runner {
@@ -70,6 +72,15 @@ struct Runner {
     handlers: BTreeMap<&'static str, Handler>,
     signals: Arc<Signals>,
     listed: Arc<Mutex<Vec<Value>>>,
+    /// Otherwise it runs one job for a [`Waiter`], and continues during a drain.
+    is_scheduler: bool,
+}
+
+/// Runs an awaited job before the scheduler has started and after it has ended, such as in the hooks `on_start` and
+/// `on_stop`. The wait could otherwise last for ever.
+pub(super) struct Waiter {
+    runner: Arc<Runner>,
+    seen: BTreeMap<JobKey, Seen>,
 }
 
 /// A job as of the last scan, and the time since which it has not changed.
@@ -91,7 +102,9 @@ impl Jobs {
             handlers,
             signals: self.signals.clone(),
             listed: self.listed.clone(),
+            is_scheduler: true,
         };
+        self.signals.has_scheduler.store(true, Ordering::Release);
         common.pool().spawn(node::watchdog::essential("the scheduler of jobs", Arc::new(runner).run()));
     }
 
@@ -101,6 +114,33 @@ impl Jobs {
             jobs.extend(self.listed.lock().iter().cloned());
         }
         records
+    }
+}
+
+impl Waiter {
+    pub fn new(
+        common: Arc<Common>,
+        db: Db,
+        table: StoredJobs,
+        signals: Arc<Signals>,
+        handlers: BTreeMap<&'static str, Handler>,
+    ) -> Self {
+        let runner =
+            Runner { common, db, table, handlers, signals, listed: Arc::default(), is_scheduler: false };
+        Self { runner: Arc::new(runner), seen: BTreeMap::new() }
+    }
+
+    /// Runs the job if it is due and this provider has no scheduler.
+    pub async fn run_if_due(&mut self, key: &JobKey, job: Arc<StoredJob>) {
+        let runner = &self.runner;
+        if runner.signals.has_scheduler.load(Ordering::Acquire)
+            && !runner.common.draining.load(Ordering::Acquire)
+        {
+            return;
+        }
+        if let Some((key, job)) = runner.find_due(vec![(key.clone(), job)], &mut self.seen).pop_front() {
+            runner.clone().run_job(key, job).await;
+        }
     }
 }
 
@@ -275,7 +315,7 @@ impl Runner {
     }
 
     fn is_stopping(&self) -> bool {
-        self.common.draining.load(Ordering::Acquire)
+        self.is_scheduler && self.common.draining.load(Ordering::Acquire)
     }
 }
 

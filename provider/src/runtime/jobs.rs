@@ -75,7 +75,8 @@ impl Setup {
                 run_step(step).await
             })
         });
+        let job = Job::new(name, table, jobs.signals.clone(), &self.parts.common, &handler);
         jobs.handlers.lock().insert(name, handler);
-        Ok(Job::new(name, table, jobs.signals.clone(), &self.parts.common))
+        Ok(job)
     }
 }

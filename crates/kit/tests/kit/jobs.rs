@@ -79,10 +79,7 @@ async fn start(obstacles: &Arc<Obstacles>, first_blocked: u32) -> testing::Resul
         let obstacles = obstacles.clone();
         let sender = sender.clone();
         linkstead::provider("pantry").module(move |setup| {
-            let jars = setup.table()?;
-            let gifts = setup.job("gift", move |step| give(Table::clone(&jars), obstacles.clone(), step))?;
-            let pantry =
-                Pantry { db: setup.db()?, jars: setup.table()?, shelves: setup.ordered_map()?, gifts };
+            let pantry = Pantry::open(setup, obstacles)?;
             sender.send_modify(|all| all.push((setup.server_id(), pantry.clone())));
             Ok(pantry)
         })
@@ -100,6 +97,12 @@ async fn start(obstacles: &Arc<Obstacles>, first_blocked: u32) -> testing::Resul
 impl Pantry {}
 
 impl Pantry {
+    fn open(setup: &Setup, obstacles: Arc<Obstacles>) -> Result<Self> {
+        let jars = setup.table()?;
+        let gifts = setup.job("gift", move |step| give(Table::clone(&jars), obstacles.clone(), step))?;
+        Ok(Self { db: setup.db()?, jars: setup.table()?, shelves: setup.ordered_map()?, gifts })
+    }
+
     async fn coins(&self) -> Result<Vec<u64>> {
         self.db
             .transact(|tx| (0..JARS).map(|key| Ok(self.jars.get(tx, &key)?.unwrap().coins)).collect())
@@ -223,4 +226,51 @@ async fn backlog_of_expired_lines_leaves_the_storage() -> testing::Result {
 
     world.cluster.advance(31 * DAY).await?;
     eventually("the lines are removed", async || Ok(!world.cluster.storage_contains("old line")?)).await
+}
+
+/// Pays each jar in both of its hooks.
+struct Caretaker(Pantry, watch::Sender<Vec<u64>>);
+
+impl Caretaker {
+    async fn give_and_wait(&self) -> Result<()> {
+        let Pantry { db, gifts, .. } = &self.0;
+        db.transact(|tx| gifts.start(tx, "hook", &1)).await?;
+        gifts.wait("hook").await?;
+        self.1.send_replace(self.0.coins().await?);
+        Ok(())
+    }
+}
+
+#[module(id = 2)]
+impl Caretaker {
+    #[on_start]
+    async fn open(&self, _cx: &Cx) -> Result<()> {
+        let Pantry { db, jars, .. } = &self.0;
+        db.run(|tx| (0..JARS).try_for_each(|key| jars.put(tx, &key, Jar::default()))).await?;
+        self.give_and_wait().await
+    }
+
+    #[on_stop]
+    async fn close(&self, _cx: &Cx) -> Result<()> {
+        self.give_and_wait().await
+    }
+}
+
+#[tokio::test]
+async fn wait_ends_in_the_start_and_stop_hooks() -> testing::Result {
+    let obstacles = Arc::<Obstacles>::default();
+    obstacles.first_blocked.send_replace(JARS);
+    let (sender, coins) = watch::channel(Vec::new());
+    let game = move || {
+        let obstacles = obstacles.clone();
+        let sender = sender.clone();
+        linkstead::provider("pantry")
+            .module(move |setup| Ok(Caretaker(Pantry::open(setup, obstacles)?, sender)))
+    };
+
+    let mut cluster = Cluster::start(game).await?;
+    assert_eq!(*coins.borrow(), [1; JARS as usize]);
+    cluster.stop_provider(0).await?;
+    assert_eq!(*coins.borrow(), [2; JARS as usize]);
+    Ok(())
 }
