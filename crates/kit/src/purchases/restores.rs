@@ -57,6 +57,9 @@ impl Purchases {
         mut purchase: Purchase,
     ) -> Result<Purchase> {
         self.check_sandbox(tx, player, verified)?;
+        // Release 0.1.2 has erased it, and kept no record of the goods that were spent or passed on.
+        ensure(!purchase.product.is_empty(), PurchaseError::NotRestorable)?;
+
         let now = now_ms(tx);
         let sale = self.sales.get_or_default(tx, &key_of(&purchase))?;
         ensure(sale.banned_until_ms <= now, KitError::PlayerBanned)?;
@@ -79,7 +82,9 @@ impl Purchases {
             Purchase::default().with_store(&purchase.store).with_transaction(&purchase.transaction);
         let mut missing = Vec::new();
         let mut banned_until_ms = 0;
-        if self.non_consumable(tx, &purchase.store, &purchase.product)?.is_some() {
+        // A product that is off sale now may return as a non-consumable.
+        let product = self.ledger.catalog.product(tx, &purchase.store, &purchase.product)?;
+        if product.is_none_or(|product| !product.is_consumable) {
             erased = erased.with_product(&purchase.product).with_quantity(purchase.quantity);
             erased.is_sandbox = purchase.is_sandbox;
             missing = self.surrender(tx, player, purchase)?;
