@@ -55,7 +55,19 @@ impl Accounts {
             return Ok(Some(named));
         }
 
-        let other = self.find(tx, GUEST, &identity.secret_hash)?;
+        // A provider of release 0.1.2 revokes or erases a guest without removing this link.
+        let mut other = self.find(tx, GUEST, &identity.secret_hash)?;
+        if let Some(account) = &other
+            && self
+                .table
+                .get(tx, account)?
+                .unwrap_or_default()
+                .identity(GUEST)
+                .is_none_or(|it| it.secret_hash != identity.secret_hash)
+        {
+            other = None;
+        }
+
         let settings = &self.common.settings.accounts;
         let may_renew =
             is_gone && settings.guests && settings.renew_lost_guests && secrets::is_well_formed(secret);

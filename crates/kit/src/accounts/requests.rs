@@ -64,13 +64,13 @@ impl AccountRequests {
 
     #[handler]
     async fn prove(&self, cx: &Cx, proof: IdentityProof) -> Result<()> {
-        self.0.check(cx, &credential(proof)).await?;
+        self.0.check(cx, &credential(&proof).with_name(proof.name)).await?;
         self.note_proof(cx).await
     }
 
     #[handler]
     async fn revoke_authorization(&self, cx: &Cx, proof: IdentityProof) -> Result<()> {
-        let credential = credential(proof);
+        let credential = credential(&proof).with_name(proof.authorization_code);
         self.0.check(cx, &credential).await?;
         self.0.verifiers.revoke_authorization(&credential).await
     }
@@ -100,9 +100,8 @@ impl AccountRequests {
     }
 }
 
-fn credential(proof: IdentityProof) -> Credential {
-    let IdentityProof { method, secret, code, authorization_code } = proof;
-    Credential::new(method).with_name(authorization_code).with_secret(secret).with_code(code)
+fn credential(proof: &IdentityProof) -> Credential {
+    Credential::new(&proof.method).with_secret(&proof.secret).with_code(&proof.code)
 }
 
 /// The module `Passwords`.

@@ -45,7 +45,7 @@ pub enum KitError {
     BeingErased = 1_120_017,
     /// The player is banned.
     PlayerBanned = 1_120_018,
-    /// Support staff have locked the player's name.
+    /// Support staff have locked the name.
     NameLocked = 1_120_019,
     /// A word of the name has letters of several scripts, or a letter has too many marks.
     MixedScripts = 1_120_025,

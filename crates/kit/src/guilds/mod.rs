@@ -16,7 +16,7 @@ use linkstead::transactions::AutoKey;
 
 use self::records::{APPLICANTS, Bars, GuildRecord, MEMBERS, Member, Player};
 pub use self::requests::GuildRequests;
-use crate::common::error::ensure;
+use crate::common::error::{KitError, ensure};
 use crate::common::names::Names;
 use crate::common::{Common, invitations, known, now_ms, text};
 use crate::hooks::{Action, TextKind};
@@ -191,6 +191,7 @@ impl Guilds {
     fn claim_name(&self, tx: &mut DbTx, author: &Account, guild: u64, name: &str) -> Result<String> {
         let name = self.common.name(tx, author, TextKind::GuildName, name)?;
         let old = self.table.get(tx, &guild)?.unwrap_or_default();
+        ensure(!old.is_name_locked || old.name == name, KitError::NameLocked)?;
         self.names.claim(tx, &guild, &old.name, &name).map(|()| name)
     }
 

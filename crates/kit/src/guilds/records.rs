@@ -36,6 +36,9 @@ pub(crate) struct GuildRecord {
     /// The highest id that a rank has had at the last edit.
     #[prost(uint32, tag = "10")]
     pub last_rank_id: u32,
+    /// Only support staff can change the name.
+    #[prost(bool, tag = "11")]
+    pub is_name_locked: bool,
 }
 
 /// The second part of the owner of a [`Member`]: which of the guild's lists it is in.

@@ -135,7 +135,11 @@ impl Privacy {
     /// that was created after `erased_ms`.
     pub fn reapply(&self, tx: &mut DbTx, account: &Account, erased_ms: u64) -> Result<bool> {
         let record = self.eraser.profiles.table.get(tx, account)?;
-        let is_back = record.is_some_and(|record| !record.is_being_erased && record.created_ms <= erased_ms);
+        let is_back = match record {
+            Some(record) => !record.is_being_erased && record.created_ms <= erased_ms,
+            // A provider of release 0.1.2 leaves the former names.
+            None => self.eraser.profiles.former.contains(tx, &(account.clone(), 0))?,
+        };
         if is_back {
             self.erase_now(tx, account)?;
         }

@@ -19,6 +19,10 @@ pub(crate) struct FormerName {
     pub name: String,
     #[prost(uint64, tag = "2")]
     pub until_ms: u64,
+    /// The name that replaced it. A provider of release 0.1.2 removes a name without its spelling.
+    #[prost(string, tag = "3")]
+    #[serde(skip)]
+    pub next_name: String,
 }
 
 impl Profiles {
@@ -45,7 +49,12 @@ impl PlayerData for Profiles {
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
         let slots: Vec<_> = (0..KEPT).map(|slot| (account.clone(), slot)).collect();
         self.former.prefetch_mut(tx, &slots)?;
-        slots.iter().try_for_each(|slot| self.former.remove(tx, slot).map(drop))?;
+        for slot in &slots {
+            if let Some(former) = self.former.get(tx, slot)? {
+                self.names.release(tx, account, &former.next_name)?;
+                self.former.remove(tx, slot)?;
+            }
+        }
         Ok(true)
     }
 }

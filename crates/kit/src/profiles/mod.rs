@@ -91,7 +91,7 @@ impl Profiles {
         }
 
         // Both are tried before an error is returned, so that their cache misses are fetched together.
-        let former = FormerName { name: old.name.clone(), until_ms: now_ms(tx) };
+        let former = FormerName { name: old.name.clone(), until_ms: now_ms(tx), next_name: name.clone() };
         let kept = self.former.put(tx, &(account.clone(), old.renames % former_names::KEPT), former);
         self.names.claim(tx, account, &old.name, &name)?;
         kept?;

@@ -36,6 +36,8 @@ struct Edit {
     id: u64,
     name: String,
     description: String,
+    /// Whether the members are kept from changing the name. Without it, that stays as it is.
+    lock: Option<bool>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -79,6 +81,7 @@ impl GuildSupport {
         self.guilds.names.claim(tx, &edit.id, &old.name, &name)?;
         let record = self.guilds.table.get_mut(tx, &edit.id)?.ok_or(GuildError::NoSuchGuild)?;
         record.name = name;
+        record.is_name_locked = edit.lock.unwrap_or(record.is_name_locked);
         record.description = text::prose(&edit.description, &(0..=settings.guilds.description_max))?;
         Ok(())
     }

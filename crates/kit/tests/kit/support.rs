@@ -133,6 +133,11 @@ async fn operator_corrects_and_disbands_a_guild() -> testing::Result {
     fails(&world, "guild.set_leader", member(outsider.account()), "NOT_IN_GUILD").await;
     fails(&world, "guild.remove_member", member(outsider.account()), "NOT_IN_GUILD").await;
     fails(&world, "guild.remove_member", member(ann.account()), "NOT_PERMITTED").await;
+    let rename = || ann.request(GuildRequests::EDIT, EditGuild::default().with_name("Rude"));
+    call(&world, "guild.edit", json!({ "id": id, "name": "Owls", "description": "", "lock": true })).await?;
+    refused(rename().await, linkstead_kit::KitError::NameLocked);
+    call(&world, "guild.edit", json!({ "id": id, "name": "Owls", "description": "", "lock": false })).await?;
+    rename().await?;
     call(&world, "guild.edit", json!({ "id": id, "name": "Owls", "description": "" })).await?;
     call(&world, "guild.set_leader", member(bob.account())).await?;
     call(&world, "guild.remove_member", member(ann.account())).await?;

@@ -58,6 +58,7 @@ async fn earlier_game() -> Result<Cluster> {
         let has_started = has_started.clone();
         builder.module(move |setup| {
             has_started.store(true, Ordering::Relaxed);
+            setup.table::<(Account, u32), FormerName>()?;
             setup.table::<Account, OldProfile>().map(|_| Earlier)
         })
     };
@@ -102,4 +103,29 @@ async fn old_ban_takes_its_player_off_the_board() -> Result {
 
     cluster.restart_provider(0).await?;
     shows(&cluster.player("viewer").await?, "1. honest 5").await
+}
+
+/// A former name as this release stores it.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "kit_former_name", id = 0xF100_0009, key = (Account, u32), durability = "sync")]
+#[record(index(by_name: key(name)))]
+struct FormerName {
+    #[prost(string, tag = "1")]
+    name: String,
+}
+
+fn key(name: &str) -> String {
+    fold(name)
+}
+
+/// Release 0.1.2 has erased the profile during a rolling upgrade.
+#[tokio::test]
+async fn reapplied_erasure_removes_former_names() -> Result {
+    let mut cluster = earlier_game().await?;
+    cluster.put_record((Account::new("gone")?, 0), FormerName { name: "Telltale".into() }).await?;
+    cluster.restart_provider(0).await?;
+
+    let erasures = serde_json::json!({ "erasures": [{ "account": "gone", "erased_ms": 1 }] });
+    assert_eq!(cluster.call_function("support.erasure.reapply", erasures)?.await?["reapplied"], 1);
+    eventually("the name is gone", async || Ok(!cluster.storage_contains("Telltale")?)).await
 }
