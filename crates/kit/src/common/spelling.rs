@@ -24,7 +24,7 @@ const CHILLUS: [(&str, char); 6] = [
     ("\u{D15}\u{D4D}", '\u{D7F}'),
 ];
 
-/// Returns the form that all spellings of a name share. It equates at least what [`fold`] does, and is no longer.
+/// Returns the form that all spellings of a name share. It is coarser than the result of [`fold`], and not longer.
 /// Tables store its results, so it must never change.
 pub(crate) fn key(name: &str) -> String {
     let mut key = String::new();
