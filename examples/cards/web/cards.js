@@ -129,6 +129,7 @@
  * @property {KitIdentity[]} identities
  * @property {KitDevice[]} devices
  * @property {KitPastLogin[]} logins Oldest first.
+ * @property {string} newEmail The address of an unconfirmed `Passwords.change_email`.
  */
 
 /**
@@ -182,6 +183,12 @@
  * @property {string} reason
  * @property {string} reference
  * @property {bigint} atMs
+ */
+
+/**
+ * @typedef {object} KitChangeEmail
+ * @property {string} password
+ * @property {string} email The new address, which receives a code for `Passwords.confirm_email`.
  */
 
 /**
@@ -285,7 +292,7 @@
 /**
  * Selects a further piece of this connection's last export.
  * @typedef {object} KitExportOffset
- * @property {number} offset
+ * @property {number} offset The `next` of the previous piece, or the offset of that piece to get it again.
  */
 
 /**
@@ -416,6 +423,16 @@
  * @property {string} method "guest", "password" or the name of a verifier, such as "google".
  * @property {string} subject The login name, the email address or the verifier's user ID; empty for a guest.
  * @property {boolean} isVerified Whether the player has proven that the email address is theirs.
+ */
+
+/**
+ * A fresh credential for one of the account's identities.
+ * @typedef {object} KitIdentityProof
+ * @property {string} method "password" or the name of a verifier.
+ * @property {string} secret The password, or the verifier's token.
+ * @property {string} code The nonce of an ID token.
+ * @property {string} authorizationCode Only for `Accounts.revoke_authorization`: the authorization code that came with the ID token.
+ * @property {string} name Only for `Accounts.prove`: the credential's name, if the verifier reads one.
  */
 
 /**
@@ -840,6 +857,7 @@ export const enums = Object.freeze({
  *   KitBought: MessageType<KitBought>,
  *   KitBuy: MessageType<KitBuy>,
  *   KitChange: MessageType<KitChange>,
+ *   KitChangeEmail: MessageType<KitChangeEmail>,
  *   KitChangePage: MessageType<KitChangePage>,
  *   KitChangePassword: MessageType<KitChangePassword>,
  *   KitChatHistory: MessageType<KitChatHistory>,
@@ -874,6 +892,7 @@ export const enums = Object.freeze({
  *   KitGuildRank: MessageType<KitGuildRank>,
  *   KitGuildRanks: MessageType<KitGuildRanks>,
  *   KitIdentity: MessageType<KitIdentity>,
+ *   KitIdentityProof: MessageType<KitIdentityProof>,
  *   KitInbox: MessageType<KitInbox>,
  *   KitJoinResult: MessageType<KitJoinResult>,
  *   KitJoinSeason: MessageType<KitJoinSeason>,
@@ -1009,6 +1028,7 @@ export const messages = Object.freeze({
     { tag: 1, name: "identities", kind: "message", type: () => messages.KitIdentity, repeated: true },
     { tag: 2, name: "devices", kind: "message", type: () => messages.KitDevice, repeated: true },
     { tag: 3, name: "logins", kind: "message", type: () => messages.KitPastLogin, repeated: true },
+    { tag: 4, name: "newEmail", kind: "string" },
   ] },
   KitAccountToken: { name: "linkstead.kit.AccountToken", fields: [
     { tag: 1, name: "token", kind: "string" },
@@ -1046,6 +1066,10 @@ export const messages = Object.freeze({
     { tag: 8, name: "reason", kind: "string" },
     { tag: 9, name: "reference", kind: "string" },
     { tag: 10, name: "atMs", kind: "uint64" },
+  ] },
+  KitChangeEmail: { name: "linkstead.kit.ChangeEmail", fields: [
+    { tag: 1, name: "password", kind: "string" },
+    { tag: 2, name: "email", kind: "string" },
   ] },
   KitChangePage: { name: "linkstead.kit.ChangePage", fields: [
     { tag: 1, name: "changes", kind: "message", type: () => messages.KitChange, repeated: true },
@@ -1202,6 +1226,13 @@ export const messages = Object.freeze({
     { tag: 1, name: "method", kind: "string" },
     { tag: 2, name: "subject", kind: "string" },
     { tag: 3, name: "isVerified", kind: "bool" },
+  ] },
+  KitIdentityProof: { name: "linkstead.kit.IdentityProof", fields: [
+    { tag: 1, name: "method", kind: "string" },
+    { tag: 2, name: "secret", kind: "string" },
+    { tag: 3, name: "code", kind: "string" },
+    { tag: 4, name: "authorizationCode", kind: "string" },
+    { tag: 5, name: "name", kind: "string" },
   ] },
   KitInbox: { name: "linkstead.kit.Inbox", fields: [
     { tag: 1, name: "letters", kind: "message", type: () => messages.KitLetter, repeated: true },
@@ -1547,6 +1578,10 @@ export const Accounts = Object.freeze({
   unlink: { name: "Accounts.unlink", module: 11202, protocol: 550762274, request: messages.KitLoginMethod, reply: null },
   /** @type {Rpc<KitDeviceId, void>} */
   revoke_device: { name: "Accounts.revoke_device", module: 11202, protocol: 1314976297, request: messages.KitDeviceId, reply: null },
+  /** @type {Rpc<KitIdentityProof, void>} */
+  prove: { name: "Accounts.prove", module: 11202, protocol: 567800222, request: messages.KitIdentityProof, reply: null },
+  /** @type {Rpc<KitIdentityProof, void>} */
+  revoke_authorization: { name: "Accounts.revoke_authorization", module: 11202, protocol: -339878923, request: messages.KitIdentityProof, reply: null },
 });
 
 /** The protocols of module `Passwords`. */
@@ -1557,6 +1592,10 @@ export const Passwords = Object.freeze({
   send_verification: { name: "Passwords.send_verification", module: 11203, protocol: -48633245, request: messages.KitEmpty, reply: null },
   /** @type {Rpc<KitVerificationCode, void>} */
   verify_email: { name: "Passwords.verify_email", module: 11203, protocol: 2084244710, request: messages.KitVerificationCode, reply: null },
+  /** @type {Rpc<KitChangeEmail, void>} */
+  change_email: { name: "Passwords.change_email", module: 11203, protocol: 958706319, request: messages.KitChangeEmail, reply: null },
+  /** @type {Rpc<KitVerificationCode, void>} */
+  confirm_email: { name: "Passwords.confirm_email", module: 11203, protocol: -230761180, request: messages.KitVerificationCode, reply: null },
 });
 
 /** The protocols of module `Friends`. */
@@ -1821,7 +1860,8 @@ export const errors = Object.freeze({
     "NOT_PERMITTED": { module: 11200, code: 1120016, name: "NOT_PERMITTED", text: "The player lacks the permission for this action." },
     "BEING_ERASED": { module: 11200, code: 1120017, name: "BEING_ERASED", text: "The account is being erased." },
     "PLAYER_BANNED": { module: 11200, code: 1120018, name: "PLAYER_BANNED", text: "The player is banned." },
-    "NAME_LOCKED": { module: 11200, code: 1120019, name: "NAME_LOCKED", text: "Support staff have locked the player's name." },
+    "NAME_LOCKED": { module: 11200, code: 1120019, name: "NAME_LOCKED", text: "Support staff have locked the name." },
+    "MIXED_SCRIPTS": { module: 11200, code: 1120025, name: "MIXED_SCRIPTS", text: "A word of the name has letters of several scripts, or a letter has too many marks." },
   }),
   Accounts: Object.freeze({
     "WRONG_CREDENTIAL": { module: 11202, code: 1120201, name: "WRONG_CREDENTIAL", text: "The name, password, device secret or token is wrong." },
@@ -1840,6 +1880,9 @@ export const errors = Object.freeze({
     "WRONG_CODE": { module: 11202, code: 1120214, name: "WRONG_CODE", text: "The code is wrong, used or expired." },
     "CODES_UNSUPPORTED": { module: 11202, code: 1120215, name: "CODES_UNSUPPORTED", text: "The game has no `deliver_code` hook." },
     "ALREADY_VERIFIED": { module: 11202, code: 1120216, name: "ALREADY_VERIFIED", text: "The email address is already verified." },
+    "PROOF_REQUIRED": { module: 11202, code: 1120217, name: "PROOF_REQUIRED", text: "This change needs a recent `Accounts.prove` on the same connection." },
+    "NONCE_MISSING": { module: 11202, code: 1120218, name: "NONCE_MISSING", text: "The ID token or the credential has no nonce; if the sign-in SDK cannot set one, the game needs `Nonce::Unchecked`." },
+    "REVOCATION_UNSUPPORTED": { module: 11202, code: 1120219, name: "REVOCATION_UNSUPPORTED", text: "The game has not set this method up to revoke authorizations." },
   }),
   Friends: Object.freeze({
     "NO_REQUEST": { module: 11210, code: 1121001, name: "NO_REQUEST", text: "This player has sent no friend request." },
