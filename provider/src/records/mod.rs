@@ -140,6 +140,11 @@ impl Records {
     /// Flushes commits and releases all records.
     pub async fn end(&self) {
         self.db.stop().await;
+        self.log_out().await;
+    }
+
+    /// Releases all records, and discards the commits that are not written yet.
+    pub async fn log_out(&self) {
         if let Some(client) = &self.client {
             client.leave().await;
         }

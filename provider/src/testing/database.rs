@@ -15,23 +15,34 @@ pub(super) struct Connection {
     storage: Arc<dyn Backend>,
     paused: watch::Receiver<bool>,
     disconnected: CancellationToken,
+    /// Until then, the writes of a disconnected provider get no result.
+    rejecting: CancellationToken,
     /// Read-locked during each write.
     writes: RwLock<()>,
 }
 
 impl Connection {
     pub fn new(storage: Arc<dyn Backend>, paused: watch::Receiver<bool>) -> Arc<Self> {
-        Arc::new(Self { storage, paused, disconnected: CancellationToken::new(), writes: RwLock::new(()) })
+        Arc::new(Self {
+            storage,
+            paused,
+            disconnected: CancellationToken::new(),
+            rejecting: CancellationToken::new(),
+            writes: RwLock::new(()),
+        })
     }
 
     pub fn storage(&self) -> &Arc<dyn Backend> {
         &self.storage
     }
 
-    /// Rejects all further writes, and waits for one that has reached the storage.
-    pub async fn disconnect(&self) {
+    /// Waits for a write that has reached the storage, runs `log_out`, and then rejects all further writes. An earlier
+    /// rejection would make the provider abandon its session, whose records would then stay locked for its lease.
+    pub async fn disconnect(&self, log_out: impl Future<Output = ()>) {
         self.disconnected.cancel();
         drop(self.writes.write().await);
+        log_out.await;
+        self.rejecting.cancel();
     }
 
     /// Delays a call while the database is paused.
@@ -59,8 +70,10 @@ impl Over for Connection {
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
         self.delayed(move || {
             Box::pin(async move {
-                let _writing = self.writes.read().await;
+                let writing = self.writes.read().await;
                 if self.disconnected.is_cancelled() {
+                    drop(writing);
+                    self.rejecting.cancelled().await;
                     // An evicted provider drops its unwritten commits, as a killed one does.
                     return Err(BackendError::Fenced {
                         node: batch.node,

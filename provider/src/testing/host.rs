@@ -76,7 +76,16 @@ impl Host {
         let node = &provider.member.node;
         let blocked = |_| Failure::new(format_args!("failed to kill {node}: a handler blocks its thread"));
         tokio::time::timeout(PATIENCE, ended.cancelled()).await.map_err(blocked)?;
-        database.disconnect().await;
+        let records = provider.running.parts.records.get();
+        let log_out = async {
+            if let Some(records) = records
+                && tokio::time::timeout(RELEASE_TIMEOUT, records.log_out()).await.is_err()
+            {
+                tracing::warn!(%node, "timed out releasing a killed provider's records; its lease frees them");
+            }
+        };
+        database.disconnect(log_out).await;
+
         let matches = &provider.running.parts.matches;
         for host in matches.hosts() {
             let storage = Storage::start(Arc::downgrade(database.storage()), &Handle::current());
@@ -86,10 +95,9 @@ impl Host {
         for conn in provider.running.parts.gateways.conns.all() {
             conn.link.outbox.abandon();
         }
-        if let Some(records) = provider.running.parts.records.get()
-            && tokio::time::timeout(RELEASE_TIMEOUT, records.end()).await.is_err()
-        {
-            tracing::warn!(%node, "timed out releasing a killed provider's records; its lease frees them");
+        if let Some(records) = records {
+            // Nothing is left to write, so a timeout only leaves its threads to end later.
+            let _ = tokio::time::timeout(RELEASE_TIMEOUT, records.end()).await;
         }
         provider.member.leave().await;
         Ok(())
