@@ -262,6 +262,14 @@ describe("player support in cards", { timeout: 300_000 }, () => {
     await see(/"secret_hash": "\*\*\*"/);
   });
 
+  it("removes an entry that a ban only hides", async () => {
+    await open(`players?account=${ganon.account}`);
+    await follow("packs");
+    await see("Hidden until the ban ends");
+    await act("Remove", { Reason: "must not return" });
+    await see("Removed entry");
+  });
+
   it("lets a viewer only read, also on a phone in Chinese", async () => {
     await invite("vic", "viewer", other);
     await open(`players?account=${zelda.account}`, other);

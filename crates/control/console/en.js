@@ -319,6 +319,7 @@ export const en = {
   boardRank: "Rank",
   points: "Points",
   noScores: "No entries.",
+  bannedEntry: "Hidden until the ban ends",
   removedEntry: "Removed entry",
   restoreEntry: "Restore",
   resetEntry: "Reset",

@@ -8,9 +8,9 @@ import { confirmedAction, loadPlayers, playerLink, searchOf } from "./support.js
 import { badge, card, facts, link, padded, row, table, text, time } from "./widgets.js";
 
 /** @import { Page } from "./page.js" */
-/** @typedef {{ account: string, name: string, points?: number | bigint | null }} Entry */
+/** @typedef {{ account: string, name: string, points?: number | bigint | null, is_removed_by_ban?: boolean }} Entry */
 /** @typedef {{ entries: (Entry & { rank: number })[], rank_error: number, total: number, bracket: number, season: number, next: string }} Standings */
-/** @typedef {{ board: string, season: number, points: number | bigint | null, is_removed: boolean }} PlayerEntry */
+/** @typedef {{ board: string, season: number, points: number | bigint | null, is_removed: boolean, is_removed_by_ban?: boolean }} PlayerEntry */
 /** @typedef {{ season: number, ends_ms: number, pays_ms: number, state: string, brackets: number, prizes: number }} Season */
 
 /** Returns a numeric parameter. Other text is left for the provider to reject. @param {Page} page @param {string} name */
@@ -72,8 +72,11 @@ async function entries(page, seasons, refresh) {
   /** @param {Entry} entry */
   const removedCard = (entry) =>
     card(
-      t("removedEntry"),
-      row(button(entry, "support.board.restore", "restoreEntry"), button(entry, "support.board.reset", "resetEntry")),
+      t(entry.is_removed_by_ban ? "bannedEntry" : "removedEntry"),
+      row(
+        entry.is_removed_by_ban ? button(entry, "support.board.remove", "remove") : button(entry, "support.board.restore", "restoreEntry"),
+        button(entry, "support.board.reset", "resetEntry"),
+      ),
       padded(facts([[t("name"), playerLink(page, entry)], [t("points"), String(entry.points ?? "")]])),
     );
   const list = table(standings.entries, (it) => it.account, t("noScores"), [
@@ -99,7 +102,7 @@ export async function boardEntries(page, account) {
   const list = table(found.entries, (it) => `${it.season} ${it.board}`, t("noScores"), [
     [t("leaderboard"), (it) => link(address(it), text(it.board))],
     [t("season"), (it) => it.season > 0 && time(it.season)],
-    [t("points"), (it) => row(String(it.points ?? "–"), it.is_removed && badge("removed"))],
+    [t("points"), (it) => row(String(it.points ?? "–"), it.is_removed && badge(it.is_removed_by_ban ? "banned" : "removed"))],
   ]);
   return card(t("view.leaderboards"), null, list, pages(page, "players", "entries", found.next));
 }

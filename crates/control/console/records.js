@@ -169,7 +169,8 @@ export async function records(page) {
     .toSorted((a, b) => Number(a.internal) - Number(b.internal));
   const chosen = page.parameter("table") ? tables.find((it) => it.name === page.parameter("table")) : tables[0];
   const toggle = internalToggle(page, chosen);
-  if (tables.length === 0) return [all.length > 0 && toggle, card(null, null, empty(t("noTables")))];
+  const jobs = () => !page.refusal("provider.status") && tableJobs(page, tables);
+  if (tables.length === 0) return [all.length > 0 && toggle, card(null, null, empty(t("noTables"))), jobs()];
   const names = select(
     tables.map((it) => [it.name, it.name]),
     chosen?.name,
@@ -196,6 +197,5 @@ export async function records(page) {
       ? [recordCard(page, address, await valueOf(page, address), refresh, !chosen.internal)]
       : scan(page, chosen),
   );
-  const showsJobs = !address.key && !page.refusal("provider.status");
-  return [query, chosen.internal && hint(t("internalTable")), result, showsJobs && tableJobs(page, tables)];
+  return [query, chosen.internal && hint(t("internalTable")), result, !address.key && jobs()];
 }

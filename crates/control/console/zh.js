@@ -320,6 +320,7 @@ export const zh = {
   boardRank: "名次",
   points: "分数",
   noScores: "暂无成绩。",
+  bannedEntry: "封禁结束前隐藏",
   removedEntry: "已移除的成绩",
   restoreEntry: "恢复",
   resetEntry: "重置",

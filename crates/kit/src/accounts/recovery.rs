@@ -45,7 +45,10 @@ impl Accounts {
 
     /// Makes the device secret of `new_guest` open `account`, so that no secret has to pass through support.
     pub(crate) fn recover_guest(&self, tx: &mut DbTx, account: &Account, new_guest: &Account) -> Result<()> {
-        ensure(account != new_guest, KitError::SamePlayer)?;
+        ensure(
+            account != new_guest,
+            Error::detailed(&KitError::SamePlayer, "`account` and `new_guest` must differ"),
+        )?;
         self.profiles.require(tx, account)?;
 
         let identity = self.detach(tx, new_guest, GUEST)?;

@@ -110,6 +110,7 @@ impl Common {
         let length = self.settings.name_min..=self.settings.name_max;
         let filtered = self.hooks()?.filter(tx, author, kind, text::name(name, &length)?)?;
         let name = text::name(&filtered, &length)?;
+        ensure(!spelling::has_loose_mark(&name), KitError::InvalidCharacter)?;
         ensure(!self.settings.strict_names || spelling::is_strict(&name), KitError::MixedScripts)?;
         Ok(name)
     }

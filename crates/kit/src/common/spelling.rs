@@ -49,6 +49,7 @@ pub(crate) fn key(name: &str) -> String {
             '\u{2BC}' | '\u{5F3}' => key.push('\''),
             '\u{5F4}' => key.push('"'),
             '\u{58A}' | '\u{5BE}' | '\u{2010}' => key.push('-'),
+            '\u{30A0}' => key.push('='),
             JOINER => replace_chillu(&mut key),
             // The Arabic tatweel only stretches a word.
             NON_JOINER | '\u{640}' => {}
@@ -100,8 +101,8 @@ pub(super) fn is_name_character(character: char) -> bool {
         u32::from(character),
         0x34F | 0x115F | 0x1160 | 0x17B4 | 0x17B5 | 0x180B..=0x180F | 0x3164 | 0xFE00..=0xFE0F | 0xFFA0 | 0xE0100..
     );
-    // The punctuation inside words, from UAX 31, section 2.4, and RFC 5892, section 2.6, and its Hebrew and Ethiopic
-    // counterparts.
+    // The punctuation inside words, from UAX 31, section 2.4, and RFC 5892, section 2.6, and its Hebrew, Ethiopic and
+    // Japanese counterparts.
     let is_native_punctuation = matches!(
         u32::from(character),
         0xB7 | 0x375
@@ -118,11 +119,17 @@ pub(super) fn is_name_character(character: char) -> bool {
             | 0x2027
             | 0x30A0
             | 0x30FB
+            | 0xFF1D
     );
     matches!(character, ' ' | JOINER | NON_JOINER)
         || character.is_ascii_punctuation()
         || is_native_punctuation
         || (character.is_alphanumeric() || is_combining_mark(character)) && !is_invisible
+}
+
+/// Returns whether a word begins with a mark, which would attach to the text before the name.
+pub(super) fn has_loose_mark(name: &str) -> bool {
+    name.split(' ').any(|word| word.starts_with(is_combining_mark))
 }
 
 /// Returns whether each word is "highly restrictive" in the terms of UTS 39, and has no repeated or piled-up marks.

@@ -117,7 +117,7 @@ impl BoardSupport {
         let entry = common.db.transact(|tx| self.0.entry(tx, &board, season, &player)).await?;
         let removed = entry.filter(|entry| entry.is_removed);
         let removed = removed
-            .map(|it| json!({ "account": profile.account, "name": profile.name, "points": it.points }));
+            .map(|it| json!({ "account": profile.account, "name": profile.name, "points": it.points, "is_removed_by_ban": it.is_removed_by_ban }));
         let neighbours = NEIGHBOURS.min((page.count - 1) / 2);
         let request = ReadAround { board, season, account: profile.account, neighbours };
         Ok(json!({ "standings": self.0.around(&player, &request).await?, "removed": removed }))

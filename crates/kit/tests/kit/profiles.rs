@@ -18,7 +18,7 @@ async fn name_is_unique_in_any_case_and_form() -> Result {
         refused(rename(&second, name).await, KitError::NameTaken);
         assert_eq!(second.request(ProfileRequests::FIND, named(name)).await?.account, first.account());
     }
-    for name in ["Große\u{200b} Fée", "Große Fée\u{3164}", "a\u{202e}b", "a\0b"] {
+    for name in ["Große\u{200b} Fée", "Große Fée\u{3164}", "a\u{202e}b", "a\0b", "\u{301}\u{301}"] {
         refused(rename(&second, name).await, KitError::InvalidCharacter);
     }
     refused(rename(&second, "   ").await, KitError::TextTooShort);
@@ -64,6 +64,7 @@ async fn spellings_of_a_name_have_one_owner() -> Result {
         ["علی\u{200c}رضا", "عليرضا"],
         ["ප්\u{200d}රදීප්", "ප්රදීප්"],
         ["അനില്\u{200d}", "അനിൽ"],
+        ["ジョン＝スミス", "ジョン゠スミス"],
         ["ג׳ורג׳", "ג'ורג'"],
         ["བསྟན་འཛིན", "བསྟན༌འཛིན"],
     ] {
