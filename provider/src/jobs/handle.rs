@@ -114,7 +114,8 @@ impl<S: Message + Default> Job<S> {
     ///
     /// # Errors
     ///
-    /// `UNAVAILABLE` if the job's current step has failed three times, and the errors of transactions. The job continues.
+    /// `UNAVAILABLE` if the job's current step has failed three times, two of them during the wait, and the errors of
+    /// transactions. The job continues.
     pub async fn wait(&self, key: &str) -> Result<()> {
         let key = self.key(key)?;
         let (common, handler) =
@@ -123,10 +124,13 @@ impl<S: Message + Default> Job<S> {
         let handlers = [(self.name, handler)].into();
         let mut waiter = Waiter::new(common, db.clone(), self.table.clone(), self.signals.clone(), handlers);
 
+        let mut earlier_failures = u32::MAX;
         loop {
             let ended = self.signals.ended.notified();
             let Some(job) = db.run(|tx| self.table.get(tx, &key)).await? else { return Ok(()) };
-            if job.failures >= WAIT_FAILURES_MAX {
+            // The cause of earlier failures may be gone. Of two new ones, the second is of an attempt that began later.
+            earlier_failures = earlier_failures.min(job.failures);
+            if job.failures >= WAIT_FAILURES_MAX.max(earlier_failures.saturating_add(2)) {
                 let text = format!("the job {} keeps failing and is being retried: {}", self.name, job.error);
                 return Err(Error::framework(&code::UNAVAILABLE, text));
             }

@@ -137,8 +137,9 @@ async fn failed_step_is_reported_and_retried() -> testing::Result {
     let (cluster, pantries) = start(&obstacles, JARS).await?;
     let Pantry { db, gifts, .. } = &pantries[0];
     db.transact(|tx| gifts.start(tx, "fails", &1).and(gifts.start(tx, "panics", &10))).await?;
-    for (key, expected) in [("fails", "FORBIDDEN"), ("panics", "the jar is cracked")] {
-        let error = gifts.wait(key).await.unwrap_err().to_string();
+    let (failed, panicked) = tokio::join!(gifts.wait("fails"), gifts.wait("panics"));
+    for (outcome, expected) in [(failed, "FORBIDDEN"), (panicked, "the jar is cracked")] {
+        let error = outcome.unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
         let is_listed = async || Ok(listed(&cluster, 1, "error")?.to_string().contains(expected));
         eventually("the error is listed", is_listed).await?;
@@ -146,8 +147,7 @@ async fn failed_step_is_reported_and_retried() -> testing::Result {
 
     obstacles.is_broken.store(false, Ordering::SeqCst);
     for key in ["fails", "panics"] {
-        // A wait fails until the next attempt.
-        eventually("the job has ended", async || Ok(gifts.wait(key).await.is_ok())).await?;
+        gifts.wait(key).await?;
     }
     assert_eq!(pantries[0].coins().await?, [11; JARS as usize]);
     Ok(())
