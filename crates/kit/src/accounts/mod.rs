@@ -233,7 +233,7 @@ impl Accounts {
                     tx,
                     &session,
                     code::KICKED.number,
-                    "the account's credentials have changed",
+                    "the account's credentials have changed; log in again",
                 )?;
             }
         }

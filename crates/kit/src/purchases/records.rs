@@ -37,9 +37,9 @@ pub(super) struct Sale {
     /// The part of a non-consumable that its erased account no longer had.
     #[prost(message, repeated, tag = "5")]
     pub missing: Vec<Goods>,
-    /// The end of the ban that its account had at its erasure.
-    #[prost(uint64, tag = "6")]
-    pub banned_until_ms: u64,
+    /// Its erased account, if that was banned at its erasure.
+    #[prost(string, optional, tag = "6")]
+    pub banned_account: Option<String>,
     /// A notification has granted the goods, and no client has sent the receipt yet.
     #[prost(bool, tag = "7")]
     pub is_unreported: bool,

@@ -61,8 +61,11 @@ impl Purchases {
         ensure(!purchase.product.is_empty(), PurchaseError::NotRestorable)?;
 
         let now = now_ms(tx);
+        if let Some(erased) = self.sales.get_or_default(tx, &key_of(&purchase))?.banned_account.clone() {
+            ensure(self.profiles.ban(tx, &account(&erased)?)?.is_none(), KitError::PlayerBanned)?;
+        }
         let sale = self.sales.get_or_default(tx, &key_of(&purchase))?;
-        ensure(sale.banned_until_ms <= now, KitError::PlayerBanned)?;
+        ensure(sale.refund.billionths == 0, PurchaseError::Refunded)?;
         sale.restored_ms.retain(|at| now < at + DAY_MS);
         let restores_max = self.common.settings.purchases.restores_per_day;
         ensure(sale.restored_ms.len() < restores_max, PurchaseError::TooManyRestores)?;
@@ -81,20 +84,25 @@ impl Purchases {
         let mut erased =
             Purchase::default().with_store(&purchase.store).with_transaction(&purchase.transaction);
         let mut missing = Vec::new();
-        let mut banned_until_ms = 0;
+        let mut banned_account = None;
         // A product that is off sale now may return as a non-consumable.
         let product = self.ledger.catalog.product(tx, &purchase.store, &purchase.product)?;
         if product.is_none_or(|product| !product.is_consumable) {
             erased = erased.with_product(&purchase.product).with_quantity(purchase.quantity);
             erased.is_sandbox = purchase.is_sandbox;
             missing = self.surrender(tx, player, purchase)?;
-            banned_until_ms =
-                self.profiles.ban(tx, player)?.map_or(0, |ban| ban.until_ms.unwrap_or(u64::MAX));
+            banned_account = self.profiles.ban(tx, player)?.map(|_| player.to_string());
         }
 
         let sale = self.sales.get_or_default(tx, &key_of(purchase))?;
-        *sale =
-            Sale { purchase: Some(erased), refund: sale.refund, missing, banned_until_ms, ..Sale::default() };
+        *sale = Sale {
+            purchase: Some(erased),
+            refund: sale.refund,
+            restored_ms: std::mem::take(&mut sale.restored_ms),
+            missing,
+            banned_account,
+            ..Sale::default()
+        };
         Ok(())
     }
 

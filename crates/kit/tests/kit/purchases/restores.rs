@@ -157,6 +157,16 @@ async fn ban_holds_a_purchase_even_after_an_erasure() -> Result {
 }
 
 #[tokio::test]
+async fn lifted_ban_frees_an_erased_purchase() -> Result {
+    let (cluster, [_ann, bob]) = open(&[ALLOWED]).await?;
+    ban(&cluster, "ann").await?;
+    erase(&cluster, "ann").await?;
+    crate::world::unban(&cluster, "ann").await?;
+    assert!(restore(&bob, "bundle", "1").await?.is_restored);
+    Ok(())
+}
+
+#[tokio::test]
 async fn concurrent_restores_leave_one_holder() -> Result {
     let (cluster, [ann, _]) = open(&[ALLOWED, ("purchases.restores_per_day", "3")]).await?;
     let mut tasks = JoinSet::new();
