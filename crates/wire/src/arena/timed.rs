@@ -1,11 +1,11 @@
-//! [`Input`] and [`State`] with their later fields. Programs build those structs whole, so they cannot grow. On the
-//! wire, each type here is the same message with further tags.
+//! [`Input`], [`State`] and [`TicketRequest`] with their later fields. Programs build those structs whole, so they
+//! cannot grow. On the wire, each type here is the same message with further tags.
 
 use bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, uint64};
 use prost::{DecodeError, Message};
 
-use super::message::{Input, State};
+use super::message::{Input, State, TicketRequest};
 
 macro_rules! extended {
     ($(#[$doc:meta])* $name:ident { $base:ident: $type:ty, $($(#[$field_doc:meta])* $field:ident = $tag:literal,)* }) => {
@@ -74,6 +74,15 @@ extended! {
         processed = 7,
         /// The clock of an event-driven match when the state was sent; otherwise 0.
         elapsed_ms = 8,
+    }
+}
+
+extended! {
+    /// A ticket request that may repeat an earlier one.
+    PolledTicketRequest {
+        request: TicketRequest,
+        /// 1 if the earlier one got `QUEUED` or `STARTING`. The account's older matches then do not count as current.
+        has_waited = 2,
     }
 }
 
