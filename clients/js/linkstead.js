@@ -1593,7 +1593,8 @@ const notConnected = () => new LinksteadError("not_connected", "there is no conn
  *   request; default false
  * @property {string} [device] at most 64 bytes; distinguishes an account's sessions if the game allows several
  * @property {boolean} [queueNotices] receive `queued` events while the login waits; `resume` implies it
- * @property {number} [triesMax] dials in a row that may fail before the client closes; 0 is for ever; default 20
+ * @property {number | null} [triesMax] dials in a row that may fail before the client closes; 0 is for ever. By default
+ *   a reconnect has no limit, and a first login has 20
  * @property {number} [firstWaitMs] bound of the first wait between dials; later waits double; default 200
  * @property {number} [waitMaxMs] bound of the later waits; default 10 000
  * @property {number} [stableMs] a connection that lived this long makes the waits short again; default 10 000
@@ -1716,8 +1717,11 @@ function checkRequest(protocol, timeoutMs) {
   }
 }
 
+/** The limit of `retryFirstLogin` without the option `triesMax`. */
+const FIRST_LOGIN_TRIES_MAX = 20;
+
 const DEFAULTS = Object.freeze({
-  ...{ token: "", version: "", reconnect: true, triesMax: 20, firstWaitMs: 200, waitMaxMs: 10_000, stableMs: 10_000 },
+  ...{ token: "", version: "", reconnect: true, triesMax: null, firstWaitMs: 200, waitMaxMs: 10_000, stableMs: 10_000 },
   ...{ connectTimeoutMs: 10_000, timeoutMs: 10_000, keepAliveMs: 25_000, inFlightMax: 64 },
   ...{ outBytesMax: 1024 * 1024, payloadBytesMax: 64 * 1024, resume: false, device: "", queueNotices: false },
   ...{ retryFirstLogin: false, probeMs: 1000, account: "", login: null, errors: {}, socket: null, randomBytes: null },
@@ -1744,7 +1748,7 @@ export function connect(options) {
   const set = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   const built = { queueToken: new Uint8Array(0), WebSocket: globalThis.WebSocket, ...DEFAULTS, ...set };
   const settings = /** @type {Settings} */ (built);
-  const urls = (typeof url === "string" ? [url] : [...(url ?? [])]).map(checkUrl);
+  const urls = (typeof url === "string" ? [url] : Array.from(url ?? [])).map(checkUrl);
   if (urls.length === 0) throw badOptions("url names no gateway");
   checkSettings(settings);
   if (first !== undefined && !urls[first]) throw badOptions(`first is ${first}, and url names ${urls.length}`);
@@ -1826,7 +1830,8 @@ function checkSettings(settings) {
   }
   for (const [key, least] of Object.entries(NUMBERS)) {
     const value = settings[/** @type {keyof typeof NUMBERS} */ (key)];
-    if (!Number.isInteger(value) || value < least || value > 2 ** 31 - 1) {
+    if (key === "triesMax" && value === null) continue;
+    if (value === null || !Number.isInteger(value) || value < least || value > 2 ** 31 - 1) {
       throw badOptions(`${key} is ${value}, and must be a whole number from ${least}`);
     }
   }
@@ -1862,8 +1867,8 @@ export class Client {
   /** Ends a wait early: by `close()`, or because the network is back. */
   #wake = () => {};
   #closing = false;
-  /** The game has requested the next dial, so the browser's `onLine` does not delay it. */
-  #isForced = false;
+  /** The listeners of `hooks.onProbe`. @type {Set<() => void>} */
+  #probeListeners = new Set();
   #account = "";
   /** Resolves when `close()` is called. */
   #closed = new Promise((resolve) => (this.#end = resolve));
@@ -2118,7 +2123,8 @@ export class Client {
    *
    * `request` throws if nothing was sent, and returns a function that abandons the request. The request has no timeout,
    * does not count towards `inFlightMax`, and gets no callback if its connection ends. Its callback runs in order with
-   * the push handlers, and must not throw. `fault` reports a handler's exception.
+   * the push handlers, and must not throw. `fault` reports a handler's exception. `onProbe` adds a listener for
+   * each `probe`, and returns a function that removes it.
    */
   hooks = Object.freeze({
     /** @type {(type: TypeId, body: Uint8Array, replied: Replied) => () => void} */
@@ -2127,6 +2133,10 @@ export class Client {
       return /** @type {Connection} */ (this.#connection).detachedRequest(type, body, replied);
     },
     fault: (/** @type {LinksteadError} */ error) => this.#fault(error),
+    onProbe: (/** @type {() => void} */ listener) => {
+      this.#probeListeners.add(listener);
+      return () => void this.#probeListeners.delete(listener);
+    },
     errors: () => this.#settings.errors,
     timeoutMs: () => this.#settings.timeoutMs,
     markUnreliable: (/** @type {TypeId} */ type) => /** @type {any} */ (this.#connection?.socket)?.markUnreliable?.(type),
@@ -2138,9 +2148,11 @@ export class Client {
   /**
    * Checks the connection, and replaces it if it stays silent while a new one works. Between connections, ends the
    * wait. The client calls it after the browser's network events; call it after those of a native shell.
+   * A turn-based match also checks its clock, which may have stopped while the device slept.
    */
   probe() {
     this.#connection?.probe.start();
+    for (const listener of this.#probeListeners) listener();
     this.#wake();
   }
 
@@ -2150,7 +2162,6 @@ export class Client {
    */
   reconnect() {
     if (this.#closing || this.state === "closed" || !this.#settings.reconnect) return false;
-    this.#isForced = true;
     this.#wake();
     if (this.state === "open") this.#connection?.end(FORCED);
     return true;
@@ -2185,6 +2196,7 @@ export class Client {
   async #keep() {
     const { reconnect, retryFirstLogin, triesMax, firstWaitMs, waitMaxMs, stableMs } = this.#settings;
     let [wasOpen, tries, bound] = [false, 0, firstWaitMs];
+    let offlineTries = 0;
     for (;;) {
       tries++;
       let { why, openMs } = await this.#dial(wasOpen, tries);
@@ -2201,7 +2213,11 @@ export class Client {
       // Only a connection that lasted makes the waits short again: one that is dropped at once must not be a loop.
       if (openMs !== null && openMs >= stableMs) [tries, bound] = [0, firstWaitMs];
       if (why === FORCED || why === DEAD) [tries, bound] = [0, firstWaitMs];
-      if (!hasUntried && triesMax > 0 && tries >= triesMax) return why;
+      // A browser that reports no network may still reach a local gateway, so the client dials, but does not give up.
+      if (tries === 0) offlineTries = 0;
+      else if (globalThis.navigator?.onLine === false) offlineTries++;
+      const limit = triesMax ?? (wasOpen ? 0 : FIRST_LOGIN_TRIES_MAX);
+      if (!hasUntried && limit > 0 && tries - offlineTries >= limit) return why;
       this.#at = (this.#at + 1) % this.#urls.length;
       if (hasUntried) continue;
       // Drawn at random, so that a thousand clients don't come back at one instant.
@@ -2209,9 +2225,6 @@ export class Client {
       if (tries > 0) bound = Math.min(bound * 2, Math.max(waitMaxMs, firstWaitMs));
       this.#change(wasOpen ? "reconnecting" : "connecting", { cause: why, tries, waitMs: Math.round(waitMs) });
       if (!this.#closing) await this.#sleep(waitMs);
-      // Without a network no dial can succeed, so none is counted; the browser says when it is back.
-      while (globalThis.navigator?.onLine === false && !this.#closing && !this.#isForced) await this.#sleep(waitMaxMs);
-      this.#isForced = false;
       if (this.#closing) return BY_US;
     }
   }
@@ -2411,7 +2424,8 @@ export class Client {
 
   /** @type {(name: string, event: any) => void} */
   #emit(name, event) {
-    for (const handler of [...(this.#handlers.get(name) ?? [])]) {
+    // Babel's loose mode, which Cocos Creator uses, spreads only arrays.
+    for (const handler of Array.from(this.#handlers.get(name) ?? [])) {
       try {
         handler(event);
       } catch (error) {

@@ -58,7 +58,7 @@ export const REFUSALS = Object.freeze({
  * | `refused` | the match refused the request; `refusal` has the name |
  * | `too_large`, `window_full`, `spectator` | the input was not sent |
  * | `ended` | the match ended before the input's reply; `applied` specifies whether it applied the input |
- * | `left`, `replaced` | this client has left, or the connection has joined again with the same match type |
+ * | `left`, `replaced` | this client has left, or the connection has begun a later join of the same match type |
  * | `inputs_lost` | the new owner lacks inputs that were answered as predicted |
  * | `unreachable` | no join succeeded within `joinTimeoutMs`; `cause` is the latest failure |
  *
@@ -88,6 +88,9 @@ export class MatchError extends Error {
 const refused = (name) => new MatchError("refused", `${name}: ${REFUSALS[name].text}`, { refusal: name });
 
 const left = () => new MatchError("left", "this client has left the match");
+
+const replaced = () =>
+  new MatchError("replaced", "a newer join on this connection has replaced this match client; use the newer one");
 
 /** @param {boolean} applied */
 const ended = (applied) =>
@@ -170,7 +173,7 @@ const PARTICIPANT = message("Participant", { seat: "uint32", account: "string", 
 
 /** The messages of the protocol, for tests and tools. */
 export const MESSAGES = Object.freeze({
-  TicketRequest: message("TicketRequest", { matchId: U64 }),
+  TicketRequest: message("TicketRequest", { matchId: U64, hasWaited: U64 }),
   /** @type {MessageType<Ticket>} */
   Ticket: message("Ticket", { matchId: U64, token: "bytes" }),
   Join: message("Join", { matchId: U64, token: "bytes", client: "fixed64" }),
@@ -291,7 +294,7 @@ function readEntity(reader, operation, old) {
  * @returns {Promise<Ticket>}
  */
 export function matchTicket(client, { module }, { matchId = 0n, signal } = {}) {
-  return poll(client, protocolsOf(module).ticket, matchId, signal);
+  return poll(client, protocolsOf(module).ticket, matchId, () => throwIfAborted(signal));
 }
 
 /**
@@ -312,19 +315,24 @@ export async function matchResult(client, type, matchId) {
  * @param {Client} client
  * @param {Rpc<Record<string, unknown>, A>} protocol
  * @param {bigint} matchId
- * @param {AbortSignal} [signal]
+ * @param {() => void} [check] throws to end the wait
  * @returns {Promise<A>}
  */
-async function poll(client, protocol, matchId, signal) {
+async function poll(client, protocol, matchId, check) {
+  /** @type {Record<string, bigint>} */
+  const request = { matchId };
   for (let healthyAt = performance.now(); ; ) {
-    if (signal?.aborted) throw abortReason(signal);
+    check?.();
     try {
-      return await client.request(protocol, { matchId });
+      return await client.request(protocol, request);
     } catch (thrown) {
       const error = typed(thrown);
       const isRetryable = error instanceof LinksteadError && error.retry !== "never" && error.kind !== "bad_reply";
       const isTemporary = isRetryable || isAny(error, "RECOVERING");
-      if (isAny(error, "QUEUED", "STARTING")) healthyAt = performance.now();
+      const isWaiting = isAny(error, "QUEUED", "STARTING");
+      // If the wait ends without a match, an older one must not take its place.
+      if (isWaiting && protocol.request === MESSAGES.TicketRequest) request.hasWaited = 1n;
+      if (isWaiting) healthyAt = performance.now();
       else if (!isTemporary || performance.now() - healthyAt >= client.hooks.timeoutMs()) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, 100 + Math.random() * 150));
@@ -344,6 +352,8 @@ const REPLY_TIMEOUT_MS = 10_000;
 /** How long a state waits for an input to carry its acknowledgement. */
 const ACK_DELAY_MS = 250;
 const JOIN_TIMEOUT_MS = 120_000;
+/** A repeated state is delivered if its time differs this much from the expected one. */
+const CLOCK_ERROR_MAX_MS = 250;
 /** Transmissions of one request whose replies are still accepted. */
 const TRANSMISSIONS_MAX = 16;
 
@@ -447,10 +457,23 @@ function attempt(work) {
 
 /** Ends each client's current match, by module. @type {WeakMap<Client, Map<number, () => void>>} */
 const current = new WeakMap();
+/** Fails each client's latest join if it is still pending, by module. @type {WeakMap<Client, Map<number, () => void>>} */
+const latestJoins = new WeakMap();
 
 /**
- * Joins a match with `ticket`, or with the ticket that {@link matchTicket} returns for the other options. This ends
- * the connection's earlier match of the same type. `joinTimeoutMs` limits each join and rejoin; default 2 minutes.
+ * Stores `end` for a module, and calls the function that it replaces.
+ * @param {typeof current} registry @param {Client} client @param {number} module @param {() => void} end
+ */
+function supersede(registry, client, module, end) {
+  const ends = registry.get(client) ?? new Map();
+  ends.get(module)?.();
+  registry.set(client, ends.set(module, end));
+}
+
+/**
+ * Joins a match with `ticket`, or with the ticket that {@link matchTicket} returns for the other options. A pending
+ * join of the same type fails at once with `replaced`, and a joined match does when this join succeeds.
+ * `joinTimeoutMs` limits each join and rejoin; default 2 minutes.
  * @template I, R, E, S
  * @param {Client} client
  * @param {MatchType<I, R, E, S>} type
@@ -462,18 +485,41 @@ export async function joinMatch(client, type, { ticket, matchId, signal, joinTim
     const text = "failed to join: expected an entry of the generated `matches`, and a joinTimeoutMs of at least 1";
     throw new LinksteadError("bad_options", text);
   }
-  const admission = ticket ?? (await matchTicket(client, type, { matchId, signal }));
-  if (signal?.aborted) throw abortReason(signal);
+  throwIfAborted(signal);
+
+  // An earlier join must send nothing more: its ticket may be the newer one, and would close this join's session.
+  let isReplaced = false;
+  /** Fails the join while it waits for the owner. @type {((error: unknown) => void) | null} */
+  let cancel = null;
+  supersede(latestJoins, client, type.module, () => {
+    isReplaced = true;
+    cancel?.(replaced());
+  });
+  const check = () => {
+    throwIfAborted(signal);
+    if (isReplaced) throw replaced();
+  };
+
+  const admission = ticket ?? (await poll(client, protocolsOf(type.module).ticket, matchId ?? 0n, check));
+  check();
+
   return new Promise((resolve, reject) => {
-    const abort = () => (reject(abortReason(signal)), match.close());
+    const abort = () => cancel?.(abortReason(signal));
+    cancel = (error) => (reject(error), match.close());
     signal?.addEventListener("abort", abort);
     /** @type {Match<I, R, E, S>} */
     const match = new Match(client, type, admission, joinTimeoutMs, (outcome) => {
+      cancel = null;
       signal?.removeEventListener("abort", abort);
       if (outcome instanceof Error) reject(outcome);
       else resolve(outcome);
     });
   });
+}
+
+/** @param {AbortSignal} [signal] */
+function throwIfAborted(signal) {
+  if (signal?.aborted) throw abortReason(signal);
 }
 
 /** A substitute for `AbortSignal` may have no `reason`. @param {AbortSignal} [signal] */
@@ -529,6 +575,10 @@ export class Match {
   #state = null;
   /** The time of the latest state or successful join. */
   #activeAt = 0;
+  /** The newest state's `elapsedMs` minus the time of its arrival. */
+  #clockOffset = 0;
+  /** The device may have slept, so an event-driven match joins again early to get the time. */
+  #checksClock = false;
   #unacknowledgedSince = Infinity;
   #acknowledgesFullState = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -560,6 +610,8 @@ export class Match {
       client.on(Moved, (moved) => moved.matchId === matchId && this.#moved(moved.epoch)),
       client.on(Ended, (result) => result.matchId === matchId && this.#finishWith(result)),
       client.on("state", () => this.#recover(0)),
+      // An older linkstead.js lacks the hook.
+      client.hooks.onProbe?.(() => this.#checkClock()) ?? (() => {}),
     ];
     this.#recover(0);
   }
@@ -604,7 +656,8 @@ export class Match {
 
   /**
    * Calls `handler` for each newer state, or for each change of `recovering`. Returns a function that unsubscribes. A
-   * handler's exception becomes an `error` event of the client.
+   * handler's exception becomes an `error` event of the client. An event-driven match repeats its tick to correct
+   * `elapsedMs`.
    * @template {"state" | "recovering"} N
    * @param {N} name
    * @param {(event: { state: TimedState<E>, recovering: boolean }[N]) => void} handler
@@ -695,9 +748,17 @@ export class Match {
     this.#timer = setTimeout(() => this.#poll(), Math.max(Math.ceil(at - performance.now()), 1));
   }
 
+  #checkClock() {
+    this.#checksClock = true;
+    // The substitute for `performance` continues during a sleep, so it cannot show that the game's clock has stopped.
+    if (performance !== globalThis.performance) this.#clockOffset = Infinity;
+    this.#schedule();
+  }
+
   /** Returns when the owner counts as unresponsive. */
   #deadline() {
-    const stateTimeoutMs = this.tickRate > 0 ? Math.max(STATE_TIMEOUT_MS, 5000 / this.tickRate) : IDLE_TIMEOUT_MS;
+    const idleTimeoutMs = this.#checksClock ? STATE_TIMEOUT_MS : IDLE_TIMEOUT_MS;
+    const stateTimeoutMs = this.tickRate > 0 ? Math.max(STATE_TIMEOUT_MS, 5000 / this.tickRate) : idleTimeoutMs;
     return Math.min(this.#activeAt + stateTimeoutMs, this.#replyDeadline());
   }
 
@@ -764,6 +825,7 @@ export class Match {
     recovery.sent.abandon();
     [this.#recovery, this.#joined, this.#activeAt] = [null, joined, performance.now()];
     this.#epoch = this.#epochRequested = joined.epoch;
+    this.#checksClock = false;
     // An event-driven match would not replace a lost state until its next step. An older linkstead.js lacks the hook.
     if (joined.tickRate > 0) this.#client.hooks.markUnreliable?.(this.#protocols.State);
     // A full state that preceded this reply may also have preceded the join.
@@ -782,10 +844,7 @@ export class Match {
 
   /** The linkd binds a module to one owner, so two matches of a type would take the connection from each other. */
   #replaceOlder() {
-    const matches = current.get(this.#client) ?? new Map();
-    const text = "a newer join on this connection has replaced this match client; use the newer one";
-    matches.get(this.#type.module)?.();
-    current.set(this.#client, matches.set(this.#type.module, () => this.#finish(new MatchError("replaced", text))));
+    supersede(current, this.#client, this.#type.module, () => this.#finish(replaced()));
   }
 
   /** Handles the failure of a current request. @param {Error} error */
@@ -874,7 +933,8 @@ export class Match {
   /** @param {State} state */
   #received({ matchId, epoch, tick, age, predicted, changes, processed = 0n, elapsedMs = 0n }) {
     this.#stats[age === 0n ? "fullStates" : "deltaStates"]++;
-    if (epoch < this.#epoch || (epoch === this.#state?.epoch && tick <= this.#state.tick)) return;
+    if (epoch < this.#epoch || (epoch === this.#state?.epoch && tick < this.#state.tick)) return;
+    if (epoch === this.#state?.epoch && tick === this.#state.tick) return this.#repeated(this.#state, Number(elapsedMs));
     // A state may overtake `Moved`. During a recovery, it usually precedes the reply to the pending join.
     if (!this.#recovery) this.#moved(epoch);
     this.#epoch = epoch;
@@ -882,7 +942,7 @@ export class Match {
     const baseline = age === 0n ? new Map() : this.#baselines.get(tick - age);
     const encoded = baseline && applyDelta(baseline, changes);
     if (!encoded) return this.#recovery ? undefined : this.#recover(0);
-    const entities = attempt(() => new Map([...encoded].map(([id, bytes]) => [id, this.#entity(bytes)])));
+    const entities = attempt(() => new Map(Array.from(encoded, ([id, bytes]) => [id, this.#entity(bytes)])));
     if (entities instanceof Error) return this.#finish(entities);
     // The server's baseline only moves forwards.
     const oldest = tick - (age > 0n && age < BASELINE_AGE_MAX ? age : BASELINE_AGE_MAX);
@@ -890,6 +950,7 @@ export class Match {
     this.#baselines.set(tick, encoded);
     const now = (this.#activeAt = performance.now());
     this.#state = { epoch, tick, predicted, entities, processed, elapsedMs: Number(elapsedMs) };
+    this.#clockOffset = this.#state.elapsedMs - now;
     this.#unacknowledgedSince = Math.min(this.#unacknowledgedSince, now);
     if ((age === 0n && this.#acknowledgesFullState) || now - this.#unacknowledgedSince >= ACK_DELAY_MS) {
       // After a failure, the next state is acknowledged instead.
@@ -897,6 +958,19 @@ export class Match {
       if (!error) this.#unacknowledgedSince = Infinity;
       if (!error && age === 0n) this.#acknowledgesFullState = false;
     }
+    this.#emit("state", this.#state);
+  }
+
+  /**
+   * Delivers the newest state again if a rejoin shows that its time is off, as after a sleep of the device or a pause of
+   * the match.
+   * @param {TimedState<E>} state @param {number} elapsedMs
+   */
+  #repeated(state, elapsedMs) {
+    const offset = elapsedMs - performance.now();
+    if (this.tickRate > 0 || elapsedMs === 0 || Math.abs(offset - this.#clockOffset) <= CLOCK_ERROR_MAX_MS) return;
+    this.#clockOffset = offset;
+    this.#state = { ...state, elapsedMs };
     this.#emit("state", this.#state);
   }
 
@@ -934,7 +1008,7 @@ export class Match {
 
   /** @param {"state" | "recovering"} name @param {unknown} event */
   #emit(name, event) {
-    for (const handler of [...this.#handlers[name]]) {
+    for (const handler of Array.from(this.#handlers[name])) {
       try {
         if (!this.#end) handler(/** @type {never} */ (event));
       } catch (cause) {

@@ -19,7 +19,7 @@ const FAULTS = [
   ["one_token_for_ever", "const given = await Promise.race([token(), late, this.#closed]);", "const given = await (this.kept ??= token());"],
   ["a_kicked_player_comes_back", "row?.retry ?? \"never\"", "\"now\""],
   ["a_dropped_connection_is_a_loop", "openMs !== null && openMs >= stableMs", "openMs !== null"],
-  ["dials_without_a_network", "while (globalThis.navigator?.onLine === false", "while (false"],
+  ["gives_up_without_a_network", "if (globalThis.navigator?.onLine === false)", "if (false)"],
   ["silence_is_not_noticed", "if (this.asked) {", "if (false) {"],
   ["bad_bytes_escape", "    try {\n      work();\n    } catch (error) {", "    work();\n    try {\n    } catch (/** @type {any} */ error) {"],
   ["a_size_is_not_judged", "if (size > PAYLOAD_BYTES_CEILING) {", "if (false) {"],

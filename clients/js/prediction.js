@@ -13,19 +13,30 @@ const LEAD_SECONDS_MAX = 1;
 const SLEW = 0.1;
 /** It corrects a larger error at once. */
 const SLEW_MS_MAX = 250;
+/** A real-time state that is this late follows an outage, and restarts the clock. */
+const OUTAGE_MS = 1000;
+/** States that arrive within this time may be one burst, of which only the last shows the match's time. */
+const BURST_MS = 75;
+/** A stall shows in at least this many states, which are at least this much slower than the jitter explains. */
+const STALL_STATES_MIN = 3;
+const STALL_MS_MIN = 50;
 /** Twice the window of unanswered inputs. */
 const INPUTS_MAX = 128;
 const STATES_MAX = 64;
 
+/** @typedef {{ at: number, offset: number }} Arrival */
+
 /**
- * An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps only in
- * a new epoch or after an error above 250 ms. All estimates are 0 before the first state.
+ * An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps in a new
+ * epoch, after a stall of the server, and after an error above 250 ms. All estimates are 0 before the first state.
  */
 export class ServerClock {
   #tickRate;
   #epoch = 0n;
-  /** The match's time minus the local time, for each recent state. @type {number[]} */
-  #offsets = [];
+  /** The arrivals of the recent states, each with the match's time minus the local time. @type {Arrival[]} */
+  #arrivals = [];
+  /** When the clock last discarded its earlier arrivals. */
+  #restartedAt = 0;
   /** The offset in use at `#observedAt`. It approaches `#target`. */
   #offset = 0;
   #observedAt = 0;
@@ -47,27 +58,34 @@ export class ServerClock {
    */
   observe(now, { epoch, tick, elapsedMs }) {
     if (epoch < this.#epoch) return;
-    if (epoch > this.#epoch) this.#offsets = [];
+    const offset = (this.#tickRate > 0 ? (Number(tick) * 1000) / this.#tickRate : elapsedMs) - now;
+    // An event-driven match sends too few states to wait for a confirmation.
+    const lateMax = this.#tickRate > 0 ? OUTAGE_MS : SLEW_MS_MAX;
+    if (epoch > this.#epoch || this.#target - offset > lateMax) this.#arrivals = [];
     this.#epoch = epoch;
-    const serverMs = this.#tickRate > 0 ? (Number(tick) * 1000) / this.#tickRate : elapsedMs;
+
+    pushBounded(this.#arrivals, { at: now, offset }, OFFSETS_MAX);
+    const outdated = countBeforeStall(this.#arrivals, now);
+    this.#arrivals.splice(0, outdated);
+    if (outdated > 0 || this.#arrivals.length === 1) this.#restartedAt = now;
+
     const current = this.#offsetAt(now);
-    pushBounded(this.#offsets, serverMs - now, OFFSETS_MAX);
-    this.#target = Math.max(...this.#offsets);
-    const jumps = this.#offsets.length === 1 || Math.abs(this.#target - current) > SLEW_MS_MAX;
+    this.#target = Math.max(...this.#arrivals.map((it) => it.offset));
+    const jumps = now - this.#restartedAt < BURST_MS || Math.abs(this.#target - current) > SLEW_MS_MAX;
     this.#offset = jumps ? this.#target : current;
     this.#observedAt = now;
   }
 
   /** Records that an input sent at `sentAt` was applied in `tick`. @param {number} sentAt @param {bigint} tick */
   observeReply(sentAt, tick) {
-    if (this.#offsets.length === 0) return;
+    if (this.#arrivals.length === 0) return;
     pushBounded(this.#leads, clamp(Number(tick) - this.tick(sentAt), 0, LEAD_SECONDS_MAX * this.#tickRate), LEADS_MAX);
     this.#lead = [...this.#leads].sort((a, b) => a - b)[(this.#leads.length - 1) >> 1];
   }
 
   /** Returns the time since the start of the match. @param {number} now */
   elapsedMs(now) {
-    return this.#offsets.length === 0 ? 0 : now + this.#offsetAt(now);
+    return this.#arrivals.length === 0 ? 0 : now + this.#offsetAt(now);
   }
 
   /** Returns the fractional tick whose state is due now; 0 in an event-driven match. @param {number} now */
@@ -180,6 +198,22 @@ export class InterpolationBuffer {
     const fraction = (tick - from.tick) / Math.max(to.tick - from.tick, 1);
     return { from: from.value, to: to.value, fraction, tick, seenTick: BigInt(Math.round(tick)) };
   }
+}
+
+/**
+ * Returns the number of arrivals that precede a stall of the server, or 0. A stall leaves all later states late, whereas
+ * the states that a network has held up arrive in a burst that ends on time.
+ * @param {Arrival[]} arrivals @param {number} now
+ */
+function countBeforeStall(arrivals, now) {
+  const count = Math.min(arrivals.findLastIndex(({ at }) => now - at >= BURST_MS), arrivals.length - STALL_STATES_MIN);
+  if (count < STALL_STATES_MIN) return 0;
+
+  const offsets = arrivals.map(({ offset }) => offset);
+  const earlier = offsets.slice(0, count).sort((a, b) => a - b);
+  const slow = earlier[count >> 2];
+  const jitter = earlier[count - 1] - slow;
+  return slow - Math.max(...offsets.slice(count)) > Math.max(jitter, STALL_MS_MIN) ? count : 0;
 }
 
 /** Returns `min` for NaN. @param {number} value @param {number} min @param {number} max */

@@ -293,7 +293,7 @@ export class Subscription {
 
   /** @param {string} name @param {unknown} event */
   #emit(name, event) {
-    for (const entry of [...this.#handlers]) {
+    for (const entry of Array.from(this.#handlers)) {
       if (entry.name !== name || !this.#handlers.has(entry)) continue;
       if (name === "ready") this.#handlers.delete(entry);
       try {

@@ -66,11 +66,12 @@ pub(crate) async fn subscribe(client: Client, view: Call, events: Sender) -> Com
 }
 
 /// A ticket without a token is requested first.
-pub(crate) async fn play(client: Client, module: i32, mut ticket: Ticket, events: Sender) -> Completion {
-    if ticket.token.is_empty() {
-        ticket = MatchClient::ticket(&client, module, ticket.match_id).await?;
-    }
-    let game = MatchClient::join(&client, module, ticket).await?;
+pub(crate) async fn play(client: Client, module: i32, ticket: Ticket, events: Sender) -> Completion {
+    let game = if ticket.token.is_empty() {
+        MatchClient::join_by_id(&client, module, ticket.match_id).await?
+    } else {
+        MatchClient::join(&client, module, ticket).await?
+    };
     events.send(Notice::Joined(game.clone())).await;
     let credits = Arc::new(Semaphore::new(UNPOLLED_MAX));
     loop {

@@ -372,20 +372,18 @@ describe("a lost connection", () => {
     assert.equal(late.kind, "closed");
   });
 
-  it("is not dialled while the machine has no network", async () => {
+  it("is dialled beyond triesMax while the browser reports no network", async () => {
     const { gateways, client, far } = await open({ waitMaxMs: 1, triesMax: 2 });
     const before = Object.getOwnPropertyDescriptor(globalThis, "navigator");
-    let looked = 0;
-    // The fifth look finds the network back.
-    const navigator = { get onLine() { return ++looked > 4; } };
-    Object.defineProperty(globalThis, "navigator", { value: navigator, configurable: true });
+    Object.defineProperty(globalThis, "navigator", { value: { onLine: false }, configurable: true });
     far.close(1006);
+    for (let i = 0; i < 4; i++) (await gateways.next()).close(1006);
     const second = await gateways.next();
     if (before) Object.defineProperty(globalThis, "navigator", before);
     else delete (/** @type {any} */ (globalThis).navigator);
     await second.letIn();
     await client.ready();
-    assert.deepEqual([looked, gateways.dials], [5, [ONE, TWO]]);
+    assert.equal(gateways.dials.length, 6);
   });
 
   it("that never lasts does not become a loop", async () => {

@@ -141,7 +141,7 @@ async function playingTurns() {
   /** @type {boolean[]} */
   const events = [];
   match.on("recovering", (recovering) => events.push(recovering));
-  return { owner, match, admit, events };
+  return { client, owner, match, admit, events };
 }
 
 describe("the definitions", () => {
@@ -154,7 +154,7 @@ describe("the definitions", () => {
     const structs = [...rust("message.rs").matchAll(/prost::Message\)\]\npub struct (\w+) \{([^}]*)\}/g)];
     const camel = (/** @type {string} */ name) => name.replace(/_(.)/g, (_, char) => char.toUpperCase());
     const laterFieldsOf = (/** @type {string} */ name) => {
-      const body = new RegExp(`Timed${name} {[^}]*`).exec(rust("timed.rs"))?.[0] ?? "";
+      const body = new RegExp(`(Timed|Polled)${name} {[^}]*`).exec(rust("timed.rs"))?.[0] ?? "";
       return [...body.matchAll(/\w+ = \d+/g)].map(([field]) => `uint64 ${camel(field)}`);
     };
     const fieldsOf = (/** @type {string} */ body) =>
@@ -222,7 +222,9 @@ describe("a match client", () => {
       await owner.expectNothing(90);
       await advance(160);
     }
-    owner.reply(await owner.expect("ticket"), TICKET);
+    const ticket = await owner.expect("ticket");
+    assert.equal(ticket.message.hasWaited, 1n);
+    owner.reply(ticket, TICKET);
     const join = await owner.expect("join");
     assert.deepEqual(join.message.token, TICKET.token);
     owner.state(7n, 100n);
@@ -243,6 +245,23 @@ describe("a match client", () => {
     await admit();
     await settle();
     assert.deepEqual([events, match.stats.rejoins], [[true, false], 1]);
+  });
+
+  it("repeats a state only if its time is off, and asks for the time after a probe", async () => {
+    const { client, owner, match, admit } = await playingTurns();
+    /** @type {number[]} */
+    const times = [];
+    match.on("state", ({ elapsedMs }) => times.push(elapsedMs));
+    owner.state(7n, 100n, 0n, { elapsedMs: 5000n });
+    await owner.expect("ack");
+    for (const [waitMs, elapsedMs] of [[20_000, 25_000], [1000, 90_000], [20_000, 90_000]]) {
+      if (waitMs === 1000) client.probe();
+      await advance(waitMs);
+      await admit();
+      owner.state(7n, 100n, 0n, { elapsedMs: BigInt(elapsedMs) });
+      await settle();
+    }
+    assert.deepEqual([times, match.state?.entities.size], [[5000, 90_000, 90_000], 1]);
   });
 
   it("times an event-driven input out before the silence", async () => {
@@ -506,6 +525,23 @@ describe("a match client", () => {
     const watcher = await joining;
     assert.equal((await failure(match.ended())).kind, "replaced");
     assert.deepEqual([watcher.seat, (await failure(watcher.input({}))).kind], [null, "spectator"]);
+  });
+
+  it("is not replaced by a join that began earlier", async () => {
+    const { client, owner } = await open();
+    const first = failure(joinMatch(client, TYPE, { matchId: 40n }));
+    const lateTicket = await owner.expect("ticket");
+    const second = failure(joinMatch(client, TYPE, { ticket: { ...TICKET, matchId: 41n } }));
+    const lateJoin = await owner.expect("join");
+    const third = joinMatch(client, TYPE, { ticket: TICKET });
+    owner.admit(await owner.expect("join"), 7n);
+    const match = await third;
+
+    owner.reply(lateTicket, { ...TICKET, matchId: 40n });
+    owner.admit(lateJoin, 7n);
+    assert.deepEqual([(await first).kind, (await second).kind], ["replaced", "replaced"]);
+    match.input({ text: "a" }).catch(() => {});
+    await owner.expectInputs(1n);
   });
 
   it("ends if its session is closed, but not if one reply is lost", async () => {

@@ -52,3 +52,18 @@ it("a first login is retried up to triesMax", async (test) => {
   assert.equal((await next(client, "closed")).kind, "unreachable");
   assert.equal(gateways.dials.length, 3);
 });
+
+it("by default a first login has 20 attempts, and a reconnect has no limit", async (test) => {
+  const first = dial(test, { retryFirstLogin: true, firstWaitMs: 1, waitMaxMs: 1 });
+  first.gateways.down.add(first.client.url);
+  await next(first.client, "closed");
+  assert.equal(first.gateways.dials.length, 20);
+
+  const { gateways, client } = dial(test, { firstWaitMs: 1, waitMaxMs: 1 });
+  const far = await gateways.next();
+  await far.letIn();
+  await client.ready();
+  gateways.down.add(client.url);
+  far.close(1006);
+  while (gateways.dials.length < 25) assert.equal((await next(client, "state")).state, "reconnecting");
+});

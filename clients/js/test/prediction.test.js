@@ -35,6 +35,33 @@ it("the clock follows a server that has paused", () => {
   assert.equal(clock.tick(5000), 40);
 });
 
+/**
+ * Returns the clock's tick at the arrival of `last`. The ticks after 30 arrive at the time that `late` returns.
+ * @param {number} last @param {(due: number) => number} late
+ */
+function tickAfter(last, late) {
+  const arrival = (/** @type {number} */ tick) => (tick > 30 ? late(tick * 50) : tick * 50);
+  const clock = new ServerClock(20);
+  for (let tick = 1; tick <= last; tick++) clock.observe(arrival(tick), state(1n, tick));
+  return clock.tick(arrival(last));
+}
+
+it("the clock follows a stall within three states, and an outage at once", () => {
+  assert.deepEqual([tickAfter(33, (due) => due + 200), tickAfter(31, (due) => due + 3000)], [33, 31]);
+});
+
+it("a burst of delayed states is no stall", () => {
+  assert.deepEqual([tickAfter(34, () => 2000), tickAfter(90, () => 4500)], [40, 90]);
+});
+
+it("an event-driven clock is corrected both ways", () => {
+  const clock = new ServerClock(0);
+  for (const elapsedMs of [60_000, 75_000, 10_000]) {
+    clock.observe(0, state(1n, 2, elapsedMs));
+    assert.equal(clock.elapsedMs(0), elapsedMs);
+  }
+});
+
 it("a new epoch restarts the clock and the buffer", () => {
   const clock = new ServerClock(20);
   const buffer = new InterpolationBuffer();

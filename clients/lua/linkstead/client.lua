@@ -31,14 +31,16 @@ local Client = {}
 Client.__index = Client
 
 local EVENTS = { state = true, closed = true, report = true, error = true, queued = true, resync = true }
+---A longer gap between two polls may be a sleep of the device.
+local PAUSE_MS = 1000
 
 ---@param settings table
 ---@return linkstead.Client
 function Client.new(settings)
   local self = setmetatable({
     settings = settings, state = "connecting", index = settings.first, address = settings.addresses[settings.first],
-    connections = {}, push_types = {}, matches = {}, account = settings.account, last_subscription = 0,
-    keyring = Keyring.new(settings), is_new_account = false,
+    connections = {}, push_types = {}, matches = {}, latest_joins = {}, account = settings.account,
+    last_subscription = 0, keyring = Keyring.new(settings), is_new_account = false,
   }, Client)
   self.loop = Loop.new(settings.transport.clock, function(problem)
     self:fault(errors.new("handler", "a callback failed: " .. tostring(problem)))
@@ -53,6 +55,7 @@ end
 function Client:poll()
   if self.polling then return true end
   self.polling = true
+  self:detect_pause()
   for index = #self.connections, 1, -1 do
     if self.connections[index].cause then table.remove(self.connections, index) end
   end
@@ -71,6 +74,15 @@ function Client:poll()
   for _, connection in ipairs(self.connections) do connection:flush() end
   self.polling = false
   return busy or self.state ~= "closed"
+end
+
+---A game that always polls slowly is not paused.
+---@private
+function Client:detect_pause()
+  local now = self.loop:now()
+  local gap_ms = now - (self.polled_at or now)
+  if gap_ms > math.max(PAUSE_MS, 2 * (self.gap_ms or 0)) then self.events:emit("woke") end
+  self.polled_at, self.gap_ms = now, gap_ms
 end
 
 ---Completes with true once the client is open, or with a `closed` error.
@@ -162,8 +174,10 @@ function Client:sleep(ms)
 end
 
 ---Checks the connection, and replaces it if it stays silent while a new one works. Between connections, ends the
----backoff. Call it when the platform reports a change of networks.
+---backoff. Call it when the platform reports a change of networks, or the device wakes: a turn-based match also checks
+---its clock.
 function Client:probe()
+  self.events:emit("woke")
   if self.connection then self.connection.probe:start() else self.skips_backoff = true end
 end
 

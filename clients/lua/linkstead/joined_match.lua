@@ -29,11 +29,15 @@ local Match = {}
 Match.__index = Match
 
 local INPUT_BYTES_MAX, INPUT_WINDOW, BASELINE_AGE_MAX = 1024, 64, 64
-local RETRY_MS, ACK_DELAY_MS, ATTEMPT_MS, STATE_TIMEOUT_MS, REPLY_TIMEOUT_MS = 100, 250, 1000, 1000, 3000
+local RETRY_MS, ACK_DELAY_MS, ATTEMPT_MS, STATE_TIMEOUT_MS, REPLY_TIMEOUT_MS = 100, 250, 1000, 1000, 10000
 -- The state timeout of an event-driven match, whose owner drops a connection that is silent for a minute.
 local IDLE_TIMEOUT_MS = 20000
+local JOIN_TIMEOUT_MS = 120000
+-- A repeated state is delivered if its time differs this much from the expected one.
+local CLOCK_ERROR_MAX_MS = 250
 local EMPTY, is_any, refused = protobuf.EMPTY, match_protocols.is_any, match_protocols.refused
 local LEFT = errors.new("left", "the client has left the match")
+Match.REPLACED = errors.new("replaced", "a newer join has replaced this match; use that one")
 
 ---Decodes the summary of a MatchResult; an aborted match has none.
 ---@type fun(match_type: linkstead.MatchType, encoded: table): table?, linkstead.Error?
@@ -45,15 +49,15 @@ function Match.decode_result(match_type, encoded)
   return not err and result or nil, err
 end
 
----Completes with the match once the first join succeeds.
----@type fun(client: linkstead.Client, match_type: linkstead.MatchType, ticket: table, options: table): linkstead.Future
+---Starts to join. The field `first_join` completes with the match once that succeeds.
+---@type fun(client: linkstead.Client, match_type: linkstead.MatchType, ticket: table, options: table): linkstead.Match
 function Match.join(client, match_type, ticket, options)
   local loop, protocols = client.loop, match_protocols.of(match_type.module)
   local nonce = uint64.join(client.settings.next_integer(), client.settings.next_integer())
   local self = setmetatable({
     client = client, loop = loop, type = match_type, protocols = protocols, match_id = uint64.parse(ticket.match_id),
     join_request = { match_id = ticket.match_id, token = ticket.token, client = nonce },
-    join_timeout_ms = options.join_timeout_ms or 30000, events = Events.new(loop), first_join = loop:future(),
+    join_timeout_ms = options.join_timeout_ms or JOIN_TIMEOUT_MS, events = Events.new(loop), first_join = loop:future(),
     outcome = loop:future(), pending = {}, sequence = 0, epoch = 0, requested_epoch = 0, cooldown_until = 0,
     baselines = {}, decoded = {}, stats = { full_states = 0, delta_states = 0, rejoins = 0 },
   }, Match)
@@ -67,13 +71,14 @@ function Match.join(client, match_type, ticket, options)
     on_push(protocols.Moved, function(moved) self:on_epoch(moved.epoch) end),
     on_push(protocols.Ended, function(result) self:finish(Match.decode_result(match_type, result)) end),
     client:on("state", function(event) return event.state == "open" and self:recover(0) end),
+    client.events:on("woke", function() self:check_clock() end),
   }
   self:recover(0)
   loop:every_poll(function()
     self:poll()
     return self.outcome.done
   end)
-  return self.first_join
+  return self
 end
 
 ---Adds a handler of `state`, or of `recovering` with a boolean. Returns a function that removes it.
@@ -149,6 +154,13 @@ function Match:retry_delay()
   return RETRY_MS * (1 + self.client.settings.jitter() / 2)
 end
 
+---Makes an event-driven match join again early, and deliver the time that it gets. The client's clock may continue
+---during a sleep of the device, so it cannot show that the game's has stopped.
+---@private
+function Match:check_clock()
+  self.checks_clock, self.clock_offset = true, math.huge
+end
+
 ---@private
 function Match:poll()
   local now, recovery = self.loop:now(), self.recovery
@@ -161,7 +173,7 @@ function Match:poll()
       if recovery.routine and recovery.latest then self:recover(0) end
       self:attempt(recovery)
     end
-  elseif self.tick_rate == 0 and now - self.active_at >= IDLE_TIMEOUT_MS then
+  elseif self.tick_rate == 0 and now - self.active_at >= (self.checks_clock and STATE_TIMEOUT_MS or IDLE_TIMEOUT_MS) then
     self:recover(0, nil, true)
   elseif self.tick_rate > 0 and now - self.active_at >= math.max(STATE_TIMEOUT_MS, 5000 / self.tick_rate) then
     self:recover(0)
@@ -223,7 +235,7 @@ function Match:admitted(joined)
   self.epoch, self.requested_epoch, self.recovery, self.active_at = joined.epoch, joined.epoch, nil, self.loop:now()
   -- A full state that preceded this response may also have preceded the join.
   self.acknowledges_full = true
-  self.recovering = false
+  self.recovering, self.checks_clock = false, false
   self:resend()
   if routine then return end
   if self.first_join.done then
@@ -232,7 +244,7 @@ function Match:admitted(joined)
   end
   -- The gateway binds a module to one owner, so two matches of a type would take the connection from each other.
   local older = self.client.matches[self.type.module]
-  if older then older:finish(nil, errors.new("replaced", "a newer join has replaced this match; use that one")) end
+  if older then older:finish(nil, Match.REPLACED) end
   self.client.matches[self.type.module] = self
   self.first_join:settle(self)
 end
@@ -304,7 +316,8 @@ function Match:on_state(push)
   local epoch, tick, age, previous = push.epoch, push.tick, push.age, self.state or {}
   local counter = age == 0 and "full_states" or "delta_states"
   self.stats[counter] = self.stats[counter] + 1
-  if epoch < self.epoch or epoch == previous.epoch and tick <= previous.tick then return end
+  if epoch < self.epoch or epoch == previous.epoch and tick < previous.tick then return end
+  if epoch == previous.epoch and tick == previous.tick then return self:on_repeated(push.elapsed_ms) end
   -- A state may overtake Moved. During a recovery it usually precedes the response to the join.
   if not self.recovery then self:on_epoch(epoch) end
   self.epoch = epoch
@@ -330,6 +343,7 @@ function Match:on_state(push)
     epoch = epoch, tick = tick, predicted = push.predicted, entities = entities,
     processed = push.processed, elapsed_ms = push.elapsed_ms,
   }
+  self.clock_offset = push.elapsed_ms - now
   self.unacknowledged_since = self.unacknowledged_since or now
   local due = age == 0 and self.acknowledges_full or now - self.unacknowledged_since >= ACK_DELAY_MS
   if due and self.client:send(self.protocols.ack, { match_id = self.match_id, epoch = epoch, tick = tick }) then
@@ -338,8 +352,21 @@ function Match:on_state(push)
   self.events:emit("state", self.state)
 end
 
----Stops this client, and fails the unanswered inputs.
+---Delivers the newest state again if a rejoin shows that its time is off, as after a pause of the match.
 ---@private
+---@param elapsed_ms integer
+function Match:on_repeated(elapsed_ms)
+  local offset = elapsed_ms - self.loop:now()
+  if self.tick_rate ~= 0 or elapsed_ms == 0 or math.abs(offset - self.clock_offset) <= CLOCK_ERROR_MAX_MS then return end
+  local state = {}
+  for name, value in pairs(self.state) do state[name] = value end
+  state.elapsed_ms = elapsed_ms
+  self.state, self.clock_offset = state, offset
+  self.events:emit("state", state)
+end
+
+---Stops this client, and fails the unanswered inputs.
+---@package
 ---@type fun(self, result: table?, err: linkstead.Error?)
 function Match:finish(result, err)
   if self.outcome.done then return end

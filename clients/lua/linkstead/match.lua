@@ -17,7 +17,7 @@ local match_protocols = require("linkstead.match_protocols")
 ---@field match_id linkstead.Int64? By default the account's current match.
 ---@field ticket table? A ticket from `match.ticket`.
 ---@field cancelled (fun(): boolean)? Ends the wait for a ticket.
----@field join_timeout_ms number? How long a join or rejoin may take; 30 s by default.
+---@field join_timeout_ms number? How long a join or rejoin may take; 2 minutes by default.
 
 local match = {}
 
@@ -25,13 +25,16 @@ local match = {}
 ---@type fun(client: linkstead.Client, rpc: table, options: linkstead.JoinOptions): table?, linkstead.Error?
 local function repeat_request(client, rpc, options)
   local healthy_at = client.loop:now()
+  local request = { match_id = options.match_id }
   while not (options.cancelled and options.cancelled()) do
-    local reply, err = client:request(rpc, { match_id = options.match_id }):await()
+    local reply, err = client:request(rpc, request):await()
     if reply then return reply end
     err = match_protocols.typed(err)
-    if match_protocols.is_any(err, "QUEUED", "STARTING", "RECOVERING") then
-      healthy_at = client.loop:now()
-    elseif err.retry == "never" or err.kind == "bad_reply" or client.loop:now() - healthy_at >= client.settings.timeout_ms then
+    local is_temporary = err:is("RECOVERING") or err.retry ~= "never" and err.kind ~= "bad_reply"
+    if match_protocols.is_any(err, "QUEUED", "STARTING") then
+      -- If the wait ends without a match, an older one must not take its place. Only a ticket gets these refusals.
+      healthy_at, request.has_waited = client.loop:now(), 1
+    elseif not is_temporary or client.loop:now() - healthy_at >= client.settings.timeout_ms then
       return nil, err
     end
     client:sleep(math.max(err.retry_after_ms, 100) + 150 * client.settings.jitter()):await()
@@ -46,7 +49,19 @@ function match.ticket(client, match_type, options)
   return client.loop:spawn(function() return repeat_request(client, rpc, options or {}) end)
 end
 
----Completes with a `linkstead.Match`.
+---Makes a join the latest of its match type, and fails the previous one if that is pending. The previous one must
+---send nothing more: its ticket may be the newer one, and would close this join's session.
+---@type fun(client: linkstead.Client, module: integer): { is_replaced: boolean?, joining: linkstead.Match? }
+local function begin_join(client, module)
+  local previous = client.latest_joins[module] or {}
+  previous.is_replaced = true
+  if previous.joining and not previous.joining.first_join.done then previous.joining:finish(nil, Match.REPLACED) end
+  client.latest_joins[module] = {}
+  return client.latest_joins[module]
+end
+
+---Completes with a `linkstead.Match`. A pending join of the same type fails with `replaced`, and a joined match does
+---when this join succeeds.
 ---@type fun(client: linkstead.Client, match_type: linkstead.MatchType, options: linkstead.JoinOptions?): linkstead.Future
 function match.join(client, match_type, options)
   options = options or {}
@@ -54,10 +69,18 @@ function match.join(client, match_type, options)
     if type(options.join_timeout_ms or 0) ~= "number" then
       return nil, errors.new("bad_options", "failed to join the match: join_timeout_ms must be a number")
     end
+    local join = begin_join(client, match_type.module)
+    local function cancelled() return join.is_replaced or options.cancelled and options.cancelled() end
+
     local ticket, err = options.ticket, nil
-    if not ticket then ticket, err = match.ticket(client, match_type, options):await() end
+    if not ticket then
+      ticket, err = match.ticket(client, match_type, { match_id = options.match_id, cancelled = cancelled }):await()
+    end
+    if join.is_replaced then return nil, Match.REPLACED end
     if not ticket then return nil, err end
-    return Match.join(client, match_type, ticket, options):await()
+
+    join.joining = Match.join(client, match_type, ticket, options)
+    return join.joining.first_join:await()
   end)
 end
 

@@ -19,7 +19,11 @@ local RESULT = describe("MatchResult",
   "match_id:uint64 generation:uint64 epoch:counter tick:counter aborted:string summary:bytes players:message[]",
   describe("Participant", "seat:uint32 account:string session:uint64 processed:counter"))
 local PROTOCOLS = {
-  ticket = { protocol = 1, request = ID, reply = describe("Ticket", "match_id:uint64 token:bytes") },
+  ticket = {
+    protocol = 1,
+    request = describe("TicketRequest", "match_id:uint64 has_waited:uint64"),
+    reply = describe("Ticket", "match_id:uint64 token:bytes"),
+  },
   join = {
     protocol = 2,
     request = describe("Join", "match_id:uint64 token:bytes client:fixed64"),

@@ -21,7 +21,7 @@ local fixed = require("linkstead.fixed")
 ---@field reconnect boolean?
 ---@field retry_first_login boolean? Repeats a first login that fails for a temporary cause, as a reconnect does.
 ---@field probe_ms integer? How long a request may meet silence before the connection is probed; 0 disables probes.
----@field tries_max integer? 0 is unlimited.
+---@field tries_max integer? 0 is unlimited. By default a reconnect has no limit, and a first login has 20.
 ---@field first_wait_ms integer?
 ---@field wait_max_ms integer?
 ---@field stable_ms integer? A connection that lasts this long resets the backoff.
@@ -37,7 +37,7 @@ local fixed = require("linkstead.fixed")
 
 local DEFAULTS = {
   account = "", token = "", version = "", device = "", resume = false, queue_notices = false, reconnect = true,
-  tries_max = 20, first_wait_ms = 200, wait_max_ms = 10000, stable_ms = 10000, connect_timeout_ms = 10000,
+  first_wait_ms = 200, wait_max_ms = 10000, stable_ms = 10000, connect_timeout_ms = 10000,
   timeout_ms = 10000, keep_alive_ms = 25000, in_flight_max = 64, out_bytes_max = 1024 * 1024,
   payload_bytes_max = 64 * 1024, poll_bytes_max = 256 * 1024, retry_first_login = false, probe_ms = 1000,
 }
@@ -45,6 +45,7 @@ local MAY_BE_ZERO = { tries_max = true, stable_ms = true, probe_ms = true }
 local OTHER_TYPES = {
   address = "string table", first = "number", token = "string function", transport = "table", random = "function",
   guest = "boolean", credential = "table", storage = "table", ca_file = "string", server_name = "string",
+  tries_max = "number",
 }
 
 ---@type fun(count: integer): string

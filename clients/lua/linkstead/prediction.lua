@@ -10,6 +10,13 @@ local LEAD_SECONDS_MAX = 1
 local SLEW = 0.1
 ---It corrects a larger error at once.
 local SLEW_MS_MAX = 250
+---A real-time state that is this late follows an outage, and restarts the clock.
+local OUTAGE_MS = 1000
+---States that arrive within this time may be one burst, of which only the last shows the match's time.
+local BURST_MS = 75
+---A stall shows in at least this many states, which are at least this much slower than the jitter explains.
+local STALL_STATES_MIN = 3
+local STALL_MS_MIN = 50
 ---Twice the window of unanswered inputs.
 local INPUTS_MAX = 128
 local STATES_MAX = 64
@@ -26,10 +33,37 @@ local function push_bounded(queue, item, count_max)
   if #queue > count_max then table.remove(queue, 1) end
 end
 
----An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps only
----in a new epoch or after an error above 250 ms. All estimates are 0 before the first state.
+---@alias linkstead.Arrival { at: number, offset: number } `offset` is the match's time minus the local time.
+
+---Returns the largest offset from the index `first` on.
+---@type fun(arrivals: linkstead.Arrival[], first: integer): number
+local function fastest(arrivals, first)
+  local offset = -math.huge
+  for index = first, #arrivals do offset = math.max(offset, arrivals[index].offset) end
+  return offset
+end
+
+---Returns the number of arrivals that precede a stall of the server, or 0. A stall leaves all later states late,
+---whereas the states that a network has held up arrive in a burst that ends on time.
+---@type fun(arrivals: linkstead.Arrival[], now_ms: number): integer
+local function count_before_stall(arrivals, now_ms)
+  local count = #arrivals - STALL_STATES_MIN
+  while count > 0 and now_ms - arrivals[count + 1].at < BURST_MS do count = count - 1 end
+  if count < STALL_STATES_MIN then return 0 end
+
+  local earlier = {}
+  for index = 1, count do earlier[index] = arrivals[index].offset end
+  table.sort(earlier)
+  local slow = earlier[math.floor(count / 4) + 1]
+  local jitter = earlier[count] - slow
+  return slow - fastest(arrivals, count + 1) > math.max(jitter, STALL_MS_MIN) and count or 0
+end
+
+---An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps in a
+---new epoch, after a stall of the server, and after an error above 250 ms. All estimates are 0 before the first state.
 ---@class linkstead.ServerClock
----@field private offsets number[] The match's time minus the local time, for each recent state.
+---@field private arrivals linkstead.Arrival[] Those of the recent states.
+---@field private restarted_at number When the clock last discarded its earlier arrivals.
 ---@field private offset number The offset in use at `observed_at`. It approaches `target`.
 ---@field private leads number[] In ticks.
 local ServerClock = {}
@@ -42,7 +76,8 @@ function ServerClock.new(tick_rate)
     error(("failed to create a clock: the tick rate is %s; pass match.tick_rate"):format(tostring(tick_rate)), 2)
   end
   return setmetatable({
-    tick_rate = tick_rate, epoch = 0, offsets = {}, offset = 0, observed_at = 0, target = 0, leads = {}, lead = 0,
+    tick_rate = tick_rate, epoch = 0, arrivals = {}, restarted_at = 0, offset = 0, observed_at = 0, target = 0,
+    leads = {}, lead = 0,
   }, ServerClock)
 end
 
@@ -50,14 +85,20 @@ end
 ---@type fun(self, now_ms: number, state: linkstead.MatchState)
 function ServerClock:observe(now_ms, state)
   if state.epoch < self.epoch then return end
-  if state.epoch > self.epoch then self.offsets = {} end
+  local offset = (self.tick_rate > 0 and state.tick * 1000 / self.tick_rate or state.elapsed_ms) - now_ms
+  -- An event-driven match sends too few states to wait for a confirmation.
+  local late_max = self.tick_rate > 0 and OUTAGE_MS or SLEW_MS_MAX
+  if state.epoch > self.epoch or self.target - offset > late_max then self.arrivals = {} end
   self.epoch = state.epoch
-  local server_ms = self.tick_rate > 0 and state.tick * 1000 / self.tick_rate or state.elapsed_ms
+
+  push_bounded(self.arrivals, { at = now_ms, offset = offset }, OFFSETS_MAX)
+  local outdated = count_before_stall(self.arrivals, now_ms)
+  for _ = 1, outdated do table.remove(self.arrivals, 1) end
+  if outdated > 0 or #self.arrivals == 1 then self.restarted_at = now_ms end
+
   local current = self:offset_at(now_ms)
-  push_bounded(self.offsets, server_ms - now_ms, OFFSETS_MAX)
-  self.target = -math.huge
-  for _, offset in ipairs(self.offsets) do self.target = math.max(self.target, offset) end
-  local jumps = #self.offsets == 1 or math.abs(self.target - current) > SLEW_MS_MAX
+  self.target = fastest(self.arrivals, 1)
+  local jumps = now_ms - self.restarted_at < BURST_MS or math.abs(self.target - current) > SLEW_MS_MAX
   self.offset = jumps and self.target or current
   self.observed_at = now_ms
 end
@@ -65,7 +106,7 @@ end
 ---Records that an input sent at `sent_at_ms` was applied in `tick`.
 ---@type fun(self, sent_at_ms: number, tick: integer)
 function ServerClock:observe_reply(sent_at_ms, tick)
-  if not self.offsets[1] then return end
+  if not self.arrivals[1] then return end
   push_bounded(self.leads, clamp(tick - self:tick(sent_at_ms), 0, LEAD_SECONDS_MAX * self.tick_rate), LEADS_MAX)
   local sorted = {}
   for index, lead in ipairs(self.leads) do sorted[index] = lead end
@@ -76,7 +117,7 @@ end
 ---Returns the time since the start of the match.
 ---@type fun(self, now_ms: number): number
 function ServerClock:elapsed_ms(now_ms)
-  return self.offsets[1] and now_ms + self:offset_at(now_ms) or 0
+  return self.arrivals[1] and now_ms + self:offset_at(now_ms) or 0
 end
 
 ---Returns the fractional tick whose state is due now; 0 in an event-driven match.

@@ -8,6 +8,8 @@ local move = require("linkstead.move")
 local protocols = require("linkstead.protocols")
 
 local LOGOUT_TIMEOUT_MS = 1000
+---The limit of `retry_first_login` without the option `tries_max`.
+local FIRST_LOGIN_TRIES_MAX = 20
 local BY_US = errors.new("by_us", "the game closed the client")
 
 ---Sends what is buffered and ends the session. A provider may drop the requests of a closed connection.
@@ -81,7 +83,8 @@ return function(client)
     -- Only a connection that lasted resets the backoff, so that one that is dropped at once causes no busy loop.
     if open_ms and open_ms >= settings.stable_ms then tries, bound = 0, settings.first_wait_ms end
     if cause == errors.FORCED or cause == Probe.DEAD then tries, bound = 0, settings.first_wait_ms end
-    if not has_untried and settings.tries_max > 0 and tries >= settings.tries_max then return cause end
+    local limit = settings.tries_max or was_open and 0 or FIRST_LOGIN_TRIES_MAX
+    if not has_untried and limit > 0 and tries >= limit then return cause end
     client.index = client.index % #settings.addresses + 1
     if not has_untried then
       local wait_ms = math.max(cause.retry_after_ms, tries == 0 and 0 or bound / 2) + settings.jitter() * bound / 2

@@ -30,6 +30,24 @@ test("the clock follows a server that has paused", function()
   equal(clock:tick(5000), 40)
 end)
 
+-- Returns the clock's tick at the arrival of `last`. The ticks after 30 arrive at the time that `late` returns.
+local function tick_after(last, late)
+  local function arrival(tick) return tick > 30 and late(tick * 50) or tick * 50 end
+  local clock = ServerClock.new(20)
+  for tick = 1, last do clock:observe(arrival(tick), state(1, tick)) end
+  return clock:tick(arrival(last))
+end
+
+test("the clock follows a stall within three states, and an outage at once", function()
+  equal(tick_after(33, function(due) return due + 200 end), 33)
+  equal(tick_after(31, function(due) return due + 3000 end), 31)
+end)
+
+test("a burst of delayed states is no stall", function()
+  equal(tick_after(34, function() return 2000 end), 40)
+  equal(tick_after(90, function() return 4500 end), 90)
+end)
+
 test("a new epoch restarts the clock and the buffer", function()
   local clock, buffer = ServerClock.new(20), Buffer.new()
   for _, newer in ipairs({ state(1, 102), state(2, 100), state(1, 103) }) do

@@ -283,7 +283,10 @@ impl Client {
 
     /// Checks the connection, and replaces it if it stays silent while a new one works. Between connections, ends
     /// the backoff. Call it when the platform reports a change of networks. It needs [`Options::reconnect`].
+    ///
+    /// Also call it when the device wakes: a turn-based match then checks its clock.
     pub fn probe(&self) {
+        self.matches().check_clocks();
         match self.link() {
             Ok(link) => link.activity.expect_data(),
             Err(_) => self.0.shared.dial_now.notify_one(),

@@ -88,7 +88,7 @@ impl Options {
             token: Token::default(),
             app_version: String::new(),
             queue_token: Secret::default(),
-            connect_timeout: Duration::from_secs(5),
+            connect_timeout: Duration::from_secs(10),
             deadline: Duration::from_secs(10),
             in_flight_max: 64,
             events_max: 1024,

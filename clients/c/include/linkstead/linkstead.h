@@ -207,7 +207,7 @@ typedef const char *linkstead_text;
 typedef struct linkstead_options {
     // sizeof(linkstead_options), which identifies the fields that the program knows.
     size_t size;
-    // The limit for connecting to one address and logging in; 5 s by default.
+    // The limit for connecting to one address and logging in; 10 s by default.
     uint32_t connect_timeout_ms;
     // The limit for a reply; 10 s by default.
     uint32_t request_timeout_ms;

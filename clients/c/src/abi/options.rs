@@ -9,7 +9,7 @@ use super::Text;
 pub struct Options {
     /// sizeof(linkstead_options), which identifies the fields that the program knows.
     pub size: usize,
-    /// The limit for connecting to one address and logging in; 5 s by default.
+    /// The limit for connecting to one address and logging in; 10 s by default.
     pub connect_timeout_ms: u32,
     /// The limit for a reply; 10 s by default.
     pub request_timeout_ms: u32,

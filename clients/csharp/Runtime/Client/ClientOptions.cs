@@ -12,6 +12,8 @@ namespace Linkstead
     /// <summary>The gateways, the credential and the limits of a client, which copies them.</summary>
     public sealed class ClientOptions
     {
+        private int? _maxAttempts;
+
         /// <summary>Gateways as <c>tcp://host:port</c>, <c>tls://host:port</c>, <c>ws://…</c> or <c>wss://…</c>.</summary>
         public IList<string> Gateways { get; private set; } = new List<string>();
 
@@ -48,8 +50,15 @@ namespace Linkstead
         /// <summary>Whether to resume the session, receive reliable pushes, and leave a draining gateway early.</summary>
         public bool Resume { get; set; }
 
-        /// <summary>The consecutive failed connections after which the client closes; 0 means no limit.</summary>
-        public int MaxAttempts { get; set; } = 20;
+        /// <summary>
+        /// The consecutive failed connections after which the client closes; 0 means no limit. Until it is set, its value of 20 applies
+        /// only to the first login, and a reconnect has no limit.
+        /// </summary>
+        public int MaxAttempts
+        {
+            get => _maxAttempts ?? 20;
+            set => _maxAttempts = value;
+        }
 
         /// <summary>The first backoff between connections. It doubles up to <see cref="MaxBackoff"/>.</summary>
         public TimeSpan FirstBackoff { get; set; } = TimeSpan.FromMilliseconds(200);
@@ -62,6 +71,9 @@ namespace Linkstead
 
         /// <summary>The default deadline of a request.</summary>
         public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
+
+        /// <summary>How long a join or a rejoin of a match is retried.</summary>
+        public TimeSpan MatchJoinTimeout { get; set; } = TimeSpan.FromMinutes(2);
 
         /// <summary>The interval after which an idle connection sends a keep-alive.</summary>
         public TimeSpan KeepAliveInterval { get; set; } = TimeSpan.FromSeconds(25);
@@ -83,6 +95,8 @@ namespace Linkstead
 
         /// <summary>Replaces the built-in transports.</summary>
         public Func<Uri, ITransport>? TransportFactory { get; set; }
+
+        internal int MaxReconnectAttempts => _maxAttempts ?? 0;
 
         internal ClientOptions ValidatedCopy()
         {
@@ -110,7 +124,7 @@ namespace Linkstead
             Require(Encoding.UTF8.GetByteCount(Device!) <= 64, "Device has over 64 bytes");
             var parts = Version!.Split('.');
             Require(Version.Length == 0 || (parts.Length == 4 && parts.All(part => ushort.TryParse(part, out _))), "Version is not a.b.c.d");
-            var times = new[] { FirstBackoff, MaxBackoff, ConnectTimeout, RequestTimeout, KeepAliveInterval };
+            var times = new[] { FirstBackoff, MaxBackoff, ConnectTimeout, RequestTimeout, MatchJoinTimeout, KeepAliveInterval };
             Require(times.All(time => time > TimeSpan.Zero), "a time is not positive");
             Require(ProbeInterval >= TimeSpan.Zero, "ProbeInterval is negative");
             Require(MaxAttempts >= 0 && MaxRequestsInFlight > 0 && MaxPendingBytes > 0 && MaxPayloadBytes > 0, "a limit is not positive");

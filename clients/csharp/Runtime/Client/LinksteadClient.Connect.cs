@@ -34,16 +34,19 @@ namespace Linkstead
         public void Probe()
         {
             OpenConnection?.Probe.Start();
+            CheckMatchClocks();
             _connectAt = 0;
         }
 
         /// <summary>
-        /// Checks the connection at once, or ends the backoff. Call it when the game returns from the background.
+        /// Checks the connection at once, or ends the backoff. A turn-based match also checks its clock.
+        /// Call it when the game returns from the background.
         /// <see cref="Poll"/> calls it after a second without a poll, but its clock may stop while the device sleeps.
         /// </summary>
         public void EndPause()
         {
             OpenConnection?.CheckAfterPause();
+            CheckMatchClocks();
             _connectAt = 0;
         }
 
@@ -152,7 +155,8 @@ namespace Linkstead
             else if (State == ClientState.Open) _attempts = 0;
             var isFirst = State == ClientState.Connecting;
             var hasUntried = isFirst && _attempts < Options.Gateways.Count;
-            var limit = isFirst && !Options.RetryFirstLogin ? Options.Gateways.Count : Options.MaxAttempts;
+            var firstLimit = Options.RetryFirstLogin ? Options.MaxAttempts : Options.Gateways.Count;
+            var limit = isFirst ? firstLimit : Options.MaxReconnectAttempts;
             if (cause.Retry == Retry.Never || (!isFirst && !Options.Reconnect) || (!hasUntried && limit > 0 && _attempts >= limit))
             {
                 Close(cause);

@@ -9,9 +9,14 @@ namespace Linkstead
     /// <summary>The calls that a client makes on its matches.</summary>
     internal interface IMatch : IDisposable
     {
+        bool HasJoined { get; }
+
         void Poll();
 
         void OnConnectionChanged();
+
+        /// <summary>Makes an event-driven match join again early, and deliver the time that it gets.</summary>
+        void CheckClock();
     }
 
     /// <summary>
@@ -24,13 +29,15 @@ namespace Linkstead
         private const double AttemptTimeoutMs = 1000;
         private const double StateTimeoutMs = 1000;
         private const double ReplyTimeoutMs = 10_000;
-        private const double JoinTimeoutMs = 120_000;
 
         /// <summary>The state timeout of an event-driven match, whose owner drops a connection that is silent for a minute.</summary>
         private const double IdleTimeoutMs = 20_000;
 
         /// <summary>How long a state waits for an input to carry its acknowledgement.</summary>
         private const double AckDelayMs = 250;
+
+        /// <summary>A repeated state is delivered if its time differs this much from the expected one.</summary>
+        private const double ClockErrorMaxMs = 250;
 
         private readonly LinksteadClient _client;
         private readonly MatchType<TInput, TReply, TEntity, TSummary> _type;
@@ -53,6 +60,10 @@ namespace Linkstead
         private double _unacknowledgedSince = Clock.Never;
         private bool _acknowledgesFullState;
 
+        /// <summary>The newest state's time minus the time of its arrival.</summary>
+        private double _clockOffsetMs;
+        private bool _checksClock;
+
         internal Match(LinksteadClient client, MatchType<TInput, TReply, TEntity, TSummary> type, MatchTicket ticket, TaskCompletionSource<Match<TInput, TReply, TEntity, TSummary>> joined)
         {
             (_client, _type, _firstJoin, MatchId) = (client, type, joined, ticket.MatchId);
@@ -71,7 +82,10 @@ namespace Linkstead
             Recover(0);
         }
 
-        /// <summary>Raised for each newer state. <see cref="State"/> may have one before the join completes.</summary>
+        /// <summary>
+        /// Raised for each newer state. <see cref="State"/> may have one before the join completes. An event-driven match repeats its
+        /// tick to correct <see cref="MatchState{TEntity}.Elapsed"/>.
+        /// </summary>
         public event Action<MatchState<TEntity>>? StateReceived;
 
         /// <summary>The match's id.</summary>
@@ -92,6 +106,8 @@ namespace Linkstead
         /// <summary>Completes with the result, or fails with the error that ended this client's part first.</summary>
         public Task<MatchResult<TSummary>> Ended => _ended.Task;
 
+        bool IMatch.HasJoined => _hasJoined;
+
         /// <summary>Disconnects from the match, but keeps the seat. Pending tasks fail at the next poll.</summary>
         public void Dispose() => Finish(Left(), null);
 
@@ -101,13 +117,21 @@ namespace Linkstead
             else Recover(0);
         }
 
+        void IMatch.CheckClock()
+        {
+            _checksClock = true;
+            // An engine's clock may stop during a pause in which the SDK's continues.
+            _clockOffsetMs = double.PositiveInfinity;
+        }
+
         void IMatch.Poll()
         {
             var now = Clock.Now;
-            if (_firstJoin.Task.IsCanceled) Dispose();
+            if (_firstJoin.Task.IsCanceled || _firstJoin.Task.IsFaulted) Dispose();
             if (_isFinished) return;
             var oldestRequest = (_inputs.Count > 0 ? _inputs[0].Sent : _leave)?.SentAt ?? Clock.Never;
-            var stateTimeoutMs = TickRate == 0 ? IdleTimeoutMs : Math.Max(StateTimeoutMs, 5000.0 / TickRate);
+            var idleTimeoutMs = _checksClock ? StateTimeoutMs : IdleTimeoutMs;
+            var stateTimeoutMs = TickRate == 0 ? idleTimeoutMs : Math.Max(StateTimeoutMs, 5000.0 / TickRate);
             if (_recovery == null && Math.Min(_activeAt + stateTimeoutMs, oldestRequest + ReplyTimeoutMs) <= now)
             {
                 Recover(0, isRoutine: TickRate == 0 && now < oldestRequest + ReplyTimeoutMs);
@@ -116,7 +140,7 @@ namespace Linkstead
             if (_recovery is not { } recovery) return;
             var recoveringMs = _client.ActiveClock.Now - recovery.Since;
             recovery.IsRoutine &= recoveringMs < AttemptTimeoutMs;
-            if (recoveringMs >= JoinTimeoutMs)
+            if (recoveringMs >= _client.Options.MatchJoinTimeout.TotalMilliseconds)
             {
                 Finish(new(ErrorKind.Unreachable, "timed out trying to reach the match; join again", cause: recovery.LastError), null);
             }
@@ -126,7 +150,7 @@ namespace Linkstead
             }
         }
 
-        private static LinksteadException Left() => new(ErrorKind.MatchLeft, "this client has left the match, or joined another of its type");
+        private static LinksteadException Left() => LinksteadClient.MatchLeftError();
 
         private static double RetryDelayMs() => Entropy.Between(70, 130);
 
@@ -183,6 +207,7 @@ namespace Linkstead
             (Seat, _session, TickRate) = (joined.Flag(3) ? null : (uint?)joined.Number(2), joined.Number(4), (uint)joined.Number(7));
             // A full state that preceded this reply may also have preceded the join.
             (_recovery, _epoch, _activeAt, _acknowledgesFullState) = (null, (epoch, epoch), Clock.Now, true);
+            _checksClock = false;
             SendInputs(0);
             SendLeave();
             if (_hasJoined) return;
@@ -221,7 +246,12 @@ namespace Linkstead
         private void OnState(Fields state)
         {
             var (epoch, tick, age) = (state.Number(2), state.Number(3), state.Number(4));
-            if (epoch < _epoch.Seen || (epoch == State?.Epoch && tick <= State.Tick)) return;
+            if (epoch < _epoch.Seen || (epoch == State?.Epoch && tick < State.Tick)) return;
+            if (epoch == State?.Epoch && tick == State.Tick)
+            {
+                OnRepeated(State, state.Number(8));
+                return;
+            }
             // A state may overtake Moved. During a recovery, it usually precedes the reply to the pending join.
             if (_recovery == null) OnMoved(epoch);
             _epoch.Seen = epoch;
@@ -231,6 +261,7 @@ namespace Linkstead
                 return;
             }
             (State, _activeAt) = (new MatchState<TEntity>(state, entities), Clock.Now);
+            _clockOffsetMs = State.Elapsed.TotalMilliseconds - _activeAt;
             _unacknowledgedSince = Math.Min(_unacknowledgedSince, _activeAt);
             var isDue = (age == 0 && _acknowledgesFullState) || _activeAt - _unacknowledgedSince >= AckDelayMs;
             // After a failure, the next state is acknowledged instead.
@@ -239,6 +270,16 @@ namespace Linkstead
                 _unacknowledgedSince = Clock.Never;
                 _acknowledgesFullState &= age != 0;
             }
+            _client.Dispatcher.Raise(StateReceived, State);
+        }
+
+        /// <summary>Delivers the newest state again if a rejoin shows that its time is off, as after a sleep or a pause of the match.</summary>
+        private void OnRepeated(MatchState<TEntity> newest, ulong elapsedMs)
+        {
+            var offsetMs = elapsedMs - Clock.Now;
+            if (TickRate > 0 || elapsedMs == 0 || Math.Abs(offsetMs - _clockOffsetMs) <= ClockErrorMaxMs) return;
+            _clockOffsetMs = offsetMs;
+            State = new MatchState<TEntity>(newest, TimeSpan.FromTicks((long)elapsedMs * TimeSpan.TicksPerMillisecond));
             _client.Dispatcher.Raise(StateReceived, State);
         }
 

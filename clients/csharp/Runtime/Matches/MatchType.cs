@@ -48,6 +48,16 @@ namespace Linkstead
             Entities = entities;
         }
 
+        internal MatchState(MatchState<TEntity> earlier, TimeSpan elapsed)
+        {
+            Epoch = earlier.Epoch;
+            Tick = earlier.Tick;
+            Predicted = earlier.Predicted;
+            Processed = earlier.Processed;
+            Elapsed = elapsed;
+            Entities = earlier.Entities;
+        }
+
         /// <summary>The number of the match's owner. A newer epoch may repeat ticks.</summary>
         public ulong Epoch { get; }
 

@@ -7,8 +7,9 @@ using System.Linq;
 namespace Linkstead.Prediction
 {
     /// <summary>
-    /// An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps only in a new
-    /// epoch or after an error above 250 ms. All estimates are 0 before the first state. Times come from any monotonic clock.
+    /// An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps in a new epoch,
+    /// after a stall of the server, and after an error above 250 ms. All estimates are 0 before the first state. Times come from any
+    /// monotonic clock.
     /// </summary>
     public sealed class ServerClock
     {
@@ -23,11 +24,24 @@ namespace Linkstead.Prediction
         private const double Slew = 0.1;
         private const double SlewSecondsMax = 0.25;
 
-        /// <summary>The match's time minus the local time, in seconds, for each recent state.</summary>
-        private readonly Queue<double> _offsets = new();
+        /// <summary>A real-time state that is this late follows an outage, and restarts the clock.</summary>
+        private const double OutageSeconds = 1;
+
+        /// <summary>A stall shows in at least this many states, which are at least this much slower than the jitter explains.</summary>
+        private const int StallStatesMin = 3;
+        private const double StallSecondsMin = 0.05;
+
+        /// <summary>States that arrive within this time may be one burst, of which only the last shows the match's time.</summary>
+        private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(75);
+
+        /// <summary>The arrivals of the recent states, each with the match's time minus the local time, in seconds.</summary>
+        private readonly List<(TimeSpan At, double Offset)> _arrivals = new();
         private readonly Queue<double> _leads = new();
         private readonly double _tickRate;
         private ulong _epoch;
+
+        /// <summary>When the clock last discarded its earlier arrivals.</summary>
+        private TimeSpan _restartedAt;
 
         /// <summary>The offset in use at the last arrival. It approaches the target.</summary>
         private double _offset;
@@ -45,20 +59,28 @@ namespace Linkstead.Prediction
         public void Observe(TimeSpan now, ulong epoch, ulong tick, TimeSpan elapsed)
         {
             if (epoch < _epoch) return;
-            if (epoch > _epoch) _offsets.Clear();
+            var offset = (_tickRate > 0 ? tick / _tickRate : elapsed.TotalSeconds) - now.TotalSeconds;
+            // An event-driven match sends too few states to wait for a confirmation.
+            var lateMax = _tickRate > 0 ? OutageSeconds : SlewSecondsMax;
+            if (epoch > _epoch || _target - offset > lateMax) _arrivals.Clear();
             _epoch = epoch;
+
+            if (_arrivals.Count == OffsetsMax) _arrivals.RemoveAt(0);
+            _arrivals.Add((now, offset));
+            var outdated = CountBeforeStall(now);
+            _arrivals.RemoveRange(0, outdated);
+            if (outdated > 0 || _arrivals.Count == 1) _restartedAt = now;
+
             var current = OffsetAt(now);
-            if (_offsets.Count == OffsetsMax) _offsets.Dequeue();
-            _offsets.Enqueue((_tickRate > 0 ? tick / _tickRate : elapsed.TotalSeconds) - now.TotalSeconds);
-            _target = _offsets.Max();
-            _offset = _offsets.Count == 1 || Math.Abs(_target - current) > SlewSecondsMax ? _target : current;
+            _target = _arrivals.Max(it => it.Offset);
+            _offset = now - _restartedAt < Burst || Math.Abs(_target - current) > SlewSecondsMax ? _target : current;
             _observedAt = now;
         }
 
         /// <summary>Records that an input sent at <paramref name="sentAt"/> was applied in <paramref name="tick"/>.</summary>
         public void ObserveReply(TimeSpan sentAt, ulong tick)
         {
-            if (_offsets.Count == 0) return;
+            if (_arrivals.Count == 0) return;
             if (_leads.Count == LeadsMax) _leads.Dequeue();
             _leads.Enqueue(Math.Max(0, Math.Min(tick - Tick(sentAt), LeadSecondsMax * _tickRate)));
             _leadTicks = _leads.OrderBy(lead => lead).ElementAt((_leads.Count - 1) / 2);
@@ -73,7 +95,22 @@ namespace Linkstead.Prediction
         /// <summary>Returns the tick that will apply an input sent now, at most a second after <see cref="Tick"/>.</summary>
         public double InputTick(TimeSpan now) => Tick(now) + _leadTicks;
 
-        private double SecondsAt(TimeSpan now) => _offsets.Count == 0 ? 0 : now.TotalSeconds + OffsetAt(now);
+        /// <summary>
+        /// Returns the number of arrivals that precede a stall of the server, or 0. A stall leaves all later states late, whereas the
+        /// states that a network has held up arrive in a burst that ends on time.
+        /// </summary>
+        private int CountBeforeStall(TimeSpan now)
+        {
+            var count = Math.Min(_arrivals.FindLastIndex(it => now - it.At >= Burst), _arrivals.Count - StallStatesMin);
+            if (count < StallStatesMin) return 0;
+
+            var earlier = _arrivals.Take(count).Select(it => it.Offset).OrderBy(offset => offset).ToList();
+            var slow = earlier[count / 4];
+            var jitter = earlier[count - 1] - slow;
+            return slow - _arrivals.Skip(count).Max(it => it.Offset) > Math.Max(jitter, StallSecondsMin) ? count : 0;
+        }
+
+        private double SecondsAt(TimeSpan now) => _arrivals.Count == 0 ? 0 : now.TotalSeconds + OffsetAt(now);
 
         private double OffsetAt(TimeSpan now)
         {

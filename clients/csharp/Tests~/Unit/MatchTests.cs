@@ -121,6 +121,18 @@ namespace Tests
             Equal((9UL, null), (joined.Result.MatchId, joined.Result.Seat));
         }
 
+        public static void ALaterJoinFailsAPendingOne()
+        {
+            using var server = new FakeServer();
+            var earlier = server.Client.JoinMatchWithTicketAsync(Game, new MatchTicket(8, new byte[1]));
+            var stale = server.Expect(2, 2);
+            var later = server.Client.JoinMatchWithTicketAsync(Game, new MatchTicket(9, new byte[1]));
+            server.Frame(2, 2, "00" + stale.Substring(2, 2) + "080120013814");
+            server.Reply(2, 2, "080120013814");
+            Equal((ErrorKind.MatchLeft, true), (ErrorOf(earlier).Kind, later.IsCompleted));
+            Equal(false, later.Result.Ended.IsCompleted);
+        }
+
         public static void AnOversizedTicketIsNotSent()
         {
             using var server = new FakeServer();

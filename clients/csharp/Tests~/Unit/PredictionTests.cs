@@ -30,6 +30,11 @@ namespace Tests
             Equal(4990 - 50 - 150, Math.Round(last));
         }
 
+        public static void TheClockFollowsAStallAndAnOutage() =>
+            Equal((33.0, 31.0), (TickAfter(33, due => due + 200), TickAfter(31, due => due + 3000)));
+
+        public static void ABurstOfDelayedStatesIsNoStall() => Equal((40.0, 90.0), (TickAfter(34, _ => 2000), TickAfter(90, _ => 4500)));
+
         public static void ANewEpochRestartsTheClockAndTheBuffer()
         {
             var clock = new ServerClock(20);
@@ -69,6 +74,15 @@ namespace Tests
                 predictor.Reconcile(server, processed);
                 Equal(shown, predictor.State);
             }
+        }
+
+        /// <summary>Returns the clock's tick at the arrival of the last one. The ticks after 30 arrive at the time that the function returns.</summary>
+        private static double TickAfter(ulong last, Func<ulong, ulong> late)
+        {
+            TimeSpan Arrival(ulong tick) => TimeSpan.FromMilliseconds(tick > 30 ? late(tick * 50) : tick * 50);
+            var clock = new ServerClock(20);
+            for (ulong tick = 1; tick <= last; tick++) clock.Observe(Arrival(tick), 1, tick, default);
+            return Math.Round(clock.Tick(Arrival(last)));
         }
     }
 }

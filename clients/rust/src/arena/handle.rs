@@ -17,6 +17,7 @@ use wire::Rpc;
 use super::inputs::Numbered;
 use super::message::{INPUT_BYTES_MAX, Join, MatchResult, Protocols, ResultRequest, Ticket, TicketRequest};
 use super::session::{Session, Shared, Signals};
+use super::timed::PolledTicketRequest;
 use super::{InputReply, MatchError, MatchState, Refusal};
 use crate::bots::Random;
 use crate::{Client, Error};
@@ -87,8 +88,8 @@ pub struct MatchClient {
     match_id: u64,
     seat: Option<u32>,
     session: u64,
-    /// The epoch and tick that `next_state` of this handle returned last.
-    seen: Mutex<(u64, u64)>,
+    /// The delivery that `next_state` of this handle returned last.
+    seen: Mutex<u64>,
 }
 
 /// The future of [`MatchClient::input`]. It keeps the match client running.
@@ -144,9 +145,15 @@ impl MatchClient {
     ///
     /// # Errors
     ///
-    /// A refusal such as `NO_MATCH`, or a failure of the cluster that lasts for the client's deadline.
+    /// A refusal such as `NO_MATCH`, also if the wait ends without a match, or a failure of the cluster that lasts for the client's deadline.
     pub async fn ticket(client: &Client, module: i32, match_id: u64) -> Result<Ticket, MatchError> {
-        poll(client, Protocols::of(module).ticket, TicketRequest { match_id }).await
+        let Rpc { type_id, name, .. } = Protocols::of(module).ticket;
+        let request = |has_waited: bool| {
+            let mut request = PolledTicketRequest::from(TicketRequest { match_id });
+            request.has_waited = has_waited.into();
+            request
+        };
+        poll(client, Rpc::new(module, type_id.protocol().0, name), request).await
     }
 
     /// Requests the result of a match.
@@ -155,7 +162,7 @@ impl MatchClient {
     ///
     /// `NO_RESULT` while the match runs; otherwise as [`ticket`](Self::ticket).
     pub async fn result(client: &Client, module: i32, match_id: u64) -> Result<MatchResult, MatchError> {
-        poll(client, Protocols::of(module).result, ResultRequest { match_id }).await
+        poll(client, Protocols::of(module).result, |_| ResultRequest { match_id }).await
     }
 
     /// Waits for the account's current match and joins it.
@@ -164,10 +171,25 @@ impl MatchClient {
     ///
     /// As [`ticket`](Self::ticket) and [`join`](Self::join).
     pub async fn join_current(client: &Client, module: i32) -> Result<Self, MatchError> {
-        Self::join(client, module, Self::ticket(client, module, 0).await?).await
+        Self::join_by_id(client, module, 0).await
     }
 
-    /// Joins a match. This ends the connection's earlier match client of the same type.
+    /// Requests a [ticket](Self::ticket) and joins with it. Unlike those two calls, it counts as a pending join while
+    /// it waits for the ticket, so it never replaces a join that began later.
+    ///
+    /// # Errors
+    ///
+    /// As [`ticket`](Self::ticket) and [`join`](Self::join).
+    pub async fn join_by_id(client: &Client, module: i32, match_id: u64) -> Result<Self, MatchError> {
+        let join = async {
+            let ticket = Self::ticket(client, module, match_id).await?;
+            Self::enter(client, module, ticket, MatchOptions::default()).await
+        };
+        until_replaced(client, module, pin!(join)).await
+    }
+
+    /// Joins a match. A pending join of the same type fails with [`MatchError::Replaced`], and a match client does
+    /// when this join succeeds.
     ///
     /// # Errors
     ///
@@ -178,6 +200,15 @@ impl MatchClient {
 
     /// As [`join`](Self::join), with other settings.
     pub async fn join_with(
+        client: &Client,
+        module: i32,
+        ticket: Ticket,
+        options: MatchOptions,
+    ) -> Result<Self, MatchError> {
+        until_replaced(client, module, pin!(Self::enter(client, module, ticket, options))).await
+    }
+
+    async fn enter(
         client: &Client,
         module: i32,
         ticket: Ticket,
@@ -252,11 +283,10 @@ impl MatchClient {
     }
 
     /// Waits for a state that this handle has not returned yet, and skips all but the newest. Returns `None` after
-    /// the end. Cancel-safe.
+    /// the end. An event-driven match repeats its tick to correct [`MatchState::elapsed`]. Cancel-safe.
     pub async fn next_state(&self) -> Option<Arc<MatchState>> {
         let next = |session: &Session| {
-            let position = session.baselines.position();
-            if std::mem::replace(&mut *self.seen.lock(), position) == position {
+            if std::mem::replace(&mut *self.seen.lock(), session.deliveries) == session.deliveries {
                 session.end.is_some().then_some(None)
             } else {
                 Some(session.baselines.newest().cloned())
@@ -293,6 +323,21 @@ impl MatchClient {
     }
 }
 
+/// Runs a join until a later one of the module begins. It must send nothing more then: its ticket may be the newer
+/// one, and would close the later join's session.
+async fn until_replaced(
+    client: &Client,
+    module: i32,
+    join: impl Future<Output = Result<MatchClient, MatchError>>,
+) -> Result<MatchClient, MatchError> {
+    let replaced = client.matches().begin_join(ModuleId(module));
+    tokio::select! {
+        biased;
+        () = replaced.cancelled() => Err(MatchError::Replaced),
+        joined = join => joined,
+    }
+}
+
 async fn run_timer(shared: Arc<Shared>) {
     loop {
         let Some(deadline) = shared.session.lock().poll(Instant::now()) else { return };
@@ -313,14 +358,16 @@ async fn wait<T>(shared: &Shared, signal: &Notify, mut check: impl FnMut(&Sessio
 }
 
 /// Repeats a request while the match is not ready, and after other temporary failures for the client's deadline.
-async fn poll<Q, A>(client: &Client, rpc: Rpc<Q, A>, request: Q) -> Result<A, MatchError>
+/// `request` receives whether the match was not ready before.
+async fn poll<Q, A>(client: &Client, rpc: Rpc<Q, A>, request: impl Fn(bool) -> Q) -> Result<A, MatchError>
 where
-    Q: Message + Clone,
+    Q: Message,
     A: Message + Default,
 {
     let (mut random, mut healthy_at) = (Random::new(random_seed(client), 0), Instant::now());
+    let mut has_waited = false;
     loop {
-        let error = match client.request(rpc, request.clone()).await {
+        let error = match client.request(rpc, request(has_waited)).await {
             Ok(reply) => return Ok(reply),
             Err(error) => error,
         };
@@ -328,6 +375,7 @@ where
             || (error.retry() != Retry::Never && !matches!(error, Error::BadReply { .. }));
         if error.is(Refusal::Queued) || error.is(Refusal::Starting) {
             healthy_at = Instant::now();
+            has_waited = true;
         } else if !is_temporary || healthy_at.elapsed() >= client.options().deadline {
             return Err(error.into());
         }

@@ -15,20 +15,29 @@ const LEAD_SECONDS_MAX: f64 = 1.0;
 const SLEW: f64 = 0.1;
 /// It corrects a larger error at once.
 const SLEW_SECONDS_MAX: f64 = 0.25;
+/// A real-time state that is this late follows an outage, and restarts the clock.
+const OUTAGE_SECONDS: f64 = 1.0;
+/// States that arrive within this time may be one burst, of which only the last shows the match's time.
+const BURST_SECONDS: f64 = 0.075;
+/// A stall shows in at least this many states, which are at least this much slower than the jitter explains.
+const STALL_STATES_MIN: usize = 3;
+const STALL_SECONDS_MIN: f64 = 0.05;
 /// Twice the window of unanswered inputs.
 const INPUTS_MAX: usize = 128;
 const STATES_MAX: usize = 64;
 
-/// An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps only
-/// in a new epoch or after an error above 250 ms. All estimates are 0 before the first state.
+/// An estimate of a match's clock as its states arrive, which is behind the server by the one-way delay. It jumps in a
+/// new epoch, after a stall of the server, and after an error above 250 ms. All estimates are 0 before the first state.
 #[derive(Debug, Clone)]
 pub struct ServerClock {
     tick_rate: f64,
     epoch: u64,
     /// The first arrival. The other times are seconds since then.
     origin: Option<Instant>,
-    /// The match's time minus the local time, for each recent state.
-    offsets: VecDeque<f64>,
+    /// Those of the recent states.
+    arrivals: VecDeque<Arrival>,
+    /// When the clock last discarded its earlier arrivals.
+    restarted_at: f64,
     /// The offset in use at `observed_at`. It approaches `target`.
     offset: f64,
     observed_at: f64,
@@ -38,6 +47,13 @@ pub struct ServerClock {
     lead: f64,
 }
 
+#[derive(Debug, Clone, Copy)]
+struct Arrival {
+    at: f64,
+    /// The match's time minus the local time.
+    offset: f64,
+}
+
 impl ServerClock {
     /// Creates the clock of a match with this [tick rate](super::MatchClient::tick_rate).
     pub fn new(tick_rate: u32) -> Self {
@@ -45,7 +61,8 @@ impl ServerClock {
             tick_rate: tick_rate.into(),
             epoch: 0,
             origin: None,
-            offsets: VecDeque::new(),
+            arrivals: VecDeque::new(),
+            restarted_at: 0.0,
             offset: 0.0,
             observed_at: 0.0,
             target: 0.0,
@@ -59,19 +76,30 @@ impl ServerClock {
         if state.epoch < self.epoch {
             return;
         }
-        if std::mem::replace(&mut self.epoch, state.epoch) != state.epoch {
-            self.offsets.clear();
-        }
         let local = (now - *self.origin.get_or_insert(now)).as_secs_f64();
-        let server = if self.tick_rate > 0.0 {
-            state.tick as f64 / self.tick_rate
+        let (server, late_max) = if self.tick_rate > 0.0 {
+            (state.tick as f64 / self.tick_rate, OUTAGE_SECONDS)
         } else {
-            state.elapsed.as_secs_f64()
+            // An event-driven match sends too few states to wait for a confirmation.
+            (state.elapsed.as_secs_f64(), SLEW_SECONDS_MAX)
         };
+        let offset = server - local;
+        if state.epoch > self.epoch || self.target - offset > late_max {
+            self.arrivals.clear();
+        }
+        self.epoch = state.epoch;
+
+        push_bounded(&mut self.arrivals, Arrival { at: local, offset }, OFFSETS_MAX);
+        let outdated = self.count_before_stall(local);
+        self.arrivals.drain(..outdated);
+        if outdated > 0 || self.arrivals.len() == 1 {
+            self.restarted_at = local;
+        }
+
         let current = self.offset_at(local);
-        push_bounded(&mut self.offsets, server - local, OFFSETS_MAX);
-        self.target = self.offsets.iter().copied().fold(f64::MIN, f64::max);
-        let jumps = self.offsets.len() == 1 || (self.target - current).abs() > SLEW_SECONDS_MAX;
+        self.target = self.fastest_from(0);
+        let jumps =
+            local - self.restarted_at < BURST_SECONDS || (self.target - current).abs() > SLEW_SECONDS_MAX;
         self.offset = if jumps { self.target } else { current };
         self.observed_at = local;
     }
@@ -102,6 +130,26 @@ impl ServerClock {
     /// Returns the tick that will apply an input sent now, at most a second after [`tick`](Self::tick).
     pub fn input_tick(&self, now: Instant) -> f64 {
         self.tick(now) + self.lead
+    }
+
+    /// Returns the number of arrivals that precede a stall of the server, or 0. A stall leaves all later states
+    /// late, whereas the states that a network has held up arrive in a burst that ends on time.
+    fn count_before_stall(&self, local: f64) -> usize {
+        let before_burst = self.arrivals.iter().rposition(|it| local - it.at >= BURST_SECONDS).unwrap_or(0);
+        let count = before_burst.min(self.arrivals.len().saturating_sub(STALL_STATES_MIN));
+        if count < STALL_STATES_MIN {
+            return 0;
+        }
+
+        let mut earlier: Vec<_> = self.arrivals.range(..count).map(|it| it.offset).collect();
+        earlier.sort_by(f64::total_cmp);
+        let slow = earlier[count / 4];
+        let jitter = earlier[count - 1] - slow;
+        if slow - self.fastest_from(count) > jitter.max(STALL_SECONDS_MIN) { count } else { 0 }
+    }
+
+    fn fastest_from(&self, first: usize) -> f64 {
+        self.arrivals.range(first..).map(|it| it.offset).fold(f64::MIN, f64::max)
     }
 
     fn offset_at(&self, local: f64) -> f64 {
@@ -280,6 +328,38 @@ mod tests {
         let mut clock = ServerClock::new(0);
         clock.observe(now, &MatchState { elapsed: Duration::from_secs(7), ..state(1, 2) });
         assert_eq!(clock.elapsed(now + Duration::from_secs(30)), Duration::from_secs(37));
+    }
+
+    /// Returns the clock's tick at the arrival of `last`. The ticks after 30 arrive at the time that `late` returns.
+    fn tick_after(last: u64, late: impl Fn(u64) -> u64) -> f64 {
+        let start = Instant::now();
+        let arrival =
+            |tick| start + Duration::from_millis(if tick > 30 { late(tick * 50) } else { tick * 50 });
+        let mut clock = ServerClock::new(20);
+        (1..=last).for_each(|tick| clock.observe(arrival(tick), &state(1, tick)));
+        clock.tick(arrival(last)).round()
+    }
+
+    #[test]
+    fn clock_follows_a_stall_and_an_outage() {
+        assert_eq!(tick_after(33, |due| due + 200), 33.0);
+        assert_eq!(tick_after(31, |due| due + 3_000), 31.0);
+    }
+
+    #[test]
+    fn burst_of_delayed_states_is_no_stall() {
+        assert_eq!(tick_after(34, |_| 2_000), 40.0);
+        assert_eq!(tick_after(90, |_| 4_500), 90.0);
+    }
+
+    #[test]
+    fn event_driven_clock_is_corrected_both_ways() {
+        let now = Instant::now();
+        let mut clock = ServerClock::new(0);
+        for elapsed in [60, 75, 10].map(Duration::from_secs) {
+            clock.observe(now, &MatchState { elapsed, ..state(1, 2) });
+            assert_eq!(clock.elapsed(now), elapsed);
+        }
     }
 
     /// The server rejects `b`. Its successor has lost `c`, which the client resends.

@@ -1,9 +1,11 @@
 //! Passes the pushes and replies of matches from a connection's reader to its match clients, past the event queue.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use base::{ModuleId, TypeId};
 use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
 use wire::payload::Head;
 
 use super::MatchError;
@@ -14,11 +16,23 @@ use crate::link::Link;
 /// The match clients of one client. A module stays listed after its last match, so that late pushes do not fill the
 /// event queue. Locks are taken in this order: the routes, a session, the client's state.
 #[derive(Debug, Default)]
-pub(crate) struct Routes(Mutex<Vec<(ModuleId, Weak<Shared>)>>);
+pub(crate) struct Routes {
+    routes: Mutex<Vec<(ModuleId, Weak<Shared>)>>,
+    latest_joins: Mutex<HashMap<ModuleId, CancellationToken>>,
+}
 
 impl Routes {
+    /// Returns a token that the module's next join cancels.
+    pub(super) fn begin_join(&self, module: ModuleId) -> CancellationToken {
+        let replaced = CancellationToken::new();
+        if let Some(previous) = self.latest_joins.lock().insert(module, replaced.clone()) {
+            previous.cancel();
+        }
+        replaced
+    }
+
     pub(super) fn add(&self, module: ModuleId, shared: &Arc<Shared>) {
-        let mut routes = self.0.lock();
+        let mut routes = self.routes.lock();
         routes.retain(|(other, route)| *other != module || route.strong_count() > 0);
         routes.push((module, Arc::downgrade(shared)));
     }
@@ -26,7 +40,7 @@ impl Routes {
     /// Ends the module's match clients that are older than `shared`. The linkd binds a module to one owner, so they
     /// would take the connection from each other.
     pub(super) fn replace_older(&self, module: ModuleId, shared: &Arc<Shared>) {
-        let routes = self.0.lock();
+        let routes = self.routes.lock();
         let older = routes.iter().take_while(|(_, route)| route.as_ptr() != Arc::as_ptr(shared));
         for older in older.filter(|(other, _)| *other == module).filter_map(|(_, route)| route.upgrade()) {
             older.session.lock().finish(Err(MatchError::Replaced));
@@ -46,14 +60,20 @@ impl Routes {
     }
 
     pub fn connection_changed(&self) {
-        for shared in self.0.lock().iter().filter_map(|(_, route)| route.upgrade()) {
+        for shared in self.routes.lock().iter().filter_map(|(_, route)| route.upgrade()) {
             shared.signals.timer.notify_one();
+        }
+    }
+
+    pub fn check_clocks(&self) {
+        for shared in self.routes.lock().iter().filter_map(|(_, route)| route.upgrade()) {
+            shared.session.lock().check_clock();
         }
     }
 
     fn each(&self, module: ModuleId, mut deliver: impl FnMut(&mut Session)) -> bool {
         let mut is_listed = false;
-        for (_, route) in self.0.lock().iter().filter(|(other, _)| *other == module) {
+        for (_, route) in self.routes.lock().iter().filter(|(other, _)| *other == module) {
             is_listed = true;
             if let Some(shared) = route.upgrade() {
                 deliver(&mut shared.session.lock());

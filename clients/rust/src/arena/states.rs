@@ -58,6 +58,13 @@ impl Baselines {
         self.newest().map_or((0, 0), |state| (state.epoch, state.tick))
     }
 
+    /// Replaces the newest state's time.
+    pub fn set_elapsed(&mut self, elapsed: Duration) {
+        if let Some(newest) = self.0.back_mut() {
+            Arc::make_mut(newest).elapsed = elapsed;
+        }
+    }
+
     /// Adds a state that follows the newest. Returns false if its baseline is missing or its delta is malformed.
     pub fn add(&mut self, timed: &TimedState) -> bool {
         let TimedState { ref state, processed, elapsed_ms, .. } = *timed;

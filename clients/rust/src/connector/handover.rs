@@ -15,6 +15,8 @@ use crate::{Cause, Error, Reconnect};
 
 /// How long new requests are held for the replies in flight. The attempt is abandoned then.
 const REPLIES_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long they are held for the resume.
+const LOGIN_WAIT_MAX: Duration = Duration::from_secs(5);
 
 impl<N: NetIo> Connector<N> {
     /// Serves `connection` until it ends, and replaces it after each reconnect hint.
@@ -102,6 +104,7 @@ impl<N: NetIo> Connector<N> {
         let ticket = self.session.as_mut().map(Session::ticket).transpose();
         let account = self.session.as_ref().map(|session| session.account.clone());
         // The login queue must not extend the wait, because requests are held.
+        let within = within.min(LOGIN_WAIT_MAX);
         let login = async {
             let session = account.as_deref().zip(ticket?);
             let login = timeout(within, next.log_in(name, &shared, Instant::now() + within, session, 0));

@@ -119,7 +119,7 @@ async fn unresponsive_server_hits_the_connect_timeout() {
     let (net, _dials) = network(4096);
     let error = Client::connect_over(net, alice()).await.unwrap_err();
     assert!(matches!(error, Error::ConnectTimeout { .. }), "{error}");
-    assert_eq!(started.elapsed(), Duration::from_secs(5));
+    assert_eq!(started.elapsed(), Duration::from_secs(10));
     let (net, _dials) = network(4096);
     let error = Client::connect_over(net, Options::new("mute:1", "alice")).await.unwrap_err();
     assert!(matches!(error, Error::ConnectTimeout { .. }), "{error}");

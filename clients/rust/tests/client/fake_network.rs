@@ -68,7 +68,7 @@ impl NetIo for Double {
     async fn resolve(&self, addr: &str) -> io::Result<()> {
         if addr.starts_with("slow-name") {
             // Sleep: it stands for a dead name server; time is paused.
-            tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+            tokio::time::sleep(std::time::Duration::from_secs(12)).await;
         }
         Ok(())
     }

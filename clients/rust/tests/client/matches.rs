@@ -203,6 +203,22 @@ async fn newer_join_replaces_the_older_match_client() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn later_join_fails_one_that_waits_for_the_owner() {
+    let (_game, mut server, client, _dials) = playing(alice()).await;
+    let later = async {
+        let stale = server.expect(MATCH.join).await;
+        let serve = async {
+            server.accept_join(7, 0).await;
+            server.reply(&stale, joined(7, 0)).await;
+        };
+        tokio::join!(MatchClient::join(&client, MODULE, ticket()), serve).0.unwrap()
+    };
+    let (earlier, later) = tokio::join!(MatchClient::join(&client, MODULE, ticket()), later);
+    assert_eq!(earlier.unwrap_err(), MatchError::Replaced);
+    assert_eq!(fire(&later, "a").sequence(), Some(1));
+}
+
+#[tokio::test(start_paused = true)]
 async fn closed_client_ends_the_match_client() {
     let (game, server, _client, _dials) = playing(alice()).await;
     let (shot, began) = (fire(&game, "a"), Instant::now());

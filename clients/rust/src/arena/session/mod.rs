@@ -98,6 +98,12 @@ pub(super) struct Session {
     pub baselines: Baselines,
     /// The time of the latest state or successful join.
     active_at: Instant,
+    /// When the newest state's time arrived.
+    timed_at: Instant,
+    /// The device may have slept, so an event-driven match joins again early to get the time.
+    checks_clock: bool,
+    /// Counts the states for the game, including those that only correct the time.
+    pub deliveries: u64,
     unacknowledged_since: Option<Instant>,
     acknowledges_full_state: bool,
     pub stats: MatchStats,
@@ -132,6 +138,9 @@ impl Session {
             leave: None,
             baselines: Baselines::default(),
             active_at: now,
+            timed_at: now,
+            checks_clock: false,
+            deliveries: 0,
             unacknowledged_since: None,
             acknowledges_full_state: false,
             stats: MatchStats::default(),
@@ -164,6 +173,11 @@ impl Session {
             self.send_inputs(self.inputs.pending.len() - 1, Instant::now());
         }
         Ok(numbered)
+    }
+
+    pub fn check_clock(&mut self) {
+        self.checks_clock = true;
+        self.signals.timer.notify_one();
     }
 
     pub fn leave(&mut self) {
@@ -218,6 +232,7 @@ impl Session {
     /// Returns when the owner counts as unresponsive.
     fn deadline(&self) -> Instant {
         let timeout = match self.joined.as_ref().map_or(1, |joined| joined.tick_rate) {
+            0 if self.checks_clock => STATE_TIMEOUT,
             0 => IDLE_TIMEOUT,
             tick_rate => STATE_TIMEOUT.max(Duration::from_secs(5) / tick_rate),
         };

@@ -19,6 +19,8 @@ use crate::link::Link;
 
 /// How long a state waits for an input to carry its acknowledgement.
 const ACK_DELAY: Duration = Duration::from_millis(250);
+/// A repeated state is delivered if its time differs this much from the expected one.
+const CLOCK_ERROR_MAX: Duration = Duration::from_millis(250);
 
 impl Session {
     pub fn push(&mut self, protocol: i32, body: &[u8]) {
@@ -71,8 +73,11 @@ impl Session {
             (&mut stats.delta_states, &mut stats.delta_bytes)
         };
         (*count, *total) = (*count + 1, *total + bytes);
-        if state.epoch < self.epoch || (state.epoch, state.tick) <= self.baselines.position() {
+        if state.epoch < self.epoch || (state.epoch, state.tick) < self.baselines.position() {
             return;
+        }
+        if (state.epoch, state.tick) == self.baselines.position() {
+            return self.repeated(Duration::from_millis(timed.elapsed_ms), now);
         }
         // A state may overtake `Moved`. During a recovery, it usually precedes the reply to the pending join.
         if self.recovery.is_none() {
@@ -91,6 +96,23 @@ impl Session {
                 self.unacknowledged_since = None;
             }
         }
+        self.deliver(now);
+    }
+
+    /// Delivers the newest state again if a rejoin shows that its time is off, as after a sleep of the device or a
+    /// pause of the match.
+    fn repeated(&mut self, elapsed: Duration, now: Instant) {
+        let Some(newest) = self.baselines.newest() else { return };
+        let expected = newest.elapsed.saturating_add(now - self.timed_at);
+        if self.is_event_driven() && !elapsed.is_zero() && elapsed.abs_diff(expected) > CLOCK_ERROR_MAX {
+            self.baselines.set_elapsed(elapsed);
+            self.deliver(now);
+        }
+    }
+
+    fn deliver(&mut self, now: Instant) {
+        self.timed_at = now;
+        self.deliveries += 1;
         self.signals.state.notify_waiters();
     }
 
@@ -167,6 +189,7 @@ impl Session {
         }
         // A full state that preceded this reply may also have preceded the join.
         (self.joined, self.active_at, self.acknowledges_full_state) = (Some(joined), now, true);
+        self.checks_clock = false;
         self.send_inputs(0, now);
         self.send_leave(now);
         self.signals.phase.notify_waiters();
