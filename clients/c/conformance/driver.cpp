@@ -6,6 +6,7 @@
 #include <fstream>
 #include <iostream>
 #include <linkstead/linkstead.hpp>
+#include <list>
 #include <sstream>
 
 #include "conformance_game.hpp"
@@ -195,11 +196,12 @@ private:
         const std::string& id = words.at(1);
         if (command == "request") return request(words);
         if (command == "rows") return rows(id);
-        if (command == "join") return static_cast<void>(seat_.emplace(client_->join(Matches::Tally), id));
+        if (command == "join")
+            return static_cast<void>(seats_.emplace_back(client_->join(Matches::Tally), id));
         if (command == "join_turns")
             return static_cast<void>(
-                seat_.emplace(client_->join(Matches::Turns, {std::stoull(words[2])}), id));
-        if (seat_ && seat_->run(words)) return;
+                seats_.emplace_back(client_->join(Matches::Turns, {std::stoull(words[2])}), id));
+        if (!seats_.empty() && seats_.back().run(words)) return;
         if (command == "subscribe") return subscribe(words);
         if (command == "current")
             return print("reply", id, hex(encode(subscriptions_.at(words[2]).value().value())));
@@ -285,7 +287,8 @@ private:
     }
 
     std::optional<Client> client_;
-    std::optional<Seat> seat_;
+    /// The earlier ones stay, so that the library ends them.
+    std::list<Seat> seats_;
     Subscription<DataVersion> version_;
     std::map<std::string, Subscription<Note>> subscriptions_;
     Words credential_;

@@ -154,6 +154,20 @@ impl Driver {
         self.expect_event("push", &hex::encode_message(expected)).await
     }
 
+    /// Returns whether a command had no outcome before the driver replied to a later one.
+    pub async fn is_pending(&mut self, id: &str) -> Result<bool> {
+        let later = self.begin("account", "")?;
+        self.reply(&later).await?;
+        Ok(self.pending.contains(id))
+    }
+
+    /// Checks that a command fails, with any error.
+    pub async fn expect_failure(&mut self, id: &str) -> Result<()> {
+        let line = self.outcome(id).await?;
+        ensure!(line.starts_with("error "), "expected an error, got `{line:.200}`");
+        Ok(())
+    }
+
     /// Forgets the unread events with this name.
     pub fn discard(&mut self, name: &str) {
         self.unread.retain(|line| line.split(' ').next() != Some(name));

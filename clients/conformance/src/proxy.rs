@@ -57,6 +57,8 @@ pub(crate) struct State {
     pub gateway: String,
     /// New connections wait while this is set.
     pub is_offline: bool,
+    /// New connections are closed and counted while this is set.
+    pub refused_connections: Option<usize>,
     /// Frames to the client wait while this is set, on every connection.
     pub is_congested: bool,
     /// Frames to the client are sent one byte at a time.
@@ -164,6 +166,10 @@ async fn forward(
     state: &Mutex<State>,
     mut faults: broadcast::Receiver<Fault>,
 ) -> Result<()> {
+    if let Some(count) = &mut state.lock().refused_connections {
+        *count += 1;
+        return Ok(());
+    }
     let gateway = poll(state, |state| (!state.is_offline).then(|| state.gateway.clone())).await;
     let mut client = Connection::accept(incoming, sides).await?;
     let mut server = Connection::dial(&gateway, sides).await?;

@@ -1,30 +1,29 @@
 // @ts-check
-/** The conformance suite in a context without the web's globals, over a mock of `wx.connectSocket`. */
+/** The conformance suite as mini games run the client: without the web's globals, and compiled in Babel's loose mode. */
 
-import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { it } from "node:test";
 
-import { TAVERN, root } from "../browser/cluster.js";
+import { transformSync } from "@babel/core";
 
-it("a mini game passes the conformance suite", (test) => {
-  const directory = mkdtempSync(join(tmpdir(), "linkstead-mini-game-"));
-  test.after(() => rmSync(directory, { recursive: true, force: true }));
-  /** Returns the output of a command that must succeed. @param {string} program @param {string[]} args */
-  const run = (program, args) => {
-    const { status, stdout, stderr, error } = spawnSync(program, args, { cwd: directory, encoding: "utf8" });
-    assert.equal(status, 0, `${program} ${args.join(" ")}: ${error ?? stdout + stderr}`);
-    return stdout;
-  };
-  const programs = dirname(TAVERN);
-  const client = join(root, "clients/js");
-  writeFileSync(join(directory, "conformance.js"), run(join(programs, "conformance-game"), ["types", "js"]));
-  cpSync(join(client, "test/consumer/driver.ts"), join(directory, "driver.ts"));
-  run(join(client, "node_modules/.bin/tsc"), ["--noCheck", "--target", "es2022", "--module", "esnext", "driver.ts"]);
-  const node = [process.execPath, "--experimental-websocket", "--no-warnings"];
-  const driver = [...node, join(client, "release/mini-game-driver.js"), directory];
-  console.log(run(join(programs, "conformance"), ["--transport", "ws", "--jobs", "1", "--row", "TypeScript", "--", ...driver]));
+import { CLIENT, MODULES, NODE, buildDriver, conform } from "./drivers.js";
+
+const OPTIONS = ["--transport", "ws", "--row", "TypeScript"];
+
+it("a mini game passes the conformance suite", async (test) => {
+  const directory = await buildDriver(test);
+  await conform([...OPTIONS, "--jobs", "1"], [...NODE, join(CLIENT, "release/mini-game-driver.js"), directory]);
+});
+
+// Cocos Creator builds in this mode, which assumes that only arrays are spread or destructured.
+it("a loose build for ES5 passes the conformance suite", async (test) => {
+  const directory = await buildDriver(test);
+  const options = { cwd: CLIENT, presets: [["@babel/preset-env", { loose: true, modules: false }]] };
+  for (const name of ["conformance.js", ...MODULES.map((module) => `node_modules/linkstead/${module}`)]) {
+    const file = join(directory, name);
+    writeFileSync(file, transformSync(readFileSync(file, "utf8"), options)?.code ?? "");
+  }
+
+  await conform(OPTIONS, [...NODE, join(directory, "driver.js")]);
 });

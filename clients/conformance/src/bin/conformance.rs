@@ -13,6 +13,9 @@ struct Args {
     /// Run only the scenarios whose names contain this text.
     #[arg(long, default_value = "")]
     only: String,
+    /// Run the scenarios that wait for the default timeouts, in place of the others.
+    #[arg(long)]
+    slow: bool,
     /// Scenarios that run at the same time.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
@@ -25,9 +28,10 @@ struct Args {
 
 #[tokio::main(worker_threads = 2)]
 async fn main() -> Result<ExitCode> {
-    let Args { only, jobs, row, sdk } = &Args::parse();
+    let Args { only, slow, jobs, row, sdk } = &Args::parse();
     let row = row.as_deref().map(find_row).transpose()?;
-    let selected = scenarios::ALL.iter().filter(|scenario| scenario.name.contains(only));
+    let listed = if *slow { scenarios::SLOW } else { scenarios::ALL };
+    let selected = listed.iter().filter(|scenario| scenario.name.contains(only));
     let runs = stream::iter(selected).map(async |scenario| {
         let outcome = (scenario.run)(sdk).await;
         match &outcome {

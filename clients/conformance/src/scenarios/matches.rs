@@ -1,10 +1,12 @@
 //! Joining a match, inputs, state deltas and the result.
 
 use anyhow::{Context, Result, ensure};
-use client::arena::message;
+use client::arena::timed::PolledTicketRequest;
+use client::arena::{Refusal, message};
 use linkstead::arena::Match;
 use linkstead::{ModuleId, ProtocolId, TypeId};
 use prost::Message;
+use wire::payload::Head;
 
 use crate::driver::Driver;
 use crate::messages::{Amount, Note, Piece};
@@ -13,6 +15,7 @@ use crate::setup::{Login, Setup};
 use crate::tally::{REJECTED, Tally, pieces};
 use crate::{PATIENCE, Sdk, hex};
 
+const TICKET: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(1));
 const STATE: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(101));
 pub(super) const INPUT: TypeId = TypeId::new(ModuleId(Tally::MODULE), ProtocolId(3));
 
@@ -25,7 +28,7 @@ pub(super) async fn joined(sdk: &Sdk) -> Result<Setup> {
     Ok(setup)
 }
 
-fn input(driver: &mut Driver, value: u64) -> Result<String> {
+pub(super) fn input(driver: &mut Driver, value: u64) -> Result<String> {
     driver.begin("input", &hex::encode_message(&Amount { value }))
 }
 
@@ -106,4 +109,24 @@ pub async fn named_rejection(sdk: &Sdk) -> Result<()> {
     let words = setup.driver.reply(&id).await?;
     ensure!(words == "rejected NOT_ALLOWED", "expected a rejection, got `{words}`");
     end(setup, 0).await
+}
+
+/// The server needs `has_waited` to refuse a wait that has ended without a match, instead of offering an older one.
+pub async fn ticket_after_a_wait(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    setup.proxy.state().lost = Some(TICKET);
+    let id = setup.driver.begin("join", "")?;
+
+    for (index, refusal) in [Refusal::Queued, Refusal::NoMatch].into_iter().enumerate() {
+        let find =
+            |it: &State| it.from_client.iter().filter(|frame| frame.type_id == TICKET).nth(index).cloned();
+        let request = setup.proxy.wait_for("a request for a ticket", find).await?;
+        let has_waited = PolledTicketRequest::decode(&request.body[..])?.has_waited;
+        ensure!(has_waited == index as u64, "request {index} for a ticket has has_waited = {has_waited}");
+
+        let code = i64::from(Tally::MODULE) << 32 | refusal as i64;
+        setup.proxy.inject(Frame::new(TICKET, Head::response(request.head.session, code), []).encode());
+    }
+    setup.driver.expect_failure(&id).await?;
+    setup.finish().await
 }

@@ -5,6 +5,7 @@ mod bans;
 mod codec;
 mod data;
 mod frames;
+mod limits;
 mod login;
 mod matches;
 mod network;
@@ -43,11 +44,17 @@ pub const ALL: &[Scenario] = scenarios! {
     requests: concurrent, out_of_order, deadline, typed_errors, busy_retry_time, pushes, close_fails_pending;
     sessions: keep_alive, silent_server, replaced, reconnect, resume, once, drain_hint;
     views: changes, deltas, refused, resume, reconnect, drained_gateway, provider_loss, restarts;
-    matches: state_deltas, rejoin, silent_connection, named_rejection;
-    turns: several_matches, idle_clock;
+    matches: state_deltas, rejoin, silent_connection, named_rejection, ticket_after_a_wait;
+    turns: several_matches, overlapping_joins, idle_clock, corrected_clock;
+    limits: requests_in_flight;
     prediction: replay, interpolation;
     data: pages;
     frames: fragmented, coalesced, largest, oversized, empty, unknown_family, truncated_head, disconnect_in_frame,
         undecodable_bodies;
     codec: random_messages, unknown_fields, merged_messages, malformed_messages, numbers_and_unicode;
+};
+
+/// The scenarios that wait for the SDKs' default timeouts, for up to three minutes.
+pub const SLOW: &[Scenario] = scenarios! {
+    limits: long_outage, slow_login, unanswered_input;
 };

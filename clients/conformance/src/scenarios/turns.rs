@@ -3,17 +3,23 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use client::arena::timed::TimedState;
 use linkstead::arena::Match;
 use linkstead::{ModuleId, ProtocolId, TypeId};
+use prost::Message;
 
 use super::matches::{add, end, expect_sum};
 use crate::driver::Driver;
 use crate::messages::Note;
+use crate::proxy::Frame;
 use crate::setup::{Login, Setup};
 use crate::tally::Turns;
 use crate::{PATIENCE, Sdk};
 
-const JOIN: TypeId = TypeId::new(ModuleId(Turns::MODULE), ProtocolId(2));
+const TICKET: TypeId = TypeId::new(ModuleId(Turns::MODULE), ProtocolId(1));
+pub(super) const JOIN: TypeId = TypeId::new(ModuleId(Turns::MODULE), ProtocolId(2));
+pub(super) const INPUT: TypeId = TypeId::new(ModuleId(Turns::MODULE), ProtocolId(3));
+const STATE: TypeId = TypeId::new(ModuleId(Turns::MODULE), ProtocolId(101));
 /// Longer than a client waits for a real-time state, and than a match without viewers stays loaded.
 const IDLE: Duration = Duration::from_millis(2500);
 /// The error that an estimate of the clock may have.
@@ -46,6 +52,64 @@ pub async fn several_matches(sdk: &Sdk) -> Result<()> {
     join(&mut setup, older, 5).await?;
     add(&mut setup.driver, 2, 7).await?;
     end(setup, 7).await
+}
+
+/// The ticket of the earlier join arrives after the later join has succeeded.
+pub async fn overlapping_joins(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    let first = start(&mut setup, "first").await?;
+    let second = start(&mut setup, "second").await?;
+    // Once the match is ready, the next reply is a ticket.
+    join(&mut setup, first, 0).await?;
+
+    setup.proxy.state().from_server.clear();
+    setup.proxy.state().withheld = Some(TICKET);
+    let earlier = setup.driver.begin("join_turns", &first.to_string())?;
+    let ticket = setup.proxy.withheld_reply(TICKET).await?;
+    setup.proxy.state().withheld = None;
+    join(&mut setup, second, 0).await?;
+    add(&mut setup.driver, 30, 30).await?;
+
+    setup.proxy.inject(ticket.encode());
+    setup.driver.expect_failure(&earlier).await?;
+    add(&mut setup.driver, 2, 32).await?;
+    end(setup, 32).await
+}
+
+/// A repeated state moves the clock forwards, as after a sleep, and backwards, as after a pause of the match. A probe
+/// fetches the true time.
+pub async fn corrected_clock(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    let began = Instant::now();
+    let match_id = start(&mut setup, "match").await?;
+    join(&mut setup, match_id, 0).await?;
+    add(&mut setup.driver, 5, 5).await?;
+
+    let newest = setup.proxy.withheld_reply(STATE).await?;
+    let mut repeated = TimedState::decode(&newest.body[..])?;
+    for elapsed_ms in [7_200_000, 3_600_000] {
+        repeated.elapsed_ms = elapsed_ms;
+        setup.proxy.inject(Frame::new(STATE, newest.head, repeated.encode_to_vec()).encode());
+        await_clock(&mut setup.driver, Duration::from_millis(elapsed_ms), began).await?;
+    }
+
+    setup.driver.send("probe")?;
+    await_clock(&mut setup.driver, Duration::ZERO, began).await?;
+    end(setup, 5).await
+}
+
+/// Waits until the clock shows a time that was `elapsed` at some moment after `since`.
+async fn await_clock(driver: &mut Driver, elapsed: Duration, since: Instant) -> Result<()> {
+    let began = Instant::now();
+    loop {
+        let shown = first_estimate(driver).await?;
+        if shown.abs_diff(elapsed) <= since.elapsed() + CLOCK_ERROR {
+            return Ok(());
+        }
+        ensure!(began.elapsed() < PATIENCE, "expected a clock near {elapsed:?}, got {shown:?}");
+        // Sleep: the interval between two readings.
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
 }
 
 /// A match without moves sends no states, which is no reason to rejoin. A later join still learns its clock.

@@ -3,6 +3,7 @@
 mod seat;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
@@ -17,6 +18,7 @@ use conformance::messages::{Everything, Note};
 use conformance::tally::{Tally, Turns};
 use linkstead::arena::Match;
 use linkstead::data::GameData;
+use parking_lot::Mutex;
 use prost::Message;
 use tokio::task::JoinHandle;
 
@@ -25,7 +27,7 @@ use crate::seat::Seat;
 #[derive(Default)]
 struct Driver {
     client: Option<Client>,
-    seat: Option<Seat>,
+    seat: Arc<Mutex<Option<Seat>>>,
     /// By command id, each with the task that prints its values.
     subscriptions: BTreeMap<String, (Subscription<Note>, JoinHandle<()>)>,
     first_retries_max: u32,
@@ -64,10 +66,10 @@ impl Driver {
                 println!("reply {id} {}", hex::decode_message::<Everything>(body)?.fields())
             }
             ["rows", id] => println!("reply {id} {}", rows(self.client()?).await?),
-            ["join", id] => self.join(id, Tally::MODULE, 0).await?,
-            ["join_turns", id, match_id] => self.join(id, Turns::MODULE, match_id.parse()?).await?,
+            ["join", id] => self.join(id, Tally::MODULE, 0)?,
+            ["join_turns", id, match_id] => self.join(id, Turns::MODULE, match_id.parse()?)?,
             ["input" | "predict" | "predicted" | "elapsed" | "sample", ..] => {
-                self.seat.as_ref().context("no match is joined")?.run(words)?;
+                self.seat.lock().as_ref().context("no match is joined")?.run(words)?;
             }
             ["subscribe", id, name, body] => self.subscribe(id, name, body).await?,
             ["current", id, of] => {
@@ -110,12 +112,19 @@ impl Driver {
         Ok(())
     }
 
-    async fn join(&mut self, id: &str, module: i32, match_id: u64) -> Result<()> {
-        let client = self.client()?;
-        let ticket = MatchClient::ticket(client, module, match_id).await?;
-        let game = MatchClient::join(client, module, ticket).await?;
-        println!("reply {id} -");
-        self.seat = Some(Seat::new(game));
+    fn join(&self, id: &str, module: i32, match_id: u64) -> Result<()> {
+        let client = self.client()?.clone();
+        let seat = self.seat.clone();
+        let id = id.to_owned();
+        tokio::spawn(async move {
+            match MatchClient::join_by_id(&client, module, match_id).await {
+                Ok(game) => {
+                    *seat.lock() = Some(Seat::new(game));
+                    println!("reply {id} -");
+                }
+                Err(_) => println!("error {id} other - 0"),
+            }
+        });
         Ok(())
     }
 
