@@ -321,7 +321,12 @@ duel() {
         CPP_DUEL="$target/c/duel" LUA_PATH="$PWD/clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/duel.test.js
 }
 
-# The JavaScript client without the web's globals, over a mock of WeChat.
+# The default timeouts of all SDKs. It also uses the files of the SDKs' scripts.
+sdk_limits() {
+    npm --prefix clients/js ci --no-progress && node --test clients/js/release/limits.test.js
+}
+
+# The JavaScript client without the web's globals, over a mock of WeChat, and compiled in Babel's loose mode.
 mini_game() {
     cargo_linted build --profile test --workspace --bins --examples &&
         npm --prefix clients/js ci --no-progress && node --test clients/js/release/mini-game.test.js
@@ -347,6 +352,7 @@ release_lane() {
     stage minigame mini_game
     stage chat chat
     stage duel duel
+    stage limits sdk_limits
     stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
     stage install tests/scripts/install.sh
 }
