@@ -462,7 +462,8 @@ const latestJoins = new WeakMap();
 
 /**
  * Stores `end` for a module, and calls the function that it replaces.
- * @param {typeof current} registry @param {Client} client @param {number} module @param {() => void} end
+ * @param {WeakMap<Client, Map<number, () => void>>} registry
+ * @param {Client} client @param {number} module @param {() => void} end
  */
 function supersede(registry, client, module, end) {
   const ends = registry.get(client) ?? new Map();
