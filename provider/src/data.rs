@@ -28,7 +28,10 @@
 pub use game_data::client::Page;
 #[doc(hidden)]
 pub use game_data::private;
-pub use game_data::{Built, Bundle, Check, Data, Field, Json, Problem, Problems, ReadOptions, Row, Schema};
+pub use game_data::{
+    Built, Bundle, Check, CompositeKey, Data, Field, ItemCount, Json, Problem, Problems, ReadOptions, Row,
+    Schema,
+};
 pub use redirect_macros::{Choice, Row};
 
 pub use crate::runtime::data::DataError;

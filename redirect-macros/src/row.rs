@@ -3,7 +3,7 @@
 use darling::util::Flag;
 use darling::{FromDeriveInput, FromField};
 use proc_macro2::TokenStream;
-use quote::{quote, quote_spanned};
+use quote::{format_ident, quote, quote_spanned};
 use syn::spanned::Spanned;
 use syn::{Data, DeriveInput, Fields, Ident, Path, Type, parse_quote};
 
@@ -47,15 +47,28 @@ pub fn row(item: TokenStream) -> darling::Result<TokenStream> {
     let path = path.unwrap_or_else(|| parse_quote!(::linkstead::data));
     let columns = data.take_struct().map(|fields| fields.fields).unwrap_or_default();
     let keys: Vec<_> = columns.iter().enumerate().filter(|(_, column)| column.key.is_present()).collect();
-    let [(key_index, Column { ident: key, ty: key_type, .. })] = keys[..] else {
-        return Err(darling::Error::custom("mark exactly one field with `#[row(key)]`").with_span(&ident));
+    let [(key_index, Column { ident: key, ty: key_type, .. }), ref further_keys @ ..] = keys[..] else {
+        return Err(darling::Error::custom("mark at least one field with `#[row(key)]`").with_span(&ident));
     };
     let described = columns.iter().map(|column| describe(column, &path));
     let fields = columns.iter().map(|column| &column.ident);
     let indexes = 0..columns.len();
     let check =
         check.map(|rule| quote!(fn check(&self, check: &mut #path::Check<'_>) { #rule(self, check) }));
+    let further_indexes = further_keys.iter().map(|(index, _)| index);
+    let key_fields: Vec<_> = keys.iter().map(|(_, column)| *column).collect();
+    let composite = (keys.len() > 1).then(|| composite_key(&ident, &key_fields, &path));
+    let compare = composite.as_ref().map(|_| {
+        let names = key_fields.iter().map(|column| &column.ident);
+        quote! {
+            fn compare_keys(&self, other: &Self) -> ::core::cmp::Ordering {
+                ::core::cmp::Ordering::Equal #(.then_with(|| ::core::cmp::Ord::cmp(&self.#names, &other.#names)))*
+            }
+        }
+    });
     Ok(quote! {
+        #composite
+
         #[automatically_derived]
         impl #path::Row for #ident {
             type Key = #key_type;
@@ -63,6 +76,7 @@ pub fn row(item: TokenStream) -> darling::Result<TokenStream> {
             const ALIASES: &'static [&'static str] = &[#(#alias),*];
             const COLUMNS: &'static [#path::private::Column] = &[#(#described),*];
             const KEY_COLUMN: usize = #key_index;
+            const FURTHER_KEY_COLUMNS: &'static [usize] = &[#(#further_indexes),*];
 
             fn key(&self) -> &#key_type {
                 &self.#key
@@ -72,9 +86,31 @@ pub fn row(item: TokenStream) -> darling::Result<TokenStream> {
                 ::core::option::Option::Some(Self { #(#fields: #path::Field::from_value(values.get(#indexes)?)?),* })
             }
 
+            #compare
             #check
         }
     })
+}
+
+/// Each part is borrowed as `Data::get` borrows a key, so that a `&str` finds a `String`.
+fn composite_key(row: &Ident, keys: &[&Column], path: &Path) -> TokenStream {
+    let parts: Vec<_> = (0..keys.len()).map(|at| format_ident!("__Part{at}")).collect();
+    let positions = (0..keys.len()).map(syn::Index::from);
+    let names = keys.iter().map(|column| &column.ident);
+    let types = keys.iter().map(|column| &column.ty);
+    quote! {
+        #[automatically_derived]
+        impl<'a, #(#parts: ::core::cmp::Ord + ?::core::marker::Sized),*> #path::CompositeKey<(#(&'a #parts),*)> for #row
+        where
+            #(#types: ::core::borrow::Borrow<#parts>),*
+        {
+            fn compare_parts(&self, parts: &(#(&'a #parts),*)) -> ::core::cmp::Ordering {
+                ::core::cmp::Ordering::Equal #(.then_with(|| {
+                    <#parts as ::core::cmp::Ord>::cmp(::core::borrow::Borrow::borrow(&self.#names), parts.#positions)
+                }))*
+            }
+        }
+    }
 }
 
 fn describe(column: &Column, path: &Path) -> TokenStream {

@@ -28,6 +28,9 @@ pub type Document = BTreeMap<String, StoredTable>;
 pub struct StoredTable {
     /// The position of the key among the columns.
     pub key: usize,
+    /// The positions of the other parts of a composite key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_keys: Vec<usize>,
     /// The names of the columns.
     pub columns: Vec<String>,
     /// Sorted by key, with one value per column.
@@ -79,8 +82,9 @@ impl Bundle {
     pub fn document(&self) -> Result<Document, Problems> {
         let document: Document =
             serde_json::from_slice(&unpack(&self.bytes)?[HEADER.len()..]).map_err(damaged)?;
-        for (name, StoredTable { key, columns, rows }) in &document {
-            if *key >= columns.len() || rows.iter().any(|row| row.len() != columns.len()) {
+        for (name, StoredTable { key, further_keys, columns, rows }) in &document {
+            let has_keys = further_keys.iter().chain([key]).all(|at| *at < columns.len());
+            if !has_keys || rows.iter().any(|row| row.len() != columns.len()) {
                 return Err(damaged(format_args!("the rows of {name:?} do not fit its columns")));
             }
         }

@@ -72,7 +72,12 @@ pub fn between(before: &Document, after: &Document, skip: usize) -> Diff {
                 diff.next.get_or_insert(seen);
             } else if seen >= skip {
                 bytes += serde_json::to_vec(&cells).map_or(0, |text| text.len());
-                diff.rows.push(RowChange { table: name.clone(), key: key.to_string(), change, cells });
+                diff.rows.push(RowChange {
+                    table: name.clone(),
+                    key: Key::join(key.iter().copied()),
+                    change,
+                    cells,
+                });
             }
             seen += 1;
         }
@@ -88,12 +93,13 @@ fn paired_columns(sides: Sides<'_>) -> BTreeMap<&String, [Option<usize>; 2]> {
     names.map(|name| (name, sides.map(|table| table?.columns.iter().position(|it| it == name)))).collect()
 }
 
-fn paired_rows(sides: Sides<'_>) -> BTreeMap<Key<'_>, [Option<&[Value]>; 2]> {
+fn paired_rows(sides: Sides<'_>) -> BTreeMap<Vec<Key<'_>>, [Option<&[Value]>; 2]> {
     let mut pairs = BTreeMap::new();
     for (side, table) in sides.into_iter().enumerate() {
         let Some(table) = table else { continue };
         for row in &table.rows {
-            pairs.entry(Key::of(&row[table.key])).or_insert([None; 2])[side] = Some(&row[..]);
+            let key = [&table.key].into_iter().chain(&table.further_keys).map(|at| Key::of(&row[*at]));
+            pairs.entry(key.collect()).or_insert([None; 2])[side] = Some(&row[..]);
         }
     }
     pairs

@@ -6,7 +6,7 @@ use std::fmt;
 use serde_json::Value;
 
 use crate::bundle::{Document, StoredTable};
-use crate::convert::{self, Cell, Locale};
+use crate::convert::{self, Cell, Locale, Medium, damage};
 use crate::data::Data;
 use crate::problem::{Problem, Problems, quoted};
 use crate::row::TableSpec;
@@ -32,6 +32,11 @@ impl<'a> Key<'a> {
             Value::String(text) => Self::Text(text),
             _ => Self::Missing,
         }
+    }
+
+    /// Returns the parts of a key as one text.
+    pub fn join(parts: impl Iterator<Item = Self>) -> String {
+        parts.map(|part| part.to_string()).collect::<Vec<_>>().join(", ")
     }
 }
 
@@ -71,16 +76,24 @@ struct DraftRow {
     is_valid: bool,
 }
 
+impl DraftRow {
+    fn key(&self, spec: &TableSpec) -> impl Iterator<Item = Key<'_>> {
+        spec.keys().map(|at| Key::of(&self.values[at]))
+    }
+}
+
 #[derive(Default)]
 struct DraftTable {
     rows: Vec<DraftRow>,
     /// Some of its keys could not be read.
     is_partial: bool,
+    has_invalid_row: bool,
 }
 
 pub(crate) struct Draft<'a> {
     pub specs: &'a [TableSpec],
     pub problems: Problems,
+    pub warnings: Vec<Problem>,
     origins: Vec<Origin>,
     tables: Vec<DraftTable>,
     cells: usize,
@@ -89,7 +102,14 @@ pub(crate) struct Draft<'a> {
 impl<'a> Draft<'a> {
     pub fn new(specs: &'a [TableSpec]) -> Self {
         let tables = specs.iter().map(|_| DraftTable::default()).collect();
-        Self { specs, problems: Problems::default(), origins: Vec::new(), tables, cells: 0 }
+        Self {
+            specs,
+            problems: Problems::default(),
+            warnings: Vec::new(),
+            origins: Vec::new(),
+            tables,
+            cells: 0,
+        }
     }
 
     /// Returns the tables for which no source has been found.
@@ -129,6 +149,7 @@ impl<'a> Draft<'a> {
             if values.iter().map(size).sum::<usize>() > ROW_BYTES_MAX {
                 self.problems.add(origin.problem(number, None, "the row exceeds 256 KiB"));
             }
+            self.tables[origin.table].has_invalid_row |= !is_valid;
             self.tables[origin.table].rows.push(DraftRow {
                 origin: self.origins.len(),
                 number,
@@ -141,9 +162,7 @@ impl<'a> Draft<'a> {
 
     pub fn finish(mut self) -> Result<(Data, Document), Problems> {
         for (spec, table) in self.specs.iter().zip(&mut self.tables) {
-            table
-                .rows
-                .sort_by(|one, other| Key::of(&one.values[spec.key]).cmp(&Key::of(&other.values[spec.key])));
+            table.rows.sort_by(|one, other| one.key(spec).cmp(other.key(spec)));
         }
         let typed = self.specs.iter().zip(&self.tables).map(|(spec, table)| {
             let valid = table.rows.iter().filter(|row| row.is_valid).map(|row| &row.values[..]);
@@ -165,17 +184,21 @@ impl<'a> Draft<'a> {
         let stored = self.specs.iter().zip(self.tables).map(|(spec, table)| {
             let columns = spec.columns.iter().map(|column| column.name.to_owned()).collect();
             let rows = table.rows.into_iter().map(|row| row.values).collect();
-            (spec.name.to_owned(), StoredTable { key: spec.key, columns, rows })
+            (
+                spec.name.to_owned(),
+                StoredTable { key: spec.key, further_keys: spec.further_keys.to_vec(), columns, rows },
+            )
         });
         Ok((data, stored.collect()))
     }
 
     fn check_keys(&self, spec: &TableSpec, table: &DraftTable, problems: &mut Problems) {
-        for equal in table.rows.chunk_by(|one, other| one.values[spec.key] == other.values[spec.key]) {
-            let key = Key::of(&equal[0].values[spec.key]);
-            for row in equal[1..].iter().filter(|_| key != Key::Missing) {
+        for equal in table.rows.chunk_by(|one, other| one.key(spec).eq(other.key(spec))) {
+            let is_complete = equal[0].key(spec).all(|part| part != Key::Missing);
+            for row in equal[1..].iter().filter(|_| is_complete) {
+                let key = Key::join(row.key(spec));
                 let first = self.problem(&equal[0], None, "").place();
-                let text = format!("the key {} is already used in {first}", quoted(&key.to_string()));
+                let text = format!("the key {} is already used in {first}", quoted(&key));
                 problems.add(self.problem(row, Some(spec.key), text));
             }
         }
@@ -191,10 +214,15 @@ impl<'a> Draft<'a> {
                 continue;
             };
             let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-            for key in values.iter().map(Key::of).filter(|key| *key != Key::Missing) {
-                let found = table.rows.binary_search_by(|it| Key::of(&it.values[target.key]).cmp(&key));
-                are_valid &= found.is_ok_and(|found| table.rows[found].is_valid);
-                if found.is_err() && !table.is_partial {
+            let keys = values.iter().map(|value| Key::of(value.get("item").unwrap_or(value)));
+            for key in keys.filter(|key| *key != Key::Missing) {
+                // With a composite key, several rows have this first part.
+                let first_part = |row: &DraftRow| Key::of(&row.values[target.key]).cmp(&key);
+                let found = &table.rows[table.rows.partition_point(|it| first_part(it).is_lt())..];
+                let found = &found[..found.partition_point(|it| first_part(it).is_eq())];
+                are_valid &=
+                    !found.is_empty() && (!table.has_invalid_row || found.iter().all(|it| it.is_valid));
+                if found.is_empty() && !table.is_partial {
                     let text = format!("table {name} has no row with the key {}", quoted(&key.to_string()));
                     problems.add(self.problem(row, Some(at), text));
                 }
@@ -209,14 +237,16 @@ impl<'a> Draft<'a> {
 }
 
 fn convert_cell(spec: &TableSpec, at: usize, cell: Cell, locale: &Locale) -> Result<Value, String> {
+    let is_key = spec.keys().any(|key| key == at);
+    let is_blank = |value: &Value| value.as_str().is_some_and(|text| Cell::text(text) == Cell::Empty);
+    let missing = || Err("the key is missing; enter one, or begin the row with ##".to_owned());
     match &cell {
-        Cell::Empty if at == spec.key => {
-            Err("the key is missing; enter one, or begin the row with ##".to_owned())
+        Cell::Empty if is_key => missing(),
+        Cell::Json(key) if is_key && is_blank(key) => missing(),
+        Cell::Text(key) if is_key && locale.medium == Medium::Text && damage::is_short_date(key) => {
+            Err(damage::turned_into_date(key))
         }
-        Cell::Text(key) if at == spec.key && convert::is_short_date(key) => {
-            Err(convert::turned_into_date(key))
-        }
-        Cell::Text(key) if at == spec.key && key.starts_with('#') => {
+        Cell::Text(key) if at == spec.key && key.starts_with('#') && !damage::is_formula_error(key) => {
             Err(format!("{} could be a key or a comment; begin a comment row with ##", quoted(key)))
         }
         _ => convert::convert(&spec.columns[at].kind, cell, locale),

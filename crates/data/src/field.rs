@@ -24,6 +24,10 @@ pub enum Kind {
     /// The variants' names, and their explicit numbers.
     Choice(&'static [(&'static str, Option<i64>)]),
     Json(fn(&Value) -> Result<(), String>),
+    Counted {
+        item: &'static Kind,
+        count: &'static Kind,
+    },
     Optional(&'static Kind),
     List(&'static Kind),
 }
@@ -36,10 +40,14 @@ impl Kind {
             other => other,
         }
     }
+
+    pub(crate) fn is_key(&self) -> bool {
+        matches!(self, Self::Integer { .. } | Self::Text | Self::Choice(_))
+    }
 }
 
 /// The type of a column: an integer, `f32`, `f64`, `bool`, `String`, `SystemTime`, `Duration`, an enum that derives
-/// `Choice`, [`Json`], or an `Option` or `Vec` of one of these.
+/// `Choice`, [`ItemCount`], [`Json`], or an `Option` or `Vec` of one of these.
 #[diagnostic::on_unimplemented(note = "derive `Choice` for an enum, or wrap another type in `Json<…>`")]
 pub trait Field: Sized {
     #[doc(hidden)]
@@ -61,6 +69,17 @@ impl<T> std::ops::Deref for Json<T> {
     fn deref(&self) -> &T {
         &self.0
     }
+}
+
+/// An item with its count. A cell has it as `sword:2`, and a list as `sword:2|gem:30`. With `#[row(references = …)]`, the
+/// item must be a key of that table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ItemCount<Item = String, Count = u32> {
+    /// An integer, a `String` or a `Choice`.
+    pub item: Item,
+    /// An integer, `f32` or `f64`.
+    pub count: Count,
 }
 
 macro_rules! field {
@@ -90,6 +109,14 @@ impl<T: DeserializeOwned> Field for Json<T> {
 
     fn from_value(value: &Value) -> Option<Self> {
         T::deserialize(value).ok().map(Self)
+    }
+}
+
+impl<Item: Field, Count: Field> Field for ItemCount<Item, Count> {
+    const KIND: Kind = Kind::Counted { item: &Item::KIND, count: &Count::KIND };
+
+    fn from_value(value: &Value) -> Option<Self> {
+        Some(Self { item: Item::from_value(&value["item"])?, count: Count::from_value(&value["count"])? })
     }
 }
 

@@ -28,9 +28,9 @@ mod source;
 
 pub use bundle::{BUNDLE_BYTES_MAX, Bundle, Document, StoredTable};
 pub use data::Data;
-pub use field::{Field, Json};
+pub use field::{Field, ItemCount, Json};
 pub use problem::{Problem, Problems};
-pub use row::{Check, Row};
+pub use row::{Check, CompositeKey, Row};
 pub use schema::{Built, Schema};
 pub use source::{ReadOptions, modification_marks};
 

@@ -54,6 +54,11 @@ impl Problems {
         &self.listed
     }
 
+    /// Returns the number of errors, including those that are not listed.
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
     pub(crate) fn add(&mut self, problem: Problem) {
         self.count += 1;
         if self.listed.len() < LISTED_MAX {
@@ -90,4 +95,14 @@ pub(crate) fn quoted(text: &str) -> String {
         Some((end, _)) => format!("{:?}…", &text[..end]),
         None => format!("{text:?}"),
     }
+}
+
+/// Returns the candidate that is most probably a misspelling or a variation of `name`.
+pub(crate) fn similar<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let scored = candidates.filter(|it| it.len() <= 4 * QUOTED_CHARS_MAX).map(|candidate| {
+        let lower = candidate.to_lowercase();
+        let floor = if name.len() > 2 && lower.contains(name) { 0.9 } else { 0.0 };
+        (strsim::jaro_winkler(&lower, name).max(floor), candidate)
+    });
+    scored.filter(|(score, _)| *score > 0.85).max_by(|one, other| one.0.total_cmp(&other.0)).map(|it| it.1)
 }

@@ -1,6 +1,7 @@
 //! A game's row type, and its description without the type.
 
 use std::any::Any;
+use std::cmp::Ordering;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -11,7 +12,7 @@ use crate::field::Kind;
 
 /// The row type of a data table. Implement it with `#[derive(Row)]`.
 pub trait Row: Sized + Send + Sync + 'static {
-    /// The type of the key column.
+    /// The type of the key column, or of the first one.
     type Key: Ord;
     /// The name of the table's sheet or file.
     const TABLE: &'static str;
@@ -21,15 +22,29 @@ pub trait Row: Sized + Send + Sync + 'static {
     const COLUMNS: &'static [Column];
     #[doc(hidden)]
     const KEY_COLUMN: usize;
+    #[doc(hidden)]
+    const FURTHER_KEY_COLUMNS: &'static [usize] = &[];
 
-    /// Returns the value of the key column.
+    /// Returns the value of the key column, or of the first one.
     fn key(&self) -> &Self::Key;
+
+    #[doc(hidden)]
+    fn compare_keys(&self, other: &Self) -> Ordering {
+        self.key().cmp(other.key())
+    }
 
     #[doc(hidden)]
     fn from_values(values: &[Value]) -> Option<Self>;
 
     #[doc(hidden)]
     fn check(&self, _check: &mut Check<'_>) {}
+}
+
+/// A row type with several `#[row(key)]` fields. `Parts` is a tuple with a reference to each, such as `(&str, &u32)`.
+/// `#[derive(Row)]` implements it.
+pub trait CompositeKey<Parts>: Row {
+    #[doc(hidden)]
+    fn compare_parts(&self, parts: &Parts) -> Ordering;
 }
 
 #[doc(hidden)]
@@ -75,6 +90,7 @@ pub(crate) struct TableSpec {
     aliases: &'static [&'static str],
     pub columns: &'static [Column],
     pub key: usize,
+    pub further_keys: &'static [usize],
     /// Leaves out the rows that do not convert.
     pub collect: fn(&[&[Value]]) -> TypedRows,
     pub failed_rules: fn(&[Value], &Data) -> FailedRules,
@@ -87,9 +103,19 @@ impl TableSpec {
             aliases: R::ALIASES,
             columns: R::COLUMNS,
             key: R::KEY_COLUMN,
+            further_keys: R::FURTHER_KEY_COLUMNS,
             collect: collect::<R>,
             failed_rules: failed_rules::<R>,
         }
+    }
+
+    /// Returns the positions of the key columns.
+    pub fn keys(&self) -> impl Iterator<Item = usize> + Clone {
+        std::iter::once(self.key).chain(self.further_keys.iter().copied())
+    }
+
+    pub fn column_names(&self) -> String {
+        self.columns.iter().map(|column| column.name).collect::<Vec<_>>().join(", ")
     }
 
     pub fn is_named(&self, name: &str) -> bool {
@@ -112,7 +138,7 @@ pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
 
 fn collect<R: Row>(rows: &[&[Value]]) -> TypedRows {
     let mut rows: Vec<R> = rows.iter().filter_map(|values| R::from_values(values)).collect();
-    rows.sort_by(|one, other| one.key().cmp(other.key()));
+    rows.sort_by(R::compare_keys);
     Box::new(rows)
 }
 

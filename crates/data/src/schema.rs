@@ -2,15 +2,17 @@
 
 use std::path::Path;
 
-use crate::bundle::{Bundle, Document};
+use bytes::Bytes;
+
+use crate::bundle::{Bundle, Document, StoredTable};
 use crate::client::{self, Pages};
-use crate::convert::Cell;
+use crate::convert::{Cell, Medium};
 use crate::data::Data;
 use crate::draft::{Draft, Origin};
 use crate::field::Kind;
 use crate::problem::{Problem, Problems};
 use crate::row::{Column, Row, TableSpec};
-use crate::source::{self, ReadOptions};
+use crate::source::{self, ReadOptions, Reader};
 
 /// The row types of a game: `Schema::new().table::<Item>().table::<Offer>()`.
 #[derive(Debug, Clone, Default)]
@@ -31,6 +33,24 @@ pub struct Built {
     pub rows: Vec<(String, usize)>,
     /// The files and sheets that belong to no table.
     pub ignored: Vec<String>,
+    /// The findings that may be mistakes, such as a hidden sheet.
+    pub warnings: Vec<Problem>,
+    /// The tables that an upload has no file for, and that are taken from the current bundle.
+    #[doc(hidden)]
+    pub kept: Vec<String>,
+}
+
+impl Built {
+    fn new(data: Data, document: &Document, bundle: Bundle) -> Self {
+        let rows = document.iter().map(|(name, table)| (name.clone(), table.rows.len())).collect();
+        Self { data, bundle, rows, ignored: Vec::new(), warnings: Vec::new(), kept: Vec::new() }
+    }
+
+    fn from_draft(mut draft: Draft<'_>, ignored: Vec<String>) -> Result<Self, Problems> {
+        let warnings = std::mem::take(&mut draft.warnings);
+        let (data, document) = draft.finish()?;
+        Ok(Self { ignored, warnings, ..Self::new(data, &document, Bundle::pack(&document)?) })
+    }
 }
 
 impl Schema {
@@ -52,19 +72,54 @@ impl Schema {
     /// Returns every error with its place.
     pub fn build(&self, path: impl AsRef<Path>, options: &ReadOptions) -> Result<Built, Problems> {
         let path = path.as_ref();
-        let counts =
-            |document: &Document| document.iter().map(|(name, it)| (name.clone(), it.rows.len())).collect();
-        if path.extension().is_some_and(|it| it.eq_ignore_ascii_case("bundle")) {
-            let bytes =
-                source::read_file(path).map_err(|why| Problem::in_file(&path.to_string_lossy(), why))?;
-            let bundle = Bundle::from_bytes(bytes.into())?;
-            let (data, document) = self.read_bundle(&bundle)?;
-            return Ok(Built { data, bundle, rows: counts(&document), ignored: Vec::new() });
+        let root = path.to_string_lossy();
+        if is_bundle(path) {
+            return self.build_bundle(source::read_file(path).map_err(|why| Problem::in_file(&root, why))?);
+        }
+
+        let mut draft = self.draft()?;
+        let mut reader = Reader::new(options, &mut draft);
+        reader.read_directory(path)?;
+        let ignored = reader.finish(&root);
+        Built::from_draft(draft, ignored)
+    }
+
+    /// Like [`build`](Self::build), for files in memory with their names. A table without a file keeps its rows of
+    /// `current`.
+    #[doc(hidden)]
+    pub fn build_upload(
+        &self,
+        files: &[(String, Bytes)],
+        current: &Bundle,
+        options: &ReadOptions,
+    ) -> Result<Built, Problems> {
+        if let [(name, bytes)] = files
+            && is_bundle(Path::new(name))
+        {
+            return self.build_bundle(bytes.clone());
         }
         let mut draft = self.draft()?;
-        let ignored = source::read_all(path, options, &mut draft)?;
-        let (data, document) = draft.finish()?;
-        Ok(Built { data, bundle: Bundle::pack(&document)?, rows: counts(&document), ignored })
+        let mut reader = Reader::new(options, &mut draft);
+        reader.read_files(files);
+
+        // An upload without any table is a mistake, and gets the errors for missing tables.
+        let absent = Some(reader.absent_tables()).filter(|it| it.len() < self.tables.len());
+        let mut document = current.document()?;
+        let mut kept = Vec::new();
+        for table in absent.unwrap_or_default() {
+            if let Some(stored) = take_table(&mut document, &self.tables[table]) {
+                add_stored(table, stored, reader.draft);
+                kept.push(self.tables[table].name.to_owned());
+            }
+        }
+        let ignored = reader.finish("the upload");
+        Ok(Built { kept, ..Built::from_draft(draft, ignored)? })
+    }
+
+    fn build_bundle(&self, bytes: Bytes) -> Result<Built, Problems> {
+        let bundle = Bundle::from_bytes(bytes)?;
+        let (data, document) = self.read_bundle(&bundle)?;
+        Ok(Built::new(data, &document, bundle))
     }
 
     /// Checks a bundle, which may be from another build of the game, and returns its tables and their client columns.
@@ -79,28 +134,13 @@ impl Schema {
         let mut draft = self.draft()?;
         let mut document = bundle.document()?;
         for (table, spec) in self.tables.iter().enumerate() {
-            let mut origin = Origin { table, file: format!("table {}", spec.name), ..Origin::default() };
-            let Some((_, stored)) = document.extract_if(.., |name, _| spec.is_named(name)).next() else {
-                draft.fail(table, Some(origin.problem(0, None, "the bundle lacks this table")));
-                continue;
-            };
-            let mut positions = Vec::new();
-            for (at, Column { name, kind, .. }) in spec.columns.iter().enumerate() {
-                let position = stored.columns.iter().position(|name| spec.column(name) == Some(at));
-                if position.is_none() && !matches!(kind, Kind::Optional(_) | Kind::List(_)) {
-                    draft.problems.add(origin.problem(
-                        0,
-                        None,
-                        format_args!("the bundle lacks the column {name}"),
-                    ));
+            match take_table(&mut document, spec) {
+                Some(stored) => add_stored(table, stored, &mut draft),
+                None => {
+                    let place = format!("table {}", spec.name);
+                    draft.fail(table, Some(Problem::in_file(&place, "the bundle lacks this table")));
                 }
-                origin.columns.push(position.map(|_| (*name).to_owned()));
-                positions.push(position);
             }
-            let rows = stored.rows.into_iter().map(|mut row| {
-                positions.iter().map(|at| at.map_or(Cell::Empty, |at| Cell::Json(row[at].take()))).collect()
-            });
-            draft.add(origin, (1..).zip(rows));
         }
         draft.finish()
     }
@@ -133,20 +173,59 @@ impl Schema {
         if clashes || spec.column(name) != Some(at) || (*is_client && !is_identifier(name)) {
             return Err("give the field a name of its own, of letters a-z, digits and _".to_owned());
         }
-        if at == spec.key && !matches!(kind, Kind::Integer { .. } | Kind::Text | Kind::Choice(_)) {
+        if spec.keys().any(|key| key == at) && !kind.is_key() {
             return Err("a key is an integer, a `String` or a `Choice`".to_owned());
         }
         if matches!(kind.element(), Kind::Optional(_) | Kind::List(_)) {
             return Err("`Option` and `Vec` do not nest; use `Json<…>`".to_owned());
         }
+        let referring = match kind.element() {
+            Kind::Counted { item, count: Kind::Integer { .. } | Kind::Float { .. } } if item.is_key() => {
+                *item
+            }
+            Kind::Counted { .. } => {
+                return Err(
+                    "an item is an integer, a `String` or a `Choice`, and its count a number".to_owned()
+                );
+            }
+            other => other,
+        };
         let Some(target) = references else { return Ok(()) };
         let key = self.tables.iter().find(|it| it.name == *target).map(|it| &it.columns[it.key].kind);
         match key.map(std::mem::discriminant) {
             None => Err(format!("it references table {target}; add that to the schema")),
-            Some(key) if key == std::mem::discriminant(kind.element()) => Ok(()),
+            Some(key) if key == std::mem::discriminant(referring) => Ok(()),
             Some(_) => Err(format!("its type differs from the key of table {target}")),
         }
     }
+}
+
+fn is_bundle(path: &Path) -> bool {
+    path.extension().is_some_and(|it| it.eq_ignore_ascii_case("bundle"))
+}
+
+fn take_table(document: &mut Document, spec: &TableSpec) -> Option<StoredTable> {
+    document.extract_if(.., |name, _| spec.is_named(name)).next().map(|(_, stored)| stored)
+}
+
+fn add_stored(table: usize, stored: StoredTable, draft: &mut Draft<'_>) {
+    let spec = &draft.specs[table];
+    let mut origin = Origin { table, file: format!("table {}", spec.name), ..Origin::default() };
+    origin.locale.medium = Medium::Bundle;
+    let mut positions = Vec::new();
+    for (at, Column { name, kind, .. }) in spec.columns.iter().enumerate() {
+        let position = stored.columns.iter().position(|name| spec.column(name) == Some(at));
+        if position.is_none() && !matches!(kind, Kind::Optional(_) | Kind::List(_)) {
+            draft.problems.add(origin.problem(0, None, format_args!("the bundle lacks the column {name}")));
+        }
+        origin.columns.push(position.map(|_| (*name).to_owned()));
+        positions.push(position);
+    }
+
+    let rows = stored.rows.into_iter().map(|mut row| {
+        positions.iter().map(|at| at.map_or(Cell::Empty, |at| Cell::Json(row[at].take()))).collect()
+    });
+    draft.add(origin, (1..).zip(rows));
 }
 
 /// Whether the name is usable in the generated types of every client language.

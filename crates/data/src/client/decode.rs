@@ -7,7 +7,7 @@ use prost::DecodeError;
 use prost::encoding::{self, DecodeContext, WireType};
 use serde_json::Value;
 
-use super::tag;
+use super::{COUNT_TAG, ITEM_TAG, tag};
 use crate::field::Kind;
 use crate::problem::{Problem, Problems};
 use crate::row::Row;
@@ -70,6 +70,14 @@ fn decode_value(kind: &Kind, wire_type: WireType, rest: &mut Bytes) -> Option<Va
         }
         Kind::Integer { min: 0, .. } => read(encoding::uint64::merge, wire_type, rest)?.into(),
         Kind::Integer { .. } => read(encoding::int64::merge, wire_type, rest)?.into(),
+        Kind::Counted { item, count } => {
+            let mut message: Bytes = read(encoding::bytes::merge, wire_type, rest)?;
+            let mut part = |tag, kind| {
+                let (_, wire_type) = encoding::decode_key(&mut message).ok().filter(|it| it.0 == tag)?;
+                decode_value(kind, wire_type, &mut message)
+            };
+            serde_json::json!({ "item": part(ITEM_TAG, item)?, "count": part(COUNT_TAG, count)? })
+        }
         Kind::Bool => read(encoding::bool::merge, wire_type, rest)?.into(),
         Kind::Json(_) => read(encoding::string::merge, wire_type, rest)?.parse().ok()?,
         _ => read(encoding::string::merge, wire_type, rest)?.into(),

@@ -6,7 +6,7 @@ use prost_types::{
     DescriptorProto, FieldDescriptorProto, FieldOptions, FileDescriptorProto, FileDescriptorSet,
 };
 
-use super::{client_columns, client_tables, tag};
+use super::{COUNT_TAG, ITEM_TAG, client_columns, client_tables, tag};
 use crate::field::Kind;
 use crate::row::Column;
 use crate::schema::Schema;
@@ -22,7 +22,19 @@ pub fn descriptors(schema: &Schema) -> Vec<u8> {
     let mut tables = Vec::new();
     for spec in client_tables(schema) {
         let name = camel_case(&format!("_{}_row", spec.name));
-        messages.push(message(&name, client_columns(spec).map(|(_, it)| column(it)).collect()));
+        let mut fields = Vec::new();
+        for (_, it) in client_columns(spec) {
+            let mut described = column(it);
+            if let Kind::Counted { item, count } = it.kind.element() {
+                let name = camel_case(&format!("_{}_{}_count", spec.name, it.name));
+                let parts =
+                    vec![field("item", ITEM_TAG, type_of(item)), field("count", COUNT_TAG, type_of(count))];
+                messages.push(message(&name, parts));
+                described.type_name = Some(format!(".{PACKAGE}.{name}"));
+            }
+            fields.push(described);
+        }
+        messages.push(message(&name, fields));
         tables.push(FieldDescriptorProto {
             label: Some(Label::Repeated.into()),
             type_name: Some(format!(".{PACKAGE}.{name}")),
@@ -39,21 +51,25 @@ pub fn descriptors(schema: &Schema) -> Vec<u8> {
     FileDescriptorSet { file: vec![file] }.encode_to_vec()
 }
 
-fn column(Column { name, kind, .. }: &Column) -> FieldDescriptorProto {
-    let scalar = match kind.element() {
+fn type_of(kind: &Kind) -> Type {
+    match kind.element() {
         Kind::Integer { min: 0, max: u64::MAX } => Type::Uint64,
         Kind::Integer { min: 0, .. } => Type::Uint32,
         Kind::Integer { min: i64::MIN, .. } => Type::Int64,
         Kind::Integer { .. } => Type::Int32,
         Kind::Float { .. } | Kind::Time | Kind::Duration => Type::Double,
         Kind::Bool => Type::Bool,
+        Kind::Counted { .. } => Type::Message,
         _ => Type::String,
-    };
+    }
+}
+
+fn column(Column { name, kind, .. }: &Column) -> FieldDescriptorProto {
     FieldDescriptorProto {
         label: matches!(kind, Kind::List(_)).then_some(Label::Repeated.into()),
         proto3_optional: Some(matches!(kind, Kind::Optional(_))),
         options: Some(FieldOptions { packed: Some(false), ..Default::default() }),
-        ..field(name, tag(name), scalar)
+        ..field(name, tag(name), type_of(kind))
     }
 }
 

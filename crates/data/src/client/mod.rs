@@ -22,6 +22,9 @@ use crate::schema::Schema;
 const PAGE_BYTES: usize = 48 * 1024;
 /// Tags lie above protobuf's reserved range, and take four bytes.
 const TAGS: std::ops::Range<u32> = 20_000..1 << 25;
+/// The fields of an `ItemCount`.
+const ITEM_TAG: u32 = 1;
+const COUNT_TAG: u32 = 2;
 
 /// The client columns of one version.
 #[derive(Debug, Clone)]
@@ -78,6 +81,12 @@ fn encode(tag: u32, kind: &Kind, value: &Value, out: &mut Vec<u8>) {
         (_, Value::Null) => {}
         (Kind::List(inner), Value::Array(values)) => values.iter().for_each(|it| encode(tag, inner, it, out)),
         (Kind::Optional(inner), _) => encode(tag, inner, value, out),
+        (Kind::Counted { item, count }, _) => {
+            let mut message = Vec::new();
+            encode(ITEM_TAG, item, &value["item"], &mut message);
+            encode(COUNT_TAG, count, &value["count"], &mut message);
+            encoding::bytes::encode(tag, &message, out);
+        }
         (Kind::Float { .. }, _) => double(value.as_f64()),
         (Kind::Duration, _) => double(Duration::from_value(value).map(|it| it.as_nanos() as f64 / 1e6)),
         (Kind::Time, Value::String(text)) => {

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{is_short_date, turned_into_date};
+use super::damage::{is_short_date, turned_into_date};
 use crate::problem::quoted;
 
 /// A spreadsheet keeps 15 digits, so from here on it may have changed an integer.
@@ -23,7 +23,7 @@ pub(super) fn float(value: f64, max: f64) -> Result<Value, String> {
 }
 
 /// Removes the binary noise of formulas, which an export to CSV also omits. Adding 0 turns -0 into 0.
-fn to_15_digits(value: f64) -> f64 {
+pub(crate) fn to_15_digits(value: f64) -> f64 {
     let is_exact = value.fract() == 0.0 && value.abs() < ROUNDED_FROM;
     0.0 + if is_exact { value } else { format!("{value:.14e}").parse().unwrap_or(value) }
 }
@@ -55,6 +55,11 @@ pub(super) fn parse_integer(text: &str) -> Result<i128, String> {
     if let Ok(integer) = text.parse() {
         return Ok(integer);
     }
+    if text.ends_with('%') {
+        let value = to_15_digits(parse_float(text, true)?);
+        let is_whole = value.fract() == 0.0 && value.abs() < ROUNDED_FROM;
+        return if is_whole { Ok(value as i128) } else { Err(not_a("whole number", text)) };
+    }
     if is_scientific(text) {
         let shown =
             text.bytes().take_while(|it| !it.eq_ignore_ascii_case(&b'e')).filter(u8::is_ascii_digit).count();
@@ -83,7 +88,7 @@ pub(crate) fn has_decimal_comma(text: &str) -> bool {
 
 /// Removes the separators of thousands, and makes a decimal comma a point. Other text stays invalid.
 fn without_grouping(text: &str, point_may_group: bool) -> Result<String, String> {
-    let text = &String::from_iter(text.chars().map(half_width));
+    let text = &without_currency(&String::from_iter(text.chars().map(half_width)));
     let unsigned = text.strip_prefix(['-', '−', '+']).unwrap_or(text);
     let sign = if text.starts_with(['-', '−']) { "-" } else { "+" };
     for separator in [',', '.', ' ', '\u{a0}', '\u{202f}', '\'', '’', '_'] {
@@ -108,6 +113,17 @@ fn without_grouping(text: &str, point_may_group: bool) -> Result<String, String>
         }
     }
     Ok(format!("{sign}{}", unsigned.replace(',', ".")))
+}
+
+/// Turns `$5` and `5 €` into `5`, and the accountants' `($5)` into `-5`.
+fn without_currency(text: &str) -> String {
+    let is_padding = |letter: char| letter.is_whitespace() || "$€£¥￥₩₽₹".contains(letter);
+    let text = text.trim_matches(is_padding);
+    let enclosed = text.strip_prefix('(').and_then(|it| it.strip_suffix(')'));
+    match enclosed.or_else(|| text.strip_prefix(['-', '−'])) {
+        Some(digits) => format!("-{}", digits.trim_matches(is_padding)),
+        None => text.to_owned(),
+    }
 }
 
 /// Chinese and Japanese input methods type the full-width forms of ASCII.

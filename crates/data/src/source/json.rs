@@ -1,20 +1,35 @@
 //! Reads a JSON list of objects, or an object of objects. Luban writes both.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 
+use super::{ReadOptions, luban};
 use crate::convert::Cell;
 use crate::draft::{Draft, Origin, ROWS_MAX, too_many};
+use crate::field::Kind;
+use crate::problem::{quoted, similar};
 
-pub(super) fn read(text: &str, mut origin: Origin, draft: &mut Draft<'_>) -> Result<(), String> {
+pub(super) fn read(
+    text: &str,
+    mut origin: Origin,
+    options: &ReadOptions,
+    draft: &mut Draft<'_>,
+) -> Result<(), String> {
     let spec = &draft.specs[origin.table];
     let rows: Entries<Entries<Value>> =
         serde_json::from_str(text).map_err(|error| format!("failed to read it as JSON: {error}"))?;
-    origin.columns = spec.columns.iter().map(|column| Some(column.name.to_owned())).collect();
-    let rows = rows.0.into_iter().map(|(key, fields)| {
+    origin.columns = labels(&rows, &origin, draft);
+    let mut rows: Vec<_> = (1..).zip(rows.0).collect();
+    rows.retain(|(_, (_, fields))| !luban::is_skipped(fields.tags(), options));
+    if let Some((number, _)) = rows.iter().find(|(_, (_, fields))| luban::has_tag(fields.tags(), "test")) {
+        draft.warnings.push(origin.problem(*number, None, luban::TEST_ROWS));
+    }
+
+    let rows = rows.into_iter().map(|(number, (key, fields))| {
         let mut cells = vec![Cell::Empty; spec.columns.len()];
         for (name, value) in fields.0 {
             let Some(at) = spec.column(&name) else { continue };
@@ -26,10 +41,36 @@ pub(super) fn read(text: &str, mut origin: Origin, draft: &mut Draft<'_>) -> Res
         if cells[spec.key] == Cell::Empty {
             cells[spec.key] = Cell::Json(key.into());
         }
-        cells
+        (number, cells)
     });
-    draft.add(origin, (1..).zip(rows));
+    draft.add(origin, rows);
     Ok(())
+}
+
+/// Reports the columns that no object has. Luban omits an absent value, so an optional column gets at most a warning.
+fn labels(rows: &Entries<Entries<Value>>, origin: &Origin, draft: &mut Draft<'_>) -> Vec<Option<String>> {
+    let spec = &draft.specs[origin.table];
+    let names: BTreeSet<&str> = rows.0.iter().flat_map(|(_, it)| &it.0).map(|(name, _)| &**name).collect();
+    let found: BTreeSet<_> = names.iter().filter_map(|name| spec.column(name)).collect();
+    let mut labels = Vec::new();
+    for (at, column) in spec.columns.iter().enumerate() {
+        labels.push(Some(column.name.to_owned()));
+        if at == spec.key || rows.0.is_empty() || found.contains(&at) {
+            continue;
+        }
+
+        let other = similar(column.name, names.iter().copied().filter(|it| spec.column(it).is_none()));
+        let remedy = other.map_or("add it".to_owned(), |it| format!("is it {}? Then rename it", quoted(it)));
+        let problem =
+            origin.problem(0, None, format_args!("no object has the field {}; {remedy}", column.name));
+        if matches!(column.kind, Kind::Optional(_) | Kind::List(_)) {
+            draft.warnings.extend(other.map(|_| problem));
+        } else {
+            draft.problems.add(problem);
+            labels[at] = None;
+        }
+    }
+    labels
 }
 
 /// The entries of an object, including repeated names, which a map would drop. Those of a list have empty names.
@@ -45,6 +86,13 @@ impl<T> Entries<T> {
             entries.push(entry);
         }
         Ok(Self(entries))
+    }
+}
+
+impl Entries<Value> {
+    fn tags(&self) -> &str {
+        let field = self.0.iter().find(|(name, _)| name == luban::TAG_FIELD);
+        field.and_then(|(_, tags)| tags.as_str()).unwrap_or_default()
     }
 }
 

@@ -1,22 +1,27 @@
 //! Finds the data files of a directory, and the table of each file and sheet.
 
 mod delimited;
+mod header;
 mod json;
+mod luban;
+mod merged;
 mod sheet;
 mod workbook;
 
 use std::borrow::Cow;
+use std::ffi::OsStr;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use bytes::Bytes;
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use jiff::tz::TimeZone;
 
-use crate::convert::Locale;
+use crate::convert::{Locale, Medium};
 use crate::draft::{Draft, Origin};
-use crate::problem::Problem;
-use workbook::Workbook;
+use crate::problem::{Problem, similar};
+use workbook::{Tab, Workbook};
 
 const FILES_MAX: usize = 10_000;
 const FILE_BYTES_MAX: u64 = 128 * 1024 * 1024;
@@ -26,6 +31,8 @@ const FILE_BYTES_MAX: u64 = 128 * 1024 * 1024;
 pub struct ReadOptions {
     encoding: Option<&'static Encoding>,
     time_zone: Option<TimeZone>,
+    /// In lower case.
+    skipped_tags: Vec<String>,
 }
 
 impl ReadOptions {
@@ -54,6 +61,13 @@ impl ReadOptions {
         Ok(Self { time_zone: Some(TimeZone::get(name).map_err(unknown)?), ..self })
     }
 
+    /// Leaves out the rows that have this tag of Luban, such as `test`. Letter case does not matter.
+    #[must_use]
+    pub fn skip_tag(mut self, tag: &str) -> Self {
+        self.skipped_tags.extend(Some(tag.trim().to_lowercase()).filter(|tag| !tag.is_empty()));
+        self
+    }
+
     /// Reads a time as a cell would have it.
     #[doc(hidden)]
     pub fn parse_time(&self, text: &str) -> Result<SystemTime, String> {
@@ -66,7 +80,7 @@ impl ReadOptions {
     }
 
     fn locale(&self) -> Locale {
-        Locale { time_zone: self.time_zone.clone(), has_decimal_comma: false }
+        Locale { time_zone: self.time_zone.clone(), ..Locale::default() }
     }
 }
 
@@ -76,37 +90,8 @@ pub fn modification_marks(path: &Path) -> Vec<(PathBuf, Option<(SystemTime, u64)
     list(path).unwrap_or_default().into_iter().map(|file| (file.clone(), mark(&file))).collect()
 }
 
-/// Returns the files and sheets that belong to no table.
-pub(crate) fn read_all(
-    path: &Path,
-    options: &ReadOptions,
-    draft: &mut Draft<'_>,
-) -> Result<Vec<String>, Problem> {
-    let root = path.to_string_lossy();
-    let mut reader = Reader { options, draft, ignored: Vec::new(), file: String::new() };
-    let mut has_unreadable_file = false;
-    for file in list(path).map_err(|why| Problem::in_file(&root, why))? {
-        reader.file = file.to_string_lossy().into_owned();
-        if let Err(why) = reader.read(&file) {
-            has_unreadable_file = true;
-            reader.draft.problems.add(Problem::in_file(&reader.file, why));
-        }
-    }
-    let ignored = reader.ignored;
-    for table in draft.missing() {
-        let mut text = format!("no sheet or file is named {}", draft.specs[table].name);
-        if !ignored.is_empty() {
-            text += &format!("; these belong to no table: {}", ignored[..ignored.len().min(10)].join("; "));
-        }
-        draft.fail(table, (!has_unreadable_file).then(|| Problem::in_file(&root, text)));
-    }
-    Ok(ignored)
-}
-
 fn list(path: &Path) -> Result<Vec<PathBuf>, String> {
-    // Editors keep their lock files under such names.
-    let is_visible =
-        |it: &walkdir::DirEntry| it.depth() == 0 || !it.file_name().to_string_lossy().starts_with(['.', '~']);
+    let is_visible = |it: &walkdir::DirEntry| it.depth() == 0 || !is_temporary(it.file_name());
     let mut files = Vec::new();
     for entry in walkdir::WalkDir::new(path)
         .follow_links(true)
@@ -123,49 +108,150 @@ fn list(path: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(files)
 }
 
-struct Reader<'a, 'schema> {
+/// Editors keep their lock files under such names.
+fn is_temporary(name: &OsStr) -> bool {
+    name.to_string_lossy().starts_with(['.', '~'])
+}
+
+/// Adds the rows of files to a draft.
+pub(crate) struct Reader<'a, 'schema> {
     options: &'a ReadOptions,
-    draft: &'a mut Draft<'schema>,
-    ignored: Vec<String>,
+    pub draft: &'a mut Draft<'schema>,
+    /// The place and the name of each file and sheet that belongs to no table.
+    ignored: Vec<(String, String)>,
+    /// The sheets that were left out although they are named like a table, with that table and the remedy.
+    left_out: Vec<(usize, Problem)>,
+    has_unreadable_file: bool,
     /// The path that is being read.
     file: String,
 }
 
-impl Reader<'_, '_> {
-    fn read(&mut self, path: &Path) -> Result<(), String> {
-        let table = self.table_named(&path.file_stem().unwrap_or_default().to_string_lossy());
-        match (&*path.extension().unwrap_or_default().to_string_lossy().to_lowercase(), table) {
-            ("xlsx" | "xlsm" | "ods", _) => self.read_workbook(Workbook::open(read_file(path)?)?, table)?,
+impl<'a, 'schema> Reader<'a, 'schema> {
+    pub fn new(options: &'a ReadOptions, draft: &'a mut Draft<'schema>) -> Self {
+        Self {
+            options,
+            draft,
+            ignored: Vec::new(),
+            left_out: Vec::new(),
+            has_unreadable_file: false,
+            file: String::new(),
+        }
+    }
+
+    pub fn read_directory(&mut self, path: &Path) -> Result<(), Problem> {
+        for file in list(path).map_err(|why| Problem::in_file(&path.to_string_lossy(), why))? {
+            self.add(&file, || read_file(&file));
+        }
+        Ok(())
+    }
+
+    pub fn read_files(&mut self, files: &[(String, Bytes)]) {
+        for (name, bytes) in files.iter().filter(|(name, _)| !Path::new(name).iter().any(is_temporary)) {
+            self.add(Path::new(name), || Ok(bytes.clone()));
+        }
+    }
+
+    /// Returns the tables that no file or sheet was meant for.
+    pub fn absent_tables(&self) -> Vec<usize> {
+        let mut tables = self.draft.missing();
+        tables.retain(|table| !self.has_unreadable_file && self.left_out.iter().all(|it| it.0 != *table));
+        tables
+    }
+
+    /// Reports the missing tables, and returns the files and sheets that belong to no table.
+    pub fn finish(self, root: &str) -> Vec<String> {
+        for table in self.draft.missing() {
+            let problem = match self.left_out.iter().find(|it| it.0 == table) {
+                Some((_, problem)) => Some(problem.clone()),
+                None if self.has_unreadable_file => None,
+                None => Some(Problem::in_file(root, self.describe_missing(table))),
+            };
+            self.draft.fail(table, problem);
+        }
+        self.ignored.into_iter().map(|(place, _)| place).collect()
+    }
+
+    fn describe_missing(&self, table: usize) -> String {
+        let spec = &self.draft.specs[table];
+        let mut text = format!("no sheet or file is named {}", spec.name);
+        if !self.ignored.is_empty() {
+            let places: Vec<_> = self.ignored.iter().take(10).map(|(place, _)| &**place).collect();
+            text += &format!("; these belong to no table: {}", places.join("; "));
+        }
+
+        let name = similar(spec.name, self.ignored.iter().map(|(_, name)| &**name));
+        match self.ignored.iter().find(|it| Some(&*it.1) == name && !spec.is_named(&it.1)) {
+            Some((place, _)) => format!("{text}; if {place} has its rows, rename that to {}", spec.name),
+            None => format!(
+                "{text}; add a sheet, a CSV file or a JSON file of that name, with the columns {}",
+                spec.column_names()
+            ),
+        }
+    }
+
+    fn add(&mut self, path: &Path, load: impl FnOnce() -> Result<Bytes, String>) {
+        self.file = path.to_string_lossy().into_owned();
+        if let Err(why) = self.read(path, load) {
+            self.has_unreadable_file = true;
+            self.draft.problems.add(Problem::in_file(&self.file, why));
+        }
+    }
+
+    fn read(&mut self, path: &Path, load: impl FnOnce() -> Result<Bytes, String>) -> Result<(), String> {
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+        match (&*extension, self.table_named(&name)) {
+            ("xlsx" | "xlsm" | "ods", table) => self.read_workbook(Workbook::open(load()?)?, table)?,
             ("csv" | "tsv" | "txt", Some(table)) => {
-                let rows =
-                    delimited::read(&decode(&read_file(path)?, self.options)?, &self.draft.specs[table])?;
-                rows.add_to(self.origin(table, ""), self.draft);
+                let rows = delimited::read(&decode(&load()?, self.options)?, &self.draft.specs[table])?;
+                rows.add_to(self.origin(table, ""), self.options, self.draft);
             }
-            ("json", Some(table)) => {
-                json::read(&decode(&read_file(path)?, self.options)?, self.origin(table, ""), self.draft)?
-            }
+            ("json", Some(table)) => json::read(
+                &decode(&load()?, self.options)?,
+                self.origin(table, ""),
+                self.options,
+                self.draft,
+            )?,
             ("xls" | "xlsb" | "numbers", _) => {
                 return Err("this format is not supported; save it as XLSX".to_owned());
             }
-            _ => self.ignored.push(self.file.clone()),
+            _ => self.ignored.push((self.file.clone(), name.into_owned())),
         }
         Ok(())
     }
 
     /// A sheet belongs to the table of its name. A workbook that is named like a table may have one sheet of any name.
     fn read_workbook(&mut self, mut workbook: Workbook, named: Option<usize>) -> Result<(), String> {
-        let sheets = workbook.sheet_names();
-        let named = named.filter(|table| sheets.iter().all(|sheet| self.table_named(sheet) != Some(*table)));
+        let tabs = workbook.tabs();
+        let has_sheet =
+            |table| tabs.iter().any(|it| !it.is_hidden && self.table_named(&it.name) == Some(table));
+        let named = named.filter(|table| !has_sheet(*table));
         let mut unnamed = None;
-        for name in sheets.iter().filter(|name| !name.starts_with('#')) {
+        for Tab { name, is_hidden } in &tabs {
+            if let Some(rest) = name.strip_prefix('#') {
+                let why =
+                    "the sheet is left out, because its name begins with #; remove that to use its rows";
+                self.left_out.extend(self.table_named(rest).map(|it| (it, self.in_sheet(name, why))));
+                continue;
+            }
             let Some(table) = self.table_named(name).or(named) else {
-                self.ignored.push(format!("{}, sheet {name}", self.file));
+                self.ignore_sheet(name);
                 continue;
             };
+            if *is_hidden {
+                let why = "the sheet is hidden, so its rows are left out; unhide it to use them";
+                self.draft.warnings.push(self.in_sheet(name, why));
+                self.left_out.push((table, self.in_sheet(name, why)));
+                continue;
+            }
+
             let sheet = workbook.read(name).map_err(|why| format!("failed to read sheet {name}: {why}"))?;
             let spec = &self.draft.specs[table];
             if named == Some(table) && sheet.header(spec).is_none() {
-                self.ignored.push(format!("{}, sheet {name}", self.file));
+                let why =
+                    format!("the sheet has no header; add a row with the names {}", spec.column_names());
+                self.left_out.push((table, self.in_sheet(name, &why)));
+                self.ignore_sheet(name);
                 continue;
             }
             if named == Some(table)
@@ -176,9 +262,17 @@ impl Reader<'_, '_> {
                     spec.name
                 ));
             }
-            sheet.add_to(self.origin(table, name), self.draft);
+            sheet.add_to(self.origin(table, name), self.options, self.draft);
         }
         Ok(())
+    }
+
+    fn in_sheet(&self, sheet: &str, text: &str) -> Problem {
+        Problem { sheet: sheet.to_owned(), ..Problem::in_file(&self.file, text) }
+    }
+
+    fn ignore_sheet(&mut self, name: &str) {
+        self.ignored.push((format!("{}, sheet {name}", self.file), name.to_owned()));
     }
 
     /// Luban names the file of table `item.TbItem` `item_tbitem.json`.
@@ -188,21 +282,22 @@ impl Reader<'_, '_> {
     }
 
     fn origin(&self, table: usize, sheet: &str) -> Origin {
+        let medium = if sheet.is_empty() { Medium::Text } else { Medium::Workbook };
         Origin {
             table,
             file: self.file.clone(),
             sheet: sheet.to_owned(),
             columns: Vec::new(),
-            locale: self.options.locale(),
+            locale: Locale { medium, ..self.options.locale() },
         }
     }
 }
 
-pub(crate) fn read_file(path: &Path) -> Result<Vec<u8>, String> {
+pub(crate) fn read_file(path: &Path) -> Result<Bytes, String> {
     let mut bytes = Vec::new();
     match std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)) {
         Ok(size) if size as u64 > FILE_BYTES_MAX => Err("the file exceeds 128 MiB; split it".to_owned()),
-        Ok(_) => Ok(bytes),
+        Ok(_) => Ok(bytes.into()),
         Err(error) => Err(format!("failed to read the file: {error}")),
     }
 }

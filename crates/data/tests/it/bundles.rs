@@ -15,6 +15,15 @@ fn bundle_of_format_1_opens_whole() {
     assert_eq!(stored.bundle.hash(), reference().bundle.hash());
 }
 
+/// Earlier releases accepted this text.
+#[test]
+fn stored_text_is_not_checked_again() {
+    let mut document = reference().bundle.document().unwrap();
+    document.get_mut("items").unwrap().rows[0][1] = "#SPILL!".into();
+    let (data, _) = schema().load(&Bundle::pack(&document).unwrap()).unwrap();
+    assert_eq!(data.rows::<Item>()[0].name, "#SPILL!");
+}
+
 #[test]
 fn damaged_bundle_is_refused() {
     let bytes = reference().bundle.bytes().clone();

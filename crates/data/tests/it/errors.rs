@@ -39,7 +39,7 @@ fn ambiguous_values_name_their_cause() {
           ./items.csv, row 4, column G (sold_from): "01/02/2030" is not a time with the year first, such as 2030-01-31 18:00+08:00
           ./items.csv, row 5: the line has more values than the header; put a value with a separator, such as 1,234, in quotes
           ./items.csv, row 6, column A (id): "#5" could be a key or a comment; begin a comment row with ##
-          ./items.csv, row 6, column B (name): the formula has failed with "#REF!"
+          ./items.csv, row 6, column B (name): the formula has failed with "#REF!"; correct it, or enter the value
           ./items.csv, row 6, column G (sold_from): "2030-01-31" has no time zone; add an offset such as +08:00, or set game.data.time_zone"##]].assert_eq(
         &build_all(&schema(), &[("items.csv", text.as_bytes())], &ReadOptions::default()).unwrap_err(),
     );
@@ -52,7 +52,7 @@ fn changes_by_the_spreadsheet_are_errors() {
         the data has 5 errors:
           ./a.xlsx, sheet Items, row 2, column A (id): the spreadsheet may have rounded "1.23456789012346e17"; format the column as text and enter all digits again
           ./a.xlsx, sheet Items, row 3, column B (name): the spreadsheet has turned the value into the date "2030-03-01"; format the column as text and enter it again
-          ./a.xlsx, sheet Items, row 3, column C (price): the formula has failed with "#DIV/0!"
+          ./a.xlsx, sheet Items, row 3, column C (price): the formula has failed with "#DIV/0!"; correct it, or enter the value
           ./a.xlsx, sheet Items, row 4, column B (name): the spreadsheet has turned the value into a time of day; format the column as text and enter it again
           ./a.xlsx, sheet Items, row 4, column C (price): "1,234" is ambiguous: "," could separate thousands or decimals; write 1234 or 1.2340"##]].assert_eq(&xlsx);
     assert_eq!(

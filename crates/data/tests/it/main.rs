@@ -1,11 +1,17 @@
-//! Data files as people save them. LibreOffice has saved the workbooks in `files/`, except `uncalculated.xlsx`.
+//! Data files as people save them. XlsxWriter has written `formats.xlsx` and `layout.xlsx`, and LibreOffice the other
+//! workbooks in `files/` except `uncalculated.xlsx`.
 
 #![cfg(test)]
 
 mod bundles;
+mod cells;
 mod clients;
 mod errors;
 mod formats;
+mod keys;
+mod luban;
+mod sheets;
+mod xlsx;
 
 use std::time::SystemTime;
 
@@ -70,4 +76,10 @@ fn build(name: &str, bytes: impl AsRef<[u8]>) -> Result<Built, String> {
 
 fn reference() -> Built {
     build("items.csv", ITEMS).unwrap()
+}
+
+/// Returns the rows of the bundle as lines of JSON.
+fn stored_rows(built: &Built) -> String {
+    let rows = built.bundle.document().unwrap().into_values().flat_map(|table| table.rows);
+    rows.map(|row| serde_json::json!(row).to_string()).collect::<Vec<_>>().join("\n")
 }
