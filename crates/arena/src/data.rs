@@ -9,6 +9,7 @@ use bytes::Bytes;
 pub type LoadedData = Arc<dyn Any + Send + Sync>;
 
 /// One version of the data tables.
+#[derive(Clone)]
 pub struct MatchData {
     /// Identifies the version in the match's head.
     pub hash: String,

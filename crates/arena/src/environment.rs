@@ -145,6 +145,11 @@ pub trait Environment: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
+    /// Keeps a version stored, after a head that names it was written. The version may have been replaced meanwhile.
+    fn keep_data<'a>(&'a self, _data: &'a MatchData) -> Pending<'a, Result<(), DataError>> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Calls [`Host::serve`](crate::host::Host::serve) on another provider.
     fn call<'a>(&'a self, node: &'a str, request: PeerRequest) -> Pending<'a, Result<PeerReply, String>>;
 }

@@ -28,6 +28,7 @@ pub use crate::simulation::MatchType;
 pub use crate::simulation::process::{serve as serve_process, serve_with as serve_process_with};
 use crate::storage::MatchStore;
 pub use crate::storage::Storage;
+pub use crate::storage::data_use::data_in_use;
 
 /// Runs one match type on one provider. Clones share it.
 #[derive(Clone)]

@@ -106,7 +106,7 @@ async fn create(
     let (mut instance, identity) = launched.map_err(details)?;
     let data = shared.env.data(None).await.map_err(|error| error.to_string())?;
     let data_hash = data.as_ref().map(|data| data.hash.clone()).unwrap_or_default();
-    if let Some(data) = data {
+    if let Some(data) = data.clone() {
         instance.set_data(data).await.map_err(details)?;
     }
     let mut state = MatchState::start(instance, spec, None, None).await.map_err(details)?;
@@ -125,6 +125,9 @@ async fn create(
         ..Head::default()
     };
     let journal = Journal::create(&shared.store, id, head, spec).await.map_err(|error| error.to_string())?;
+    if let Some(data) = &data {
+        shared.env.keep_data(data).await.map_err(|error| error.to_string())?;
+    }
     Ok((journal.ok_or("another host has started it")?, state, identity))
 }
 
@@ -182,7 +185,9 @@ pub(crate) async fn take_over(
     // The claim commits the migration.
     let migrated = restored.as_ref().ok().and_then(|restored| restored.migrated.clone());
     let next = migrated.map(|head| StoredHead { head, ..old.clone() });
-    let Some(mut journal) = claim(shared, next.as_ref().unwrap_or(old)).await else {
+    let Some(mut journal) =
+        claim_with_data(shared, old, next.as_ref().unwrap_or(old), restored.is_ok()).await
+    else {
         return Opening::Nothing;
     };
     if next.is_some() {
@@ -223,6 +228,25 @@ async fn take_over_ended(shared: &Shared, old: &StoredHead) -> Opening {
         Err(abort) => abort,
     };
     aborted(shared, journal, abort).await
+}
+
+/// Also keeps a version of the data that a migration has chosen, or that an interrupted start may not have kept.
+async fn claim_with_data(
+    shared: &Shared,
+    old: &StoredHead,
+    next: &StoredHead,
+    is_restored: bool,
+) -> Option<Journal> {
+    let hash = &next.head.data;
+    if !is_restored || hash.is_empty() || (old.head.ready && old.head.data == *hash) {
+        return claim(shared, next).await;
+    }
+
+    // After a failure, the next scan restores the match again.
+    let data = shared.env.data(Some(hash)).await.ok()??;
+    let journal = claim(shared, next).await?;
+    shared.persist(old.id, "keep the data tables of a match", || shared.env.keep_data(&data)).await;
+    Some(journal)
 }
 
 async fn claim(shared: &Shared, old: &StoredHead) -> Option<Journal> {

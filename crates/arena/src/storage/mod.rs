@@ -14,6 +14,7 @@
 //! | [`WAKEUPS`] | time, match | none; schedules the loading of a match |
 
 mod committer;
+pub(crate) mod data_use;
 pub(crate) mod journal;
 pub(crate) mod records;
 

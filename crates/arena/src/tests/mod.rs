@@ -2,6 +2,7 @@
 
 mod allocation;
 mod crashes;
+mod data;
 mod determinism;
 mod duel;
 mod event_driven;

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use wire::arena::message::{Input, Join, MatchResult, State};
 
 use super::game::Range;
+use crate::data::{DataError, MatchData};
 use crate::host::{
     Condition, Connection, Environment, Host, MatchType, PeerReply, PeerRequest, Pending, Push,
 };
@@ -62,6 +63,10 @@ pub struct Network {
     pub gateway: tokio::sync::Mutex<()>,
     /// The hosts that hang.
     pub hanging: watch::Sender<Vec<String>>,
+    /// The hash of the current data tables.
+    pub data: Mutex<Option<String>>,
+    /// The hashes in the stored heads at each request to keep a version.
+    pub used_when_kept: Mutex<Vec<String>>,
 }
 
 struct Port(String, Weak<Network>);
@@ -97,6 +102,22 @@ impl Environment for Port {
         Box::pin(async move {
             drop(network.gateway.lock().await);
             Vec::new()
+        })
+    }
+
+    fn data<'a>(&'a self, hash: Option<&'a str>) -> Pending<'a, Result<Option<MatchData>, DataError>> {
+        let hash = hash.map(str::to_owned).or_else(|| self.1.upgrade()?.data.lock().clone());
+        let data = hash.map(|hash| MatchData { hash, bundle: Default::default(), loaded: Arc::new(()) });
+        Box::pin(async { Ok(data) })
+    }
+
+    fn keep_data<'a>(&'a self, _: &'a MatchData) -> Pending<'a, Result<(), DataError>> {
+        let network = self.1.upgrade().unwrap();
+        let backend = network.hosts.lock()[&self.0].0.store.storage.backend().unwrap();
+        Box::pin(async move {
+            let used = crate::host::data_in_use(&*backend).await.unwrap();
+            network.used_when_kept.lock().extend(used.into_keys());
+            Ok(())
         })
     }
 
