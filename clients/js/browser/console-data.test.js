@@ -122,6 +122,37 @@ describe("game data in cards", { timeout: 300_000 }, () => {
     await rowWith("overridden").waitFor({ state: "detached" });
   });
 
+  it("checks a designer's files, and publishes them with approval", async () => {
+    /** @param {Record<string, string | Buffer>} files */
+    async function check(files) {
+      const chosen = Object.entries(files).map(([name, it]) => ({ name, mimeType: "", buffer: Buffer.from(it) }));
+      await control("Files").setInputFiles(chosen);
+      await press("Check");
+    }
+    await follow("Data tables");
+    await press("Upload files");
+    await check({ "shop.csv": `id,cards,price,limit\nember,Embr,5,\nmoon,Moon,${HOSTILE},#SPILL!\n` });
+    await see("Errors: 3.");
+    assert.match(await rowWith("Embr").innerText(), /shop.csv, row 2, column B \(cards\)\s+table cards has no row/);
+    await picture("data-upload-errors");
+
+    // The comment makes a file of three pieces.
+    const shop = `id,cards,price,limit\n## ${"x".repeat(800_000)}\nember,Ember,${PRICE},\n`;
+    await check({ "shop.csv": shop, "notes.txt": "" });
+    await see("These tables keep their current rows: cards");
+    await see("are ignored: notes.txt");
+    await check({ "shop.csv": shop, "cards.xlsx": readFileSync(join(root, "examples/cards/design/cards.xlsx")) });
+    await see("The files are valid");
+    await picture("data-upload");
+    await press("Compare with current");
+    await press("Publish");
+    await submit("Request approval", { Reason: "from the console" });
+    await review("ins");
+    assert.equal(await approve(), "succeeded");
+    await follow("Data tables");
+    assert.match(await rowWith("from the console").innerText(), /current.*ann.*sue/s);
+  });
+
   it("fits a phone", async () => {
     await page.setViewportSize(PHONE);
     await follow("Data tables");

@@ -1,5 +1,6 @@
-/** Data tables and live settings: their versions, differences and publication. The command line uploads bundles. */
+/** Data tables and live settings: their versions, differences and publication. */
 
+import { uploadAction } from "./data-upload.js";
 import { el } from "./dom.js";
 import { FieldError, confirm, field, input, reasonField } from "./forms.js";
 import { stringify } from "./json.js";
@@ -201,7 +202,7 @@ async function content(page, of, refresh) {
   }
   if (page.parameter("to")) return differences(page, of, page.parameter("to"));
   return [
-    row(action(t("refresh"), refresh)),
+    row(!of.settings && uploadAction(page, refresh), action(t("refresh"), refresh)),
     of.settings && settingsCard(page, of.subject, of.settings),
     scheduledCard(page, of),
     versionsCard(page, of),

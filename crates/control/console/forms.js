@@ -153,7 +153,7 @@ export const submitButton = (label, kind = "primary") => el("button", { class: k
  * @param {string} title
  * @param {(close: () => void) => Child[]} content
  */
-function modal(title, content) {
+export function modal(title, content) {
   const id = `dialog-${++ids}`;
   const element = el("dialog", { "aria-labelledby": id }, el("h2", { id }, title), ...content(() => element.close()));
   element.addEventListener("close", () => element.remove());

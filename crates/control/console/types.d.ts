@@ -335,6 +335,17 @@ export interface LiveSettings {
   effective: Record<string, unknown>;
 }
 
+export type DataFinding = { file: string; sheet: string; row: number; column: string; text: string };
+
+export interface DataReport {
+  hash: string | null;
+  error_count: number;
+  errors: DataFinding[];
+  warnings: DataFinding[];
+  ignored: string[];
+  kept: string[];
+}
+
 export interface DataDiff {
   tables: { table: string; added: number; removed: number; changed: number }[];
   rows: {

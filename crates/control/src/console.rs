@@ -14,6 +14,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/audit.js", SCRIPT, include_str!("../console/audit.js")),
     ("/chart.js", SCRIPT, include_str!("../console/chart.js")),
     ("/cluster.js", SCRIPT, include_str!("../console/cluster.js")),
+    ("/data-upload.js", SCRIPT, include_str!("../console/data-upload.js")),
     ("/data.js", SCRIPT, include_str!("../console/data.js")),
     ("/economy.js", SCRIPT, include_str!("../console/economy.js")),
     ("/en.js", SCRIPT, include_str!("../console/en.js")),

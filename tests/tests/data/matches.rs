@@ -1,10 +1,13 @@
 //! A match keeps the version that it started with.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use linkstead::arena::{Match, MatchRequest, MatchTester};
 use linkstead::client::arena::MatchClient;
 use linkstead::client::{Options, Reconnect};
 use linkstead::data::ReadOptions;
 use linkstead::testing::{Player, Result};
+
+use serde_json::json;
 
 use super::game::{self, Auction, Shop};
 use super::{PROGRAM, World, save};
@@ -47,6 +50,30 @@ async fn match_keeps_its_version_after_a_recovery() -> Result {
 async fn child_process_gets_the_version_of_its_match() -> Result {
     keeps_its_version(&[("provider.matches.launcher", "process"), ("provider.matches.command", PROGRAM)])
         .await
+}
+
+/// The match's bundle is the least recently used one, and no provider has it in memory for the recovery.
+#[tokio::test]
+async fn limit_frees_only_the_bundles_without_a_match() -> Result {
+    let mut world = World::start(&[]).await?;
+    let (_ann, seat) = start(&world, "ann").await?;
+    assert_eq!(bid(&seat).await?, 10);
+    for price in 11..=15 {
+        world.publish(price).await.unwrap();
+    }
+    for price in 16..=110 {
+        let base64 = BASE64_STANDARD.encode(format!("id,price\nsword,{price}"));
+        let piece = json!({ "upload": "a", "file": "items.csv", "offset": 0, "base64": base64 });
+        world.cluster.call_function("data.upload", piece)?.await?;
+        world.cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?;
+    }
+
+    let tables = &world.cluster.call_function("data.list", json!({}))?.await?["subjects"][0];
+    assert_eq!(tables["bundles"].as_array().unwrap().len(), 100);
+    assert!(world.data("rollback 2").await.unwrap_err().contains("no stored bundle"));
+    world.cluster.crash_match_host(seat.match_id()).await?;
+    assert_eq!(bid(&seat).await?, 20);
+    Ok(())
 }
 
 #[tokio::test]

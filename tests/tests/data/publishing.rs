@@ -189,3 +189,9 @@ async fn dev_reloads_on_save_and_survives_a_mistake() -> Result {
     save(dir.path(), 20);
     expect_value(&mut price, |price| *price == 20).await.map(drop)
 }
+
+#[test]
+fn errors_of_the_data_convert_in_a_handler() {
+    let read = || -> linkstead::Result<_> { Ok(linkstead::data::Bundle::from_bytes("text".into())?) };
+    assert!(read().unwrap_err().to_string().contains("it is damaged"));
+}

@@ -4,7 +4,6 @@ use std::any::{TypeId, type_name};
 use std::marker::PhantomData;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use game_data::{Data, Schema};
 use schemars::JsonSchema;
@@ -29,8 +28,6 @@ use crate::shared::settings::GameSettings;
 pub(crate) struct Declarations {
     pub(super) contents: Vec<Content>,
     pub(super) reloads_on_save: bool,
-    /// How long a match may need a version after it was replaced.
-    pub(super) retention: Duration,
 }
 
 impl Declarations {
@@ -139,14 +136,7 @@ impl Builder {
 
     /// Puts the declarations among the game's settings, which reach every `Setup`.
     pub(crate) fn share_data_declarations(&mut self) {
-        let mut declared = std::mem::take(&mut self.program.data);
-        // A designer may save more often than the limit on bundles would then allow.
-        if !declared.reloads_on_save {
-            // Twice, because a match without a host does not age.
-            let longest = self.match_types.iter().map(|it| it.game.duration_max).max();
-            declared.retention = longest.unwrap_or_default().saturating_mul(2);
-        }
-        self.game.settings.insert(declared);
+        self.game.settings.insert(std::mem::take(&mut self.program.data));
     }
 }
 

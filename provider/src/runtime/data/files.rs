@@ -25,6 +25,8 @@ pub(crate) struct FilesConfig {
     pub encoding: String,
     /// The time zone of times without an offset, such as "Asia/Shanghai".
     pub time_zone: String,
+    /// Leaves out the rows with one of these tags of Luban, such as "test".
+    pub skip_tags: Vec<String>,
     /// Publishes `path` at every start, and not only in a new cluster. Also clears live settings that this build refuses.
     pub publish_at_start: bool,
 }
@@ -35,7 +37,7 @@ impl FilesConfig {
     }
 
     pub fn options(&self) -> Result<ReadOptions, BadSetting> {
-        let mut options = ReadOptions::default();
+        let mut options = self.skip_tags.iter().fold(ReadOptions::default(), |it, tag| it.skip_tag(tag));
         if !self.encoding.is_empty() {
             options = options
                 .encoding(&self.encoding)

@@ -96,7 +96,11 @@ impl Subject {
 
     async fn upload_own(&self, note: &str) -> Result<Publication> {
         let bundle = match &self.content {
-            Content::Tables(files) => files.build(&FilesConfig::of(&self.common.game.settings)).await?.bundle,
+            Content::Tables(files) => {
+                let built = files.build(&FilesConfig::of(&self.common.game.settings)).await?;
+                built.warnings.iter().for_each(|warning| tracing::warn!("check the data files: {warning}"));
+                built.bundle
+            }
             Content::Settings(section) => section.pack(&Overrides::new())?,
         };
         self.upload(&bundle, &self.node()).await?;

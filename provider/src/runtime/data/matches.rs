@@ -54,6 +54,14 @@ pub(crate) async fn for_match(parts: &Weak<Parts>, hash: Option<&str>) -> MatchD
     }
 }
 
+pub(crate) async fn keep_for_match(parts: &Weak<Parts>, data: &MatchData) -> Result<(), DataError> {
+    let parts = parts.upgrade().ok_or_else(|| DataError::Temporary("the provider has stopped".to_owned()))?;
+    let Some(subject) = parts.data.get().and_then(|subjects| subjects.find(TABLES).ok()) else {
+        return Ok(());
+    };
+    subject.keep(&data.hash, &data.bundle).await.map_err(|error| DataError::Temporary(describe(error)))
+}
+
 impl Builder {
     /// Reads the game's own data files for a replay, if it declares any. Returns them with their hash.
     pub(crate) fn read_match_data(

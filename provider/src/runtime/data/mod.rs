@@ -8,7 +8,8 @@
 //! | `records` | the stored state |
 //! | `declare`, `files`, `settings` | a game's declarations, and the loading of each kind of bundle |
 //! | `subject` | the loaded bundles of one subject |
-//! | `upload` | stores bundles, and removes old ones |
+//! | `upload`, `retention` | stores bundles, and frees unused ones |
+//! | `staging` | the files that designers upload in the console |
 //! | `publish`, `preview` | votes and versions, and the game's checks against its records |
 //! | `follow` | each provider's start and background tasks |
 //! | `matches` | the version of a match |
@@ -24,14 +25,16 @@ mod operations;
 mod preview;
 mod publish;
 mod records;
+mod retention;
 mod settings;
+mod staging;
 mod subject;
 mod upload;
 
 use std::fmt::Display;
 
 pub(crate) use command::DataArgs;
-pub(crate) use matches::{MatchDataResult, for_match};
+pub(crate) use matches::{MatchDataResult, for_match, keep_for_match};
 pub(crate) use operations::Subjects;
 use wire::code;
 
@@ -52,6 +55,13 @@ pub enum DataError {
     Invalid = 1_128_002,
     /// A provider has refused the bundle.
     Refused = 1_128_003,
+}
+
+/// The client receives `EXCEPTION`.
+impl From<game_data::Problems> for Error {
+    fn from(problems: game_data::Problems) -> Self {
+        Self::framework(&code::EXCEPTION, problems.to_string())
+    }
 }
 
 fn invalid(why: impl Display) -> Error {

@@ -6,8 +6,9 @@ use serde_json::Value;
 use tables::Tx as DbTx;
 use tokio::task::JoinSet;
 
-use super::operations::{Cancel, Compare, Publish, Rollback, Set, Subjects};
+use super::operations::{Cancel, Compare, Publish, Rollback, Set, Subjects, name_of};
 use super::publish::Outcome;
+use super::staging::{Finish, Piece, Report, Staging};
 use super::{DataError, TABLES, describe};
 use crate::api::cx::Cx;
 use crate::functions::call::GmCall;
@@ -51,12 +52,13 @@ pub struct Fetch {
 /// The module from which clients fetch the columns marked `client`. A game with data tables or live settings has it.
 pub struct GameData {
     subjects: Subjects,
+    staging: Staging,
     tasks: Mutex<JoinSet<()>>,
 }
 
 impl GameData {
     pub(super) fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self { subjects: Subjects::open(setup)?, tasks: Mutex::default() })
+        Ok(Self { subjects: Subjects::open(setup)?, staging: Staging::default(), tasks: Mutex::default() })
     }
 }
 
@@ -105,6 +107,19 @@ impl GameData {
     #[gm_function(id = "data.diff", risk = "read", timeout = "2m")]
     async fn diff(&self, _cx: &Cx, request: Compare) -> Result<Value> {
         self.subjects.compare(request).await
+    }
+
+    /// Receives a piece of a data file, for `data.check`.
+    #[gm_function(id = "data.upload", risk = "write")]
+    async fn upload(&self, _cx: &Cx, piece: Piece, call: &GmCall) -> Result<()> {
+        self.subjects.find(TABLES)?;
+        self.staging.add(&name_of(call.caller()), piece)
+    }
+
+    /// Checks the uploaded files, and stores them as a bundle if they have no errors. It publishes nothing.
+    #[gm_function(id = "data.check", risk = "write", timeout = "2m")]
+    async fn check(&self, _cx: &Cx, request: Finish, call: &GmCall) -> Result<Report> {
+        Box::pin(self.staging.finish(self.subjects.find(TABLES)?, &name_of(call.caller()), request)).await
     }
 
     /// Publishes a stored bundle, now or at a set time, if every provider accepts it.

@@ -17,6 +17,7 @@ use super::files::FilesConfig;
 use super::preview::Checks;
 use super::publish::Outcome;
 use super::records::{Publication, StoredBundle};
+use super::retention::BUNDLES_MAX;
 use super::settings::Overrides;
 use super::subject::{Content, Subject};
 use super::{TABLES, describe, in_background, invalid};
@@ -238,7 +239,7 @@ impl Subjects {
                 let Upload { hash, bytes, position, base64 } = arguments(call)?;
                 let entry = StoredBundle { hash, bytes, by: name_of(&caller), ..StoredBundle::default() };
                 let part = BASE64_STANDARD.decode(base64).map_err(invalid)?;
-                json!(self.find(TABLES)?.upload_part(&entry, position, part.into()).await?)
+                json!(self.find(TABLES)?.upload_part(&entry, position, part.into(), BUNDLES_MAX).await?)
             }
             other => return Err(invalid(format_args!("there is no method {other:?}"))),
         })
@@ -249,7 +250,7 @@ fn arguments<T: DeserializeOwned>(call: &Call) -> Result<T> {
     serde_json::from_str(&call.json).map_err(invalid)
 }
 
-fn name_of(caller: &Caller) -> String {
+pub(super) fn name_of(caller: &Caller) -> String {
     truncated(&caller.name, NAME_BYTES_MAX).to_owned()
 }
 

@@ -93,7 +93,7 @@ impl Subject {
         }
         let number = before.number + 1;
         let at_ms = self.now_ms();
-        catalog.bundles.iter_mut().filter(|it| it.hash == before.hash).for_each(|it| it.replaced_ms = at_ms);
+        catalog.mark_used(&before.hash, at_ms);
         catalog.versions.push(Publication { number, at_ms, ..wanted.clone() });
         catalog.versions.drain(..catalog.versions.len().saturating_sub(VERSIONS_MAX));
         self.heads.put(tx, &self.name, Head { hash: hash.clone() })?;

@@ -54,7 +54,7 @@ pub(super) struct StoredBundle {
     #[prost(bool, tag = "5")]
     #[serde(skip)]
     pub is_complete: bool,
-    /// When it last stopped being current; 0 if it never was.
+    /// When it last stopped being current, or a match took it after that; 0 if it never was current.
     #[prost(uint64, tag = "6")]
     #[serde(skip)]
     pub replaced_ms: u64,

@@ -1,13 +1,13 @@
 //! One subject at one provider: its records, and the bundles that it has loaded.
 
 use std::any::{Any, TypeId};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwap;
 use game_data::client::Pages;
 use game_data::{Bundle, Data};
 use node::lock::Mutex;
-use tables::{Db, Table, Tx};
+use tables::{Backend, Db, Table, Tx};
 use wire::code;
 
 use super::files::Files;
@@ -56,6 +56,8 @@ pub(super) struct Subject {
     pub content: Content,
     pub common: Arc<Common>,
     pub db: Db,
+    /// The storage, which has the heads of matches.
+    pub backend: Weak<dyn Backend>,
     pub heads: Table<String, Head>,
     pub catalogs: Table<String, Catalog>,
     pub parts: Table<(String, u32), Part>,
@@ -70,11 +72,16 @@ pub(super) struct Subject {
 
 impl Subject {
     pub fn open(setup: &Setup, content: Content) -> Result<Arc<Self>> {
+        let db = setup.db()?;
+        let records = setup.parts.records.get();
+        let records =
+            records.ok_or_else(|| Error::framework(&code::EXCEPTION, "the records are not open"))?;
         Ok(Arc::new(Self {
             name: if let Content::Settings(section) = &content { section.name } else { TABLES }.to_owned(),
             content,
             common: setup.parts.common.clone(),
-            db: setup.db()?,
+            db,
+            backend: records.backend(),
             heads: setup.table()?,
             catalogs: setup.table()?,
             parts: setup.table()?,

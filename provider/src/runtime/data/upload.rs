@@ -1,4 +1,4 @@
-//! Stores a bundle in parts, reads it back, and removes the least recently used one at the limit.
+//! Stores a bundle in parts, reads it back, and removes it.
 
 use std::ops::Range;
 
@@ -6,15 +6,14 @@ use bytes::Bytes;
 use game_data::{BUNDLE_BYTES_MAX, Bundle};
 use tables::Tx;
 
-use super::declare::Declarations;
-use super::records::{Catalog, Part, StoredBundle};
+use super::records::{Part, StoredBundle};
+use super::retention::BUNDLES_MAX;
 use super::subject::Subject;
-use super::{TABLES, in_background, invalid};
+use super::{in_background, invalid};
 use crate::api::db::DbExt;
 use crate::shared::error::Result;
 
 pub(super) const PART_BYTES: usize = 512 * 1024;
-const BUNDLES_MAX: usize = 100;
 
 impl StoredBundle {
     fn parts(&self) -> Range<u32> {
@@ -24,6 +23,10 @@ impl StoredBundle {
 
 impl Subject {
     pub async fn upload(&self, bundle: &Bundle, by: &str) -> Result<()> {
+        self.upload_within(bundle, by, BUNDLES_MAX).await
+    }
+
+    pub async fn upload_within(&self, bundle: &Bundle, by: &str, bundles_max: usize) -> Result<()> {
         let bytes = bundle.bytes();
         let entry = StoredBundle {
             hash: bundle.hash().to_owned(),
@@ -32,7 +35,7 @@ impl Subject {
             ..StoredBundle::default()
         };
         for (position, part) in (0..).zip(bytes.chunks(PART_BYTES)) {
-            if self.upload_part(&entry, position, bytes.slice_ref(part)).await? {
+            if self.upload_part(&entry, position, bytes.slice_ref(part), bundles_max).await? {
                 break;
             }
         }
@@ -40,7 +43,13 @@ impl Subject {
     }
 
     /// Stores one part; they come in order. Returns whether the bundle is complete.
-    pub async fn upload_part(&self, entry: &StoredBundle, position: u32, bytes: Bytes) -> Result<bool> {
+    pub async fn upload_part(
+        &self,
+        entry: &StoredBundle,
+        position: u32,
+        bytes: Bytes,
+        bundles_max: usize,
+    ) -> Result<bool> {
         let fits = entry.bytes as usize <= BUNDLE_BYTES_MAX && bytes.len() <= PART_BYTES;
         if !fits || !entry.parts().contains(&position) || entry.hash.len() != 64 {
             return Err(invalid("the part does not fit its bundle"));
@@ -48,15 +57,22 @@ impl Subject {
         let store = |tx: &mut Tx| {
             let catalog = self.catalog(tx)?;
             match catalog.bundles.iter().find(|it| it.hash == entry.hash) {
-                Some(stored) if stored.is_complete => return Ok(true),
+                Some(stored) if stored.is_complete => return self.renew(tx, entry).map(|()| Some(true)),
                 Some(stored) if stored.bytes == entry.bytes => {}
                 // Another build compresses the same content differently.
-                unfinished => self.add_entry(tx, &catalog, entry, unfinished)?,
+                Some(unfinished) => self.remove(tx, unfinished).and_then(|()| self.add_entry(tx, entry))?,
+                None if catalog.bundles.len() >= bundles_max => return Ok(None),
+                None => self.add_entry(tx, entry)?,
             }
             self.parts.put(tx, &(entry.hash.clone(), position), Part { bytes: bytes.clone() })?;
-            Ok(false)
+            Ok(Some(false))
         };
-        let is_complete = self.db.transact(store).await?;
+        let is_complete = loop {
+            match self.db.transact(store).await? {
+                Some(is_complete) => break is_complete,
+                None => Box::pin(self.free_bundle()).await?,
+            }
+        };
         if is_complete || position + 1 < entry.parts().end {
             return Ok(is_complete);
         }
@@ -72,41 +88,29 @@ impl Subject {
         self.db.transact(complete).await
     }
 
-    fn add_entry(
-        &self,
-        tx: &mut Tx,
-        catalog: &Catalog,
-        entry: &StoredBundle,
-        unfinished: Option<&StoredBundle>,
-    ) -> Result<()> {
-        let removed = match unfinished {
-            None if catalog.bundles.len() >= BUNDLES_MAX => Some(self.least_recently_used(catalog)?),
-            other => other,
-        };
-        if let Some(removed) = removed {
-            let results: Vec<_> =
-                removed.parts().map(|at| self.parts.remove(tx, &(removed.hash.clone(), at))).collect();
-            results.into_iter().try_for_each(|result| result.map(drop))?;
-        }
+    fn add_entry(&self, tx: &mut Tx, entry: &StoredBundle) -> Result<()> {
         let bundles = &mut self.catalogs.get_or_default(tx, &self.name)?.bundles;
-        bundles.retain(|it| Some(it) != removed);
         bundles.push(StoredBundle { at_ms: self.now_ms(), ..entry.clone() });
         Ok(())
     }
 
-    fn least_recently_used<'a>(&self, catalog: &'a Catalog) -> Result<&'a StoredBundle> {
-        let retention = Declarations::of(&self.common.game.settings).retention;
-        let needed_ms = if self.name == TABLES { retention.as_millis() } else { 0 };
-        let is_unused = |it: &&StoredBundle| {
-            ![catalog.current(), &catalog.proposal].contains(&&*it.hash)
-                && catalog.scheduled.iter().all(|scheduled| scheduled.hash != it.hash)
-                && (it.replaced_ms == 0
-                    || u128::from(self.now_ms().saturating_sub(it.replaced_ms)) >= needed_ms)
-        };
-        let oldest = catalog.bundles.iter().filter(is_unused).min_by_key(|it| it.at_ms.max(it.replaced_ms));
-        oldest.ok_or_else(|| {
-            invalid(format_args!("matches may still need all {BUNDLES_MAX} stored bundles; try again later"))
-        })
+    /// An old bundle that is uploaded again must not be the next one to be freed.
+    fn renew(&self, tx: &mut Tx, entry: &StoredBundle) -> Result<()> {
+        if self.catalog(tx)?.current() == entry.hash {
+            return Ok(());
+        }
+        let bundles = &mut self.catalogs.get_or_default(tx, &self.name)?.bundles;
+        let stored = bundles.extract_if(.., |it| it.hash == entry.hash).next();
+        bundles.extend(stored.map(|it| StoredBundle { at_ms: self.now_ms(), by: entry.by.clone(), ..it }));
+        Ok(())
+    }
+
+    pub fn remove(&self, tx: &mut Tx, entry: &StoredBundle) -> Result<()> {
+        let results: Vec<_> =
+            entry.parts().map(|at| self.parts.remove(tx, &(entry.hash.clone(), at))).collect();
+        results.into_iter().try_for_each(|result| result.map(drop))?;
+        self.catalogs.get_or_default(tx, &self.name)?.bundles.retain(|it| it.hash != entry.hash);
+        Ok(())
     }
 
     pub async fn download(&self, hash: &str) -> Result<Bundle> {

@@ -62,6 +62,14 @@ impl Environment for ProviderEnvironment {
         Box::pin(crate::runtime::data::for_match(&self.parts, hash))
     }
 
+    #[cfg(feature = "data")]
+    fn keep_data<'a>(
+        &'a self,
+        data: &'a arena::host::MatchData,
+    ) -> Pending<'a, Result<(), arena::host::DataError>> {
+        Box::pin(crate::runtime::data::keep_for_match(&self.parts, data))
+    }
+
     fn push(&self, to: &Connection, push: Push<'_>) {
         match push {
             Push::State(state) => self.send(to, message::STATE, state),

@@ -173,6 +173,9 @@ impl FileArgs {
         for place in &built.ignored {
             node::output::error_line(&format!("warning: {place} belongs to no table and is ignored"));
         }
+        for warning in &built.warnings {
+            node::output::error_line(&format!("warning: {warning}"));
+        }
         node::output::flush();
         Ok(built)
     }
