@@ -13,7 +13,9 @@ use opentelemetry::trace::{SpanContext, SpanId, SpanKind, Status, TraceFlags, Tr
 use opentelemetry::{InstrumentationScope, KeyValue};
 use opentelemetry_otlp::{Protocol, RetryPolicy, SpanExporter, WithExportConfig, WithHttpConfig};
 use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::resource::{EnvResourceDetector, ResourceDetector};
 use opentelemetry_sdk::trace::{SpanData, SpanExporter as _};
+use percent_encoding::percent_decode_str;
 use tokio::runtime::Runtime;
 
 use transport::Collector;
@@ -79,13 +81,7 @@ pub fn install(config: &Tracing, service: &str, instance: &str) -> Result<(), Ba
     // A retry would only make the queue overflow with newer spans.
     let builder = builder.with_http_client(collector).with_retry_policy(RetryPolicy::disabled());
     let mut exporter = builder.build().map_err(|error| failed(&error))?;
-    let attributes = [
-        ("service.name", service),
-        ("service.instance.id", instance),
-        ("service.version", node::telemetry::BUILD.version),
-    ];
-    let attributes = attributes.map(|(key, value)| KeyValue::new(key, value.to_owned()));
-    exporter.set_resource(&Resource::builder_empty().with_attributes(attributes).build());
+    exporter.set_resource(&resource(service, instance));
     let (sender, commands) = mpsc::sync_channel(QUEUED_MAX);
     let run = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => export_batches(&runtime, &exporter, &commands),
@@ -94,6 +90,26 @@ pub fn install(config: &Tracing, service: &str, instance: &str) -> Result<(), Ba
     std::thread::Builder::new().name("otlp".to_owned()).spawn(run).map_err(|error| failed(&error))?;
     trace::install(Queue(sender), config.sample_ratio);
     Ok(())
+}
+
+/// Describes this process. OpenTelemetry's environment variables override the defaults.
+fn resource(service: &str, instance: &str) -> Resource {
+    let defaults = [
+        ("service.name", service),
+        ("service.instance.id", instance),
+        ("service.version", node::telemetry::BUILD.version),
+    ];
+    let defaults = defaults.map(|(key, value)| KeyValue::new(key, value.to_owned()));
+
+    // The detector leaves the percent-encoding that the specification asks for.
+    let detected = EnvResourceDetector::new().detect();
+    let decoded = detected.iter().map(|(key, value)| {
+        KeyValue::new(key.clone(), percent_decode_str(&value.as_str()).decode_utf8_lossy().into_owned())
+    });
+    let name = std::env::var("OTEL_SERVICE_NAME").ok().filter(|name| !name.is_empty());
+
+    let builder = Resource::builder_empty().with_attributes(defaults).with_attributes(decoded);
+    builder.with_attributes(name.map(|name| KeyValue::new("service.name", name))).build()
 }
 
 /// Runs until the queue is dropped.

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{LinkSid, Mono, TypeId};
+use client::ErrorCode;
 use net::outbox::NotQueued;
 use prost::Message;
 use wire::Level;
+use wire::arena::Refusal;
 use wire::code::{self, Code};
 use wire::frame::PAYLOAD_BYTES_CEILING;
 use wire::payload::{Family, Head};
@@ -161,7 +163,13 @@ impl Answer {
 
 #[cold]
 fn log_failure(protocol: &Protocol, name: Option<&str>, error: &Error) {
-    node::trace::fail_current(error);
+    // A client that waits for its match polls with these, several times a second.
+    let is_poll =
+        [Refusal::Queued, Refusal::Starting].iter().any(|it| error.was_created_from(&it.describe()));
+    if !is_poll {
+        node::trace::fail_current(error);
+    }
+
     match error {
         // The client is referred to this log.
         Error::Framework { code, text } if code.number == code::EXCEPTION.number => {

@@ -7,6 +7,7 @@ use linkstead::routes::http::{HeaderMap, StatusCode};
 use linkstead::routes::{Router, routing::post};
 use linkstead::testing::{self, eventually};
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::tonic::common::v1::KeyValue;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use parking_lot::Mutex;
@@ -14,6 +15,8 @@ use prost::Message;
 
 pub const COMPRESSION: &str = "OTEL_EXPORTER_OTLP_COMPRESSION";
 
+/// The attributes of the exporting process.
+pub static RESOURCE: Mutex<Vec<KeyValue>> = Mutex::new(Vec::new());
 static SPANS: Mutex<Vec<Span>> = Mutex::new(Vec::new());
 
 /// The receiver's URL. It has a thread of its own, because it outlives each test's runtime.
@@ -39,7 +42,7 @@ async fn receive(headers: HeaderMap, mut body: Bytes) -> StatusCode {
     }
     assert_eq!(headers["content-type"], "application/x-protobuf");
     for resource in ExportTraceServiceRequest::decode(body).unwrap().resource_spans {
-        assert!(resource.resource.unwrap().attributes.iter().any(|it| it.key == "service.name"));
+        *RESOURCE.lock() = resource.resource.unwrap().attributes;
         SPANS.lock().extend(resource.scope_spans.into_iter().flat_map(|scope| scope.spans));
     }
     StatusCode::OK
@@ -69,9 +72,13 @@ fn path(spans: &[Span], span: &Span) -> String {
 }
 
 pub fn attribute(span: &Span, key: &str) -> String {
-    match span.attributes.iter().find(|it| it.key == key).and_then(|it| it.value.clone()?.value) {
-        Some(Value::StringValue(text)) => text,
-        other => panic!("{key} of {}: {other:?}", span.name),
+    text_of(&span.attributes, key).unwrap_or_else(|| panic!("{} has no {key}", span.name))
+}
+
+pub fn text_of(attributes: &[KeyValue], key: &str) -> Option<String> {
+    match attributes.iter().find(|it| it.key == key)?.value.clone()?.value {
+        Some(Value::StringValue(text)) => Some(text),
+        _ => None,
     }
 }
 

@@ -55,6 +55,12 @@ impl Relay {
         if account == "refused" { Err(Error::code(3, "not today")) } else { Ok(()) }
     }
 
+    #[handler]
+    async fn poll(&self, _cx: &Cx, _: ()) -> Result<()> {
+        note("poll".to_owned());
+        Err(linkstead::arena::Refusal::Queued.into())
+    }
+
     #[gm_function(id = "tally.reset", risk = "write")]
     async fn reset(&self, tx: &mut Tx) -> Result<()> {
         note("function".to_owned());
@@ -115,6 +121,33 @@ async fn refusal_marks_each_span_that_returns_it() -> testing::Result {
     assert_eq!(attribute(&root, "linkstead.result"), ((1_i64 << 32) | 3).to_string());
     assert!(spans.iter().all(|span| error(span).contains("not today")), "{spans:?}");
     Ok(())
+}
+
+/// It also prints the process's attributes, for the next test.
+#[tokio::test]
+async fn poll_of_a_queued_player_is_no_error() -> testing::Result {
+    let cluster = builder().start().await?;
+    assert!(cluster.player("ann").await?.request(Relay::POLL, ()).await.is_err());
+    let spans = expect(&noted("poll", "trace_id"), ["linkd request", "linkd request > Relay.poll"]).await?;
+    assert!(spans.iter().all(|span| error(span).is_empty()), "{spans:?}");
+
+    let keys = ["service.name", "service.version", "team"];
+    println!(
+        "{:?}",
+        keys.map(|key| collector::text_of(&collector::RESOURCE.lock(), key).unwrap_or_default())
+    );
+    Ok(())
+}
+
+#[test]
+fn environment_names_and_describes_the_service() {
+    let output = std::process::Command::new(std::env::current_exe().unwrap())
+        .args(["poll_of_a_queued_player", "--nocapture"])
+        .env("OTEL_SERVICE_NAME", "shop")
+        .env("OTEL_RESOURCE_ATTRIBUTES", "service.name=other, service.version=7,team=live%2Cops")
+        .output()
+        .unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains(r#"["shop", "7", "live,ops"]"#), "{output:?}");
 }
 
 /// The exporter reads the variable once, so each value needs a process. It sends uncompressed instead of `zstd`.
