@@ -125,10 +125,8 @@ impl Error {
             Self::Stopping => &code::SHUTTING_DOWN,
             Self::Duplicate { .. } => &code::DUPLICATE_VALUE,
             Self::IndexNotReady { .. } => &code::INDEX_NOT_READY,
-            Self::Cursor { .. } => &code::DECODE_ERROR,
+            Self::Cursor { .. } | Self::IndexValue { .. } | Self::Key { .. } => &code::INVALID_VALUE,
             Self::TooLarge { .. }
-            | Self::IndexValue { .. }
-            | Self::Key { .. }
             | Self::TooMany { .. }
             | Self::ReadOnly { .. }
             | Self::CrossStore { .. }

@@ -110,6 +110,7 @@ codes! {
     REPLY_TOO_LARGE = 136, Us, Retry::Never, "the reply exceeds the frame size limit", "paginate the reply";
     NAME_INVALID = 137, Client, Retry::Never, "the account is empty, too long or contains invalid characters", "send 1 to 128 bytes without control or text direction characters, or set linkd.auth to module for guests and credentials";
     RESYNC_REQUIRED = 138, Client, Retry::Never, "the request is older than the account's dedup window", "reload the state, then send a new request";
+    INVALID_VALUE = 139, Client, Retry::Never, "a key or name in the request is empty, too long or malformed, or a cursor is damaged", "send a valid value; a cursor is the unchanged `next` of an earlier page";
 
     // Rejecting an Auth.
     TICKET_INVALID = 140, Client, Retry::Never, "the ticket is not signed by a key of this cluster", "get a new ticket";

@@ -61,7 +61,7 @@ impl Hooks for CardHooks {
         let mut duels = Vec::new();
         for duel in self.arena.open_matches(tx, account.as_str())? {
             for seat in duel.seats.iter().filter(|seat| seat.account.as_deref() == Some(account.as_str())) {
-                let deck: Deck = seat.payload().map_err(std::io::Error::other)?;
+                let deck: Deck = seat.payload()?;
                 duels.push(json!({ "id": duel.id, "deck": deck.names }));
             }
         }

@@ -4,6 +4,7 @@ pub(crate) mod ban;
 pub(crate) mod common;
 pub(crate) mod config;
 pub(crate) mod control_config;
+mod conversions;
 pub(crate) mod descriptor;
 pub(crate) mod error;
 pub(crate) mod fast_map;

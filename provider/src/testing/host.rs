@@ -97,7 +97,9 @@ impl Host {
         }
         if let Some(records) = records {
             // Nothing is left to write, so a timeout only leaves its threads to end later.
-            let _ = tokio::time::timeout(RELEASE_TIMEOUT, records.end()).await;
+            if tokio::time::timeout(RELEASE_TIMEOUT, records.end()).await.is_err() {
+                tracing::warn!("timed out closing the records of a killed provider; its threads end later");
+            }
         }
         provider.member.leave().await;
         Ok(())

@@ -94,6 +94,12 @@ impl<E: std::error::Error> From<E> for Failure {
     }
 }
 
+impl From<Failure> for crate::shared::error::Error {
+    fn from(failure: Failure) -> Self {
+        failure.0.into()
+    }
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)

@@ -36,6 +36,12 @@ pub(crate) fn views_of(details: &[ModuleDetails], module: &Descriptor) -> &'stat
     details.iter().find(|it| it.id == module.id).map_or(&[], |it| it.views)
 }
 
+impl From<TypesError> for crate::shared::error::Error {
+    fn from(error: TypesError) -> Self {
+        error.to_string().into()
+    }
+}
+
 /// Why types could not be generated. The game programmer must fix it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TypesError {

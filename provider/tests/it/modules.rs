@@ -137,6 +137,20 @@ async fn refusal_names_only_a_listed_code() {
     }
 }
 
+#[test]
+fn errors_of_the_api_convert_with_their_codes() {
+    fn code<T, E: Into<Error>>(result: Result<T, E>) -> i64 {
+        result.err().unwrap().into().result(7)
+    }
+
+    assert_eq!(code(linkstead::Account::new("")), code::INVALID_VALUE.result());
+    assert_eq!(code(<u32 as prost::Message>::decode(&b"\x08"[..])), code::DECODE_ERROR.result());
+    assert_eq!(code(serde_json::from_str::<u32>("{")), code::EXCEPTION.result());
+    assert_eq!(code(linkstead::scheduling::Calendar::new("never", "UTC")), code::EXCEPTION.result());
+    let cursor = linkstead::DbError::Cursor { table: "items", index: "owner" };
+    assert_eq!(Error::from(cursor).result(7), code::INVALID_VALUE.result());
+}
+
 /// The game's code 3 must not come back as the registry's code 3.
 #[test]
 fn errors_survive_the_trip_through_a_service() {

@@ -30,7 +30,7 @@ pub enum MailError {
     AlreadyClaimed = 1_125_002,
     /// The letter has unclaimed attachments; claim them first.
     Unclaimed = 1_125_003,
-    /// The game's `grant` hook does not handle this attachment.
+    /// The game no longer has the goods of this attachment, or cannot grant them.
     UnknownAttachment = 1_125_004,
     /// An inbox is full of letters with unclaimed attachments.
     InboxFull = 1_125_005,

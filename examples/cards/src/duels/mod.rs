@@ -112,5 +112,5 @@ impl Duels {
 }
 
 fn account(id: &str) -> Result<Account> {
-    Ok(Account::new(id).map_err(std::io::Error::other)?)
+    Ok(Account::new(id)?)
 }

@@ -108,6 +108,7 @@ impl Town {
         match fault.as_str() {
             "memory" => drop(self.scratch.get(tx, &1)?),
             "write" => self.wallets.get_or_default(tx, &"left".to_owned())?.coins = 5,
+            "key" => drop(self.wallets.get(tx, &"x".repeat(2_000))?),
             _ => panic!("the view is faulty"),
         }
         Ok(())

@@ -90,6 +90,8 @@ async fn faulty_views_are_refused() -> testing::Result {
     assert_eq!(cluster.record::<Wallet>("left").await?, None);
     let long = ann.subscribe(Town::FAULTY, "x".repeat(1_024)).await.unwrap_err();
     assert_eq!(long.code(), Some(&code::LIMIT));
+    let key = ann.subscribe(Town::FAULTY, "key".to_owned()).await.unwrap_err();
+    assert_eq!(key.code(), Some(&code::INVALID_VALUE));
     let handler = ann.subscribe(Town::SHIFT, ()).await.unwrap_err();
     assert_eq!(handler.code(), Some(&code::UNKNOWN_PROTOCOL));
     let mistyped = Rpc::<String, Board>::new(40, Town::BOARD.type_id.protocol().0, "Town.board");
