@@ -193,11 +193,13 @@ impl<M: Match> Arena<M> {
         tx.nested(|tx| allocator.join_lobby(tx, self.shared.hooks()?.queue(&leader.queue)?, party))
     }
 
-    /// Allocates the match of the lobby that an account leads. Bots complete it if the queue has any.
+    /// Allocates the match of the lobby that an account leads. Bots complete it if the queue has any. A party with an
+    /// [absent](Party::while_connected) member gets no seats, and stays in the lobby.
     ///
     /// # Errors
     ///
-    /// `NO_LOBBY`, `NO_CAPACITY`, `ENTRY_REFUSED`, or `REQUEST_INVALID` for too few players.
+    /// `NO_LOBBY`, `NO_CAPACITY`, `ENTRY_REFUSED`, or `REQUEST_INVALID` for too few players or an absent member of
+    /// the leader's party.
     pub fn start_lobby(&self, tx: &mut Tx, account: &str) -> Result<Allocation, Error> {
         let Shared { allocator, config, .. } = &*self.shared;
         let status = allocator
@@ -206,7 +208,7 @@ impl<M: Match> Arena<M> {
         let Some(QueueStatus { queue, lobby: Some(code), .. }) = status else {
             return Err(Refusal::NoLobby.into());
         };
-        let parties = allocator.lobby(tx, &code)?;
+        let parties = allocator.present_parties(tx, &*self.shared.env, &code, account)?;
         let hosts = self.shared.placeable_hosts();
         tx.nested(|tx| {
             allocator.allocate_group(tx, self.shared.hooks()?.queue(&queue)?, &parties, config, &hosts)

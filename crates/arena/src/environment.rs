@@ -1,9 +1,11 @@
 //! The interface between a host and the provider that it runs in.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
 
 use base::{Epoch, LinkSid, NodeId};
 use serde::{Deserialize, Serialize};
+use tables::Tx;
 use wire::arena::message::{MatchResult, Moved, State};
 use wire::arena::timed::TimedState;
 
@@ -12,6 +14,9 @@ use crate::storage::records::Admission;
 
 /// A future of the [`Environment`].
 pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// The cluster-wide sessions of accounts, oldest first. Each is its connection, or `None` while it may resume.
+pub type Sessions = BTreeMap<String, Vec<Option<Connection>>>;
 
 /// A client's connection.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -138,6 +143,11 @@ pub trait Environment: Send + Sync {
     /// Returns those of the connections that have ended, or whose gateway is unreachable.
     fn absent(&self, _connections: Vec<Connection>) -> Pending<'_, Vec<Connection>> {
         Box::pin(async { Vec::new() })
+    }
+
+    /// Returns the sessions of these accounts; `None` if the game has no cluster-wide sessions.
+    fn sessions(&self, _tx: &mut Tx, _accounts: &[&str]) -> Result<Option<Sessions>, tables::Error> {
+        Ok(None)
     }
 
     /// Returns the data tables with this hash, or else the current ones; `None` if the game has none.

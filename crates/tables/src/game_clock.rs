@@ -28,6 +28,12 @@ impl GameClock {
         self.advanced.notify_waiters();
     }
 
+    /// Returns how far the game time is ahead of the wall clock.
+    #[doc(hidden)]
+    pub fn offset(&self) -> Duration {
+        Duration::from_micros(self.offset_micros.load(Ordering::SeqCst))
+    }
+
     /// Returns whether the game time is ahead of the wall clock.
     pub(crate) fn is_advanced(&self) -> bool {
         self.offset_micros.load(Ordering::SeqCst) > 0

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use arena::host::{Connection, Host};
 use arena::{Match, Refusal};
-use client::arena::message::{self, Protocols};
+use client::arena::message::{self, Protocols, Ticket};
 use client::{ErrorCode, GameCode};
-use wire::arena::timed::TimedInput;
+use wire::arena::timed::{PolledTicketRequest, TimedInput};
 use wire::{Level, Rpc, code};
 
 use super::eager::eager;
@@ -69,12 +69,9 @@ impl<M: Match> Module for MatchModule<M> {
 
     fn handlers(handlers: &mut Handlers<Self>) {
         let protocols = Protocols::of(M::MODULE);
-        handlers.request(&TICKET, protocols.ticket, |module: Arc<Self>, cx: Cx, request| async move {
-            let ticket = Box::pin(module.host.ticket(cx.account().as_str(), request.match_id)).await;
-            if ticket.as_ref().is_err_and(|error| error.refusal() == Some(Refusal::Queued)) {
-                // After a failure, the client's next request repeats it.
-                let _ = Box::pin(module.host.keep_queued(&connection(&cx), cx.account().as_str())).await;
-            }
+        let ticket = Rpc::<PolledTicketRequest, _>::new(M::MODULE, TICKET.id, TICKET.name);
+        handlers.request(&TICKET, ticket, |module: Arc<Self>, cx: Cx, polled| async move {
+            let ticket = Box::pin(issue_ticket(&module.host, &cx, polled)).await;
             reply(cx, ticket)
         });
         handlers.request(&JOIN, protocols.join, |module: Arc<Self>, cx: Cx, join| async move {
@@ -109,6 +106,20 @@ impl<M: Match> Module for MatchModule<M> {
             }
         });
     }
+}
+
+async fn issue_ticket(host: &Host, cx: &Cx, polled: PolledTicketRequest) -> Result<Ticket, arena::Error> {
+    let account = cx.account().as_str();
+    let ticket = match polled.request.match_id {
+        0 if polled.has_waited != 0 => Box::pin(host.awaited_ticket(account)).await,
+        id => Box::pin(host.ticket(account, id)).await,
+    };
+
+    if ticket.as_ref().is_err_and(|error| error.refusal() == Some(Refusal::Queued)) {
+        // After a failure, the client's next request repeats it.
+        let _ = Box::pin(host.keep_queued(&connection(cx), account)).await;
+    }
+    ticket
 }
 
 fn reply_from_match(entry: Entry) -> Entry {

@@ -219,8 +219,18 @@ impl Service {
         Ok(links)
     }
 
+    /// Returns each session of these accounts, oldest first, with its connection.
+    pub(crate) fn connections(
+        &self,
+        tx: &mut Tx,
+        accounts: &[Account],
+    ) -> Result<Vec<(Account, Option<LinkRef>)>, tables::Error> {
+        let to: Vec<_> = accounts.iter().map(Recipient::from).collect();
+        Ok(self.resolve(tx, &to)?.into_iter().map(|(account, it)| (account, it.connection())).collect())
+    }
+
     /// Returns the selected sessions. Cache misses are fetched in two batches: roles, then accounts.
-    fn resolve(&self, tx: &mut Tx, to: &[Recipient]) -> Result<Vec<(Account, Session)>> {
+    fn resolve(&self, tx: &mut Tx, to: &[Recipient]) -> Result<Vec<(Account, Session)>, tables::Error> {
         let role = |to: &Recipient| if let Selector::Role(role) = to.0 { Some(role.0) } else { None };
         self.roles.prefetch(tx, &to.iter().filter_map(role).collect::<Vec<_>>())?;
         let (mut selectors, mut accounts) = (Vec::new(), Vec::new());

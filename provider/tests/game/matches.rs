@@ -116,6 +116,12 @@ impl Lobby {
         let request = MatchRequest::new(id, &()).player(tx.account()).public();
         Ok(self.0.allocate(tx, &request)?.id)
     }
+
+    #[handler]
+    async fn queue_while_connected(&self, tx: &mut Tx, _: ()) -> Result<()> {
+        let party = Party::new([tx.account()]).while_connected(tx.account(), tx.link());
+        Ok(self.0.enqueue(tx, "duel", &party)?)
+    }
 }
 
 fn game() -> Builder {
@@ -178,6 +184,30 @@ async fn queued_players_of_one_region_meet_at_one_owner() -> testing::Result {
     sees(&ann, |_, tally| tally.disconnects == 1).await?;
     ann.leave().await?;
     Ok(players[0].request(Lobby::QUEUE, String::new()).await?)
+}
+
+/// `ann` reloads her page, and `bob`'s session resumes. Neither requests a ticket.
+#[tokio::test]
+async fn queued_players_keep_their_places_after_reconnects() -> testing::Result {
+    let cluster = Cluster::start(|| game().sessions(|_| Ok(()))).await?;
+    let arena = cluster.arena::<Tally>()?;
+    let db = cluster.db()?;
+    let is_absent = async |account| {
+        Ok(db.run(|tx| arena.queue_status(tx, account)).await?.is_some_and(|it| it.absent == [account]))
+    };
+    let ann = cluster.player("ann").await?;
+    ann.request(Lobby::QUEUE_WHILE_CONNECTED, ()).await?;
+    cluster.drop_player(ann).await?;
+    eventually("ann is absent", async || is_absent("ann").await).await?;
+
+    let bob = cluster.player_with(cluster.options("bob").resumable()).await?;
+    bob.request(Lobby::QUEUE_WHILE_CONNECTED, ()).await?;
+    bob.go_offline();
+    eventually("bob is absent", async || is_absent("bob").await).await?;
+
+    bob.go_online();
+    let _ann = cluster.player("ann").await?;
+    eventually("they meet", async || Ok(db.run(|tx| arena.current(tx, "bob")).await?.is_some())).await
 }
 
 #[tokio::test]

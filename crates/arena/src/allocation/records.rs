@@ -78,6 +78,7 @@ pub(crate) struct Backfill {
 #[derive(Clone, PartialEq, Message, Record)]
 #[record(crate = "tables", table = "_match_vacancies", id = 0xF000_005D, key = (i32, u64), durability = "sync")]
 pub(crate) struct Vacancy {
+    /// Its `former` also lists the present players.
     #[prost(message, required, tag = "1")]
     pub backfill: Backfill,
     /// The number of open seats, by team.
@@ -132,6 +133,9 @@ pub(crate) struct PlayerRecord {
     /// Its other matches, oldest first.
     #[prost(uint64, repeated, tag = "3")]
     pub older: Vec<u64>,
+    /// Equal to `match_id` if a later queue entry or match has ended, so that the newest match is not its outcome.
+    #[prost(uint64, tag = "4")]
+    pub superseded: u64,
 }
 
 /// A party in a queue, by party id.
@@ -165,6 +169,9 @@ pub(crate) struct PartyRecord {
     /// The members that have accepted the proposal.
     #[prost(string, repeated, tag = "11")]
     pub accepted: Vec<String>,
+    /// The accounts whose `connections` have ended, as of the last round of matchmaking.
+    #[prost(string, repeated, tag = "12")]
+    pub absent: Vec<String>,
 }
 
 /// A formed match that waits for its players to accept. Each of its parties has a copy.
@@ -193,8 +200,23 @@ impl PlayerRecord {
     }
 
     pub fn leave(&mut self, id: u64) {
+        let was_newest = self.match_id == id;
         self.older = self.matches().filter(|it| *it != id).collect();
         self.match_id = self.older.pop().unwrap_or(0);
+
+        if was_newest {
+            self.superseded = self.match_id;
+        }
+    }
+
+    pub fn leave_queue(&mut self) {
+        self.party = 0;
+        self.superseded = self.match_id;
+    }
+
+    /// Returns the match that its latest queue entry or allocation has led to, if that is still open.
+    pub fn latest_outcome(&self) -> Option<u64> {
+        Some(self.match_id).filter(|id| *id != 0 && *id != self.superseded)
     }
 }
 

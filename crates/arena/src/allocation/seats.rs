@@ -95,7 +95,9 @@ impl Allocator {
         id: u64,
         record: &AllocationRecord,
     ) -> Result<(), Error> {
-        let Some(backfill) = record.backfill.clone() else { return Ok(()) };
+        let Some(mut backfill) = record.backfill.clone() else { return Ok(()) };
+        backfill.former.extend(record.accounts());
+
         let mut vacancy = Vacancy { backfill, ..Vacancy::default() };
         for seat in
             record.seats().iter().filter(|seat| seat.is_open() && record.state() == AllocationState::Ready)

@@ -75,7 +75,8 @@ impl<M: Match> Context<M> {
     }
 
     /// Returns the time since the start, in whole milliseconds. In an event-driven match it follows the game clock,
-    /// also while the match is unloaded. Otherwise it counts ticks.
+    /// also while the match is unloaded, but [optionally](Match::CLOCK_STOPS_IN_DOWNTIME) not in downtime. Otherwise
+    /// it counts ticks.
     pub fn elapsed(&self) -> Duration {
         Duration::from_millis(match M::EVENT_DRIVEN {
             true => self.timeline.elapsed_ms,

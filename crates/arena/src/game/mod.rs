@@ -38,6 +38,10 @@ pub trait Match: Sized + Send + 'static {
     /// A tick runs only when an input, another entry or a [deadline](Context::set_deadline) arrives, and always
     /// commits. A match without viewers is unloaded. Do not change it while matches are open.
     const EVENT_DRIVEN: bool = false;
+    /// The [clock](Context::elapsed) of an event-driven match stops while the match cannot be played: during a
+    /// takeover, and while all hosts are stopped, drained, or cut off from the gateways or the storage. It may be
+    /// changed while matches are open. With a fixed rate, the clock counts ticks and so always stops.
+    const CLOCK_STOPS_IN_DOWNTIME: bool = false;
     /// Ticks per second, 1 to 240.
     const TICK_RATE: u32 = 20;
     /// A match that has run this long is aborted.

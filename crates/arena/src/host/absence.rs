@@ -4,17 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{Connection, Host, Shared};
 use crate::allocation::records::PartyRecord;
 use crate::error::Error;
 use crate::matchmaking::RemovalCause;
 
-/// How long a party keeps its place for a member to reconnect.
+/// How long a party keeps its place for a member without a session.
 const ABSENCE_MAX_MS: u64 = 10_000;
-/// A frozen gateway delays a round of matchmaking by this much. The round then uses the previous result.
+/// A frozen gateway, or a dead provider with the records of a session, delays a round of matchmaking by this much.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+/// The members that one transaction updates, unless a party is larger. A lost gateway affects many at once.
+const MEMBERS_PER_TRANSACTION: usize = 256;
 
 /// Since when each party has lacked a member, by party id. A new leader starts afresh.
 #[derive(Default)]
@@ -28,22 +30,54 @@ impl Absences {
     /// Checks the connections of `parties`, and removes the parties that have lacked a member for too long.
     pub async fn update(&mut self, shared: &Shared, parties: &[(u64, &PartyRecord)]) -> Result<(), Error> {
         let all = parties.iter().flat_map(|(_, party)| connections(party)).collect();
-        let Ok(absent) = timeout(CHECK_TIMEOUT, shared.env.absent(all)).await else { return Ok(()) };
-        let absent = BTreeSet::from_iter(absent);
+        let Ok(ended) = timeout(CHECK_TIMEOUT, shared.env.absent(all)).await else { return Ok(()) };
+        let ended = BTreeSet::from_iter(ended);
+
         let now = shared.now_ms();
         let earlier = std::mem::take(&mut self.0);
-        for (id, party) in parties {
-            if !connections(party).any(|it| absent.contains(&it)) {
-                continue;
+        let mut affected = Vec::new();
+        for &(id, party) in parties {
+            if connections(party).any(|it| ended.contains(&it)) {
+                self.0.insert(id, earlier.get(&id).copied().unwrap_or(now));
             }
-            let since = earlier.get(id).copied().unwrap_or(now);
-            self.0.insert(*id, since);
-            if now.saturating_sub(since) >= ABSENCE_MAX_MS {
-                shared.remove_unchanged(*id, party, RemovalCause::Absent).await?;
+            if self.contains(id) || !party.absent.is_empty() {
+                affected.push((id, party));
+            }
+        }
+
+        let deserted = record(shared, &affected, &ended).await;
+        for (id, party) in affected.into_iter().filter(|(id, _)| deserted.contains(id)) {
+            if self.0.get(&id).is_some_and(|since| now.saturating_sub(*since) >= ABSENCE_MAX_MS) {
+                shared.remove_unchanged(id, party, RemovalCause::Absent).await?;
             }
         }
         Ok(())
     }
+}
+
+/// Updates these parties, and returns those with a member that has neither a connection nor a session. The next
+/// round continues after a failure.
+async fn record(
+    shared: &Shared,
+    parties: &[(u64, &PartyRecord)],
+    ended: &BTreeSet<Connection>,
+) -> BTreeSet<u64> {
+    let deadline = Instant::now() + CHECK_TIMEOUT;
+    let size_max = parties.iter().map(|(_, party)| party.connections.len()).fold(1, usize::max);
+
+    let mut deserted = BTreeSet::new();
+    for chunk in parties.chunks(MEMBERS_PER_TRANSACTION.div_ceil(size_max)) {
+        let ids: Vec<u64> = chunk.iter().map(|(id, _)| *id).collect();
+        let update = shared.db().run(|tx| shared.allocator.record_absences(tx, &*shared.env, &ids, ended));
+        match timeout_at(deadline, Box::pin(update)).await {
+            Ok(Ok(ids)) => deserted.extend(ids),
+            Ok(Err(error)) => {
+                tracing::debug!(%error, "failed to update the absent members of parties; retrying")
+            }
+            Err(_) => break,
+        }
+    }
+    deserted
 }
 
 impl Host {

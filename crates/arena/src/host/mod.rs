@@ -17,7 +17,9 @@ use node::watchdog::essential;
 
 pub use crate::allocation::Tables;
 pub use crate::data::{DataError, LoadedData, MatchData};
-pub use crate::environment::{Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push};
+pub use crate::environment::{
+    Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push, Sessions,
+};
 use crate::error::Error;
 use crate::game::Match;
 use crate::hooks::Hooks;

@@ -31,6 +31,19 @@ impl Host {
         self.0.db().run(|tx| self.0.ticket(tx, (match_id, account), false)).await
     }
 
+    /// Issues a ticket for the match that the account has been waiting for, and never for an older one.
+    pub async fn awaited_ticket(&self, account: &str) -> Result<Ticket, Error> {
+        let issue = |tx: &mut Tx| {
+            let player = self.0.allocator.player(tx, account)?;
+            if player.party == 0 && player.latest_outcome().is_none() {
+                return Err(Refusal::NoMatch.into());
+            }
+
+            self.0.ticket(tx, (0, account), false)
+        };
+        self.0.db().run(issue).await
+    }
+
     /// Admits a connection at the match's owner.
     pub async fn join(&self, connection: &Connection, account: &str, join: Join) -> Result<Joined, Error> {
         if join.token.len() > TOKEN_BYTES_MAX || join.client == 0 {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use tables::Tx;
 use wire::arena::Refusal;
 
-use super::grouping::{affinity, window};
+use super::search::{affinity, window};
 use super::{Candidate, QueueRules, teams};
 use crate::allocation::Allocator;
 use crate::allocation::records::{Backfill, PartyRecord, Vacancy};
@@ -57,6 +57,10 @@ impl Allocator {
         let mut record = self.existing(tx, match_id)?;
         let party =
             self.remove_party(tx, party)?.filter(|it| it.proposal.is_none()).ok_or(Refusal::NoMatch)?;
+        if record.seats().iter().any(|seat| party.accounts.contains(&seat.account)) {
+            return Err(Refusal::NoMatch.into());
+        }
+
         let open = record.seats().iter().enumerate().filter(|(_, seat)| seat.is_open() && seat.team == team);
         let seats: Vec<_> = open.map(|(at, _)| at).take(party.accounts.len()).collect();
         if seats.len() < party.accounts.len() || record.state() != AllocationState::Ready {

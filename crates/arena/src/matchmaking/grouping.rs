@@ -1,109 +1,74 @@
 //! Groups the waiting parties of one queue and region into matches. The oldest party chooses first.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Candidate, QueueRules, teams};
+use super::search::{self, affinity};
+use super::{Candidate, QueueRules};
 
-/// Parties on each side of a rating that are considered, unless a match is larger. It bounds the work for a long queue.
+/// Parties on each side of a rating that are considered, shared among the sizes, unless a match needs more. It bounds
+/// the work for a long queue.
 const NEIGHBOURS_MAX: usize = 128;
+/// The dead ends that the search for one party's match may leave, and that those of one queue share.
+const RETRIES_MIN: usize = 8;
+const RETRIES_MAX: usize = 1_024;
+const RETRIES_PER_QUEUE: usize = 16_384;
 
 /// Returns the parties of each match. `parties` has the oldest first.
 pub(crate) fn group<'a>(rules: &QueueRules, parties: &[Candidate<'a>]) -> Vec<Vec<Candidate<'a>>> {
-    let mut free: BTreeSet<(i32, usize)> = parties.iter().map(Candidate::rating).zip(0..).collect();
-    let neighbours = NEIGHBOURS_MAX.max(*rules.players.end() as usize);
+    let mut free = Free::default();
+    parties.iter().enumerate().for_each(|(at, party)| free.insert(party, at));
+    let retries = (RETRIES_PER_QUEUE / parties.len().max(1)).clamp(RETRIES_MIN, RETRIES_MAX);
+
     let mut groups = Vec::new();
     for (at, first) in parties.iter().enumerate() {
-        let rating = first.rating();
-        if !free.remove(&(rating, at)) {
+        if !free.remove(first, at) {
             continue;
         }
-        let below = free.range(..(rating, 0)).rev().take(neighbours);
-        let above = free.range((rating, 0)..).take(neighbours);
+
         // Large parties are the hardest to fit.
-        let rank = |&(other, at): &(i32, usize)| {
-            Some((
-                Reverse((affinity(rules, first, &parties[at])?, parties[at].party.size())),
-                other.abs_diff(rating),
-                at,
-            ))
+        let rank = |at: usize| {
+            let other = &parties[at];
+            let merit = (affinity(rules, first, other)?, other.party.size());
+            Some((Reverse(merit), other.rating().abs_diff(first.rating()), at))
         };
-        let mut ranked: Vec<_> = below.chain(above).filter_map(rank).collect();
+        let mut ranked: Vec<_> = free.near(first.rating(), *rules.players.end()).filter_map(rank).collect();
         ranked.sort_unstable();
-        match fill(rules, parties, at, &ranked.iter().map(|(.., at)| *at).collect::<Vec<_>>()) {
+
+        let candidates: Vec<usize> = ranked.iter().map(|(.., at)| *at).collect();
+        match search::fill(rules, parties, at, &candidates, retries) {
             Some(members) => {
-                members.iter().for_each(|at| _ = free.remove(&(parties[*at].rating(), *at)));
+                members.iter().for_each(|at| _ = free.remove(&parties[*at], *at));
                 groups.push(members.iter().map(|at| parties[*at]).collect());
             }
-            None => _ = free.insert((rating, at)),
+            None => free.insert(first, at),
         }
     }
     groups
 }
 
-fn fill(
-    rules: &QueueRules,
-    parties: &[Candidate<'_>],
-    first: usize,
-    candidates: &[usize],
-) -> Option<Vec<usize>> {
-    let oldest = parties[first];
-    let may_add_bots = rules.bots_after.is_some_and(|wait| oldest.waited() >= wait);
-    let size_min = match oldest.waited() >= rules.fill_wait {
-        _ if may_add_bots => 1,
-        true => *rules.players.start(),
-        false => *rules.players.end(),
-    };
-    let mut size = oldest.party.size();
-    if size + candidates.iter().map(|at| parties[*at].party.size()).sum::<u32>() < size_min {
-        return None;
-    }
-    let mut ratings = oldest.rating()..=oldest.rating();
-    let mut allowed = window(rules, oldest.waited_ms);
-    let mut members = vec![first];
-    for &at in candidates {
-        let next = parties[at];
-        let wider = next.rating().min(*ratings.start())..=next.rating().max(*ratings.end());
-        let narrower = allowed.min(window(rules, next.waited_ms));
-        let sizes = || members.iter().chain([&at]).map(|it| parties[*it].party.size());
-        if size + next.party.size() <= *rules.players.end()
-            && wider.start().abs_diff(*wider.end()) <= narrower
-            && (next.party.size() == 1 || teams::fits(rules, sizes()))
-            && members[1..].iter().all(|member| affinity(rules, &parties[*member], &next).is_some())
-        {
-            ratings = wider;
-            allowed = narrower;
-            size += next.party.size();
-            members.push(at);
-        }
-    }
-    let records: Vec<_> = members.iter().map(|at| parties[*at].party).collect();
-    (size >= size_min && teams::seats(rules, &records, may_add_bots).is_some()).then_some(members)
-}
+/// The ratings and positions of the parties without a match, by size. Each size has its own neighbours, so that
+/// many parties of a size that fits no match do not hide the others.
+#[derive(Default)]
+struct Free(BTreeMap<u32, BTreeSet<(i32, usize)>>);
 
-/// Returns the game's score and the number of equal preferred attributes, or `None` if the two must not meet yet.
-pub(super) fn affinity(
-    rules: &QueueRules,
-    one: &Candidate<'_>,
-    other: &Candidate<'_>,
-) -> Option<(i32, usize)> {
-    let mut equal = 0;
-    for (name, wait) in &rules.preferred {
-        if one.attribute(name) == other.attribute(name) {
-            equal += 1;
-        } else if one.waited().min(other.waited()) < *wait {
-            return None;
-        }
+impl Free {
+    fn insert(&mut self, party: &Candidate<'_>, at: usize) {
+        self.0.entry(party.party.size()).or_default().insert((party.rating(), at));
     }
-    let Some(score) = &rules.score else { return Some((0, equal)) };
-    // The panic hook logs it. One party's attributes must not stop the queue.
-    Some((catch_unwind(AssertUnwindSafe(|| score(one, other))).ok()??, equal))
-}
 
-pub(super) fn window(rules: &QueueRules, waited_ms: u64) -> u32 {
-    let widened = waited_ms.saturating_mul(rules.widen_per_second.into()) / 1_000;
-    rules.window.start().saturating_add(u32::try_from(widened).unwrap_or(u32::MAX)).min(*rules.window.end())
+    fn remove(&mut self, party: &Candidate<'_>, at: usize) -> bool {
+        self.0.get_mut(&party.party.size()).is_some_and(|parties| parties.remove(&(party.rating(), at)))
+    }
+
+    fn near(&self, rating: i32, players_max: u32) -> impl Iterator<Item = usize> {
+        self.0.iter().flat_map(move |(size, parties)| {
+            let count = (NEIGHBOURS_MAX / self.0.len()).max(players_max.div_ceil((*size).max(1)) as usize);
+            let below = parties.range(..(rating, 0)).rev().take(count);
+            let above = parties.range((rating, 0)..).take(count);
+            below.chain(above).map(|(_, at)| *at)
+        })
+    }
 }
 
 #[cfg(test)]
@@ -171,6 +136,70 @@ mod tests {
         assert!(grouped(&rules(2, 4), &[(1, 0, 9), (2, 0, 0)]).is_empty());
         assert_eq!(grouped(&rules(2, 4), &[(1, 0, 10), (2, 0, 0)]), [[0, 1]]);
         assert_eq!(grouped(&rules(4, 4), &[(2, 0, 1), (1, 0, 0), (2, 0, 0)]), [[0, 2]]);
+    }
+
+    #[test]
+    fn large_party_blocks_no_other_match() {
+        let teams = QueueRules { teams: 2, ..rules(4, 10) };
+        assert_eq!(grouped(&teams, &[(3, 0, 12), (3, 0, 11), (5, 0, 10)]), [[0, 1]]);
+
+        // Trios fill no team of five, however many wait.
+        let mut parties = vec![(3, 0, 9); 200];
+        parties.extend([(2, 0, 0), (2, 0, 0)]);
+        assert_eq!(grouped(&teams, &parties), [[0, 1, 200, 201]]);
+    }
+
+    /// Returns whether the parties may form a match, by trying every division into teams.
+    fn is_match(rules: &QueueRules, members: &[(u32, i32, u64)]) -> bool {
+        let size: u32 = members.iter().map(|it| it.0).sum();
+        let has_waited = members.iter().any(|it| Duration::from_secs(it.2) >= rules.fill_wait);
+        let ratings = || members.iter().map(|it| it.1);
+        let spread = u64::from(ratings().max().unwrap().abs_diff(ratings().min().unwrap()));
+        let is_in_windows = members.iter().all(|it| spread <= 50 + 10 * it.2);
+        let is_even = |mut division: u32| {
+            let mut teams = vec![0; rules.teams as usize];
+            for member in members {
+                teams[(division % rules.teams) as usize] += member.0;
+                division /= rules.teams;
+            }
+            teams.iter().max().unwrap() - teams.iter().min().unwrap() <= 1
+        };
+
+        (size == *rules.players.end() || has_waited && rules.players.contains(&size))
+            && is_in_windows
+            && (0..rules.teams.pow(members.len() as u32)).any(is_even)
+    }
+
+    /// Every formed match is valid, and no subset of the remaining parties is.
+    #[test]
+    fn grouping_agrees_with_an_exhaustive_search() {
+        let mut formed = 0;
+        for seed in 0..2_000 {
+            let mut random = Random::new(seed, 0);
+            let teams = 1 + random.below(3) as u32;
+            let team_size = 2 + random.below(5) as u32;
+            let min = teams + random.below(u64::from(teams * (team_size - 1) + 1)) as u32;
+            let rules = QueueRules { teams, ..rules(min, teams * team_size) };
+            let party =
+                |_| (1 + random.below(team_size.into()) as u32, random.below(200) as i32, random.below(20));
+            let parties: Vec<_> = (0..2 + seed % 7).map(party).collect();
+
+            let groups = grouped(&rules, &parties);
+            for group in &groups {
+                let members: Vec<_> = group.iter().map(|id| parties[*id as usize]).collect();
+                assert!(is_match(&rules, &members), "seed {seed}: {members:?}");
+            }
+            formed += groups.len();
+
+            let taken = groups.concat();
+            let rest: Vec<_> = (0..).zip(&parties).filter(|(id, _)| !taken.contains(id)).collect();
+            for subset in 1..1 << rest.len() {
+                let chosen = rest.iter().enumerate().filter(|(at, _)| subset >> at & 1 == 1);
+                let members: Vec<_> = chosen.map(|(_, (_, party))| **party).collect();
+                assert!(!is_match(&rules, &members), "seed {seed}: {members:?} still wait");
+            }
+        }
+        assert!(formed > 1_000, "{formed}");
     }
 
     #[test]

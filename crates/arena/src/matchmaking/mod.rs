@@ -2,11 +2,13 @@
 //! cancelled or matched, never both.
 
 mod acceptance;
+pub(crate) mod attendance;
 pub(crate) mod backfill;
 pub(crate) mod grouping;
 mod lobby;
 mod party;
 mod queue;
+mod search;
 mod teams;
 
 use std::sync::Arc;
@@ -33,7 +35,7 @@ impl Allocator {
     }
 
     /// Returns those of the parties that are still queued.
-    fn parties(&self, tx: &mut Tx, ids: &[u64]) -> Result<Vec<Arc<PartyRecord>>, Error> {
+    pub fn parties(&self, tx: &mut Tx, ids: &[u64]) -> Result<Vec<Arc<PartyRecord>>, Error> {
         let keys: Vec<_> = ids.iter().map(|id| (self.module, *id)).collect();
         self.tables.parties.prefetch(tx, &keys)?;
         ids.iter().filter_map(|id| self.party(tx, *id).transpose()).collect()
@@ -45,9 +47,10 @@ impl Allocator {
         let record = PartyRecord { queue: rules.name.clone(), since_ms: unix_millis(tx.now()), ..party };
         let queued = self.player(tx, &record.accounts[0])?.party;
         if let Some(known) = self.party(tx, queued)? {
-            let PartyRecord { since_ms, proposal, accepted, connections, .. } = PartyRecord::clone(&known);
+            let PartyRecord { since_ms, proposal, accepted, connections, absent, .. } =
+                PartyRecord::clone(&known);
             let repeated = PartyRecord { since_ms, proposal, accepted, ..record.clone() };
-            if *known == (PartyRecord { connections, ..repeated.clone() }) {
+            if *known == (PartyRecord { connections, absent, ..repeated.clone() }) {
                 if *known != repeated {
                     self.tables.parties.put(tx, &(self.module, queued), repeated)?;
                 }
@@ -83,6 +86,7 @@ impl Allocator {
             accept_until: party.proposal.as_ref().map(|proposal| time(proposal.until_ms)),
             players: parties.iter().flat_map(|it| it.accounts.clone()).collect(),
             accepted: parties.iter().flat_map(|it| it.accepted.clone()).collect(),
+            absent: parties.iter().flat_map(|it| it.absent.clone()).collect(),
         }))
     }
 
@@ -99,23 +103,25 @@ impl Allocator {
         if let Some(at) = party.connections.iter().position(|it| it.account == account && *it != member) {
             let mut party = PartyRecord::clone(&party);
             party.connections[at] = member;
+            party.absent.retain(|it| it != account);
             self.tables.parties.put(tx, &key, party)?;
         }
         Ok(())
     }
 
     pub fn dequeue(&self, tx: &mut Tx, account: &str) -> Result<Dequeued, Error> {
-        match self.player(tx, account)? {
-            PlayerRecord { party: 0, match_id: 0, .. } => Ok(Dequeued::NotQueued),
-            PlayerRecord { party: 0, match_id, .. } => Ok(Dequeued::Matched(match_id)),
-            PlayerRecord { party, .. } => self.remove_party(tx, party).map(|_| Dequeued::Cancelled),
+        let player = self.player(tx, account)?;
+        if player.party == 0 {
+            return Ok(player.latest_outcome().map_or(Dequeued::NotQueued, Dequeued::Matched));
         }
+
+        self.remove_party(tx, player.party).map(|_| Dequeued::Cancelled)
     }
 
     /// Removes a party and frees its players. Returns `None` if it is no longer queued.
     pub fn remove_party(&self, tx: &mut Tx, id: u64) -> Result<Option<Arc<PartyRecord>>, Error> {
         let Some(party) = self.party(tx, id)? else { return Ok(None) };
-        self.update_players(tx, &party.accounts, |player| player.party = 0)?;
+        self.update_players(tx, &party.accounts, PlayerRecord::leave_queue)?;
         self.tables.parties.remove(tx, &(self.module, id))?;
         if !party.lobby.is_empty() {
             self.leave_lobby(tx, &party.lobby, id)?;

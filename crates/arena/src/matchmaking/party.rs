@@ -48,8 +48,10 @@ impl Party {
     }
 
     /// Matches the party only while this member is connected: `party.while_connected(tx.account(), tx.link())`.
-    /// A party whose member has been absent for 10 s leaves the queue. A member that reconnects keeps its place by
-    /// requesting its ticket, as a waiting client does, or by entering the queue again.
+    ///
+    /// With cluster-wide sessions, any connection of the account counts, and the party keeps its place while the
+    /// member has a session. Without them, a member that reconnects must request its ticket, as a waiting client
+    /// does, or enter the queue again. Otherwise the party leaves the queue after 10 s.
     pub fn while_connected(mut self, account: &impl ToString, connection: impl Into<Connection>) -> Self {
         let account = account.to_string();
         self.0.connections.retain(|member| member.account != account);
@@ -64,9 +66,9 @@ impl Party {
 pub enum Dequeued {
     /// The whole party has left the queue, and no match will include it.
     Cancelled,
-    /// The account already has a seat in this match.
+    /// The account's latest queue entry or allocation has given it a seat in this match.
     Matched(u64),
-    /// The account is in no queue and no match.
+    /// The account is in no queue, and in no match but older ones.
     NotQueued,
 }
 
@@ -86,6 +88,8 @@ pub struct QueueStatus {
     pub players: Vec<String>,
     /// Those of them that have accepted.
     pub accepted: Vec<String>,
+    /// Those of them that [must be connected](Party::while_connected) and are not.
+    pub absent: Vec<String>,
 }
 
 /// A party that matchmaking has removed without a match.

@@ -1,6 +1,7 @@
 //! Divides the parties of a match into teams: first by size, and then by swaps that even out the ratings.
 
 use std::cmp::Reverse;
+use std::ops::RangeInclusive;
 
 use super::QueueRules;
 use crate::allocation::records::PartyRecord;
@@ -8,10 +9,17 @@ use crate::storage::records::SeatSpec;
 
 /// Passes over all pairs of parties. It bounds the work for a large match.
 const SWAP_PASSES_MAX: usize = 8;
+/// The placements that a division by size may undo, in each of its two orders.
+const UNDONE_MAX: usize = 128;
 
 /// Returns whether parties of these sizes fit into the teams.
 pub(super) fn fits(rules: &QueueRules, sizes: impl Iterator<Item = u32>) -> bool {
-    pack(rules, &sizes.collect::<Vec<_>>()).is_some()
+    pack(rules, &sizes.collect::<Vec<_>>(), 0..=rules.team_size()).is_some()
+}
+
+/// Returns whether parties of these sizes form teams whose sizes differ by at most one.
+pub(super) fn divides_evenly(rules: &QueueRules, sizes: &[u32]) -> bool {
+    pack_evenly(rules, sizes).is_some()
 }
 
 /// Returns the seats in the order of the parties, or `None` if there are too few players or the teams are uneven.
@@ -20,8 +28,10 @@ pub(super) fn seats(
     parties: &[&PartyRecord],
     may_add_bots: bool,
 ) -> Option<Vec<SeatSpec>> {
-    let mut teams = pack(rules, &parties.iter().map(|party| party.size()).collect::<Vec<_>>())?;
+    let sizes: Vec<u32> = parties.iter().map(|party| party.size()).collect();
+    let mut teams = pack_evenly(rules, &sizes).or_else(|| pack(rules, &sizes, 0..=rules.team_size()))?;
     balance(rules, parties, &mut teams);
+
     let numbered = (0..).zip(parties).zip(teams);
     let mut seats: Vec<_> =
         numbered.flat_map(|((number, party), team)| seats_of(party, number, team as u32)).collect();
@@ -51,20 +61,69 @@ pub(super) fn strength(party: &PartyRecord) -> i64 {
     i64::from(party.rating) * i64::from(party.size())
 }
 
-/// Returns each party's team. It tries worst fit, which gives even teams, and then best fit.
-fn pack(rules: &QueueRules, sizes: &[u32]) -> Option<Vec<usize>> {
+fn pack_evenly(rules: &QueueRules, sizes: &[u32]) -> Option<Vec<usize>> {
+    let players: u32 = sizes.iter().sum();
+    pack(rules, sizes, players / rules.teams..=players.div_ceil(rules.teams).min(rules.team_size()))
+}
+
+/// Returns each party's team, such that all teams have one of `team_sizes`. It prefers the emptiest team, and then
+/// tries again with the fullest, which suits a match of many teams.
+fn pack(rules: &QueueRules, sizes: &[u32], team_sizes: RangeInclusive<u32>) -> Option<Vec<usize>> {
     let mut order: Vec<usize> = (0..sizes.len()).collect();
     order.sort_by_key(|at| Reverse(sizes[*at]));
-    [1, -1].into_iter().find_map(|sign: i64| {
-        let mut used = vec![0; rules.teams as usize];
-        let mut teams = vec![0; sizes.len()];
-        for &at in &order {
-            let fitting = (0..used.len()).filter(|team| used[*team] + sizes[at] <= rules.team_size());
-            teams[at] = fitting.min_by_key(|team| sign * i64::from(used[*team]))?;
-            used[teams[at]] += sizes[at];
+
+    let mut packing = Packing {
+        sizes,
+        team_sizes,
+        used: vec![0; rules.teams as usize],
+        teams: vec![0; sizes.len()],
+        undone: 0,
+    };
+    let is_packed = [false, true].into_iter().any(|prefers_full| {
+        packing.undone = 0;
+        packing.place(&order, prefers_full)
+    });
+    is_packed.then_some(packing.teams)
+}
+
+struct Packing<'a> {
+    sizes: &'a [u32],
+    team_sizes: RangeInclusive<u32>,
+    /// The players of each team.
+    used: Vec<u32>,
+    /// The team of each party.
+    teams: Vec<usize>,
+    undone: usize,
+}
+
+impl Packing<'_> {
+    fn place(&mut self, parties: &[usize], prefers_full: bool) -> bool {
+        let Some((&party, rest)) = parties.split_first() else {
+            return self.used.iter().all(|used| self.team_sizes.contains(used));
+        };
+
+        let size = self.sizes[party];
+        let mut options: Vec<usize> = (0..self.used.len()).collect();
+        options.retain(|team| self.used[*team] + size <= *self.team_sizes.end());
+        options.sort_by_key(|team| if prefers_full { u32::MAX - self.used[*team] } else { self.used[*team] });
+        // Teams of the same size are interchangeable.
+        options.dedup_by_key(|team| self.used[*team]);
+
+        for team in options {
+            self.teams[party] = team;
+            self.used[team] += size;
+            if self.place(rest, prefers_full) {
+                return true;
+            }
+
+            self.used[team] -= size;
+            self.undone += 1;
+            if self.undone > UNDONE_MAX {
+                break;
+            }
         }
-        Some(teams)
-    })
+        false
+    }
 }
 
 fn balance(rules: &QueueRules, parties: &[&PartyRecord], teams: &mut [usize]) {
@@ -120,6 +179,7 @@ mod tests {
     fn teams_have_close_ratings_and_whole_parties() {
         assert_eq!(seated(4, &[(1, 100), (1, 200), (1, 300), (1, 400)], false).unwrap(), "BAAB");
         assert_eq!(seated(12, &[(3, 0), (2, 0), (3, 0), (2, 0), (2, 0)], false).unwrap(), "AAABBAAABBBB");
+        assert_eq!(seated(14, &[(3, 0), (2, 0), (3, 0), (2, 0), (2, 0)], false).unwrap(), "AAABBAAABBBB");
         assert_eq!(seated(6, &[(2, 0), (2, 0), (2, 0)], true), None);
     }
 

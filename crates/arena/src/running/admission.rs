@@ -36,7 +36,8 @@ const EVENT_DRIVEN_IDLE: Duration = Duration::from_secs(60);
 pub(crate) enum Held {
     Input(InputReply, Applied),
     Joined(Reply<Joined>, Joined),
-    Left(Reply<()>, Arc<Member>),
+    /// The reply to a leave is sent once the player is free.
+    Left(Reply<()>, Arc<Member>, Result<(), Refusal>),
     Done(Reply<()>),
 }
 
@@ -137,6 +138,19 @@ impl Selector {
         selection
     }
 
+    /// Refers the players who have left in the last tick to the result, unless their leave can have decided it.
+    /// Otherwise a winner would see only that it has left.
+    pub fn redirect_leavers(&mut self, winners: &[u32]) {
+        let mut is_first = true;
+        for held in &mut self.held {
+            let Held::Left(_, member, outcome) = held else { continue };
+            let Viewer::Seat(seat) = member.viewer else { continue };
+            if !std::mem::take(&mut is_first) || winners.contains(&seat) {
+                *outcome = Err(Refusal::Ended);
+            }
+        }
+    }
+
     fn command(&mut self, inbox: &Inbox, ledger: &Ledger, command: Command) -> Option<Entry> {
         match command {
             Command::Join(applicant, reply) => match self.join(inbox, ledger, applicant) {
@@ -149,7 +163,7 @@ impl Selector {
             Command::Leave(member, reply) if self.viewers.members().any(|it| Arc::ptr_eq(it, &member)) => {
                 self.viewers.detach(inbox, &member.account);
                 let viewer = member.viewer;
-                self.held.push(Held::Left(reply, member));
+                self.held.push(Held::Left(reply, member, Ok(())));
                 let Viewer::Seat(seat) = viewer else { return None };
                 Some(Entry::new(EntryKind::Leave, seat))
             }

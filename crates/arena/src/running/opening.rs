@@ -110,7 +110,7 @@ async fn create(
         instance.set_data(data).await.map_err(details)?;
     }
     let mut state = MatchState::start(instance, spec, None, None).await.map_err(details)?;
-    let head = Head {
+    let mut head = Head {
         node: shared.node.to_string(),
         incarnation: shared.incarnation,
         epoch: 1,
@@ -124,6 +124,7 @@ async fn create(
         started_ms: if shared.game.is_event_driven { shared.now_ms() } else { 0 },
         ..Head::default()
     };
+    shared.update_clock(&mut head);
     let journal = Journal::create(&shared.store, id, head, spec).await.map_err(|error| error.to_string())?;
     if let Some(data) = &data {
         shared.env.keep_data(data).await.map_err(|error| error.to_string())?;
@@ -250,7 +251,8 @@ async fn claim_with_data(
 }
 
 async fn claim(shared: &Shared, old: &StoredHead) -> Option<Journal> {
-    let claimed = Journal::claim(&shared.store, old, (shared.node.as_str(), shared.incarnation)).await;
+    let resumed = StoredHead { head: shared.resume_clock(old), ..old.clone() };
+    let claimed = Journal::claim(&shared.store, &resumed, (shared.node.as_str(), shared.incarnation)).await;
     claimed.unwrap_or_else(|error| {
         tracing::warn!(match_id = old.id, %error, "failed to take a match over; retrying");
         None

@@ -3,12 +3,13 @@
 mod event_driven;
 mod release;
 mod send;
+mod trace;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use node::trace::{self, Kind, Sampler, Span};
+use node::trace::{Kind, Sampler, Span};
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -81,6 +82,7 @@ pub(crate) struct Runner {
     attended_tick: u64,
     /// [`Shared::pauses`] at the last tick.
     pauses: u64,
+    sampler: Sampler,
 }
 
 impl Runner {
@@ -109,6 +111,7 @@ impl Runner {
             events: watch::Sender::new(head.events),
             attended_tick: head.tick,
             pauses: shared.pauses.load(Ordering::Relaxed),
+            sampler: Sampler::default(),
             journal,
             state,
         }
@@ -120,15 +123,14 @@ impl Runner {
         }
         let period = self.shared.game.period();
         let (mut due, mut took) = (self.shared.next_tick(self.journal.id), Duration::ZERO);
-        let mut sampler = Sampler::default();
         loop {
             self.inbox.set_timing(due, took);
             tokio::time::sleep_until(due).await;
             let overdue = (due.elapsed().as_nanos() / period.as_nanos()).min(CATCH_UP_MAX.into()) as u32;
             let count = (overdue + 1).min(CATCH_UP_MAX);
-            let ticked = match sampler.sample() {
-                true => self.traced_tick(due, count).await,
-                false => self.tick(due, count).await,
+            let ticked = match self.sample_tick() {
+                Some(span) => trace::traced(span, Box::pin(self.tick(due, count))).await,
+                None => self.tick(due, count).await,
             };
             took = match ticked {
                 Ok(times) => self.shared.stats.record(times),
@@ -145,24 +147,6 @@ impl Runner {
                 false => self.shared.next_tick(self.journal.id),
             };
         }
-    }
-
-    /// Runs [`tick`](Self::tick) as the root of a trace.
-    async fn traced_tick(&mut self, due: Instant, count: u32) -> Result<TickTimes, Stop> {
-        let mut span = Span::root(&format!("{} tick", self.shared.game.name));
-        span.set("linkstead.node", &self.shared.node);
-        span.set("linkstead.match", &self.journal.id);
-        span.set("linkstead.tick", &(self.state.ledger.tick + 1));
-        let ticking = async {
-            let ticked = self.tick(due, count).await;
-            match &ticked {
-                Err(Stop::Aborted(abort)) => trace::fail_current(abort),
-                Err(Stop::Deposed) => trace::fail_current(&"another host has taken the match over"),
-                Ok(_) | Err(Stop::Finished(_) | Stop::Released(_) | Stop::Unloaded) => {}
-            }
-            ticked
-        };
-        span.around(Box::pin(ticking)).await
     }
 
     /// Runs up to `count` ticks, commits them if that is due, and sends the last one's state.
@@ -215,6 +199,9 @@ impl Runner {
             self.commit().await?;
         }
         times.commit = clock.lap();
+        if let Some(result) = &result {
+            self.selector.redirect_leavers(&(self.shared.game.winners)(&result.result.summary));
+        }
         if commits || !self.is_logged() {
             self.reply(!commits);
         }
@@ -349,6 +336,7 @@ impl Runner {
 
     async fn commit(&mut self) -> Result<(), Deposed> {
         let _span = Span::child("commit", Kind::Client);
+        self.shared.update_clock(&mut self.journal.head);
         self.journal.commit().await?;
         let events = self.journal.head.events;
         self.events.send_if_modified(|known| std::mem::replace(known, events) != events);

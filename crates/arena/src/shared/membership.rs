@@ -139,6 +139,8 @@ impl Shared {
         let is_late = self.reply_delay() > duration(self.config.tick_delay_max)
             || self.load.is_saturated.load(Ordering::Relaxed);
         let condition = self.condition();
+        let uptimes = self.game.stops_clock.then(|| self.uptime.lock().sums(self.moment()));
+
         HostRecord {
             node: self.node.to_string(),
             incarnation: self.incarnation,
@@ -153,6 +155,7 @@ impl Shared {
             stopped: false,
             cut_off: condition == Condition::Unreachable,
             continues: self.game.continues.iter().map(ToString::to_string).collect(),
+            uptimes: uptimes.unwrap_or_default(),
         }
     }
 
@@ -161,7 +164,12 @@ impl Shared {
         let rows = self.store.all(HOSTS).await?;
         // Its owner rewrites a damaged record with the next heartbeat.
         let rows = rows.iter().filter_map(|(_, stored)| Some((unseal(&stored.value)?, stored.version)));
-        self.membership.lock().observe(began, Instant::now(), rows.collect());
+        let rows: Vec<(HostRecord, u64)> = rows.collect();
+
+        if self.game.stops_clock {
+            self.uptime.lock().observe(self.moment(), rows.iter().map(|(record, _)| record));
+        }
+        self.membership.lock().observe(began, Instant::now(), rows);
         Ok(())
     }
 }
@@ -187,6 +195,7 @@ pub(crate) async fn heartbeats(shared: Arc<Shared>) {
         }
         let beat = async {
             write(&shared.store, &record, &mut version).await?;
+            shared.uptime.lock().written(shared.moment(), &record);
             let has_gap = shared.membership.lock().written(Instant::now());
             shared.pauses.fetch_add(has_gap.into(), Ordering::Relaxed);
             shared.scan_hosts().await

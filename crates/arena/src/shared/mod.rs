@@ -7,6 +7,7 @@ mod lag;
 pub(crate) mod load;
 pub(crate) mod membership;
 mod peers;
+mod uptime;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -39,6 +40,7 @@ use failed_restore::FailedRestore;
 use inbox::Inbox;
 use load::Load;
 use membership::Membership;
+use uptime::UptimeCounter;
 
 /// The pause before a loop that has panicked starts again.
 const RESTART_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
@@ -87,6 +89,7 @@ pub(crate) struct Shared {
     /// The matches that have a task here.
     pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>, { lock_order::MATCHES }>,
     pub membership: Mutex<Membership>,
+    uptime: Mutex<UptimeCounter>,
     /// The orphans that this host has failed to restore.
     pub failed_restores: Mutex<BTreeMap<u64, FailedRestore>>,
     /// Counts the gaps in this host's heartbeats, during which others may have taken its matches.
@@ -111,6 +114,7 @@ impl Shared {
             game,
             content: (game.content_hash)(),
             membership: Mutex::new(Membership::new((node.to_string(), incarnation), duration(config.lease))),
+            uptime: Mutex::new(UptimeCounter::new(&region, duration(config.lease) / 2)),
             node,
             incarnation,
             region,

@@ -1,5 +1,7 @@
 //! The stored messages of running and ended matches. Their tags are part of the storage format.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use prost::Message;
 use tables::Shape;
@@ -113,7 +115,8 @@ pub(crate) struct Head {
     /// The hash of the data tables that it started with; empty for none.
     #[prost(string, tag = "21")]
     pub data: String,
-    /// When an event-driven match started, by the game clock; otherwise 0.
+    /// When an event-driven match started, by the game clock, plus the time for which its clock has stopped;
+    /// otherwise 0.
     #[prost(uint64, tag = "22")]
     pub started_ms: u64,
     /// When an event-driven match last had a connected player, from its start.
@@ -125,6 +128,29 @@ pub(crate) struct Head {
     /// The latest change of its build.
     #[prost(message, optional, boxed, tag = "25")]
     pub migration: Option<Box<Migration>>,
+    /// Set if its clock stops in downtime.
+    #[prost(message, optional, tag = "26")]
+    pub clock: Option<ClockReading>,
+}
+
+/// The clock of a match, and the uptime of its region at the same moment.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct ClockReading {
+    #[prost(uint64, tag = "1")]
+    pub elapsed_ms: u64,
+    #[prost(message, required, tag = "2")]
+    pub uptime: Uptime,
+}
+
+/// For how long a region has had hosts. Only differences have a meaning.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct Uptime {
+    /// The time with an available host, in which a loaded match can be played.
+    #[prost(uint64, tag = "1")]
+    pub available_us: u64,
+    /// The time in which such a host also had capacity to load a match.
+    #[prost(uint64, tag = "2")]
+    pub loadable_us: u64,
 }
 
 /// A change of the build between two ticks. A replay from `snapshot` repeats it.
@@ -278,6 +304,9 @@ pub(crate) struct HostRecord {
     /// The other builds whose matches it migrates.
     #[prost(string, repeated, tag = "13")]
     pub continues: Vec<String>,
+    /// By region, and under the empty name for all together. Empty unless the clocks of its matches stop in downtime.
+    #[prost(btree_map = "string, message", tag = "14")]
+    pub uptimes: BTreeMap<String, Uptime>,
 }
 
 impl SeatSpec {

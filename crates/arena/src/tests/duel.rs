@@ -103,7 +103,18 @@ impl<const BUILD: usize> Match for Duel<BUILD> {
 
 /// Starts a host whose rewards count the coins and the notified turns.
 pub fn start<const BUILD: usize>(world: &World, name: &str) -> Host {
-    let host = world.host_with(name, |game, _| *game = MatchType::of::<Duel<BUILD>>());
+    start_with::<BUILD>(world, name, |_| {})
+}
+
+pub fn start_with<const BUILD: usize>(
+    world: &World,
+    name: &str,
+    change: impl FnOnce(&mut MatchType),
+) -> Host {
+    let host = world.host_with(name, |game, _| {
+        *game = MatchType::of::<Duel<BUILD>>();
+        change(game);
+    });
     let [coins, turns] = [(); 2].map(|()| world.rewards.clone());
     let hooks = Hooks::new()
         .on_event(move |tx, it: Delivery<Duel<BUILD>>| {

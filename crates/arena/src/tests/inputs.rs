@@ -6,7 +6,7 @@ use wire::arena::Refusal;
 use wire::arena::delta::{self, Entities};
 use wire::arena::message::{Ack, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Join, Leave};
 
-use super::game::{SHOOT, WAIT};
+use super::game::{FINISH, SHOOT, WAIT};
 use super::manual::{Owner, shown};
 use super::world::{Player, World, arena, request};
 use crate::MatchRequest;
@@ -159,4 +159,24 @@ async fn player_who_leaves_is_free_and_cannot_return() {
     assert_eq!(world.run(|tx| arena(&host).current(tx, "ann")).await, Ok(None));
     assert_eq!(world.run(|tx| arena(&host).current(tx, "bob")).await, Ok(Some(leave.match_id)));
     assert_eq!(owner.join(&mut ann).await, Err(Refusal::SessionClosed));
+}
+
+/// The first leave may have decided the match. The second cannot have, so its player may be the winner.
+#[tokio::test]
+async fn later_leave_of_the_last_tick_gets_the_result() {
+    let world = World::new(|_| {});
+    let host = world.host("a");
+    let id = world.allocate(&host, &request("r", 9).player("eve")).await.id;
+    let (mut owner, ann) = Owner::with_ann(&world, &host, id).await;
+    let mut leavers = Vec::new();
+    for account in ["bob", "eve"] {
+        let mut player = world.player(&host, account, id).await;
+        owner.join(&mut player).await.unwrap();
+        leavers.push((Leave { match_id: id, session: player.session }, player.connection));
+    }
+
+    let _finish = owner.submit(&ann, 1, FINISH);
+    let leave = |at: usize| host.leave(&leavers[at].1, &leavers[at].0);
+    let (first, second, _) = tokio::join!(biased; leave(0), leave(1), owner.try_tick());
+    assert_eq!((first, second), (Ok(()), Err(Refusal::Ended.into())));
 }

@@ -12,24 +12,30 @@ use super::crashes::play;
 use super::game::{FINISH, Range, WAIT};
 use super::world::{World, arena, eventually, request};
 use crate::host::Host;
-use crate::{Allocation, AllocationState, Arena, Error, Hooks, Party, Queue, Removal, RemovalCause};
+use crate::{
+    Allocation, AllocationState, Arena, Dequeued, Error, Hooks, Party, Queue, Removal, RemovalCause,
+};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// The record whose two numbers count the charged and the refunded fees.
 const FEES: u64 = 0;
 
 /// Each entry costs 1 and doubles the payload. The account `poor` is refused.
-struct Fixture {
-    world: World,
+pub struct Fixture {
+    pub world: World,
     host: Host,
-    arena: Arena<Range>,
-    removals: Arc<Mutex<Vec<Removal>>>,
+    pub arena: Arena<Range>,
+    pub removals: Arc<Mutex<Vec<Removal>>>,
 }
 
 impl Fixture {
-    async fn start(queue: Queue<Range>) -> Self {
+    pub async fn start(queue: Queue<Range>) -> Self {
+        Self::with_matches_per_player(queue, 1).await
+    }
+
+    async fn with_matches_per_player(queue: Queue<Range>, count: u32) -> Self {
         let world = World::new(|_| {});
-        let host = world.host("a");
+        let host = world.host_with("a", |game, _| game.matches_per_player = count);
         let [charged, refunded] = [(); 2].map(|()| world.rewards.clone());
         let removals = Arc::<Mutex<Vec<_>>>::default();
         let log = removals.clone();
@@ -56,11 +62,11 @@ impl Fixture {
         Self { arena: arena(&host), world, host, removals }
     }
 
-    async fn enqueue<const N: usize>(&self, parties: [Party; N]) {
+    pub async fn enqueue<const N: usize>(&self, parties: [Party; N]) {
         self.world.run(|tx| parties.iter().try_for_each(|it| self.arena.enqueue(tx, "q", it))).await.unwrap();
     }
 
-    async fn matched(&self, account: &str) -> Allocation {
+    pub async fn matched(&self, account: &str) -> Allocation {
         eventually(async || self.world.run(|tx| self.arena.open_matches(tx, account)).await.unwrap().pop())
             .await
     }
@@ -179,6 +185,45 @@ async fn backfill_replaces_a_player_that_has_left() {
     play(&it.world, &mut bob, 2, FINISH).await;
     it.fees(3, 1).await;
     assert!(it.host.replay(id).await.unwrap()["problem"].is_null());
+}
+
+#[tokio::test]
+async fn backfill_gives_no_player_a_second_seat() {
+    let queue = Queue::new("q", 2..=3, &1).fill_wait(Duration::ZERO).backfill(5 * MINUTE);
+    let it = Fixture::with_matches_per_player(queue, 2).await;
+    it.enqueue([solo("ann"), solo("bob")]).await;
+    let id = it.matched("ann").await.id;
+    it.world.player(&it.host, "ann", id).await;
+
+    it.enqueue([solo("ann")]).await;
+    let party = it.world.run(|tx| it.arena.queued(tx, "ann")).await.unwrap().unwrap();
+    let forced = it.world.run(|tx| it.host.0.allocator.backfill(tx, id, party, 0)).await;
+    assert_eq!(forced, Err(Refusal::NoMatch.into()));
+    it.enqueue([solo("eve")]).await;
+    assert_eq!(it.matched("eve").await.players, ["ann", "bob", "eve"]);
+}
+
+#[tokio::test]
+async fn older_match_is_not_the_outcome_of_a_queue_entry() {
+    let it = Fixture::with_matches_per_player(Queue::new("q", 2..=2, &1), 2).await;
+    let dequeue = async || it.world.run(|tx| it.arena.dequeue(tx, "ann")).await.unwrap();
+    let awaited = async || it.host.awaited_ticket("ann").await.map(|ticket| ticket.match_id);
+    it.enqueue([solo("ann"), solo("bob")]).await;
+    let older = it.matched("ann").await.id;
+    it.world.player(&it.host, "ann", older).await;
+    assert_eq!((dequeue().await, awaited().await), (Dequeued::Matched(older), Ok(older)));
+
+    it.enqueue([solo("ann")]).await;
+    assert_eq!(awaited().await, Err(Refusal::Queued.into()));
+    assert_eq!([dequeue().await, dequeue().await], [Dequeued::Cancelled, Dequeued::NotQueued]);
+    assert_eq!(awaited().await, Err(Refusal::NoMatch.into()));
+    assert_eq!(it.host.ticket("ann", 0).await.unwrap().match_id, older);
+
+    it.enqueue([solo("ann"), solo("eve")]).await;
+    let newer = it.matched("eve").await.id;
+    assert_eq!(dequeue().await, Dequeued::Matched(newer));
+    it.world.run(|tx| it.host.0.allocator.leave(tx, &["ann".to_owned()], newer)).await.unwrap();
+    assert_eq!(dequeue().await, Dequeued::NotQueued);
 }
 
 #[tokio::test]

@@ -1,9 +1,11 @@
 //! Tests of hosts over one in-memory storage, without gateways.
 
 mod allocation;
+mod attendance;
 mod crashes;
 mod data;
 mod determinism;
+mod downtime;
 mod duel;
 mod event_driven;
 mod game;

@@ -19,7 +19,7 @@ use crate::data::{DataError, MatchData};
 use crate::host::{
     Condition, Connection, Environment, Host, MatchType, PeerReply, PeerRequest, Pending, Push,
 };
-use crate::host::{Resources, Storage, Tables};
+use crate::host::{Resources, Sessions, Storage, Tables};
 use crate::storage::records::HostRecord;
 use crate::{Allocation, Arena, Config, Delivery, Error, Hooks, Match, MatchRequest, Outcome};
 
@@ -61,6 +61,10 @@ pub struct Network {
     pauses: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
     /// Queries of the gateway wait while this is held.
     pub gateway: tokio::sync::Mutex<()>,
+    /// The connections that their gateway no longer has.
+    pub ended: Mutex<Vec<Connection>>,
+    /// `None` for a game without cluster-wide sessions.
+    pub sessions: Mutex<Option<Sessions>>,
     /// The hosts that hang.
     pub hanging: watch::Sender<Vec<String>>,
     /// The hash of the current data tables.
@@ -97,11 +101,16 @@ impl Environment for Port {
         Box::pin(async {})
     }
 
-    fn absent(&self, _: Vec<Connection>) -> Pending<'_, Vec<Connection>> {
+    fn sessions(&self, _: &mut Tx, _: &[&str]) -> Result<Option<Sessions>, tables::Error> {
+        Ok(self.1.upgrade().and_then(|network| network.sessions.lock().clone()))
+    }
+
+    fn absent(&self, mut connections: Vec<Connection>) -> Pending<'_, Vec<Connection>> {
         let network = self.1.upgrade().unwrap_or_default();
         Box::pin(async move {
             drop(network.gateway.lock().await);
-            Vec::new()
+            connections.retain(|it| network.ended.lock().contains(it));
+            connections
         })
     }
 
@@ -288,11 +297,14 @@ impl World {
         all.iter().flat_map(|(_, it)| &it.matches).map(|it| it.match_id).collect()
     }
 
+    pub fn connection(&self) -> Connection {
+        Connection { sid: LinkSid(self.number()), epoch: Epoch(1), linkd: NodeId::new("linkd").unwrap() }
+    }
+
     /// Returns a new connection and a ticket for it.
     pub async fn player(&self, host: &Host, account: &'static str, id: u64) -> Player {
         let token = eventually(async || host.ticket(account, id).await.ok()).await.token;
-        let connection =
-            Connection { sid: LinkSid(self.number()), epoch: Epoch(1), linkd: NodeId::new("linkd").unwrap() };
+        let connection = self.connection();
         Player {
             account,
             join: Join { match_id: id, token, client: connection.sid.0 },

@@ -65,6 +65,7 @@ impl Match for Duel {
     const NAME: &'static str = "Duel";
     const BUILD: &'static str = "1";
     const EVENT_DRIVEN: bool = true;
+    const CLOCK_STOPS_IN_DOWNTIME: bool = true;
     /// Longer than six slow turns.
     const DURATION_MAX: Duration = Duration::from_secs(14 * 24 * 3_600);
     const MATCHES_PER_PLAYER: u32 = 5;

@@ -171,6 +171,23 @@ async fn erased_opponent_loses_on_time() -> Result {
 }
 
 #[tokio::test]
+async fn stop_of_the_server_costs_no_turn() -> Result {
+    let mut cluster = Cluster::start(cards::provider).await?;
+    let mut players = equip(&cluster).await?;
+    let id = start(&mut players).await?;
+    let account = players[0].account().to_owned();
+    drop(players);
+
+    cluster.stop_provider(0).await?;
+    cluster.advance(3 * DAY).await?;
+    cluster.restart_provider(0).await?;
+
+    let player = cluster.player(&account).await?;
+    play(&join(&player).await?, &player).await?;
+    cluster.check_replay(id).await
+}
+
+#[tokio::test]
 async fn player_has_several_open_duels() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let mut players = equip(&cluster).await?;

@@ -2,7 +2,10 @@
 
 use std::sync::{Arc, Weak};
 
-use arena::host::{Condition, Connection, Environment, Host, PeerReply, PeerRequest, Pending, Push};
+use arena::host::{
+    Condition, Connection, Environment, Host, PeerReply, PeerRequest, Pending, Push, Sessions,
+};
+use base::Account;
 use client::arena::message;
 use prost::Message;
 use wire::Level;
@@ -12,6 +15,7 @@ use crate::api::links::Links;
 use crate::dispatch::table::type_id;
 use crate::gateway::bind;
 use crate::gateway::link_ref::LinkRef;
+use crate::presence::service::Service;
 use crate::runtime::parts::Parts;
 use crate::runtime::setup::Setup;
 use crate::shared::descriptor::Descriptor;
@@ -106,6 +110,20 @@ impl Environment for ProviderEnvironment {
             let checked = self.links.check(&links).await;
             checked.gone.into_iter().chain(checked.unknown).map(Connection::from).collect()
         })
+    }
+
+    fn sessions(&self, tx: &mut tables::Tx, accounts: &[&str]) -> Result<Option<Sessions>, tables::Error> {
+        if self.links.0.presence.get().is_none() {
+            return Ok(None);
+        }
+        let service = Service::find(&self.links.0).ok_or(tables::Error::Stopping)?;
+
+        let accounts: Vec<_> = accounts.iter().filter_map(|account| Account::new(account).ok()).collect();
+        let mut sessions = Sessions::new();
+        for (account, link) in service.connections(tx, &accounts)? {
+            sessions.entry(account.to_string()).or_default().push(link.map(Connection::from));
+        }
+        Ok(Some(sessions))
     }
 
     #[cfg(feature = "cluster")]

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
+use super::trace::traced;
 use super::{Runner, Stop, Stopwatch};
 use crate::config::millis;
 use crate::running::settle;
@@ -17,6 +18,8 @@ use crate::storage::records::{Entry, EntryKind};
 const UNLOAD_DELAY: Duration = Duration::from_secs(2);
 /// Joins wait this long at most for the events that an unloading match delivers.
 const DELIVERY_TIMEOUT: Duration = Duration::from_millis(500);
+/// A stopped clock may stand just before a deadline, which must not make the loop spin.
+const STOPPABLE_WAIT_MIN: Duration = Duration::from_millis(10);
 
 impl Runner {
     pub(super) async fn run_on_events(&mut self) -> Stop {
@@ -27,7 +30,10 @@ impl Runner {
                 return stop;
             }
             let advanced = self.shared.clock.advanced();
-            let wait = self.time_to_wake().min(self.selector.patience());
+            let mut wait = self.time_to_wake().min(self.selector.patience());
+            if self.journal.head.clock.is_some() {
+                wait = wait.max(STOPPABLE_WAIT_MIN);
+            }
             let wait = unload_at.map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
             tokio::select! {
                 biased;
@@ -69,9 +75,16 @@ impl Runner {
         selection.entries.push(Entry { sequence: clock_ms, ..Entry::new(EntryKind::Time, 0) });
         let queue = selection.oldest.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
         self.inbox.set_timing(now, Duration::ZERO);
-        let output = self.step(selection, true).await?;
-        let times =
-            self.complete(output, 1, Stopwatch(now), TickTimes { queue, ..TickTimes::default() }).await?;
+        let span = self.sample_tick();
+        let ticking = async {
+            let output = self.step(selection, true).await?;
+            self.complete(output, 1, Stopwatch(now), TickTimes { queue, ..TickTimes::default() }).await
+        };
+        let times = match span {
+            Some(span) => traced(span, Box::pin(ticking)).await?,
+            None => ticking.await?,
+        };
+
         self.shared.stats.record(times);
         self.inbox.clear_timing();
         // Inputs beyond the limits of a tick are still waiting.
@@ -108,13 +121,15 @@ impl Runner {
             let _ = self.freeze().await?;
         }
         self.journal.head.crashes = 0;
+        // After downtime this is too early, and the match is then unloaded again.
+        self.shared.update_clock(&mut self.journal.head);
         self.journal.unload(self.journal.head.started_ms.saturating_add(self.wake_ms())).await;
         Err(Stop::Unloaded)
     }
 
     /// Returns the time since the start. It never runs backwards, although the hosts' clocks may differ.
     pub(super) fn clock_ms(&self) -> u64 {
-        self.shared.now_ms().saturating_sub(self.journal.head.started_ms).max(self.state.elapsed_ms)
+        self.shared.elapsed_ms(&self.journal.head).max(self.state.elapsed_ms)
     }
 
     /// Returns when the match counts as abandoned unless a player connects.
@@ -130,7 +145,6 @@ impl Runner {
     }
 
     fn time_to_wake(&self) -> Duration {
-        let wake_ms = self.journal.head.started_ms.saturating_add(self.wake_ms());
-        Duration::from_millis(wake_ms.saturating_sub(self.shared.now_ms()))
+        Duration::from_millis(self.wake_ms().saturating_sub(self.shared.elapsed_ms(&self.journal.head)))
     }
 }

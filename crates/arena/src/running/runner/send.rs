@@ -63,14 +63,14 @@ impl Runner {
                     drop(reply.send(Ok(Joined { tick: joined.tick.min(self.state.ledger.tick), ..joined })))
                 }
                 Held::Done(reply) => drop(reply.send(Ok(()))),
-                Held::Left(reply, member) => {
+                Held::Left(reply, member, outcome) => {
                     let (shared, id) = (self.shared.clone(), self.journal.id);
                     self.shared.spawn(async move {
                         if member.viewer != Viewer::Spectator {
                             shared.vacate(id, std::slice::from_ref(&member.account)).await;
                         }
                         shared.env.unbind(vec![member.connection.clone()]).await;
-                        drop(reply.send(Ok(())));
+                        drop(reply.send(outcome.map_err(Into::into)));
                     });
                 }
             }
