@@ -102,7 +102,7 @@ pub fn temporary_certificate(
         let certificate = params.self_signed(&key)?;
         let material =
             crate::tls::Material::players(certificate.pem().as_bytes(), key.serialize_pem().as_bytes())?;
-        Ok((crate::ServerTls::players(&material)?, CertificateHash::of(certificate.der())))
+        Ok((crate::ServerTls::temporary(&material)?, CertificateHash::of(certificate.der())))
     };
     create().map_err(|error| std::io::Error::other(format!("failed to create a certificate: {error}")))
 }

@@ -6,12 +6,12 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 
 use quinn::crypto::rustls::{HandshakeData, QuicServerConfig};
-use quinn::{ConnectionError, Endpoint, EndpointConfig, ServerConfig, TokioRuntime};
+use quinn::{ConnectionError, Endpoint, ServerConfig, TokioRuntime};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
 use super::webtransport::Session;
-use super::{ALPN, Stream, server};
+use super::{ALPN, Stream, reset, server};
 use crate::ServerTls;
 use crate::tls::provider;
 use crate::ws::Origins;
@@ -72,7 +72,7 @@ impl Listener {
         let _ = socket2::SockRef::from(&socket).set_recv_buffer_size(SOCKET_BUFFER_BYTES);
         let _ = socket2::SockRef::from(&socket).set_send_buffer_size(SOCKET_BUFFER_BYTES);
         let config = Some(server_config(tls)?);
-        Endpoint::new(EndpointConfig::default(), config, socket, Arc::new(TokioRuntime))
+        Endpoint::new(reset::endpoint_config(tls), config, socket, Arc::new(TokioRuntime))
             .map(Self)
             .map_err(failed)
     }

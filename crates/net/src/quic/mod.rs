@@ -11,6 +11,7 @@
 //! | `listener`, `webtransport` | address validation and the handshakes |
 //! | `server` | serves a gateway's side |
 //! | `repeat` | delivers each repeated byte once |
+//! | `reset` | ends the connections of an earlier process |
 //! | `split` | finds the boundaries of frames |
 //! | `stream` | the [`Stream`] in front of a connection's task |
 //! | `certificate` | trust by a certificate's hash |
@@ -20,6 +21,8 @@ mod client;
 #[cfg(feature = "quic-server")]
 mod listener;
 mod repeat;
+#[cfg(feature = "quic-server")]
+mod reset;
 #[cfg(feature = "quic-server")]
 mod server;
 mod split;

@@ -33,6 +33,10 @@ async fn read_frame(stream: &mut Stream) -> Vec<u8> {
     frame
 }
 
+fn material(it: &rcgen::CertifiedKey<rcgen::KeyPair>) -> Material {
+    Material::players(it.cert.pem().as_bytes(), it.signing_key.serialize_pem().as_bytes()).unwrap()
+}
+
 fn pinned() -> (Listener, Dialer) {
     let (tls, hash) = temporary_certificate(Duration::from_hours(480_000)).unwrap();
     (Listener::bind(ANY, &tls).unwrap(), Dialer::pinned(hash).unwrap())
@@ -40,13 +44,21 @@ fn pinned() -> (Listener, Dialer) {
 
 /// Returns the gateway's stream, and the client's side.
 async fn connect(listener: &Listener, dialer: &Dialer) -> Result<(Stream, Stream, Unreliable), String> {
+    connect_at(listener.local_addr().unwrap(), listener, dialer).await
+}
+
+async fn connect_at(
+    addr: SocketAddr,
+    listener: &Listener,
+    dialer: &Dialer,
+) -> Result<(Stream, Stream, Unreliable), String> {
     let greeting = frame(OTHER, Head::PROTOCOL, 1);
     let accepting = async {
         let mut stream = listener.accept().await.unwrap().accept(&Origins::Any).await.ok()?;
         stream.write_all(&greeting).await.unwrap();
         Some(stream)
     };
-    let addr = listener.local_addr().unwrap().to_string();
+    let addr = addr.to_string();
     let (gateway, dialled) = tokio::join!(accepting, dialer.dial(&addr));
     let (mut client, unreliable) = dialled.map_err(|error| error.to_string())?;
     assert_eq!(read_frame(&mut client).await, greeting);
@@ -133,9 +145,6 @@ async fn unvalidated_address_is_not_accepted() {
 #[tokio::test]
 async fn certificate_is_verified_and_replaced() {
     let [old, new] = [(); 2].map(|()| rcgen::generate_simple_self_signed(["game.test".into()]).unwrap());
-    let material = |it: &rcgen::CertifiedKey<rcgen::KeyPair>| {
-        Material::players(it.cert.pem().as_bytes(), it.signing_key.serialize_pem().as_bytes()).unwrap()
-    };
     let trusting = |name| Dialer::new(&ClientTls::player(new.cert.pem().as_bytes(), name).unwrap()).unwrap();
     let tls = ServerTls::players(&material(&old)).unwrap();
     let listener = Listener::bind(ANY, &tls).unwrap();
@@ -146,4 +155,60 @@ async fn certificate_is_verified_and_replaced() {
     connect(&listener, &trusting("game.test")).await.unwrap();
     assert!(refusal(trusting("other.test")).await.contains("certificate"));
     assert!(refusal(pinned().1).await.contains("certificate"));
+}
+
+/// Connects two clients to `first` through relays. Those then lead to `second`, which must reset both.
+async fn assert_resets(first: &Listener, second: &Listener, dialer: &Dialer) {
+    let target = std::cell::Cell::new(first.local_addr().unwrap());
+    let relay = async |socket: &UdpSocket| {
+        let mut packet = [0; 2_048];
+        let (_, client) = socket.peek_from(&mut packet).await.unwrap();
+        while let Ok((size, from)) = socket.recv_from(&mut packet).await {
+            let to = if from == client { target.get() } else { client };
+            socket.send_to(&packet[..size], to).await.unwrap();
+        }
+    };
+    let sockets = [UdpSocket::bind(ANY).await.unwrap(), UdpSocket::bind(ANY).await.unwrap()];
+    let playing = async {
+        let mut connections = Vec::new();
+        for socket in &sockets {
+            connections.push(connect_at(socket.local_addr().unwrap(), first, dialer).await.unwrap());
+        }
+
+        target.set(second.local_addr().unwrap());
+        for (_, client, _) in &mut connections {
+            // An acknowledgement may have caused the reset already.
+            let _ = client.write_all(b"ping").await;
+            let error = client.read_u8().await.unwrap_err().to_string();
+            assert!(error.contains("reset by peer"), "{error}");
+        }
+    };
+    tokio::select! {
+        () = playing => {}
+        _ = async { tokio::join!(relay(&sockets[0]), relay(&sockets[1])) } => panic!("the relays failed"),
+    }
+}
+
+/// The first gateway has reloaded its certificate, and the second starts with the new one.
+#[tokio::test]
+async fn restarted_gateway_resets_old_connections() {
+    let [old, new] = [(); 2].map(|()| rcgen::generate_simple_self_signed(["game.test".into()]).unwrap());
+    let tls = ServerTls::players(&material(&old)).unwrap();
+    let first = Listener::bind(ANY, &tls).unwrap();
+    tls.replace_players(&material(&new)).unwrap();
+    let second = Listener::bind(ANY, &ServerTls::players(&material(&new)).unwrap()).unwrap();
+    let dialer = Dialer::new(&ClientTls::player(new.cert.pem().as_bytes(), "game.test").unwrap()).unwrap();
+    assert_resets(&first, &second, &dialer).await;
+
+    let (first, dialer) = pinned();
+    assert_resets(&first, &pinned().0, &dialer).await;
+}
+
+#[test]
+fn reset_key_depends_on_the_private_key() {
+    let [one, other] = [(); 2].map(|()| {
+        let certified = rcgen::generate_simple_self_signed(["game.test".into()]).unwrap();
+        ring::hmac::sign(&ServerTls::players(&material(&certified)).unwrap().reset_key(), b"id")
+    });
+    assert_ne!(one.as_ref(), other.as_ref());
 }

@@ -35,6 +35,25 @@ pub struct ServerTls {
 struct ServerConfigs {
     default: Arc<ServerConfig>,
     tls13_only: Arc<ServerConfig>,
+    /// Signs the stateless resets of QUIC.
+    #[cfg(feature = "quic-server")]
+    reset_key: ring::hmac::Key,
+}
+
+impl ServerConfigs {
+    #[cfg_attr(not(feature = "quic-server"), allow(unused_variables, reason = "only QUIC needs the secret"))]
+    fn new(default: Arc<ServerConfig>, tls13_only: Arc<ServerConfig>, secret: &[u8]) -> Arc<Self> {
+        Arc::new(Self {
+            default,
+            tls13_only,
+            #[cfg(feature = "quic-server")]
+            reset_key: ring::hkdf::Salt::new(ring::hkdf::HKDF_SHA256, b"linkstead stateless reset")
+                .extract(secret)
+                .expand(&[], ring::hmac::HMAC_SHA256)
+                .expect("one hash is within the length that HKDF can produce")
+                .into(),
+        })
+    }
 }
 
 /// The client side. Clones share their settings.
@@ -76,8 +95,22 @@ impl ServerTls {
     /// A port for nodes. `alpn` lists its application protocols, the preferred one first.
     pub(super) fn nodes(material: &Material, alpn: &[&str]) -> Result<Self, MaterialError> {
         let config = nodes(material, alpn)?;
-        let configs = ServerConfigs { default: config.clone(), tls13_only: config };
-        Ok(Self { configs: Arc::new(ArcSwap::from_pointee(configs)), tls13_only: true })
+        let configs = ServerConfigs::new(config.clone(), config, material.key.secret_der());
+        Ok(Self { configs: Arc::new(ArcSwap::new(configs)), tls13_only: true })
+    }
+
+    /// A players' port on loopback, whose private key is new in each process. Its reset key is a constant instead.
+    #[cfg(feature = "quic-server")]
+    pub(crate) fn temporary(material: &Material) -> Result<Self, MaterialError> {
+        let configs = players(material)?;
+        let configs = ServerConfigs::new(configs.default.clone(), configs.tls13_only.clone(), &[]);
+        Ok(Self { configs: Arc::new(ArcSwap::new(configs)), tls13_only: false })
+    }
+
+    /// Returns a key that is derived from the current private key, and so is the same in every process that has it.
+    #[cfg(feature = "quic-server")]
+    pub(crate) fn reset_key(&self) -> ring::hmac::Key {
+        self.configs.load().reset_key.clone()
     }
 
     /// Returns the source of the current certificate.
@@ -166,7 +199,7 @@ fn players(material: &Material) -> Result<Arc<ServerConfigs>, MaterialError> {
             .with_single_cert(material.chain.clone(), material.key.clone_key());
         config.map(lean).map_err(mismatched)
     };
-    Ok(Arc::new(ServerConfigs { default: config(FROM_TLS12)?, tls13_only: config(ONLY_TLS13)? }))
+    Ok(ServerConfigs::new(config(FROM_TLS12)?, config(ONLY_TLS13)?, material.key.secret_der()))
 }
 
 fn nodes(material: &Material, alpn: &[&str]) -> Result<Arc<ServerConfig>, MaterialError> {
