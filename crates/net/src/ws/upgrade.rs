@@ -15,8 +15,11 @@ use super::forwarded::{self, Header};
 pub const HEAD_BYTES_MAX: usize = 8 * 1024;
 /// The end of a request's head.
 const END: &[u8] = b"\r\n\r\n";
+/// The origin of every WeChat mini game on iOS. No web page can have it.
+const WECHAT_ORIGIN: &str = "weapp://wechat-game-runtime";
 
-/// The allowed page origins. Only browsers send an origin; other clients are not checked.
+/// The allowed page origins. Other clients are not checked: those without an origin, WeChat, and those that send the
+/// gateway's own address, as React Native does.
 #[derive(Debug, Clone)]
 pub enum Origins {
     Any,
@@ -61,12 +64,30 @@ impl Origins {
     pub(crate) fn admit(&self, headers: &HeaderMap) -> Result<(), Refused> {
         let (Origins::Only(list), Some(origin)) = (self, headers.get("Origin")) else { return Ok(()) };
         let origin = origin.to_str().unwrap_or("");
-        match list.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin)) {
+        let host = headers.get("Host").and_then(|host| host.to_str().ok());
+        let is_native = origin == WECHAT_ORIGIN || host.is_some_and(|host| is_own_address(origin, host));
+        match is_native || list.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin)) {
             true => Ok(()),
             // The origin is untrusted text, so the copy in the error is truncated.
             false => Err(Refused::Origin(origin.chars().take(100).collect())),
         }
     }
+}
+
+/// Returns whether `origin` is the address that the client has dialled. Over `http` a name does not count, because
+/// another site can point its own name at the gateway (DNS rebinding). Over `https` the certificate prevents that.
+fn is_own_address(origin: &str, host: &str) -> bool {
+    let (authority, default_port) = match origin.split_once("://") {
+        Some(("https", authority)) => (authority, ":443"),
+        Some(("http", authority)) if is_ip_address(authority) => (authority, ":80"),
+        _ => return false,
+    };
+    let [authority, host] = [authority, host].map(|it| it.strip_suffix(default_port).unwrap_or(it));
+    authority.eq_ignore_ascii_case(host)
+}
+
+fn is_ip_address(authority: &str) -> bool {
+    authority.parse::<SocketAddr>().is_ok() || authority.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
 /// A valid upgrade request that has no response yet. [`refuse`] rejects it.
@@ -193,6 +214,26 @@ mod tests {
             let (result, answer) = ask(&from(elsewhere), &only).await;
             assert!(matches!(result, Err(Refused::Origin(_))), "{elsewhere}");
             assert!(answer.starts_with("HTTP/1.1 403 "), "{answer}");
+        }
+    }
+
+    #[tokio::test]
+    async fn native_runtimes_need_no_listed_origin() {
+        let only = Origins::Only(["https://game.example".to_string()].into());
+        for (host, origin, is_admitted) in [
+            ("play.example", "weapp://wechat-game-runtime", true),
+            ("play.example:7711", "https://Play.example:7711", true),
+            ("play.example", "https://play.example:443", true),
+            ("10.0.2.2:7711", "http://10.0.2.2:7711", true),
+            ("[fd00::5]", "http://[fd00::5]", true),
+            ("play.example:7711", "https://play.example", false),
+            ("10.0.2.2:7711", "http://10.0.2.2:8080", false),
+            ("rebound.example:7711", "http://rebound.example:7711", false),
+            ("play.example", "https://wechat-game-runtime", false),
+        ] {
+            let head = GOOD.replace("Host: x", &format!("Host: {host}"));
+            let (result, _) = ask(&format!("{head}Origin: {origin}\r\n\r\n"), &only).await;
+            assert_eq!(result.is_ok(), is_admitted, "{origin} at {host}");
         }
     }
 
