@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::Linkd;
-use crate::config::DrainConfig;
+use crate::config::{DrainConfig, Extra};
 use crate::gateway::SERVICE;
 use crate::router::Summary;
 use crate::router::drain::{DrainCounts, DrainRules};
@@ -36,6 +36,8 @@ pub(crate) enum Order {
     Serve,
     /// Serve, and publish the counts.
     Count,
+    /// Drain the QUIC clients, and serve the others.
+    DrainQuic(DrainRules),
     Drain(DrainRules),
 }
 
@@ -45,6 +47,7 @@ pub(crate) struct SharedDrain {
     pub orders: watch::Sender<Order>,
     pub ports_open: watch::Sender<bool>,
     config: DrainConfig,
+    has_quic: bool,
     /// By worker.
     counts: Mutex<Vec<DrainCounts>>,
     readiness: OnceLock<Readiness>,
@@ -55,11 +58,12 @@ pub(crate) struct SharedDrain {
 }
 
 impl SharedDrain {
-    pub fn new(workers: usize, config: DrainConfig) -> Self {
+    pub fn new(workers: usize, extra: &Extra) -> Self {
         Self {
             orders: watch::Sender::new(Order::Serve),
             ports_open: watch::Sender::new(true),
-            config,
+            config: extra.drain.clone(),
+            has_quic: extra.quic.enabled,
             counts: Mutex::new(vec![DrainCounts::default(); workers]),
             readiness: OnceLock::new(),
             waiting: Mutex::default(),
@@ -157,7 +161,8 @@ impl<N: NetIo> Linkd<N> {
             self.stop().await;
             Ok(())
         };
-        shutdown.run(close, save).await
+        let early = self.drain_quic(budget);
+        tokio::join!(early, shutdown.run(close, save)).1
     }
 
     /// Begins a drain without a stop: turns readiness off, serves for `wait`, closes the client ports, and closes the
@@ -167,7 +172,7 @@ impl<N: NetIo> Linkd<N> {
         self.pool.drain.announce("an operator has drained this linkd");
         let linkd = self.clone();
         self.pool.drain.set_waiting(Some(node::task::spawn(async move {
-            tokio::time::sleep(wait).await;
+            tokio::join!(linkd.drain_quic(budget.into()), tokio::time::sleep(wait));
             linkd.close_and_drain(budget.into(), true).await;
         })));
     }
@@ -191,17 +196,43 @@ impl<N: NetIo> Linkd<N> {
         tracing::info!("the cluster is stopping; closed the client ports");
     }
 
+    /// Drains the QUIC clients without a wait for load balancers. Those keep the TCP connections of a linkd that is not
+    /// ready, but kube-proxy drops its UDP flows, and a later hint would not arrive.
+    async fn drain_quic(&self, budget: Span) {
+        let shared = &self.pool.drain;
+        if !shared.has_quic || *shared.is_final.lock() || !self.has_peer().await {
+            return;
+        }
+
+        shared.orders.send_if_modified(|order| {
+            let is_waiting = *order == Order::Count;
+            if is_waiting {
+                *order = Order::DrainQuic(self.drain_rules(budget));
+            }
+            is_waiting
+        });
+    }
+
     async fn close_and_drain(&self, budget: Span, aborts: bool) {
         let shared = &self.pool.drain;
         shared.ports_open.send_replace(false);
         let is_final = *shared.is_final.lock();
         let has_alternative = !is_final && self.connections() > 0 && self.has_peer().await;
-        let DrainConfig { clients_per_second, jitter, patience } = shared.config;
-        let per_second = u64::from(clients_per_second).div_ceil(self.pool.workers.len() as u64);
-        let (jitter, patience) = (jitter.span(), patience.span());
-        let rules = DrainRules { budget, aborts, has_alternative, per_second, jitter, patience };
+        let rules = DrainRules { aborts, has_alternative, ..self.drain_rules(budget) };
         tracing::info!(clients = self.connections(), hints = has_alternative, "drain: client ports closed");
         shared.orders.send_replace(Order::Drain(rules));
+    }
+
+    fn drain_rules(&self, budget: Span) -> DrainRules {
+        let config = &self.pool.drain.config;
+        DrainRules {
+            budget,
+            aborts: false,
+            has_alternative: true,
+            per_second: u64::from(config.clients_per_second).div_ceil(self.pool.workers.len() as u64),
+            jitter: config.jitter.span(),
+            patience: config.patience.span(),
+        }
     }
 
     /// Returns false if this is the only registered linkd.
@@ -225,7 +256,7 @@ impl<N: NetIo> Linkd<N> {
         let shared = &self.pool.drain;
         let stage = match *shared.orders.borrow() {
             Order::Serve => return Value::Null,
-            Order::Count => "waiting",
+            Order::Count | Order::DrainQuic(_) => "waiting",
             Order::Drain(_) if self.connections() > 0 => "draining",
             Order::Drain(_) => "drained",
         };

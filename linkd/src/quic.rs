@@ -12,6 +12,7 @@ use net::{NetIo, ServerTls};
 
 use crate::Config;
 use crate::admission::{Admission, AdmissionControl, Rejection};
+use crate::drain::Order;
 use crate::pool::WorkerPool;
 
 /// A client on its way to a worker.
@@ -44,10 +45,14 @@ impl Port {
 
     /// Accepts clients until its task is dropped. A refused client falls back to a port that can name the cause.
     pub async fn serve<N: NetIo>(self, limits: AdmissionControl, pool: Arc<WorkerPool<N>>) {
-        let is_open = pool.drain.ports_open.subscribe();
+        let mut is_open = pool.drain.ports_open.subscribe();
+        // At a start, clients wait as on the other ports. A refusal would leave them on their fallback.
+        let _ = is_open.wait_for(|is_open| *is_open).await;
         while let Some(incoming) = self.listener.accept().await {
+            let is_stopping =
+                !*is_open.borrow() || matches!(*pool.drain.orders.borrow(), Order::DrainQuic(_));
             let admission =
-                if *is_open.borrow() { limits.admit(incoming.addr().ip()) } else { Err(Rejection::Stopping) };
+                if is_stopping { Err(Rejection::Stopping) } else { limits.admit(incoming.addr().ip()) };
             let posted = admission.and_then(|admission| {
                 let admitted = Admitted { incoming, admission, origins: self.origins.clone() };
                 pool.quic_arrivals[pool.least_loaded_index()].post(admitted).map_err(|_| Rejection::Handover)

@@ -55,8 +55,10 @@ pub(super) struct Drain {
     turns: u64,
     taken: u64,
     waiting: VecDeque<LinkSid>,
-    /// Clients that were not logged in when their turn came.
-    logging_in: Vec<LinkSid>,
+    /// Set while only these clients are drained, ahead of the others.
+    early: Option<BTreeSet<LinkSid>>,
+    /// Clients that get their turn in the next tick: early ones, and those that were not logged in when it came.
+    due: Vec<LinkSid>,
     /// Clients that had their turn, in the order in which their patience ends.
     leaving: VecDeque<(Mono, LinkSid)>,
     /// Clients to close once nothing is in flight, and those of them whose new requests are refused.
@@ -65,9 +67,27 @@ pub(super) struct Drain {
 }
 
 impl Drain {
+    /// Creates an early drain without clients.
+    fn new(now: Mono, rules: DrainRules) -> Self {
+        Self {
+            rules,
+            began: now,
+            turns: 0,
+            taken: 0,
+            waiting: VecDeque::new(),
+            early: Some(BTreeSet::new()),
+            due: Vec::new(),
+            leaving: VecDeque::new(),
+            closing: BTreeSet::new(),
+            refusing: BTreeSet::new(),
+        }
+    }
+
     /// Adds a connection that was accepted before the port closed.
     pub fn add(&mut self, sid: LinkSid) {
-        self.waiting.push_back(sid);
+        if self.early.is_none() {
+            self.waiting.push_back(sid);
+        }
     }
 
     fn turns_due(&self, elapsed: Span) -> u64 {
@@ -84,25 +104,30 @@ impl Drain {
 impl Router {
     /// Begins a drain, or gives the one in progress a new budget. Idle clients go first.
     pub(crate) fn begin_drain(&mut self, now: Mono, rules: DrainRules) {
-        if let Some(drain) = &mut self.drain {
-            (drain.rules, drain.began) = (rules, now);
-            (drain.turns, drain.taken) = (drain.waiting.len() as u64, 0);
-            return;
+        let drain = self.drain.get_or_insert_with(|| Drain::new(now, rules));
+        if let Some(early) = drain.early.take() {
+            let others = self.sessions.iter().filter(|session| !early.contains(&session.sid));
+            let mut all: Vec<_> = others.map(|s| (s.owed.len() > 0, s.last_received, s.sid)).collect();
+            all.sort_unstable();
+            drain.waiting = all.into_iter().map(|(.., sid)| sid).collect();
         }
-        let mut all: Vec<_> =
-            self.sessions.iter().map(|s| (s.owed.len() > 0, s.last_received, s.sid)).collect();
-        all.sort_unstable();
-        self.drain = Some(Drain {
-            rules,
-            began: now,
-            turns: all.len() as u64,
-            taken: 0,
-            waiting: all.into_iter().map(|(.., sid)| sid).collect(),
-            logging_in: Vec::new(),
-            leaving: VecDeque::new(),
-            closing: BTreeSet::new(),
-            refusing: BTreeSet::new(),
-        });
+
+        (drain.rules, drain.began) = (rules, now);
+        (drain.turns, drain.taken) = (drain.waiting.len() as u64, 0);
+    }
+
+    /// Begins a drain of only the clients that are passed to [`drain_early`](Self::drain_early).
+    pub(crate) fn begin_early_drain(&mut self, now: Mono, rules: DrainRules) {
+        self.drain = Some(Drain::new(now, rules));
+    }
+
+    /// Gives a client its turn in the next tick, if an early drain is in progress.
+    pub(crate) fn drain_early(&mut self, sid: LinkSid) {
+        if let Some(Drain { early: Some(early), due, .. }) = &mut self.drain
+            && early.insert(sid)
+        {
+            due.push(sid);
+        }
     }
 
     /// Serves the remaining clients as before. Those that have a hint still leave.
@@ -121,7 +146,7 @@ impl Router {
         let Some(mut drain) = self.drain.take() else { return };
         let (elapsed, budget) = (now.since(drain.began), drain.rules.budget);
         let is_late = elapsed.0 >= budget.0 - budget.0 / 4;
-        for sid in std::mem::take(&mut drain.logging_in) {
+        for sid in std::mem::take(&mut drain.due) {
             self.give_turn(now, &mut drain, sid, is_late);
         }
         while drain.taken < drain.turns_due(elapsed)
@@ -151,7 +176,7 @@ impl Router {
             && !self.attachments.queued.contains_key(&sid)
             && (session.authing.is_some() || now.since(session.last_received) < LOGIN_WITHIN);
         if is_logging_in && !is_late {
-            return drain.logging_in.push(sid);
+            return drain.due.push(sid);
         }
         drain.leaving.push_back((now + jitter + patience, sid));
         if session.account.is_some() && session.wants_hint && has_alternative {

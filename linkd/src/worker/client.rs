@@ -67,6 +67,10 @@ where
                 let (outbox, ended) = (outbox.clone(), ended.clone());
                 let (touched, traces) = (false, None);
                 state.add_client(Client { sid: *sid, outbox, ended, admission, transport, touched, traces });
+                if transport == AnyTransport::Quic {
+                    // Its handshake may have outlasted the start of a stop.
+                    state.router.drain_early(*sid);
+                }
                 Ok(*sid)
             }
             Some(Action::RefuseClient { code, .. }) => Err(*code),

@@ -193,7 +193,7 @@ impl Options {
             ping_every: extra.websocket.ping_every(config),
             inboxes: (0..config.worker_count()).map(|_| RelayInbox::default()).collect(),
             login_queue: SharedLoginQueue::new(&extra.login_queue).map(Arc::new),
-            drain: Arc::new(SharedDrain::new(config.worker_count(), extra.drain.clone())),
+            drain: Arc::new(SharedDrain::new(config.worker_count(), extra)),
             #[cfg(feature = "quic")]
             quic_arrivals: (0..config.worker_count()).map(|_| Mailbox::new(quic::ARRIVALS_MAX)).collect(),
         }

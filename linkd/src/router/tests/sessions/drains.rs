@@ -42,6 +42,21 @@ fn hints_are_paced_and_idle_clients_go_first() {
 }
 
 #[test]
+fn early_clients_leave_at_once_and_others_later() {
+    let mut game = Game::after("up game-1 7\nlogin a");
+    ["one", "two", "other"].into_iter().for_each(|name| game.log_in_with_hints(name));
+    game.world.router.begin_early_drain(game.world.now, RULES);
+    let early: Vec<_> = ["one", "two", "a"].map(|name| game.world.sid(name)).into();
+    early.into_iter().for_each(|sid| game.world.router.drain_early(sid));
+    game.log_in_with_hints("late");
+    let mut actions = game.run("drain-tick 0");
+    actions.sort();
+    assert_eq!(actions, [CLOSE, "hint one", "hint two"]);
+    assert_eq!(game.run("drain-tick 1000"), NOTHING);
+    assert_eq!(game.drain(RULES).run("drain-tick 1000"), ["hint other", "hint late"]);
+}
+
+#[test]
 fn pace_rises_to_fit_half_of_the_budget_and_delays_differ() {
     let mut game = Game::default();
     (0..1_000).for_each(|n| game.log_in_with_hints(&format!("c{n}")));
