@@ -2983,6 +2983,7 @@ class Probe {
     const { settings, url, stats } = this.#connection;
     const ignore = () => {};
     this.#wait(TEST_STEPS_MAX, () => this.#tested(false));
+    /** @type {any} */ (this.#connection.socket).markSilent?.();
     try {
       const tested = (/** @type {boolean} */ hasPassed) => this.#test === test && this.#tested(hasPassed);
       const hooks = { opened: ignore, queued: ignore, hint: ignore, push: ignore, report: ignore };

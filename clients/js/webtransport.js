@@ -8,6 +8,11 @@
 
 /** How long WebTransport is tried alone. Its handshake takes four round trips. */
 const HEAD_START_MS = 1000;
+/** How long WebTransport has no head start after a probe has found a connection silent. */
+const SUSPICION_MS = 10_000;
+/** After this many failed dials in a row, WebTransport is dialled ahead of the WebSocket only once per interval. */
+const FAILURES_MAX = 3;
+const FAILURE_INTERVAL_MS = 60_000;
 /** How long a close waits for the gateway to receive the last frames. */
 const LINGER_MS = 1000;
 const HEADER_BYTES = 12;
@@ -259,6 +264,59 @@ class Session extends Events {
   }
 }
 
+/** What the dials so far have seen of UDP. It decides how long the next one waits for WebTransport. */
+class History {
+  #works = false;
+  #silentAt = -Infinity;
+  /** The dials in a row in which both transports failed, and the time of the latest with WebTransport. */
+  #failures = 0;
+  #failedAt = -Infinity;
+
+  /** UDP may be blocked, so neither a probe's test nor the reconnect should wait for it. */
+  get isSilent() {
+    return performance.now() - this.#silentAt < SUSPICION_MS;
+  }
+
+  /** Chromium delays a handshake twice as long for each one that has failed within five minutes. */
+  get isDown() {
+    return this.#failures >= FAILURES_MAX && performance.now() - this.#failedAt < FAILURE_INTERVAL_MS;
+  }
+
+  /** A gateway that has just restarted may have missed the first handshake. */
+  get deservesRetry() {
+    return this.#works || this.#failures > 0;
+  }
+
+  suspect() {
+    this.#works = false;
+    this.#silentAt = performance.now();
+  }
+
+  /** Notes that the gateway has responded over UDP. */
+  reached() {
+    this.#failures = 0;
+    this.#works = true;
+    this.#silentAt = -Infinity;
+  }
+
+  fellBack() {
+    this.#failures = 0;
+    // A WebSocket that wins without a head start shows nothing about UDP.
+    if (!this.isSilent) this.#works = false;
+  }
+
+  failed() {
+    if (!this.isDown) this.#failedAt = performance.now();
+    this.#failures++;
+  }
+}
+
+/** Safari and all browsers on iOS stop delivering streams after about 7,000 (WebKit bug 319818). */
+function isWebKit() {
+  const agent = globalThis.navigator?.userAgent ?? "";
+  return agent.includes("AppleWebKit/") && !/Chrom(e|ium)\//.test(agent);
+}
+
 /**
  * @typedef {object} Options
  * @property {string | ((webSocketUrl: string) => string)} url the `https://` address of the gateway's UDP port, or a
@@ -266,6 +324,7 @@ class Session extends Events {
  * @property {string} [certificateHash] the SHA-256 hash, in hexadecimal, of a certificate that no CA has signed. It
  *   must have a P-256 key and be valid for at most 14 days
  * @property {(transport: "webtransport" | "websocket") => void} [onOpen] called for each new connection
+ * @property {boolean} [allowWebKit] also use WebTransport in Safari and on iOS, where long sessions stall
  */
 
 /**
@@ -275,26 +334,30 @@ class Session extends Events {
  * @returns {typeof WebSocket}
  * @throws {TypeError} for a malformed option
  */
-export function webTransport({ url, certificateHash, onOpen }) {
+export function webTransport({ url, certificateHash, onOpen, allowWebKit = false }) {
   if (typeof url !== "function" && !/^https:\/\/./i.test(url)) throw new TypeError(`${url} does not begin with https://`);
   const settings = certificateHash ? { serverCertificateHashes: [{ algorithm: "sha-256", value: parseHash(certificateHash) }] } : {};
+  const history = new History();
 
   class Socket extends Events {
     /** The sockets that are still dialling, or the one that has opened. @type {(Session | WebSocket)[]} */
     #sockets = [];
     /** @type {Session | WebSocket | undefined} */
     #open;
-    /** Set until the WebSocket is dialled. @type {ReturnType<typeof setTimeout> | undefined} */
+    /** The next step of the dial. @type {ReturnType<typeof setTimeout> | undefined} */
     #timer;
+    #hasFallback = false;
+    #isClosing = false;
+    #isSupported = typeof globalThis.WebTransport === "function" && (allowWebKit || !isWebKit());
+    #isSilent = history.isSilent;
 
     /** @param {string} webSocketUrl */
     constructor(webSocketUrl) {
       super();
       this.url = webSocketUrl;
-      const address = typeof url === "function" ? url(webSocketUrl) : url;
-      const isSupported = typeof globalThis.WebTransport === "function";
-      if (isSupported) this.#race(new Session(new WebTransport(address, settings)));
-      this.#timer = setTimeout(() => this.#fallBack(), isSupported ? HEAD_START_MS : 0);
+      const isTried = this.#isSupported && !history.isDown;
+      if (isTried) this.#dialSession(() => this.#fallBack());
+      this.#after(isTried && !this.#isSilent ? HEAD_START_MS : 0, () => this.#fallBack());
     }
 
     get readyState() {
@@ -315,35 +378,76 @@ export function webTransport({ url, certificateHash, onOpen }) {
       if (this.#open instanceof Session) this.#open.markUnreliable(type);
     }
 
+    /** Notes that a probe has found this connection silent. */
+    markSilent() {
+      history.suspect();
+    }
+
     close() {
+      this.#isClosing = true;
       this.#keepOnly(this.#open);
       this.#open?.close();
     }
 
-    #fallBack() {
-      if (this.#timer === undefined) return;
+    /** Replaces the next step. @param {number} delayMs @param {() => void} step */
+    #after(delayMs, step) {
       clearTimeout(this.#timer);
-      this.#timer = undefined;
+      this.#timer = setTimeout(step, delayMs);
+    }
+
+    /** @param {() => void} failed */
+    #dialSession(failed) {
+      const session = new Session(new WebTransport(typeof url === "function" ? url(this.url) : url, settings));
+      this.#sockets.push(session);
+      session.onopen = () => this.#use(session);
+      session.onclose = failed;
+    }
+
+    #fallBack() {
+      if (this.#hasFallback) return;
+      this.#hasFallback = true;
+      clearTimeout(this.#timer);
       try {
-        this.#race(Object.assign(new WebSocket(this.url), { binaryType: "arraybuffer" }));
+        const socket = Object.assign(new WebSocket(this.url), { binaryType: "arraybuffer" });
+        this.#sockets.push(socket);
+        socket.onopen = () => this.#fallbackOpened(socket);
+        socket.onclose = (event) => this.#fallbackFailed(event);
       } catch (error) {
         this.#closed({ code: 1006, reason: String(error) });
       }
     }
 
+    /** @param {WebSocket} socket */
+    #fallbackOpened(socket) {
+      const isRetried = this.#isSupported && history.deservesRetry;
+      if (isRetried) this.#dialSession(() => this.#use(socket));
+      if (isRetried && !this.#isSilent) this.#after(HEAD_START_MS, () => this.#use(socket));
+      else this.#use(socket);
+    }
+
+    /** Ends the attempt, because a dead gateway is only silent over UDP. @param {{ code: number, reason: string }} event */
+    #fallbackFailed(event) {
+      const fail = () => (history.failed(), this.#closed(event));
+      const sessions = this.#sockets.filter((it) => it instanceof Session && it.readyState === CONNECTING);
+      // Without a head start, WebTransport gets its time now.
+      if (this.#isSilent && sessions.length > 0) this.#after(HEAD_START_MS, fail);
+      else fail();
+    }
+
     /** @param {Session | WebSocket} socket */
-    #race(socket) {
-      this.#sockets.push(socket);
-      socket.onopen = () => {
-        this.#open = socket;
-        this.#keepOnly(socket);
-        this.onopen?.();
-        onOpen?.(socket instanceof Session ? "webtransport" : "websocket");
-      };
+    #use(socket) {
+      this.#open = socket;
+      if (socket instanceof Session) history.reached();
+      else history.fellBack();
+      this.#keepOnly(socket);
       socket.onmessage = (/** @type {{ data: unknown }} */ event) => this.onmessage?.(event);
-      // A failed WebSocket ends the attempt, because a dead gateway is only silent over UDP.
-      socket.onclose = (/** @type {{ code: number, reason: string }} */ event) =>
-        socket instanceof Session && !this.#open ? this.#fallBack() : this.#closed(event);
+      socket.onclose = (/** @type {{ code: number, reason: string }} */ event) => {
+        // A reset shows that UDP works, and that a restart has caused any silence.
+        if (socket instanceof Session && !this.#isClosing) history.reached();
+        this.#closed(event);
+      };
+      this.onopen?.();
+      onOpen?.(socket instanceof Session ? "webtransport" : "websocket");
     }
 
     /** @param {{ code: number, reason: string }} event */
@@ -355,15 +459,24 @@ export function webTransport({ url, certificateHash, onOpen }) {
     /** Stops dialling, and closes the other sockets. @param {Session | WebSocket | undefined} kept */
     #keepOnly(kept) {
       clearTimeout(this.#timer);
-      this.#timer = undefined;
       for (const socket of this.#sockets.filter((it) => it !== kept)) {
         socket.onopen = socket.onmessage = socket.onclose = null;
-        socket.close();
+        if (kept && this.#isSilent && socket instanceof Session) finishHandshake(socket, history);
+        else socket.close();
       }
       this.#sockets = kept ? [kept] : [];
     }
   }
   return /** @type {typeof WebSocket} */ (/** @type {unknown} */ (Socket));
+}
+
+/**
+ * Gives a session that has lost a race without a head start the time to show whether UDP works, and closes it.
+ * @param {Session} session @param {History} history
+ */
+function finishHandshake(session, history) {
+  session.onopen = () => (history.reached(), session.close());
+  setTimeout(() => session.close(), HEAD_START_MS);
 }
 
 /** Also accepts the colons that `openssl x509 -fingerprint` prints. @param {string} text */

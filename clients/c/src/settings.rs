@@ -52,7 +52,8 @@ impl<'a> Settings<'a> {
 
     pub fn options(&self, events: &Sender) -> Result<Options, Failure> {
         let given = self.given;
-        let (scheme, addrs) = split_urls(self.url)?;
+        let (urls, quic_port) = split_quic_port(self.url)?;
+        let (scheme, addrs) = split_urls(urls)?;
         let latest = events.latest.clone();
         let mut options = self
             .login(&addrs.join(","), events)?
@@ -72,6 +73,12 @@ impl<'a> Settings<'a> {
         }
         if let Some(interval) = given.no_probes.then_some(Duration::ZERO).or(millis(given.probe_ms)) {
             options = options.probe_interval(interval);
+        }
+        match quic_port {
+            #[cfg(feature = "quic")]
+            Some(port) if scheme == "quic" => options = options.quic_port(port),
+            Some(_) if scheme != "quic" => return Err(invalid("quic_port needs quic://")),
+            _ => {}
         }
         self.transport(scheme, options)
     }
@@ -141,6 +148,15 @@ impl<'a> Settings<'a> {
     }
 }
 
+/// Returns the URLs without a final `?quic_port=N`, and that port.
+fn split_quic_port(list: &str) -> Result<(&str, Option<u16>), Failure> {
+    let Some((urls, query)) = list.split_once('?') else { return Ok((list, None)) };
+    match query.trim_end().strip_prefix("quic_port=").map(str::parse) {
+        Some(Ok(port @ 1..)) => Ok((urls, Some(port))),
+        _ => Err(invalid("the only parameter of url is ?quic_port=PORT, once, after the last address")),
+    }
+}
+
 /// Returns the common scheme, and each `host:port`.
 fn split_urls(list: &str) -> Result<(&str, Vec<&str>), Failure> {
     let split = |url| str::split_once(url, "://").unwrap_or(("tcp", url));
@@ -207,5 +223,16 @@ mod tests {
         assert_eq!(addrs.into_iter().map(host).collect::<Vec<_>>(), ["play.example.com", "::1"]);
         assert_eq!(split_urls("a:1").unwrap(), ("tcp", vec!["a:1"]));
         assert!(split_urls("tls://a:1,b:2").is_err());
+    }
+
+    #[test]
+    fn quic_port_follows_the_last_url() {
+        assert_eq!(
+            split_quic_port("quic://a:1,quic://b:1?quic_port=2").unwrap(),
+            ("quic://a:1,quic://b:1", Some(2))
+        );
+        for bad in ["a:1?quic_port=0", "a:1?quic_port=70000", "a:1?port=2", "a:1?quic_port=2,b:1"] {
+            assert!(split_quic_port(bad).is_err(), "{bad}");
+        }
     }
 }

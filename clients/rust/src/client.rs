@@ -85,6 +85,7 @@ impl Client {
             account: Mutex::default(),
             dial_now: tokio::sync::Notify::new(),
             retry: Mutex::new(None),
+            udp: crate::transport::History::default(),
             events: Arc::new(tokio::sync::Mutex::new(receiver)),
         });
         let cancel = CancellationToken::new();

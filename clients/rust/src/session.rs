@@ -76,6 +76,8 @@ pub(crate) struct Login {
     pub first_retries_max: u32,
     #[cfg(feature = "quic")]
     pub quic: Option<Arc<net::quic::Dialer>>,
+    #[cfg(feature = "quic")]
+    pub quic_port: Option<u16>,
     pub on_queued: Option<Arc<dyn Fn(Queued) + Send + Sync>>,
     /// Called after a reconnect or a move, with whether the session was resumed and how long requests could
     /// not be sent.

@@ -5,7 +5,7 @@ use net::{NetIo, Secured};
 use tokio::time::{Instant, timeout_at};
 
 #[cfg(feature = "quic")]
-pub(crate) use crate::quic::{Stream, Unreliable, open};
+pub(crate) use crate::quic::{History, Stream, Unreliable, open};
 use crate::{Error, Options};
 
 #[cfg(not(feature = "quic"))]
@@ -23,10 +23,23 @@ impl Unreliable {
     }
 }
 
+/// Without QUIC, there is no choice of transports.
+#[cfg(not(feature = "quic"))]
+#[derive(Debug, Default)]
+pub(crate) struct History {}
+
+#[cfg(not(feature = "quic"))]
+impl History {
+    pub fn suspect(&self) {}
+
+    pub fn end_suspicion(&self) {}
+}
+
 #[cfg(not(feature = "quic"))]
 pub(crate) async fn open<N: NetIo>(
     io: &N,
     options: &Options,
+    _: &History,
     addr: &str,
     give_up: Instant,
 ) -> Result<(Stream<N>, Option<Unreliable>), Error> {

@@ -110,6 +110,33 @@ async fn blocked_udp_falls_back_to_tcp() -> testing::Result {
     site.cluster.stop().await
 }
 
+/// As after a restart, the gateway misses QUIC's head start and is back just in time for TCP. Here the TCP port is
+/// mute, so that a client that settles for it needs a second attempt.
+#[tokio::test]
+async fn reconnect_returns_to_quic_that_is_late() -> testing::Result {
+    let site = Site::start(&[]).await;
+    let returns_at_once = async || {
+        let mute = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let mut options = site.options("ann").quic_port(site.tcp.port);
+        options.addrs = vec![mute.local_addr().unwrap().to_string()];
+        let client = Client::connect(options).await.ok()?;
+
+        site.udp.set(BLOCKED);
+        client.reconnect();
+        let _fallback = mute.accept().await.unwrap();
+        site.udp.set(Faults::default());
+        loop {
+            if let Event::Resumed { tries, .. } = client.events().next().await.unwrap() {
+                client.close().await;
+                return (tries == 1).then_some(());
+            }
+        }
+    };
+    // On a busy machine, QUIC may miss its second chance too.
+    Poll::every_ms(10).until("a reconnect returns to QUIC", returns_at_once).await;
+    site.cluster.stop().await
+}
+
 /// QUIC has no way to name the cause before its handshake, so the client learns it over TCP.
 #[tokio::test]
 async fn quic_clients_count_towards_the_limits() -> testing::Result {

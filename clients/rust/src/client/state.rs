@@ -20,6 +20,7 @@ use crate::{Cause, Error, Options, subscription};
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub options: Options,
+    pub udp: crate::transport::History,
     /// `None` unless the client logs in with credentials.
     pub keyring: Option<Box<Mutex<Keyring>>>,
     pub counters: Arc<Counters>,

@@ -1,6 +1,7 @@
 //! Moves the client off a draining linkd. The old connection serves until the new one has the session.
 
 use std::future::pending;
+use std::pin::pin;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -31,15 +32,8 @@ impl<N: NetIo> Connector<N> {
             };
             let link = connection.link.clone();
             let dead = until_dead(&self.io, &self.shared, self.addr, &link);
-            let work = async {
-                tokio::select! {
-                    biased;
-                    () = due => Ok(()),
-                    silence = dead => Err(Cause::Silent(silence)),
-                }
-            };
             if let Err(cause) | Ok(Err(cause)) =
-                connection.serve(&self.events, self.session.as_mut(), work).await
+                connection.serve(&self.events, self.session.as_mut(), unless_dead(due, dead)).await
             {
                 return cause;
             }
@@ -56,6 +50,11 @@ impl<N: NetIo> Connector<N> {
             self.backoff(self.shared.options.reconnect.as_ref().unwrap_or(&Reconnect::default()));
         let (count, before) = (self.shared.options.addrs.len(), self.session_id());
         let (mut addr, mut tries) = (self.addr, 0u32);
+        // A load balancer may cut the connection to a draining linkd, and its replies then never arrive.
+        let io = self.io.clone();
+        let shared = self.shared.clone();
+        let link = connection.link.clone();
+        let mut dead = pin!(until_dead(&io, &shared, addr, &link));
         loop {
             tries = tries.saturating_add(1);
             addr = (addr + 1) % count;
@@ -63,7 +62,7 @@ impl<N: NetIo> Connector<N> {
             if addr == self.addr {
                 addr = (addr + 1) % count;
             }
-            match self.try_hand_over(connection, addr).await? {
+            match self.try_hand_over(connection, addr, &mut dead).await? {
                 Ok((next, held_for)) => {
                     let old = std::mem::replace(connection, next);
                     connection.read_during(old.drain(&self.events, self.session.as_mut())).await;
@@ -74,7 +73,8 @@ impl<N: NetIo> Connector<N> {
                 Err(error) => {
                     let wait = backoff.wait();
                     tracing::debug!(target: "client", %error, ?wait, "failed to leave a draining linkd; retrying");
-                    connection.serve(&self.events, self.session.as_mut(), sleep(wait)).await?;
+                    let waiting = unless_dead(sleep(wait), &mut dead);
+                    connection.serve(&self.events, self.session.as_mut(), waiting).await??;
                 }
             }
         }
@@ -85,18 +85,20 @@ impl<N: NetIo> Connector<N> {
         &mut self,
         old: &mut Connection<Stream<N>>,
         addr: usize,
+        mut dead: impl Future<Output = Duration> + Unpin,
     ) -> Result<Result<(Connection<Stream<N>>, Duration), Error>, Cause> {
         let shared = self.shared.clone();
         let (name, within) = (&shared.options.addrs[addr], shared.options.connect_timeout);
         let dial = greet(&self.io, &shared, name, Instant::now() + within);
-        let mut next = match old.serve(&self.events, self.session.as_mut(), dial).await? {
-            Ok(next) => next,
-            Err(error) => return Ok(Err(error)),
-        };
+        let mut next =
+            match old.serve(&self.events, self.session.as_mut(), unless_dead(dial, &mut dead)).await?? {
+                Ok(next) => next,
+                Err(error) => return Ok(Err(error)),
+            };
         shared.hold();
         let (link, began) = (old.link.clone(), Instant::now());
         let replies = timeout(REPLIES_WAIT_MAX, link.settled(self.session.is_some()));
-        if old.serve(&self.events, self.session.as_mut(), replies).await?.is_err() {
+        if old.serve(&self.events, self.session.as_mut(), unless_dead(replies, dead)).await??.is_err() {
             shared.open(&old.link, &shared.options.addrs[self.addr]);
             return Ok(Err(Error::Timeout(REPLIES_WAIT_MAX)));
         }
@@ -123,5 +125,17 @@ impl<N: NetIo> Connector<N> {
                 Ok(Err(error))
             }
         }
+    }
+}
+
+/// Returns the result of `work`, unless a probe first finds the connection dead.
+async fn unless_dead<T>(
+    work: impl Future<Output = T>,
+    dead: impl Future<Output = Duration>,
+) -> Result<T, Cause> {
+    tokio::select! {
+        biased;
+        done = work => Ok(done),
+        silence = dead => Err(Cause::Silent(silence)),
     }
 }

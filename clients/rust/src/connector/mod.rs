@@ -78,6 +78,9 @@ impl<N: NetIo> Connector<N> {
             let cause = Box::pin(connection.end(cause, self.session.is_some())).await;
             let reconnect = self.shared.options.reconnect.clone();
             let Some(reconnect) = reconnect.filter(|_| cause.retry() != Retry::Never) else { break cause };
+            if !matches!(cause, Cause::Silent(_)) {
+                self.shared.udp.end_suspicion();
+            }
             self.shared.set(State::Reconnecting);
             tracing::info!(target: "client", %cause, "connection lost; reconnecting");
             match self.again(cause, &reconnect).await {
@@ -246,7 +249,7 @@ async fn greet<N: NetIo>(
     addr: &str,
     give_up: Instant,
 ) -> Result<Connection<Stream<N>>, Error> {
-    let (stream, unreliable) = transport::open(io, &shared.options, addr, give_up).await?;
+    let (stream, unreliable) = transport::open(io, &shared.options, &shared.udp, addr, give_up).await?;
     Connection::greeted(stream, unreliable, addr, shared, give_up).await
 }
 
@@ -259,6 +262,7 @@ async fn until_dead<N: NetIo>(io: &N, shared: &Shared, addr: usize, link: &Link)
         return std::future::pending().await;
     }
     let test = move || async move {
+        shared.udp.suspect();
         match greet(io, shared, &options.addrs[addr], Instant::now() + options.connect_timeout).await {
             Ok(connection) => connection.responds().await,
             Err(_) => false,
