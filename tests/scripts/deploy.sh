@@ -41,6 +41,7 @@ renders '{globalCache: {storage: {size: 10737418240}}}' 'storage: 10737418240 '
 renders '{linkd: {minReadySeconds: 0}}' 'minReadySeconds: 0'
 helm template "${chart[@]}" --values deploy/helm/mongodb-values.yaml | grep 'backend = "mongodb"'
 renders linkd.quic=true 'port: 7710, protocol: UDP'
+renders linkd.quic=true,linkd.quicPort=443 'port: 443, protocol: UDP, targetPort: 7710'
 renders ipv4Only=false 'listen = "[::]:7710"'
 renders ipv4Only=true 'listen = "0.0.0.0:7710"'
 
@@ -65,6 +66,7 @@ refuses defaults.minReadySeconds=30s minReadySeconds
 refuses '{linkd: {insecureClient: "false"}}' insecureClient
 refuses linkd.tlsSecret= "clients have no certificate"
 refuses linkd.tlsSecret=,linkd.insecureClient=true,linkd.quic=true "QUIC is always encrypted"
+refuses linkd.quicPort=7711 quicPort
 refuses serviceManager.replicas=2 replicas
 refuses linkd.stop.propagation=1 propagation
 refuses providers.next.image.repository=game,providers.next.replicas=1,providers.next.firstServerId=3 "server id 3"

@@ -61,9 +61,11 @@ linkd:
   insecureClient: false
   # The origins of the pages that may connect over WebSocket, or "*". Empty: no WebSocket port.
   websocketOrigins: []
-  # Also accept QUIC and WebTransport on UDP 7710. It needs tlsSecret, an image with the feature linkstead-cli/quic, and
-  # a load balancer that serves TCP and UDP on one port.
+  # Also accept QUIC and WebTransport. It needs tlsSecret, an image with the feature linkstead-cli/quic, and a load
+  # balancer that serves TCP and UDP.
   quic: false
+  # The Service's UDP port. Empty: the one that it has, or else 7710, or 7713 where adding 7710 would harm TCP 7710.
+  quicPort: null
   service:
     type: LoadBalancer
     # Empty: PreferDualStack, or SingleStack with ipv4Only.

@@ -58,8 +58,8 @@ spec:
   selector: {{- include "linkstead.selector" (dict "root" . "component" "linkd") | nindent 4 }}
   ports:
     - { name: tcp, port: 7710 }
-    {{- if $linkd.quic }}
-    - { name: quic, port: 7710, protocol: UDP }
+    {{- with include "linkstead.quicPort" . }}
+    - { name: quic, port: {{ . }}, protocol: UDP, targetPort: 7710 }
     {{- end }}
     {{- if $linkd.websocketOrigins }}
     - { name: websocket, port: 7711 }
