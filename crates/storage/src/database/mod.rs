@@ -194,6 +194,12 @@ impl Database {
         Ok(variables.iter().filter_map(|(name, value)| risks::warning(name, value)).collect())
     }
 
+    /// Returns the risk of a server without a synchronous standby. [`open`](Self::open) does not log it, because
+    /// that is normal in development, and a hosted server may replicate its disk instead.
+    pub async fn standby_warning(&self) -> Result<Option<&'static str>, BackendError> {
+        Ok(risks::standby(&self.ask(|reply| Request::Variables { reply }).await?))
+    }
+
     /// The tables that hold records.
     pub async fn tables(&self) -> Result<Vec<TableId>, BackendError> {
         self.ask(|reply| Request::Tables { reply }).await

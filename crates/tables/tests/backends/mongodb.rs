@@ -167,6 +167,22 @@ async fn failed_commits_are_repeated_needs_mongodb() {
     assert_eq!(set_fail_point(cluster.entry(), "failCommand", r#""off""#, "")["count"], 6);
 }
 
+/// The codes are Atlas's refusal, CommandNotFound, and a timeout, which is no refusal.
+#[tokio::test]
+async fn refused_kill_causes_a_warning_needs_mongodb() {
+    let cluster = Mongodb::start(Layout::ReplicaSet, FAIL_POINTS).unwrap();
+    let backend = open(&cluster.url("game")).await.unwrap();
+    assert_eq!(backend.warnings().await, Ok(Vec::new()));
+    assert!(backend.standby_warning().await.unwrap().unwrap().contains("three members"));
+
+    for (code, is_refusal) in [(8_000, true), (59, true), (50, false)] {
+        let data = format!(r#""failCommands": ["killSessions"], "errorCode": {code}"#);
+        set_fail_point(cluster.entry(), "failCommand", r#""alwaysOn""#, &data);
+        let warnings = backend.warnings().await.unwrap().concat();
+        assert_eq!(warnings.contains("refuses killSessions"), is_refusal, "{code}: {warnings}");
+    }
+}
+
 #[tokio::test]
 async fn tls_verifies_the_server_needs_mongodb() {
     let authority = Authority::new();

@@ -37,15 +37,22 @@ async fn warnings(url: &str) -> String {
     Database::open(&DatabaseSettings::new(url)).await.unwrap().warnings().await.unwrap().join("\n")
 }
 
+async fn lacks_standby(url: &str) -> bool {
+    Database::open(&DatabaseSettings::new(url)).await.unwrap().standby_warning().await.unwrap().is_some()
+}
+
 #[tokio::test]
 async fn unsafe_mysql_server_causes_warnings() {
     let mut server = Server::start(Kind::Mariadb).unwrap();
     let url = server.create("game").unwrap();
     assert_eq!(warnings(&url).await, "");
+    assert!(lacks_standby(&url).await);
     server.sql("game", "set global innodb_flush_log_at_trx_commit = 2").unwrap();
     assert!(warnings(&url).await.contains("power failure"));
     // Only MariaDB can report another version.
     if variant::mysqld().is_none() {
+        server.sql("game", "set global rpl_semi_sync_master_enabled = ON").unwrap();
+        assert!(!lacks_standby(&url).await);
         server.restart_with("--version=8.0.11-TiDB-v8.5.6").unwrap();
         assert!(warnings(&url).await.contains("TiDB"));
     }
@@ -61,4 +68,7 @@ async fn unsafe_postgres_server_causes_warnings() {
     server.sql("game", version).unwrap();
     let found = warnings(&format!("{url}?schema=public,pg_catalog")).await;
     assert!(found.contains("CockroachDB") && found.contains("fsync"), "{found}");
+    assert!(lacks_standby(&url).await);
+    server.restart_with("-csynchronous_standby_names=standby").unwrap();
+    assert!(!lacks_standby(&url).await);
 }

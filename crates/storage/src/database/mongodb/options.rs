@@ -58,6 +58,9 @@ impl Options {
                         query.push_str("&tlsAllowInvalidCertificates=true");
                     }
                 }
+                "authmechanism" if parameter.value.eq_ignore_ascii_case("MONGODB-AWS") => {
+                    return Err(parameter.refused("selects AWS IAM, which is not supported; use a password"));
+                }
                 key if is_in(PASSED) => _ = write!(query, "&{key}={}", escaped(&parameter.value)),
                 _ if is_in(IGNORED) => {}
                 _ => check_concern(parameter)?,
@@ -142,6 +145,7 @@ mod tests {
             ("/d?journal=false", "`journal` must be true"),
             ("/d?readPreference=secondaryPreferred", "`readPreference` must be primary"),
             ("/d?readConcernLevel=majority", "`readConcernLevel` must be linearizable"),
+            ("/d?authSource=$external&authMechanism=MONGODB-AWS", "AWS IAM, which is not supported"),
             ("/d?colour=blue", "`colour` is not supported"),
             ("/d?tlsCertificateKeyFilePassword=plum", "is not supported"),
             ("/d?connectTimeoutMS=soon", "connecttimeoutms"),

@@ -64,6 +64,18 @@ fn is_denied(fault: &Fault) -> bool {
     matches!(fault.error, BackendError::Database { trouble: FailureKind::Denied, .. })
 }
 
+/// Returns whether a command is forbidden or unknown, as opposed to an outage.
+fn is_refused(fault: &Fault) -> bool {
+    matches!(fault.error, BackendError::Database { trouble: FailureKind::Denied | FailureKind::Other, .. })
+}
+
+/// Counts the visible members of a replica set, without its arbiters.
+async fn data_members(commands: &Commands) -> Result<usize, Fault> {
+    let hello =
+        within(commands.timeout, commands.database.run_command(doc! { "hello": 1 }).into_future()).await?;
+    Ok(["hosts", "passives"].iter().map(|list| hello.get_array(list).map_or(0, Vec::len)).sum())
+}
+
 /// The configuration database would need a further privilege.
 async fn is_sharded(commands: &Commands, collection: &str) -> Result<bool, Fault> {
     let statistics = commands.database.run_command(doc! { "collStats": collection });
@@ -73,8 +85,14 @@ async fn is_sharded(commands: &Commands, collection: &str) -> Result<bool, Fault
 
 /// Returns the findings that `risks` warns about.
 pub(super) async fn variables(commands: &Commands) -> Result<Vec<(String, String)>, Fault> {
-    let sees_transactions = !stalled::list(commands).await.is_err_and(|fault| is_denied(&fault));
+    let sees_transactions = !stalled::list(commands).await.is_err_and(|fault| is_refused(&fault));
+    let ends_sessions = !stalled::try_kill(commands).await.is_err_and(|fault| is_refused(&fault));
     let is_spread = !commands.is_sharded || is_sharded(commands, RECORDS).await?;
-    let findings = [("inprog", sees_transactions), ("sharded", is_spread)];
+    let findings = [
+        ("inprog", sees_transactions),
+        ("killSessions", ends_sessions),
+        ("sharded", is_spread),
+        ("replicated", commands.is_sharded || data_members(commands).await? >= 3),
+    ];
     Ok(findings.map(|(name, value)| (name.to_owned(), value.to_string())).into())
 }

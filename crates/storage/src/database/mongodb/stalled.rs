@@ -45,20 +45,33 @@ impl Stalled {
         // Without a sample the write stays blocked, and reports its own error.
         let sample = list(commands).await.unwrap_or_default();
         let unchanged = sample.iter().filter(|(id, progress)| self.previous.get(*id) == Some(progress));
-        let sessions: Vec<_> = unchanged
-            .map(|(id, _)| doc! { "id": Binary { subtype: BinarySubtype::Uuid, bytes: id.clone() } })
-            .collect();
+        let sessions: Vec<_> = unchanged.map(|(id, _)| id.clone()).collect();
         // An empty list would mean all sessions of the user.
         if !sessions.is_empty() {
             tracing::info!(target: LOG_TARGET, count = sessions.len(), "aborting the MongoDB transactions of a stalled process, which block a write");
-            let admin = commands.admin();
             // After a failure, the next sample finds them again.
-            let _ =
-                tokio::time::timeout(KILL_WAIT, admin.run_command(doc! { "killSessions": sessions })).await;
+            if let Err(Fault { error, .. }) = kill(commands, sessions).await {
+                tracing::warn!(target: LOG_TARGET, %error, "failed to abort stalled MongoDB transactions; their records may stay blocked for over a minute; retrying");
+            }
         }
         self.previous = sample;
         self.due = Instant::now() + IDLE_MAX;
     }
+}
+
+/// Ends sessions by their ids. A late reply is no failure.
+async fn kill(commands: &Commands, ids: Vec<Vec<u8>>) -> Result<(), Fault> {
+    let session = |bytes| doc! { "id": Binary { subtype: BinarySubtype::Uuid, bytes } };
+    let sessions: Vec<_> = ids.into_iter().map(session).collect();
+    let admin = commands.admin();
+    let killed = tokio::time::timeout(KILL_WAIT, admin.run_command(doc! { "killSessions": sessions })).await;
+    killed.ok().transpose()?;
+    Ok(())
+}
+
+/// Tests whether the server accepts the command, with an id that no session has.
+pub(super) async fn try_kill(commands: &Commands) -> Result<(), Fault> {
+    kill(commands, vec![vec![0; 16]]).await
 }
 
 /// Runs a write outside a transaction, which waits at the server for the transaction that has its document.

@@ -262,7 +262,8 @@ impl Session for MysqlSession {
     }
 
     async fn variables(&mut self) -> Answers<(String, String)> {
-        let show = "show variables where variable_name in ('version', 'innodb_flush_log_at_trx_commit')";
+        let show = "show variables where variable_name in ('version', 'innodb_flush_log_at_trx_commit', \
+            'rpl_semi_sync_master_enabled', 'rpl_semi_sync_source_enabled')";
         typed(within(self.timeout, self.conn.query(show)).await?)
     }
 

@@ -91,8 +91,8 @@ const GUARDED_REMOVE: &str = "
 /// Writes a new row version even though no value changes, so its commit waits for the standby.
 const CONFIRM: &str = "update linkstead_writer set csn = csn where node in ($1, $2)";
 
-const VARIABLES: &str =
-    "select 'version', version() union all select name, setting from pg_settings where name = 'fsync'";
+const VARIABLES: &str = "select 'version', version() union all select name, setting from pg_settings \
+    where name in ('fsync', 'synchronous_standby_names', 'synchronous_commit')";
 const SCHEMA: &str = "select revision, tables from linkstead_schema";
 const REGISTER: &str =
     "update linkstead_schema set revision = $1::bigint + 1, tables = $2 where revision = $1";
