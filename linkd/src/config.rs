@@ -26,6 +26,7 @@ use crate::router::Bounds;
 mod extra;
 mod listen;
 mod modules;
+mod production;
 mod proxy;
 mod quic;
 mod warnings;

@@ -13,6 +13,7 @@ use node::{descriptors, output, telemetry};
 use crate::dispatch::table::Table;
 use crate::runtime::program::bots::{self, BotArgs};
 use crate::runtime::program::load::{DEV_FILE, SourceArgs};
+use crate::runtime::program::production::ProductionArgs;
 use crate::runtime::program::serve::needs_a_fix;
 use crate::runtime::program::traces::start_tracing;
 use crate::runtime::start::Builder;
@@ -67,7 +68,7 @@ enum Command {
         args: BotArgs,
     },
     /// Validate the configuration, report any problems and exit.
-    CheckConfig,
+    CheckConfig(ProductionArgs),
     /// Print the effective configuration.
     PrintConfig,
     /// Print the lines of protocols.lock.
@@ -160,7 +161,7 @@ impl Builder {
 
     async fn run_command(mut self) -> Result<()> {
         let cli = Cli::read().unwrap_or_else(|error| error.exit());
-        let shows_config = matches!(cli.command, Some(Command::CheckConfig | Command::PrintConfig));
+        let shows_config = matches!(cli.command, Some(Command::CheckConfig(_) | Command::PrintConfig));
         if shows_config && cli.sources.config.is_empty() && Path::new(DEV_FILE).exists() {
             output::error_line(&format!(
                 "warning: only `dev` reads {DEV_FILE} by default; add --config {DEV_FILE}"
@@ -188,10 +189,7 @@ impl Builder {
             Command::Match(args) => args.run(self, cli.sources).await.map_err(|error| exit(1, &error)),
             Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
             Command::Types { language } => print_line(usable(language.types_of(&self)).trim_end()),
-            Command::CheckConfig => {
-                print_warnings(&usable(self.prepare(&cli.sources)).warnings);
-                print_line("the configuration is valid")
-            }
+            Command::CheckConfig(args) => self.check_config(&cli.sources, &args).await,
             Command::PrintConfig => {
                 let configuration = usable(self.load(&cli.sources.sources(), &[]));
                 print_warnings(&self.warnings(&configuration.loaded));
@@ -221,6 +219,15 @@ impl Builder {
             ),
             Command::Run => self.run_provider(&cli.sources).await,
         }
+    }
+
+    async fn check_config(mut self, sources: &SourceArgs, args: &ProductionArgs) -> Result<()> {
+        let start = usable(self.prepare(sources));
+        print_warnings(&start.warnings);
+        if args.production {
+            usable(node::production::verdict(&self.production_findings(&start).await, &args.allow));
+        }
+        print_line("the configuration is valid")
     }
 
     async fn run_provider(mut self, sources: &SourceArgs) -> Result<()> {

@@ -173,6 +173,7 @@ pub mod settings {
 pub mod program {
     pub use crate::runtime::program::bots::{BotArgs, plan, report};
     pub use crate::runtime::program::credentials::Credentials;
+    pub use crate::runtime::program::production::{ProductionArgs, check_records};
     pub use crate::runtime::program::traces::{check_tracing, start_tracing};
     pub use crate::shared::http_config::ProviderExtra;
 }

@@ -245,7 +245,11 @@ impl ConfigSources {
 }
 
 /// Returns a role's default ops port, and the key and address of its other ports.
-fn listeners(all: &Config, extra: &Extra, role: Role) -> (u16, Vec<(&'static str, Option<SocketAddr>)>) {
+pub(crate) fn listeners(
+    all: &Config,
+    extra: &Extra,
+    role: Role,
+) -> (u16, Vec<(&'static str, Option<SocketAddr>)>) {
     let raft = raft(all, role).map(|(_, raft, port)| raft.listen_or(port));
     match role {
         Role::Directory => (
@@ -314,7 +318,7 @@ fn node_id(config: &NodeConfig, role: Role) -> String {
 }
 
 /// Returns the section, the Raft settings and the default Raft port of a role that is replicated.
-fn raft(all: &Config, role: Role) -> Option<(&'static str, &RaftConfig, u16)> {
+pub(crate) fn raft(all: &Config, role: Role) -> Option<(&'static str, &RaftConfig, u16)> {
     match role {
         Role::Directory if all.service_manager.store == StoreKind::Raft => {
             Some(("service_manager", &all.service_manager.raft, service_manager::config::RAFT_PORT))

@@ -22,6 +22,7 @@ mod matches;
 pub mod memory;
 mod new;
 mod operate;
+mod production;
 mod raft;
 mod record;
 mod regroup;
@@ -145,6 +146,8 @@ struct Check {
     /// Run every check that this role runs at startup: service-manager, global-cache, linkd, provider or control.
     #[arg(long, value_parser = cert::role)]
     role: Option<net::hello::Role>,
+    #[command(flatten)]
+    production: linkstead::program::ProductionArgs,
 }
 
 /// A command's failure, classified by exit code.
@@ -194,8 +197,13 @@ pub fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<(), Failed> {
     match command {
-        Command::CheckConfig(Check { given, role }) => {
-            given.check(role).map(|()| node::output::print_line("the configuration is good"))
+        Command::CheckConfig(Check { given, role, production }) => {
+            given.check(role)?;
+            if production.production {
+                runtime()?.block_on(production::check(&given, role, &production.allow))?;
+            }
+            node::output::print_line("the configuration is good");
+            Ok(())
         }
         Command::New(options) => new::run(&options),
         Command::Cert(command) => cert::run(command),

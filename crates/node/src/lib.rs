@@ -6,6 +6,7 @@
 //! | [`lifecycle`], [`shutdown`] | graceful stop: its stages and their timeouts |
 //! | [`config`] | files, includes, profiles, environment and flags in one typed value |
 //! | [`startup`] | the checks that a start and `check-config` share |
+//! | [`production`] | the further checks of `check-config --production` |
 //! | [`telemetry`] | logs and metrics |
 //! | [`trace`] | sampled traces, and the ids that log lines carry |
 //! | [`output`] | standard output and standard error that never block |
@@ -40,6 +41,7 @@ pub mod lock;
 pub mod ops;
 pub mod output;
 pub mod placement;
+pub mod production;
 pub mod shutdown;
 pub mod signal;
 pub mod startup;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use node::config::BadSetting;
 
-type Check = Arc<dyn Fn(&GameSettings) -> Option<BadSetting> + Send + Sync>;
+pub(crate) type Check = Arc<dyn Fn(&GameSettings) -> Option<BadSetting> + Send + Sync>;
 
 /// One value per type that the game registered.
 #[derive(Clone, Default)]

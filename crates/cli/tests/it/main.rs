@@ -22,6 +22,7 @@ mod leaderboard;
 mod new;
 mod process;
 mod processes;
+mod production;
 mod proxied;
 mod raft;
 mod record;

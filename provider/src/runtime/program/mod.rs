@@ -3,6 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `load` | reads and checks the configuration |
+//! | `production` | the checks for a live game |
 //! | `reload` | reloads the overload thresholds |
 //! | `settings` | the game's own settings |
 //! | `serve` | telemetry, the ops port and signal handling |
@@ -15,6 +16,7 @@ pub(crate) mod bots;
 pub(crate) mod credentials;
 pub(crate) mod http;
 pub(crate) mod load;
+pub(crate) mod production;
 pub(crate) mod reload;
 pub(crate) mod serve;
 pub(crate) mod settings;
@@ -47,6 +49,7 @@ pub(crate) type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
 #[derive(Default)]
 pub(crate) struct ProgramParts {
     pub sections: Vec<settings::Section>,
+    pub production_checks: Vec<crate::shared::settings::Check>,
     pub bots: bots::Scenarios,
     #[cfg(feature = "data")]
     pub data: super::data::declare::Declarations,

@@ -1,0 +1,57 @@
+//! `check-config --production`: the items of the production checklist that a program can check.
+
+use net::hello::Role;
+use node::config::BadSetting;
+use node::production::{self, findings};
+use service_manager::config::StoreKind;
+
+use crate::Failed;
+use crate::config::{ConfigSources, Start, listeners, raft};
+
+/// Fails if the node has a finding that is not among `allowed`.
+pub async fn check(sources: &ConfigSources, role: Option<Role>, allowed: &[String]) -> Result<(), Failed> {
+    let role = role.ok_or_else(|| Failed::Usage("--production checks one node; add --role ROLE".into()))?;
+    let Start { config, extra, ops, probes, .. } = sources.prepare(role)?;
+    let ports = listeners(&config, &extra, role).1.into_iter().map(|(_, addr)| addr);
+    let ports: Vec<_> = ports.chain([Some(ops), probes]).collect();
+
+    let mut found = production::check(&config.node, &ports);
+    if let Some((section, raft, _)) = raft(&config, role) {
+        found.extend(production::check_raft(section, raft));
+    }
+    found.extend(match role {
+        Role::Directory => {
+            let is_volatile = config.service_manager.store == StoreKind::Memory;
+            let why = "a restart forgets used tickets and epochs; use raft, or redb for a single instance";
+            findings("service_manager", [("store", is_volatile, why)])
+        }
+        Role::Linkd => config.linkd.check_production(&extra.linkd),
+        Role::Provider => linkstead::program::check_records(&config.provider).await,
+        Role::Control => check_control(&extra.control),
+        Role::Arbiter => Vec::new(),
+    });
+    production::verdict(&found, allowed).map_err(Failed::Usage)
+}
+
+fn check_control(config: &control::Config) -> Vec<BadSetting> {
+    let http = &config.http;
+    let is_volatile =
+        config.registry.store == control::config::StoreKind::Memory && config.data_dir.as_os_str().is_empty();
+    let is_https = http.public_url.to_ascii_lowercase().starts_with("https://");
+    findings(
+        "control",
+        [
+            ("data_dir", is_volatile, "operators and the audit log are lost when the process exits; set it"),
+            (
+                "http.public_url",
+                !is_https,
+                "passwords and cookies may travel unencrypted; use a proxy with https",
+            ),
+            (
+                "http.trusted_proxies",
+                (is_https || http.behind_proxy) && http.trusted_proxies.is_empty(),
+                "all operators share the proxy's address in login limits and the audit log; list the proxy",
+            ),
+        ],
+    )
+}
