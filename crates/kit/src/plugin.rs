@@ -289,6 +289,8 @@ impl Plugin for Kit {
         let builder = crate::support::add_to(builder, &self.enabled)
             .settings::<Settings>("game.kit")
             .check_settings(Settings::check)
+            .check_production(|settings: &Settings| settings.purchases.check_sandbox())
+            .check_production(|settings: &Settings| settings.purchases.check_sandbox_versions())
             .check_settings(move |settings: &Settings| {
                 settings.disabled.iter().try_for_each(|name| gate::find(&requests, name).map(drop))
             })

@@ -1,5 +1,7 @@
 //! The section `[game.kit.purchases]`.
 
+use linkstead::embedding::BadSetting;
+
 section! {
     /// The rules of store purchases.
     PurchaseSettings "purchases." {
@@ -17,5 +19,20 @@ section! {
         take_back: bool = true;
         /// Bytes of a receipt's proof.
         proof_bytes_max: usize = 16_384, 1..=32_768;
+    }
+}
+
+impl PurchaseSettings {
+    pub(crate) fn check_sandbox(&self) -> Result<(), BadSetting> {
+        let why = "every player gets goods for test purchases, which cost nothing; list the testers instead";
+        if self.sandbox { Err(BadSetting::new("game.kit", "purchases.sandbox", why)) } else { Ok(()) }
+    }
+
+    pub(crate) fn check_sandbox_versions(&self) -> Result<(), BadSetting> {
+        if self.sandbox_versions.is_empty() {
+            return Ok(());
+        }
+        let why = "any client can claim such a version and redeem test purchases; empty it after the review";
+        Err(BadSetting::new("game.kit", "purchases.sandbox_versions", why))
     }
 }

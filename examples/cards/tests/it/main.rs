@@ -2,6 +2,7 @@
 
 mod duels;
 mod next_build;
+mod production;
 mod rules;
 mod stored;
 
