@@ -200,11 +200,11 @@ package_lane() {
     stage tests run_tests "${@:2}"
 }
 
-# Installs a package from conda-forge under a name, once, and prints the directory of its programs.
+# Installs packages from conda-forge under a name, once, and prints the directory of their programs.
 from_conda() {
     # Not in the target directory, which a server's user may be unable to reach.
     local prefix="${TMPDIR:-/tmp}/linkstead-$1-$UID"
-    if [[ ! -d $prefix/bin ]] && ! micromamba create -qy -p "$prefix" -c conda-forge "$2" >&2; then
+    if [[ ! -d $prefix/bin ]] && ! micromamba create -qy -p "$prefix" -c conda-forge "${@:2}" >&2; then
         echo "failed to install $2 from conda-forge: install micromamba, or see docs/testing.md" >&2
         return 1
     fi
@@ -291,6 +291,14 @@ deploy_files() {
     cargo_linted build --profile test --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
 }
 
+# Installations, upgrades from the previous chart and rollbacks with Helm 3 and 4. deploy.sh uses the same Kubernetes.
+helm_releases() {
+    local kubernetes etcd helm_3
+    kubernetes=$(from_conda kubernetes kubernetes-helm kubernetes-server docker-compose) &&
+        etcd=$(from_conda etcd etcd) && helm_3=$(from_conda helm-3 kubernetes-helm=3) &&
+        PATH="$kubernetes:$etcd:$PATH" python3 -B tests/scripts/deploy/releases.py "$helm_3/helm" "$kubernetes/helm"
+}
+
 # A provider of release 0.1.1 beside one with a commit log. LINKSTEAD_TEST_EARLIER names a directory with its `bazaar`.
 earlier_release() {
     local source="$target/release-0.1.1"
@@ -344,6 +352,7 @@ release_lane() {
     stage mongodb mongodb
     stage features feature_sets
     stage deploy deploy_files
+    stage helm helm_releases
     stage earlier earlier_release
     stage c sdk c
     stage cbench clients/c/bench/run.sh "$target/debug"
