@@ -64,7 +64,8 @@ linkd:
   # Also accept QUIC and WebTransport. It needs tlsSecret, an image with the feature linkstead-cli/quic, and a load
   # balancer that serves TCP and UDP.
   quic: false
-  # The Service's UDP port. Empty: the one that it has, or else 7710, or 7713 where adding 7710 would harm TCP 7710.
+  # The Service's UDP port, other than 7711. Empty: the one that it has, or else 7710, or 7713 where adding 7710 would
+  # harm TCP 7710.
   quicPort: null
   service:
     type: LoadBalancer

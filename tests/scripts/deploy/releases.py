@@ -47,7 +47,9 @@ class Release:
         if bool(helm.returncode) != bool(refusal) or refusal not in helm.stderr:
             raise RuntimeError(f"helm {args} exited with {helm.returncode}: {helm.stderr}")
 
-        service: Object = json.loads(self.server.request(f"/api/v1/namespaces/game/services/{self.name}-clients"))
+        service: Object = json.loads(
+            self.server.request(f"/api/v1/namespaces/game/services/{self.name}-clients")
+        )
         ports = [port for port in service["spec"]["ports"] if port["name"] != "websocket"]
         found = sorted((port["protocol"], port["port"], port["targetPort"]) for port in ports)
         if found != [("TCP", 7710, 7710), *([("UDP", udp, 7710)] if udp else [])]:
@@ -57,7 +59,9 @@ class Release:
         identity = [service["metadata"]["uid"], service["spec"]["clusterIP"], node_port]
         self.identity = self.identity or identity
         if identity != self.identity:
-            raise RuntimeError(f"after helm {args}, the Service has changed from {self.identity} to {identity}")
+            raise RuntimeError(
+                f"after helm {args}, the Service has changed from {self.identity} to {identity}"
+            )
 
 
 def turned_on_later(release: Release) -> None:
@@ -105,7 +109,10 @@ def main(helms: list[str]) -> None:
         # Helm limits its rate of requests, so it mostly waits.
         with ThreadPoolExecutor(len(cases)) as pool:
             runs = [
-                pool.submit(history, Release(server, [helm, f"--kubeconfig={kubeconfig}"], f"case-{number}", previous_chart))
+                pool.submit(
+                    history,
+                    Release(server, [helm, f"--kubeconfig={kubeconfig}"], f"case-{number}", previous_chart),
+                )
                 for number, (helm, history) in enumerate(cases)
             ]
             for one in runs:
