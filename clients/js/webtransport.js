@@ -264,7 +264,7 @@ class Session extends Events {
   }
 }
 
-/** What the dials so far have seen of UDP. It decides how long the next one waits for WebTransport. */
+/** The results of the dials and probes so far, which decide how long the next dial waits for WebTransport. */
 class History {
   #works = false;
   #silentAt = -Infinity;

@@ -64,7 +64,7 @@ impl Client {
     }
 }
 
-/// What one client has seen of UDP. It decides how long a dial waits for QUIC.
+/// The results of one client's QUIC dials and probes, which decide how long the next dial waits for QUIC.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct History(Arc<Mutex<Udp>>);
 
