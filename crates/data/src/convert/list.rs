@@ -70,6 +70,13 @@ pub(super) fn counted(item: &Kind, count: &Kind, cell: Cell, locale: &Locale) ->
         Cell::Text(text) if is_clock(&text) => return Err(damage::turned_into_clock(item)),
         Cell::Text(text) => {
             let (item, count) = text.rsplit_once([':', '：']).ok_or_else(|| no_pair(&text))?;
+            if has_several_pairs(item) {
+                return Err(format!(
+                    "{} has several items; separate them with | in a list column",
+                    quoted(&text)
+                ));
+            }
+
             let pair = [Cell::text(item), Cell::text(count)];
             if pair.contains(&Cell::Empty) { Err(no_pair(&text)) } else { Ok(pair) }
         }
@@ -83,6 +90,12 @@ pub(super) fn counted(item: &Kind, count: &Kind, cell: Cell, locale: &Locale) ->
     };
     let [item_cell, count_cell] = pair?;
     Ok(json!({ "count": convert(count, count_cell, locale)?, "item": convert(item, item_cell, locale)? }))
+}
+
+/// An item may contain a colon, as `weapon:sword` does, but not together with a separator.
+fn has_several_pairs(item: &str) -> bool {
+    let is_separator = |it: char| it.is_whitespace() || "|;,｜；，、".contains(it);
+    item.contains([':', '：']) && item.trim().contains(is_separator)
 }
 
 fn is_clock(text: &str) -> bool {

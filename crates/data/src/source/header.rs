@@ -93,7 +93,7 @@ impl Header {
     ) {
         for (column, span) in draft.specs[origin.table].columns.iter().zip(&mut self.spans) {
             let is_list = matches!(column.kind, Kind::List(_));
-            let Some(span) = span.as_mut().filter(|it| is_list && it.first == it.last) else { continue };
+            let Some(span) = span.as_mut().filter(|_| is_list) else { continue };
             let next = span.last.saturating_add(1);
             let next_title = titles.cells.iter().map(|(position, _)| *position).find(|it| *it >= next);
             if merged.iter().any(|area| area.contains(titles.number, next)) {
@@ -103,7 +103,7 @@ impl Header {
             let untitled = next..next_title.unwrap_or(next.saturating_add(1));
             let mut cells = rows.iter().flat_map(|row| row.cells.iter().map(|(at, _)| (row.number, *at)));
             let Some((row, position)) = cells.find(|(_, at)| untitled.contains(at)) else { continue };
-            if titles.width > 0 && column.references.is_some() {
+            if titles.width > 0 && column.references.is_some() && span.first == span.last {
                 span.last = next_title.unwrap_or(titles.width).max(next) - 1;
                 continue;
             }

@@ -174,4 +174,18 @@ fn zone_of_a_time_is_never_ignored() {
     let read = |text: &str| read("cells.csv", format!("id,value\na,{text}\n").as_bytes());
     assert_eq!(read("2030/1/31 18:00 +08:00").unwrap(), r#""2030-01-31T10:00:00Z""#);
     assert!(read("2030-01-31T18:00[Asia/Tokyo]").is_err());
+
+    let (_, read) = typed!(SystemTime);
+    let shown = read("cells.xlsx", &book(&number(47_514.75), "yyyy-mm-dd hh:mm \"UTC+8\""));
+    assert!(shown.unwrap_err().contains("shows a time zone"));
+}
+
+#[test]
+fn several_pairs_are_never_one_item() {
+    let (_, read) = typed!(Vec<ItemCount>);
+    let read = |text: &str| read("cells.csv", format!("id,value\na,{text}\n").as_bytes());
+    assert_eq!(read("metal:ore:20").unwrap(), r#"[{"count":20,"item":"metal:ore"}]"#);
+    for text in ["ore:20 gem:1", "axe:1|ore:20;gem:1"] {
+        assert!(read(text).unwrap_err().contains("has several items"), "{text}");
+    }
 }

@@ -79,6 +79,7 @@ fn list_over_several_columns_loses_no_value() {
     assert_eq!(read(&["id,cards,,,limit", row], &["B1:D1"]), whole);
     expect!["./shop.xlsx, sheet Sheet1, row 2, column D: the value has no header; give its column a name, or add it to the list cards by writing [cards above the list's first column and cards] above its last"].assert_eq(&read(&["id,cards,,,limit", row], &[]));
     assert_eq!(read(&["id,[cards,,cards],limit", row], &[]), whole);
+    assert!(read(&["id,cards,,,limit", row], &["B1:C1"]).contains("column D: the value has no header"));
     assert_eq!(read(&["id,limit,cards", "a,1,Ember,,a note"], &[]), r#"["a",["Ember"],1]"#);
 }
 

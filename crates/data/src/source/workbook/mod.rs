@@ -67,6 +67,11 @@ fn date_cell(time: DateTime, shown: &str) -> Cell {
     let offset = offset.filter(|_| shown.matches(':').count() > 1);
     let is_utc = ["Z", "UTC", "GMT"].iter().any(|zone| shown.ends_with(zone));
     let zone = offset.unwrap_or(if is_utc { "Z" } else { "" });
+    if zone.is_empty() && ["+", "UTC", "GMT"].iter().any(|sign| shown.contains(sign)) {
+        return Cell::Invalid(
+            "the cell's format shows a time zone in another form than +08:00; change it".to_owned(),
+        );
+    }
 
     // A filled series of times drifts by milliseconds, which the sheet does not show.
     let shows_fraction = shown.split(':').nth(2).is_some_and(|it| matches!(it.get(2..3), Some("." | ",")));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::package::{Attributes, Node, Package};
 use super::{NO_RESULT, Tab, boolean_cell, date_cell};
+use crate::convert::damage::is_formula_error;
 use crate::convert::{Cell, failed_formula};
 use crate::draft::{CELLS_MAX, too_many};
 use crate::source::merged::Area;
@@ -175,8 +176,10 @@ impl OpenCell {
 
     fn close(self) -> Cell {
         let has_text = self.paragraphs > 0;
+        // Only LibreOffice's extension of the format marks an error.
+        let has_failed = self.is_error || self.is_formula && is_formula_error(self.text.trim());
         match self.stored {
-            _ if self.is_error => Cell::Invalid(failed_formula(&self.text)),
+            _ if has_failed => Cell::Invalid(failed_formula(&self.text)),
             None if self.is_formula && !has_text => Cell::Invalid(NO_RESULT.to_owned()),
             None => Cell::text(&self.text),
             Some(Cell::Date(date)) => match date.parse() {
