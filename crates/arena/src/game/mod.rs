@@ -123,7 +123,8 @@ pub trait Match: Sized + Send + 'static {
         Self::restore(snapshot)
     }
 
-    /// Returns the winning seats of a summary, which operators see.
+    /// Returns the winning seats of a summary, which operators see. A winner that leaves in the last tick still gets
+    /// the result.
     fn winners(_summary: &Self::Summary) -> Vec<u32> {
         Vec::new()
     }

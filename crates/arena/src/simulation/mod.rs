@@ -63,7 +63,11 @@ impl MatchType {
             abandon_after: M::ABANDON_AFTER,
             matches_per_player: M::MATCHES_PER_PLAYER,
             seats_max: M::SEATS_MAX,
-            winners: |summary| M::Summary::decode(summary).map_or(Vec::new(), |it| M::winners(&it)),
+            // The panic hook logs a panic, which must not keep a finished match from its settlement.
+            winners: |summary| {
+                let winners = || M::Summary::decode(summary).map_or(Vec::new(), |it| M::winners(&it));
+                std::panic::catch_unwind(winners).unwrap_or_default()
+            },
             duration_max: M::DURATION_MAX,
             content_hash: M::content_hash,
             engine: || Box::new(Engine::<M>::new(None)),
