@@ -108,6 +108,7 @@ export const CODES = Object.freeze([
   code("REPLY_TOO_LARGE", 136, "us", "never", 0, "the reply exceeds the frame size limit", "paginate the reply"),
   code("NAME_INVALID", 137, "client", "never", 0, "the account is empty, too long or contains invalid characters", "send 1 to 128 bytes without control or text direction characters, or set linkd.auth to module for guests and credentials"),
   code("RESYNC_REQUIRED", 138, "client", "never", 0, "the request is older than the account's dedup window", "reload the state, then send a new request"),
+  code("INVALID_VALUE", 139, "client", "never", 0, "a key or name in the request is empty, too long or malformed, or a cursor is damaged", "send a valid value; a cursor is the unchanged `next` of an earlier page"),
   code("TICKET_INVALID", 140, "client", "never", 0, "the ticket is not signed by a key of this cluster", "get a new ticket"),
   code("TICKET_EXPIRED", 141, "client", "never", 0, "the ticket has expired", "get a new ticket and use it immediately"),
   code("TICKET_NOT_YET_VALID", 142, "client", "never", 0, "the ticket is not valid yet", "synchronise the clocks of the login service and the linkd"),

@@ -1926,7 +1926,7 @@ export const errors = Object.freeze({
     "NO_SUCH_LETTER": { module: 11250, code: 1125001, name: "NO_SUCH_LETTER", text: "The inbox has no such letter; it may have expired." },
     "ALREADY_CLAIMED": { module: 11250, code: 1125002, name: "ALREADY_CLAIMED", text: "The attachments have already been granted." },
     "UNCLAIMED": { module: 11250, code: 1125003, name: "UNCLAIMED", text: "The letter has unclaimed attachments; claim them first." },
-    "UNKNOWN_ATTACHMENT": { module: 11250, code: 1125004, name: "UNKNOWN_ATTACHMENT", text: "The game's `grant` hook does not handle this attachment." },
+    "UNKNOWN_ATTACHMENT": { module: 11250, code: 1125004, name: "UNKNOWN_ATTACHMENT", text: "The game no longer has the goods of this attachment, or cannot grant them." },
     "INBOX_FULL": { module: 11250, code: 1125005, name: "INBOX_FULL", text: "An inbox is full of letters with unclaimed attachments." },
     "INVALID_RECIPIENT_COUNT": { module: 11250, code: 1125006, name: "INVALID_RECIPIENT_COUNT", text: "The list of recipients is empty or too long." },
     "TOO_MANY_ATTACHMENTS": { module: 11250, code: 1125007, name: "TOO_MANY_ATTACHMENTS", text: "The letter has too many attachments." },

@@ -79,6 +79,8 @@ namespace Linkstead
         NameInvalid = 137,
         /// <summary>the request is older than the account's dedup window; reload the state, then send a new request</summary>
         ResyncRequired = 138,
+        /// <summary>a key or name in the request is empty, too long or malformed, or a cursor is damaged; send a valid value; a cursor is the unchanged `next` of an earlier page</summary>
+        InvalidValue = 139,
         /// <summary>the ticket is not signed by a key of this cluster; get a new ticket</summary>
         TicketInvalid = 140,
         /// <summary>the ticket has expired; get a new ticket and use it immediately</summary>
@@ -227,6 +229,7 @@ namespace Linkstead
             new(ErrorCode.ReplyTooLarge, "REPLY_TOO_LARGE", Retry.Never, 0, "the reply exceeds the frame size limit; paginate the reply"),
             new(ErrorCode.NameInvalid, "NAME_INVALID", Retry.Never, 0, "the account is empty, too long or contains invalid characters; send 1 to 128 bytes without control or text direction characters, or set linkd.auth to module for guests and credentials"),
             new(ErrorCode.ResyncRequired, "RESYNC_REQUIRED", Retry.Never, 0, "the request is older than the account's dedup window; reload the state, then send a new request"),
+            new(ErrorCode.InvalidValue, "INVALID_VALUE", Retry.Never, 0, "a key or name in the request is empty, too long or malformed, or a cursor is damaged; send a valid value; a cursor is the unchanged `next` of an earlier page"),
             new(ErrorCode.TicketInvalid, "TICKET_INVALID", Retry.Never, 0, "the ticket is not signed by a key of this cluster; get a new ticket"),
             new(ErrorCode.TicketExpired, "TICKET_EXPIRED", Retry.Never, 0, "the ticket has expired; get a new ticket and use it immediately"),
             new(ErrorCode.TicketNotYetValid, "TICKET_NOT_YET_VALID", Retry.Never, 0, "the ticket is not valid yet; synchronise the clocks of the login service and the linkd"),

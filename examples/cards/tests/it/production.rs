@@ -12,8 +12,10 @@ fn check(settings: &[&str]) -> (Option<i32>, String) {
         "--allow=sysctl",
         "--set=node.insecure=true",
     ]);
-    let output = command.args(settings.iter().map(|setting| format!("--set={setting}"))).output().unwrap();
-    (output.status.code(), String::from_utf8(output.stderr).unwrap())
+    command.args(settings.iter().map(|setting| format!("--set={setting}")));
+
+    let output = command.output().expect("the program is built");
+    (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
 #[test]
