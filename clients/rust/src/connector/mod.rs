@@ -249,7 +249,9 @@ async fn greet<N: NetIo>(
     addr: &str,
     give_up: Instant,
 ) -> Result<Connection<Stream<N>>, Error> {
-    let (stream, unreliable) = transport::open(io, &shared.options, &shared.udp, addr, give_up).await?;
+    // Boxed, because the race of the transports would enlarge the future of every connect and of every idle client.
+    let (stream, unreliable) =
+        Box::pin(transport::open(io, &shared.options, &shared.udp, addr, give_up)).await?;
     Connection::greeted(stream, unreliable, addr, shared, give_up).await
 }
 
