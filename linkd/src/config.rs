@@ -264,8 +264,16 @@ impl Config {
                 return bad(key, "set both the certificate and the key".into());
             }
         }
-        if self.strangers_max == 0 || self.strangers_per_address_max == 0 {
-            return bad("strangers_max", "a limit of 0 would reject every connection".into());
+        for (key, limit) in [
+            ("strangers_max", self.strangers_max),
+            ("strangers_per_address_max", self.strangers_per_address_max),
+            ("connections_max", self.connections_max),
+            ("per_address_max", self.per_address_max),
+            ("unauthed_max", self.unauthed_max),
+        ] {
+            if limit == 0 {
+                return bad(key, "a limit of 0 would reject every connection".into());
+            }
         }
         self.check_auth_with(extra)?;
         if self.frame_max.0 == 0 || self.frame_max.0 > u64::from(PAYLOAD_BYTES_CEILING) {
@@ -279,9 +287,6 @@ impl Config {
         }
         if self.workers > 255 {
             return bad("workers", "a link sid has 8 bits for the worker, so at most 255".into());
-        }
-        if self.connections_max == 0 || self.per_address_max == 0 || self.unauthed_max == 0 {
-            return bad("connections_max", "a limit of 0 would reject every connection".into());
         }
         if self.proxy_protocol == ProxyProtocol::Required && self.proxy_from.is_empty() {
             return bad(
@@ -390,7 +395,7 @@ mod tests {
         assert!(refused(|c| c.listen = ([0, 0, 0, 0], 7710).into()).starts_with("linkd.auth: "));
         assert!(refused(|c| c.frame_max = Size(3 << 20)).starts_with("linkd.frame_max: "));
         assert!(refused(|c| c.workers = 256).starts_with("linkd.workers: "));
-        assert!(refused(|c| c.unauthed_max = 0).starts_with("linkd.connections_max: "));
+        assert!(refused(|c| c.unauthed_max = 0).starts_with("linkd.unauthed_max: "));
         assert!(refused(|c| c.tls.cert = "a.pem".into()).starts_with("linkd.tls.key: "));
         assert!(refused(|c| c.in_flight_max = 0).starts_with("linkd.in_flight_max: "));
         assert!(refused(|c| c.module_prefixes = vec!["".into()]).starts_with("linkd.module_prefixes: "));
