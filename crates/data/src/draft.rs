@@ -232,7 +232,18 @@ impl<'a> Draft<'a> {
     }
 
     fn problem(&self, row: &DraftRow, column: Option<usize>, text: impl fmt::Display) -> Problem {
-        self.origins[row.origin].problem(row.number, column, text)
+        let origin = &self.origins[row.origin];
+        if origin.locale.medium != Medium::Bundle {
+            return origin.problem(row.number, column, text);
+        }
+
+        // A bundle's rows are sorted, so their numbers match no file.
+        let key: Vec<_> = row.key(&self.specs[origin.table]).map(|part| part.to_string()).collect();
+        origin.problem(
+            row.number,
+            column,
+            format_args!("{text} (the stored row has the key {})", quoted(&key.join(", "))),
+        )
     }
 }
 

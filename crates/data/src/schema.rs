@@ -102,11 +102,20 @@ impl Schema {
         let mut reader = Reader::new(options, &mut draft);
         reader.read_files(files);
 
-        // An upload without any table is a mistake, and gets the errors for missing tables.
-        let absent = Some(reader.absent_tables()).filter(|it| it.len() < self.tables.len());
+        let absent = reader.absent_tables();
+        if absent.len() == self.tables.len() {
+            let names: Vec<_> = self.tables.iter().map(|spec| spec.name).collect();
+            let ignored = reader.finish("the upload").into_iter().take(10).collect::<Vec<_>>().join("; ");
+            let text = format!(
+                "no file or sheet is named like a table: {ignored}; rename it to one of {}",
+                names.join(", ")
+            );
+            return Err(Problem::in_file("the upload", text).into());
+        }
+
         let mut document = current.document()?;
         let mut kept = Vec::new();
-        for table in absent.unwrap_or_default() {
+        for table in absent {
             if let Some(stored) = take_table(&mut document, &self.tables[table]) {
                 add_stored(table, stored, reader.draft);
                 kept.push(self.tables[table].name.to_owned());

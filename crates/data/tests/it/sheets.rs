@@ -132,5 +132,6 @@ fn upload_keeps_the_tables_without_a_file() {
     assert_eq!(built.kept, ["items"]);
     assert_eq!(built.rows, [("items".to_owned(), 3), ("shop".to_owned(), 1)]);
     assert_eq!(built.data.rows::<Offer>()[0].id, "b");
-    assert_eq!(upload("shop (1).csv", "").unwrap_err().count(), 2);
+    let misnamed = upload("shop (1).csv", "").unwrap_err().to_string();
+    assert!(misnamed.ends_with("like a table: shop (1).csv; rename it to one of items, shop"), "{misnamed}");
 }

@@ -5,6 +5,7 @@ mod next_build;
 mod production;
 mod rules;
 mod stored;
+mod uploads;
 
 use cards::collection::{CardError, Cards};
 use cards::messages::OpenPack;

@@ -19,13 +19,17 @@ fn check(settings: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn sandbox_purchases_are_findings() {
+fn settings_for_development_are_findings() {
     let dir = tempfile::tempdir().unwrap();
     let data_dir = format!("provider.records.data_dir={}", dir.path().display());
     let with = |setting| check(&["provider.records.backend=redb", &data_dir, setting]);
 
     assert_eq!(with("game.kit.purchases.testers=ann").0, Some(0));
-    for setting in ["game.kit.purchases.sandbox=true", "game.kit.purchases.sandbox_versions=[\"1.4.2\"]"] {
+    for setting in [
+        "game.data.publish_at_start=true",
+        "game.kit.purchases.sandbox=true",
+        "game.kit.purchases.sandbox_versions=[\"1.4.2\"]",
+    ] {
         let (code, text) = with(setting);
         let (key, _) = setting.split_once('=').unwrap();
         assert!(code == Some(2) && text.contains(&format!("{key}: ")), "{text}");

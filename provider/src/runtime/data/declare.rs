@@ -84,6 +84,7 @@ impl Plugin for DataPlugin {
         builder
             .settings::<FilesConfig>("game.data")
             .check_settings(|config: &FilesConfig| config.options().map(drop))
+            .check_production(FilesConfig::check_production)
     }
 }
 

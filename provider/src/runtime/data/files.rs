@@ -36,6 +36,15 @@ impl FilesConfig {
         Self::clone(&settings.get::<Self>().unwrap_or_default())
     }
 
+    pub fn check_production(&self) -> Result<(), BadSetting> {
+        let why = "every start replaces the published tables by this provider's files; turn it off";
+        if self.publish_at_start {
+            Err(BadSetting::new("game.data", "publish_at_start", why))
+        } else {
+            Ok(())
+        }
+    }
+
     pub fn options(&self) -> Result<ReadOptions, BadSetting> {
         let mut options = self.skip_tags.iter().fold(ReadOptions::default(), |it, tag| it.skip_tag(tag));
         if !self.encoding.is_empty() {

@@ -19,6 +19,7 @@ mod command;
 pub(crate) mod declare;
 mod files;
 mod follow;
+mod kept;
 pub(crate) mod matches;
 pub(crate) mod module;
 mod operations;

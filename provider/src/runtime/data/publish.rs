@@ -45,10 +45,14 @@ impl Subject {
             return Ok(Outcome { number: current.number, hash: wanted.hash, state: "unchanged" });
         }
         self.agree(&wanted.hash).await?;
+        let mut checked = None;
         if checks == Checks::Run {
             self.preview(&wanted.hash).await?;
+            checked = self.check_kept(&wanted.hash).await?;
         }
+
         let commit = |tx: &mut Tx| {
+            self.require_current(tx, checked.as_deref())?;
             if wanted.at_ms == 0 { self.make_current(tx, &wanted) } else { self.schedule(tx, &wanted) }
         };
         self.db.transact(commit).await
@@ -58,14 +62,17 @@ impl Subject {
     pub async fn publish_due(self: &Arc<Self>, due: &Publication) -> Result<()> {
         let accept = async {
             self.agree(&due.hash).await?;
-            self.preview(&due.hash).await
+            self.preview(&due.hash).await?;
+            self.check_kept(&due.hash).await
         };
-        let refusal = match accept.await {
-            Ok(()) => None,
-            Err(error) => Some(permanent(&error).map(str::to_owned).ok_or(error)?),
+        let (checked, refusal) = match accept.await {
+            Ok(checked) => (checked, None),
+            Err(error) => (None, Some(permanent(&error).map(str::to_owned).ok_or(error)?)),
         };
+
         let commit = |tx: &mut Tx| {
             let Some(at) = self.catalog(tx)?.scheduled.iter().position(|it| it == due) else { return Ok(()) };
+            self.require_current(tx, checked.as_deref())?;
             let scheduled = &mut self.catalogs.get_or_default(tx, &self.name)?.scheduled;
             let Some(refusal) = &refusal else {
                 scheduled.remove(at);
@@ -94,6 +101,8 @@ impl Subject {
         let number = before.number + 1;
         let at_ms = self.now_ms();
         catalog.mark_used(&before.hash, at_ms);
+        // To publish a former version again is a deliberate return to all its tables.
+        catalog.bundles.iter_mut().filter(|it| it.hash == hash).for_each(|it| it.kept.clear());
         catalog.versions.push(Publication { number, at_ms, ..wanted.clone() });
         catalog.versions.drain(..catalog.versions.len().saturating_sub(VERSIONS_MAX));
         self.heads.put(tx, &self.name, Head { hash: hash.clone() })?;

@@ -58,6 +58,13 @@ pub(super) struct StoredBundle {
     #[prost(uint64, tag = "6")]
     #[serde(skip)]
     pub replaced_ms: u64,
+    /// The tables that an upload has copied from the bundle `kept_from`, until this one is published.
+    #[prost(string, repeated, tag = "7")]
+    #[serde(skip)]
+    pub kept: Vec<String>,
+    #[prost(string, tag = "8")]
+    #[serde(skip)]
+    pub kept_from: String,
 }
 
 /// A version, or a publication at a set time.

@@ -132,11 +132,15 @@ impl Staging {
         let schema = declared.schema.clone();
         let options = FilesConfig::of(&subject.common.game.settings).options().map_err(invalid)?;
         let current = subject.download(subject.read_catalog().await?.current()).await?;
+        let base = current.hash().to_owned();
         let check = move || {
             Ok(schema.build_upload(&files, &current, &options).map(|it| (Report::of(&it), it.bundle)))
         };
         match in_background(check).await? {
-            Ok((report, bundle)) => subject.upload(&bundle, operator).await.map(|()| report),
+            Ok((report, bundle)) => {
+                subject.upload(&bundle, operator).await?;
+                subject.note_kept(bundle.hash(), &report.kept, &base).await.map(|()| report)
+            }
             Err(problems) => Ok(Report::of_errors(&problems)),
         }
     }

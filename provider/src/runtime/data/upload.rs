@@ -101,7 +101,9 @@ impl Subject {
         }
         let bundles = &mut self.catalogs.get_or_default(tx, &self.name)?.bundles;
         let stored = bundles.extract_if(.., |it| it.hash == entry.hash).next();
-        bundles.extend(stored.map(|it| StoredBundle { at_ms: self.now_ms(), by: entry.by.clone(), ..it }));
+        let renewed =
+            |it| StoredBundle { at_ms: self.now_ms(), by: entry.by.clone(), kept: Vec::new(), ..it };
+        bundles.extend(stored.map(renewed));
         Ok(())
     }
 
