@@ -7,9 +7,9 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use base::{NodeId, Span};
 use net::NetIo;
-use node::Shutdown;
 use node::ops::Readiness;
 use node::shutdown::{RequestCounts, StopError};
+use node::{Directory, Service, Shutdown};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -74,6 +74,20 @@ impl SharedDrain {
     pub fn publish(&self, worker: usize, counts: DrainCounts) {
         if let Some(slot) = self.counts.lock().get_mut(worker) {
             *slot = counts;
+        }
+    }
+
+    /// Marks this linkd's registration while it admits no clients. Match hosts stop their clocks if all linkds do.
+    pub async fn advertise(self: Arc<Self>, directory: Directory, service: Service) {
+        let mut orders = self.orders.subscribe();
+        let mut drained = service.clone();
+        drained.extra.insert("drained".to_owned(), "true".to_owned());
+
+        while orders.wait_for(|order| matches!(order, Order::Drain(_))).await.is_ok() {
+            directory.register(vec![drained.clone()]);
+            if orders.wait_for(|order| !matches!(order, Order::Drain(_))).await.is_ok() {
+                directory.register(vec![service.clone()]);
+            }
         }
     }
 

@@ -189,13 +189,15 @@ async fn begin<N: NetIo>(
         ),
     ];
     watching.extend(reload_keys(&net, &shared.gate, config.keys_reload.0));
-    env.directory.register(vec![Service {
+    let service = Service {
         name: SERVICE.into(),
         version: 0,
         address: env.directory.reachable(provider_addr),
         region: config.region.clone(),
         extra: addresses(&env.directory, pool.workers.len(), client_addr, ws_addr),
-    }]);
+    };
+    env.directory.register(vec![service.clone()]);
+    watching.push(node::task::spawn(pool.drain.clone().advertise(env.directory.clone(), service)));
     tracing::info!(node = %env.node, %epoch, %client_addr, %provider_addr, workers = pool.workers.len(), "linkd runs");
     let (service_manager, node) = (env.directory, env.node);
     let (accepting, ends) = (Mutex::new(accepting), Mutex::new(ends));

@@ -42,6 +42,11 @@ impl Host {
         (self.0.game.module == M::MODULE && self.0.game.name == M::NAME).then(|| Arena::new(self.0.clone()))
     }
 
+    /// Like [`Arena::dequeue`], for a caller that does not know the match type.
+    pub fn dequeue(&self, tx: &mut Tx, account: &str) -> Result<Dequeued, Error> {
+        self.0.allocator.dequeue(tx, account)
+    }
+
     /// Like [`Arena::current`], for a caller that does not know the match type.
     pub fn current(&self, tx: &mut Tx, account: &str) -> Result<Option<u64>, Error> {
         Ok(Some(self.0.allocator.player(tx, account)?.match_id).filter(|id| *id != 0))

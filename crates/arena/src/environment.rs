@@ -126,6 +126,11 @@ pub trait Environment: Send + Sync {
     /// Returns the provider's current condition.
     fn condition(&self) -> Condition;
 
+    /// Returns false while every gateway is drained.
+    fn admits_clients(&self) -> bool {
+        true
+    }
+
     /// Sends a message, or counts it as dropped.
     fn push(&self, to: &Connection, push: Push<'_>);
 

@@ -14,9 +14,11 @@ use crate::shared::descriptor::Descriptor;
 use crate::shared::subscription::follow;
 
 /// The service that linkds offer.
-const LINKD: &str = "linkd";
+pub(super) const LINKD: &str = "linkd";
 /// Metadata key for a linkd's worker count.
 const EXTRA_WORKERS: &str = "workers";
+/// Metadata key of a linkd that has closed its client ports.
+const EXTRA_DRAINED: &str = "drained";
 
 /// Metadata key for a provider's server id.
 const EXTRA_SERVER: &str = "server_id";
@@ -92,6 +94,11 @@ fn offers(services: &Services, us: Option<&Offer>) -> Vec<Offer> {
 /// The list of linkds, kept up to date.
 pub(crate) fn linkds(service_manager: &Directory) -> watch::Receiver<Arc<Vec<Linkd>>> {
     follow(service_manager, LINKD, |services| Arc::new(list(services)))
+}
+
+/// Returns false for an empty list, which a restarted service manager also gives.
+pub(super) fn are_all_drained(linkds: &Services) -> bool {
+    !linkds.is_empty() && linkds.values().all(|instance| instance.service.extra.contains_key(EXTRA_DRAINED))
 }
 
 fn list(services: &Services) -> Vec<Linkd> {

@@ -195,7 +195,7 @@ pub(crate) async fn heartbeats(shared: Arc<Shared>) {
         }
         let beat = async {
             write(&shared.store, &record, &mut version).await?;
-            shared.uptime.lock().written(shared.moment(), &record);
+            shared.count_uptime(&record);
             let has_gap = shared.membership.lock().written(Instant::now());
             shared.pauses.fetch_add(has_gap.into(), Ordering::Relaxed);
             shared.scan_hosts().await

@@ -115,6 +115,15 @@ impl Shared {
         Moment { at: Instant::now(), offset: self.clock.offset() }
     }
 
+    /// Counts the time from a heartbeat that has become durable, if players can reach this host.
+    pub fn count_uptime(&self, record: &HostRecord) {
+        if self.game.stops_clock {
+            let reachable =
+                HostRecord { available: record.available && self.env.admits_clients(), ..record.clone() };
+            self.uptime.lock().written(self.moment(), &reachable);
+        }
+    }
+
     /// Returns the clock of an event-driven match that runs here.
     pub fn elapsed_ms(&self, head: &Head) -> u64 {
         match head.clock {

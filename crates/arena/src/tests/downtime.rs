@@ -1,5 +1,7 @@
 //! Clocks that stop while a match cannot be played.
 
+use std::sync::atomic::Ordering;
+
 use super::crashes::play;
 use super::duel::*;
 use super::world::{World, eventually};
@@ -68,7 +70,7 @@ async fn takeover_continues_at_the_last_heartbeat() {
 }
 
 #[tokio::test]
-async fn clock_stops_while_every_host_is_drained() {
+async fn clock_stops_while_hosts_or_gateways_are_drained() {
     let world = World::new(|_| {});
     let host = start_stopping(&world, "a");
     let (id, mut ann) = open(&world, &host, "r").await;
@@ -77,6 +79,12 @@ async fn clock_stops_while_every_host_is_drained() {
     world.network.conditions.lock().insert("a".to_owned(), Condition::Draining);
     next_heartbeats(&host).await;
     world.clock.advance(2 * DAY);
+
+    world.network.are_gateways_drained.store(true, Ordering::Relaxed);
+    world.network.conditions.lock().clear();
+    next_heartbeats(&host).await;
+    world.clock.advance(2 * DAY);
+
     assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
     assert_eq!(hours(&host, id).await, 0);
 }

@@ -1,7 +1,7 @@
 //! Hosts that share a storage and a database, with a fault injector in front of each host's writes.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -65,6 +65,7 @@ pub struct Network {
     pub ended: Mutex<Vec<Connection>>,
     /// `None` for a game without cluster-wide sessions.
     pub sessions: Mutex<Option<Sessions>>,
+    pub are_gateways_drained: AtomicBool,
     /// The hosts that hang.
     pub hanging: watch::Sender<Vec<String>>,
     /// The hash of the current data tables.
@@ -81,6 +82,10 @@ impl Environment for Port {
             .upgrade()
             .and_then(|it| it.conditions.lock().get(&self.0).copied())
             .unwrap_or(Condition::Serving)
+    }
+
+    fn admits_clients(&self) -> bool {
+        self.1.upgrade().is_none_or(|network| !network.are_gateways_drained.load(Ordering::Relaxed))
     }
 
     fn push(&self, to: &Connection, push: Push<'_>) {

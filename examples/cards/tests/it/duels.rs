@@ -188,6 +188,18 @@ async fn stop_of_the_server_costs_no_turn() -> Result {
 }
 
 #[tokio::test]
+async fn banned_player_leaves_the_queue() -> Result {
+    let cluster = Cluster::start(cards::provider).await?;
+    let [ann, _] = equip(&cluster).await?;
+    enqueue(&ann, &[card(&ann); 3]).await?;
+
+    cluster.call_function("player.ban", json!({ "account": "ann", "reason": "cheating" }))?.await?;
+    let arena = cluster.arena::<Duel>()?;
+    assert_eq!(cluster.db()?.run(|tx| arena.queued(tx, "ann")).await?, None);
+    Ok(())
+}
+
+#[tokio::test]
 async fn player_has_several_open_duels() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let mut players = equip(&cluster).await?;

@@ -151,6 +151,10 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
             |presence: &Presence| presence.log_out(tx, &account, code::KICKED.number, &ban.notice());
         let ended = presence.as_ref().map(log_out).transpose()?;
         notify_hooks(&status, tx, &account);
+        // After the hooks, which may keep track of the queue entry themselves.
+        for host in status.parts.matches.hosts() {
+            host.dequeue(tx, account.as_str())?;
+        }
         Ok((ended, ban))
     });
     let (ended, ban) = store.await?;

@@ -7,7 +7,9 @@ use arena::host::{
 };
 use base::Account;
 use client::arena::message;
+use node::Services;
 use prost::Message;
+use tokio::sync::watch;
 use wire::Level;
 use wire::arena::timed::TimedState;
 
@@ -16,6 +18,7 @@ use crate::dispatch::table::type_id;
 use crate::gateway::bind;
 use crate::gateway::link_ref::LinkRef;
 use crate::presence::service::Service;
+use crate::runtime::discovery::{LINKD, are_all_drained};
 use crate::runtime::parts::Parts;
 use crate::runtime::setup::Setup;
 use crate::shared::descriptor::Descriptor;
@@ -27,11 +30,14 @@ pub(super) struct ProviderEnvironment {
     parts: Weak<Parts>,
     links: Links,
     module: &'static Descriptor,
+    /// The gateways at the service manager, if there is one.
+    linkds: Option<watch::Receiver<Arc<Services>>>,
 }
 
 impl ProviderEnvironment {
     pub fn new(parts: &Arc<Parts>, module: &'static Descriptor) -> Self {
-        Self { parts: Arc::downgrade(parts), links: Links(parts.gateways.clone()), module }
+        let linkds = parts.common.service_manager.as_ref().map(|it| it.subscribe(LINKD));
+        Self { parts: Arc::downgrade(parts), links: Links(parts.gateways.clone()), module, linkds }
     }
 
     fn send(&self, to: &Connection, protocol: i32, message: &impl Message) {
@@ -72,6 +78,10 @@ impl Environment for ProviderEnvironment {
         data: &'a arena::host::MatchData,
     ) -> Pending<'a, Result<(), arena::host::DataError>> {
         Box::pin(crate::runtime::data::keep_for_match(&self.parts, data))
+    }
+
+    fn admits_clients(&self) -> bool {
+        self.linkds.as_ref().is_none_or(|linkds| !are_all_drained(&linkds.borrow()))
     }
 
     fn push(&self, to: &Connection, push: Push<'_>) {
