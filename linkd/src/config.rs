@@ -264,16 +264,15 @@ impl Config {
                 return bad(key, "set both the certificate and the key".into());
             }
         }
-        for (key, limit) in [
+        let limits = [
             ("strangers_max", self.strangers_max),
             ("strangers_per_address_max", self.strangers_per_address_max),
             ("connections_max", self.connections_max),
             ("per_address_max", self.per_address_max),
             ("unauthed_max", self.unauthed_max),
-        ] {
-            if limit == 0 {
-                return bad(key, "a limit of 0 would reject every connection".into());
-            }
+        ];
+        if let Some((key, _)) = limits.into_iter().find(|(_, limit)| *limit == 0) {
+            return bad(key, "a limit of 0 would reject every connection".into());
         }
         self.check_auth_with(extra)?;
         if self.frame_max.0 == 0 || self.frame_max.0 > u64::from(PAYLOAD_BYTES_CEILING) {
