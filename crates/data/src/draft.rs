@@ -238,11 +238,11 @@ impl<'a> Draft<'a> {
         }
 
         // A bundle's rows are sorted, so their numbers match no file.
-        let key: Vec<_> = row.key(&self.specs[origin.table]).map(|part| part.to_string()).collect();
+        let key = Key::join(row.key(&self.specs[origin.table]));
         origin.problem(
             row.number,
             column,
-            format_args!("{text} (the stored row has the key {})", quoted(&key.join(", "))),
+            format_args!("{text} (the stored row has the key {})", quoted(&key)),
         )
     }
 }
