@@ -79,6 +79,14 @@ fn date_cell(time: DateTime, shown: &str) -> Cell {
     Cell::Date(format!("{}{zone}", time.round(unit).unwrap_or(time)))
 }
 
+/// Reads a date that is stored as ISO 8601 text. An offset in that text overrides a displayed one.
+fn iso_date_cell(date: String, shown: &str) -> Cell {
+    match date.parse() {
+        Ok(time) if date.parse::<jiff::Timestamp>().is_err() => date_cell(time, shown),
+        _ => Cell::Date(date),
+    }
+}
+
 fn boolean_cell(value: bool) -> Cell {
     Cell::Json(value.into()).shown_as(Some(if value { "TRUE" } else { "FALSE" }))
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::package::{Attributes, Node, Package};
-use super::{NO_RESULT, Tab, boolean_cell, date_cell};
+use super::{NO_RESULT, Tab, boolean_cell, iso_date_cell};
 use crate::convert::damage::is_formula_error;
 use crate::convert::{Cell, failed_formula};
 use crate::draft::{CELLS_MAX, too_many};
@@ -182,10 +182,7 @@ impl OpenCell {
             _ if has_failed => Cell::Invalid(failed_formula(&self.text)),
             None if self.is_formula && !has_text => Cell::Invalid(NO_RESULT.to_owned()),
             None => Cell::text(&self.text),
-            Some(Cell::Date(date)) => match date.parse() {
-                Ok(time) if date.parse::<jiff::Timestamp>().is_err() => date_cell(time, self.text.trim()),
-                _ => Cell::Date(date),
-            },
+            Some(Cell::Date(date)) => iso_date_cell(date, self.text.trim()),
             Some(stored @ (Cell::Number(_) | Cell::Text(_))) if has_text => stored.shown_as(Some(&self.text)),
             Some(stored) => stored,
         }

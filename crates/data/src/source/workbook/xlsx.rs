@@ -9,7 +9,7 @@ use jiff::civil::DateTime;
 use super::formulas::Outline;
 use super::number_format::NumberFormat;
 use super::package::Package;
-use super::{NO_RESULT, Tab, boolean_cell, date_cell, unreadable};
+use super::{NO_RESULT, Tab, boolean_cell, date_cell, iso_date_cell, unreadable};
 use crate::convert::{Cell, failed_formula};
 use crate::source::sheet::Sheet;
 
@@ -83,10 +83,7 @@ fn cell(value: Data, format: Option<&NumberFormat>) -> Cell {
         }
         (Data::Bool(value), _) => boolean_cell(value),
         (Data::DateTime(date), _) => civil(date).map_or(Cell::Clock, |time| date_cell(time, pattern())),
-        (Data::DateTimeIso(date), _) => match date.parse() {
-            Ok(time) if date.parse::<jiff::Timestamp>().is_err() => date_cell(time, pattern()),
-            _ => Cell::Date(date),
-        },
+        (Data::DateTimeIso(date), _) => iso_date_cell(date, pattern()),
         (Data::DurationIso(_), _) => Cell::Clock,
         (Data::Error(error), _) => Cell::Invalid(failed_formula(&error.to_string())),
     }
