@@ -2,7 +2,7 @@
 //! cancelled or matched, never both.
 
 mod acceptance;
-pub(crate) mod attendance;
+mod attendance;
 pub(crate) mod backfill;
 pub(crate) mod grouping;
 mod lobby;
@@ -35,7 +35,7 @@ impl Allocator {
     }
 
     /// Returns those of the parties that are still queued.
-    pub fn parties(&self, tx: &mut Tx, ids: &[u64]) -> Result<Vec<Arc<PartyRecord>>, Error> {
+    fn parties(&self, tx: &mut Tx, ids: &[u64]) -> Result<Vec<Arc<PartyRecord>>, Error> {
         let keys: Vec<_> = ids.iter().map(|id| (self.module, *id)).collect();
         self.tables.parties.prefetch(tx, &keys)?;
         ids.iter().filter_map(|id| self.party(tx, *id).transpose()).collect()
