@@ -39,8 +39,9 @@ pub trait Match: Sized + Send + 'static {
     /// commits. A match without viewers is unloaded. Do not change it while matches are open.
     const EVENT_DRIVEN: bool = false;
     /// The [clock](Context::elapsed) of an event-driven match stops while the match cannot be played: during a
-    /// takeover, and while all hosts are stopped, drained, or cut off from the gateways or the storage. It may be
-    /// changed while matches are open. With a fixed rate, the clock counts ticks and so always stops.
+    /// takeover, while all gateways are drained, and while all hosts are stopped, drained, or cut off from the
+    /// gateways or the storage. It may be changed while matches are open. With a fixed rate, the clock counts ticks
+    /// and so always stops.
     const CLOCK_STOPS_IN_DOWNTIME: bool = false;
     /// Ticks per second, 1 to 240.
     const TICK_RATE: u32 = 20;

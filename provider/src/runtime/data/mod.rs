@@ -10,6 +10,7 @@
 //! | `subject` | the loaded bundles of one subject |
 //! | `upload`, `retention` | stores bundles, and frees unused ones |
 //! | `staging` | the files that designers upload in the console |
+//! | `kept` | refuses an upload that would undo a later change of another table |
 //! | `publish`, `preview` | votes and versions, and the game's checks against its records |
 //! | `follow` | each provider's start and background tasks |
 //! | `matches` | the version of a match |

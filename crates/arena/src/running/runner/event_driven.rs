@@ -121,8 +121,8 @@ impl Runner {
             let _ = self.freeze().await?;
         }
         self.journal.head.crashes = 0;
-        // After downtime this is too early, and the match is then unloaded again.
         self.shared.update_clock(&mut self.journal.head);
+        // After downtime this wake time is too early, and the match is then unloaded again.
         self.journal.unload(self.journal.head.started_ms.saturating_add(self.wake_ms())).await;
         Err(Stop::Unloaded)
     }
