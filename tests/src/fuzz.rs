@@ -45,8 +45,16 @@ impl Fuzzer {
     pub fn build() -> Result<Self> {
         let root = repo::root();
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        // The whole workspace, so that other packages have the features that its tests build them with.
-        cargo.args(["test", "--workspace", "--no-run", "--test", "libfuzzer"]);
+        // The packages of the default lane, so that dependencies have the features of its build.
+        cargo.args([
+            "test",
+            "--workspace",
+            "--exclude",
+            "linkstead-bench",
+            "--no-run",
+            "--test",
+            "libfuzzer",
+        ]);
         cargo.args(["--features", "linkstead-fuzz/libfuzzer"]);
         cargo.arg("--message-format=json-render-diagnostics");
         cargo.env("RUSTC_WORKSPACE_WRAPPER", root.join("tests/fuzz/rustc"));

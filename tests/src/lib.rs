@@ -6,6 +6,7 @@ pub mod docs;
 pub mod fuzz;
 pub mod records;
 pub mod sim;
+pub mod sword_shop;
 pub mod talk;
 pub mod workers;
 

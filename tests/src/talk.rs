@@ -1,4 +1,4 @@
-//! The line protocol between a test and a game process in `tests/src/bin/`. Each line of standard input
+//! The line protocol between a test and a game process in `tests/src/bin/test-game/`. Each line of standard input
 //! starts a call, and each line of standard output reports an event.
 //!
 //! | line | meaning |

@@ -8,7 +8,7 @@
 //! | [`Database`] PostgreSQL, MariaDB, MySQL or MongoDB | on a server | yes |
 //!
 //! This crate has no cache, transactions or record types. Those are in `tables`, which re-exports it as
-//! `tables::backend`. All backends pass one suite, alone and under transactions: `crates/tables/tests/backends/`.
+//! `tables::backend`. All backends pass one suite, alone and under transactions: `crates/tables/tests/it/backends/`.
 
 mod conditional;
 #[cfg_attr(

@@ -1,4 +1,7 @@
 //! Checks every thread interleaving of the mailbox with loom.
+//!
+//! It is a separate executable, because a test in `it` installs a global subscriber that would store loom's trace of
+//! every step.
 
 mod parts;
 #[path = "../../src/mailbox/queue.rs"]

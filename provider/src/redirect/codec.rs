@@ -91,7 +91,7 @@ mod tests {
         more: u64,
     }
 
-    /// The bytes that `tests/tests/calls/stranger.rs` sends.
+    /// The bytes that `tests/tests/it/calls/raw_client.rs` sends.
     ///
     /// Holds: Z-42.
     #[test]

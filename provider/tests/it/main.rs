@@ -1,6 +1,9 @@
-//! A provider against a scripted linkd, over real sockets on loopback.
+//! A provider against a scripted linkd, over real sockets on loopback. `clusters` has the tests with real linkds.
 
+mod alone;
 mod auth;
+#[cfg(feature = "dev")]
+mod clusters;
 mod everything;
 mod exports;
 mod game;

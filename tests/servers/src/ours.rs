@@ -2,6 +2,7 @@
 //! that a game links.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -27,6 +28,22 @@ pub struct Built {
 /// Fails if the build fails.
 pub fn program(name: &str) -> Result<PathBuf> {
     Ok(built()?.folder.join(name))
+}
+
+/// Returns a link that starts the program `test-game` as the game `name`.
+///
+/// # Errors
+///
+/// Fails if the build fails, or if the link cannot be created.
+pub fn test_game(name: &str) -> Result<PathBuf> {
+    let folder = built()?.folder.join("test-games");
+    std::fs::create_dir_all(&folder).with_context(|| format!("failed to create {folder:?}"))?;
+
+    let link = folder.join(name);
+    match std::os::unix::fs::symlink("../test-game", &link) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => bail!("failed to create {link:?}: {error}"),
+        _ => Ok(link),
+    }
 }
 
 /// Returns the artifacts. Outside `./test.sh`, the first call in a process builds them with cargo.
@@ -69,6 +86,9 @@ fn build(folder: &Path) -> Result<Vec<u8>> {
     let mut build = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // `--examples` makes cargo pick the features of a test build, so nothing is compiled twice.
     build.args(["build", "-q", "--workspace", "--bins", "--examples", "--message-format=json"]);
+    if cfg!(feature = "mongodb") {
+        build.args(["--features", "linkstead-bench/mongodb"]);
+    }
     build.arg("--target-dir").arg(target);
     build.args(["--profile", if folder.ends_with("release") { "release" } else { "test" }]);
     // These test-only variables would rerun some build scripts and cause a full rebuild.

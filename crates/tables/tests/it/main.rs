@@ -1,8 +1,11 @@
 //! Transactions on a memory backend and an in-process global cache: alone, concurrent, and across two
-//! providers.
+//! providers. `backends` has the tests on real storage.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
+mod allocations;
 mod alone;
+#[cfg(all(feature = "postgres", feature = "mysql"))]
+mod backends;
 mod batch_time;
 mod calls;
 mod client;

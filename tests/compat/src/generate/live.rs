@@ -23,7 +23,7 @@ pub(super) async fn all(output: &Path) -> Result<()> {
         play(&[&dir, &format!("--set=provider.records.backend={backend}")]).await?;
     }
     let scratch = tempfile::tempdir()?;
-    let embedded = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/control/tests/http/store-v1.tar.gz");
+    let embedded = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/control/tests/it/http/store-v1.tar.gz");
     run(Command::new("tar").args(["-xzf", embedded, "-C"]).arg(scratch.path()))?;
     let rows = Store::embedded(&scratch.path().join("control")).await?.scan_all("").await?;
 

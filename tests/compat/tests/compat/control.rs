@@ -26,7 +26,7 @@ async fn v1_control_store_opens_on_redis() -> Result<()> {
 }
 
 async fn check(store: &Store) -> Result<()> {
-    let fixture = Fixture::unpack("../../crates/control/tests/http", "store-v1")?;
+    let fixture = Fixture::unpack("../../crates/control/tests/it/http", "store-v1")?;
     let embedded = Store::embedded(&fixture.scratch.path().join("control")).await?;
     let expected = embedded.scan_all::<Value>("").await?;
     assert!(expected.len() > 30, "the embedded fixture has only {} rows", expected.len());

@@ -42,10 +42,14 @@ pub const LIST: &[(&str, &str, &str)] = &[
         "linkd/tests/it/bad_input/readers.rs",
         "a provider that does not read: it needs a client that floods it",
     ),
-    ("BI-074", "tests/tests/calls/raw_client.rs", "calls between providers: a node of the test's calls them"),
+    (
+        "BI-074",
+        "tests/tests/it/calls/raw_client.rs",
+        "calls between providers: a node of the test's calls them",
+    ),
     ("BI-075", "", "a hash is a u32: there is none that is no number or too large"),
-    ("BI-076", "tests/tests/calls/storm.rs", "a thousand calls of all groups at once: by a provider"),
-    ("BI-077", "tests/tests/calls/ends.rs", "a game that calls itself for ever"),
+    ("BI-076", "tests/tests/it/calls/storm.rs", "a thousand calls of all groups at once: by a provider"),
+    ("BI-077", "tests/tests/it/calls/ends.rs", "a game that calls itself for ever"),
     (
         "BI-082",
         "global-cache/src/lock_manager/tests/leaving.rs",

@@ -211,7 +211,8 @@ fn tavern() -> PathBuf {
     game("tavern")
 }
 
-/// A provider's program.
+/// The program of an example, or of a test game if the name starts with `game_`.
 pub fn game(name: &str) -> PathBuf {
-    servers::ours::program(name).unwrap()
+    let find = if name.starts_with("game_") { servers::ours::test_game } else { servers::ours::program };
+    find(name).unwrap()
 }

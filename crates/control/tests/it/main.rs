@@ -1,0 +1,4 @@
+//! Control instances and agents in one process, over real connections.
+
+mod cluster;
+mod http;

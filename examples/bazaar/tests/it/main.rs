@@ -1,0 +1,4 @@
+//! The bazaar in a test cluster.
+
+mod search;
+mod treasury;

@@ -1,0 +1,111 @@
+//! A match keeps the version that it started with.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use linkstead::arena::{Match, MatchRequest, MatchTester};
+use linkstead::client::arena::MatchClient;
+use linkstead::client::{Options, Reconnect};
+use linkstead::data::ReadOptions;
+use linkstead::testing::{Player, Result};
+
+use serde_json::json;
+
+use super::game::{self, Auction, Shop};
+use super::{World, program, save};
+
+async fn start(world: &World, account: &str) -> Result<(Player, MatchClient)> {
+    let options = Options { reconnect: Some(Reconnect::default()), ..world.cluster.options(account) };
+    let player = world.cluster.player_with(options).await?;
+    player.request(Shop::START, ()).await?;
+    let seat = MatchClient::join_current(&player, Auction::MODULE).await?;
+    Ok((player, seat))
+}
+
+async fn bid(seat: &MatchClient) -> Result<u64> {
+    Ok(seat.input::<u64>(&()).await?.outcome.unwrap())
+}
+
+/// The publications displace the first version from both providers' memory.
+async fn keeps_its_version(settings: &[(&str, &str)]) -> Result {
+    let mut world = World::start(settings).await?;
+    let (_ann, seat) = start(&world, "ann").await?;
+    assert_eq!(bid(&seat).await?, 10);
+    for price in 996..=1_000 {
+        world.publish(price).await.unwrap();
+    }
+    assert_eq!(bid(&seat).await?, 20);
+    world.cluster.crash_match_host(seat.match_id()).await?;
+    assert_eq!(bid(&seat).await?, 30);
+    world.cluster.check_replay(seat.match_id()).await?;
+    let (_bob, later) = start(&world, "bob").await?;
+    assert_eq!(bid(&later).await?, 1_000);
+    Ok(())
+}
+
+#[tokio::test]
+async fn match_keeps_its_version_after_a_recovery() -> Result {
+    keeps_its_version(&[]).await
+}
+
+#[tokio::test]
+async fn child_process_gets_the_version_of_its_match() -> Result {
+    let command = program().display().to_string();
+    keeps_its_version(&[("provider.matches.launcher", "process"), ("provider.matches.command", &command)])
+        .await
+}
+
+/// The match's bundle is the least recently used one, and no provider has it in memory for the recovery.
+#[tokio::test]
+async fn limit_frees_only_the_bundles_without_a_match() -> Result {
+    let mut world = World::start(&[]).await?;
+    let (_ann, seat) = start(&world, "ann").await?;
+    assert_eq!(bid(&seat).await?, 10);
+    for price in 11..=15 {
+        world.publish(price).await.unwrap();
+    }
+    for price in 16..=110 {
+        let base64 = BASE64_STANDARD.encode(format!("id,price\nsword,{price}"));
+        let piece = json!({ "upload": "a", "file": "items.csv", "offset": 0, "base64": base64 });
+        world.cluster.call_function("data.upload", piece)?.await?;
+        world.cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?;
+    }
+
+    let tables = &world.cluster.call_function("data.list", json!({}))?.await?["subjects"][0];
+    assert_eq!(tables["bundles"].as_array().unwrap().len(), 100);
+    assert!(world.data("rollback 2").await.unwrap_err().contains("no stored bundle"));
+    world.cluster.crash_match_host(seat.match_id()).await?;
+    assert_eq!(bid(&seat).await?, 20);
+    Ok(())
+}
+
+#[tokio::test]
+async fn verify_names_other_tables_than_the_recorded() -> Result {
+    let world = World::start(&[("provider.matches.keep_log", "true")]).await?;
+    let (_ann, seat) = start(&world, "ann").await?;
+    bid(&seat).await?;
+    let verify = async || {
+        let mut command = std::process::Command::new(program());
+        let ops = world.cluster.ops_addr().unwrap().to_string();
+        command.current_dir(&world.dir).args(["match", "verify", "--ops", &ops]);
+        let output = tokio::task::spawn_blocking(move || command.output().unwrap()).await.unwrap();
+        (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    };
+    let (passed, printed) = verify().await;
+    assert!(passed && !printed.contains("data tables"), "{printed}");
+    save(world.dir.path(), 11);
+    let (passed, printed) = verify().await;
+    assert!(!passed && printed.contains("it ran with the data tables"), "{printed}");
+    Ok(())
+}
+
+#[test]
+fn tester_takes_data_from_files() -> Result {
+    let dir = tempfile::tempdir()?;
+    save(dir.path(), 7);
+    let data = game::schema().build(&dir, &ReadOptions::default())?.data;
+    let mut tester = MatchTester::<Auction>::with_data(&MatchRequest::new("test", &()).player("ann"), data)?;
+    for sum in [7, 14] {
+        tester.input(0, &());
+        assert_eq!(tester.tick()?, [Ok(sum)]);
+    }
+    Ok(())
+}

@@ -1,0 +1,9 @@
+//! Whole-system tests: the simulators, the model checker, and clusters in one process or in network namespaces.
+
+mod calls;
+mod data;
+mod model;
+mod nets;
+mod records;
+mod shells;
+mod sim;
