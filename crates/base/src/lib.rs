@@ -1,4 +1,5 @@
-//! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing, backoff and error classes.
+//! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing, backoff, rates and
+//! error classes.
 //!
 //! Nothing here does I/O, reads a clock or draws a random number; every other crate may use it.
 //!
@@ -19,6 +20,7 @@ pub mod hash;
 pub mod id;
 pub mod lease;
 pub mod mono;
+pub mod rate;
 pub mod request;
 pub mod ring;
 pub mod secret;

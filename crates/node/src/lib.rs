@@ -14,6 +14,7 @@
 //! | [`watchdog`] | detects a process that hangs |
 //! | `lock` | locks whose order is checked |
 //! | [`listen`] | bounded listeners for axum and tonic |
+//! | [`rate_limiter`] | a rate limit per address or account |
 //! | [`placement`] | the threads on which a service's tasks run |
 //! | [`clock`] | the monotonic clock, and the only reader of the wall clock |
 //! | [`tls`] | certificate files: validated at start-up and reloaded when they change |
@@ -42,6 +43,7 @@ pub mod ops;
 pub mod output;
 pub mod placement;
 pub mod production;
+pub mod rate_limiter;
 pub mod shutdown;
 pub mod signal;
 pub mod startup;

@@ -1,64 +1,36 @@
 //! Per-address rate limit on failed logins. An address over the limit is refused before its credentials are
 //! verified, so guessing costs the gateway nothing.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
 
 use base::Mono;
+use base::rate::Rate;
 use net::admission::network;
-use parking_lot::Mutex;
+use node::rate_limiter::RateLimiter;
 
-use crate::router::{Bucket, Rate};
-
-/// Maximum tracked addresses, in two generations: when the newer is full, the older is dropped. An attacker
-/// with that many addresses is limited by admission control.
+/// Maximum tracked addresses. An attacker with that many addresses is limited by admission control.
 const ADDRESSES_MAX: usize = 65_536;
 
 /// Failed logins by address, shared by all workers.
 #[derive(Debug)]
 pub struct Attempts {
-    failures: Rate,
-    halves: Mutex<BucketGenerations>,
-}
-
-#[derive(Debug, Default)]
-struct BucketGenerations {
-    newer: HashMap<IpAddr, Bucket>,
-    older: HashMap<IpAddr, Bucket>,
+    failures: RateLimiter,
 }
 
 impl Attempts {
     pub fn new(per_second: u32, burst: u32) -> Self {
-        let failures = Rate::new(per_second.max(1).into(), burst.max(1).into());
-        Self { failures, halves: Mutex::default() }
+        let rate = Rate::new(per_second.max(1).into(), burst.max(1).into());
+        Self { failures: RateLimiter::new(rate, ADDRESSES_MAX) }
     }
 
     /// Returns whether another attempt from `address` may be verified.
     pub fn allowed(&self, now: Mono, address: IpAddr) -> bool {
-        let address = network(address);
-        let halves = self.halves.lock();
-        let failed = halves.newer.get(&address).or_else(|| halves.older.get(&address));
-        failed.is_none_or(|failed| failed.has_room(now, self.failures, 1))
+        self.failures.has_room(now, network(address))
     }
 
     /// Records a failed attempt.
     pub fn failed(&self, now: Mono, address: IpAddr) {
-        let address = network(address);
-        let mut halves = self.halves.lock();
-        let old = halves.older.remove(&address);
-        let mut failed = halves.newer.get(&address).copied().or(old).unwrap_or_default();
-        if halves.newer.len() >= ADDRESSES_MAX / 2 && !halves.newer.contains_key(&address) {
-            halves.older = std::mem::take(&mut halves.newer);
-        }
-        // Attempts already in flight extend the wait by at most one.
-        failed.take_at_most(now, self.failures, 1, 1);
-        halves.newer.insert(address, failed);
-    }
-
-    #[cfg(test)]
-    fn remembered(&self) -> usize {
-        let halves = self.halves.lock();
-        halves.newer.len() + halves.older.len()
+        self.failures.charge(now, network(address));
     }
 }
 
@@ -114,7 +86,7 @@ mod tests {
         for n in 0..300_000u32 {
             attempts.failed(Mono(0), IpAddr::V4(n.into()));
         }
-        assert!(attempts.remembered() <= ADDRESSES_MAX);
+        assert!(attempts.failures.key_count() <= ADDRESSES_MAX);
         assert!(!attempts.allowed(Mono(0), IpAddr::V4(299_999.into())));
     }
 }

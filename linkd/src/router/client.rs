@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use base::rate::Taken;
 use base::{LinkSid, ModuleId, Mono, Span, TypeId};
 use wire::auth::AUTH;
 use wire::code::{self, Code};
@@ -16,7 +17,6 @@ use super::choice::ChoicePurpose;
 use super::in_flight::Request;
 use super::moves::Extent;
 use super::provider::{Provider, ProviderRef};
-use super::rate::Taken;
 use super::{Action, Loss, Router};
 
 /// Modules used between providers and linkds. Clients must not send them.

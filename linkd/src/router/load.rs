@@ -1,11 +1,11 @@
 //! Core: validation and rate limiting of providers' load reports, and their effect on forwarding.
 
+use base::rate::{Rate, Taken};
 use base::{Generation, Mono};
 use wire::Level;
 use wire::link::message;
 
 use super::provider::{Load, OVERLOAD, Provider};
-use super::rate::{Rate, Taken};
 use super::{Action, Loss, ProviderRef, Router};
 
 /// Reports applied per provider and second. Beyond that, the newest is held until the rate allows it.

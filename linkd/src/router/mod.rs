@@ -31,7 +31,6 @@ mod moves;
 mod provider;
 mod push;
 pub(crate) mod queue;
-mod rate;
 mod session;
 mod show;
 #[cfg(test)]
@@ -49,13 +48,13 @@ use wire::{Frame, Level};
 
 pub use allowlist::Allowlist;
 pub use auth::{Proof, Verifier};
+pub use base::rate::{Bucket, Rate};
 pub use guard::{Bounds, Guard, Weight};
 pub use hot::Hot;
 pub use in_flight::Request as RequestKey;
 pub use module::Choice;
 pub use provider::{Load, ProviderRef};
 pub use push::{Pushed, SLOTS_PER_TURN};
-pub use rate::{Bucket, Rate};
 pub use session::{give_back_room, slot};
 pub(crate) use show::Refusals;
 pub use show::{Found, ProviderStatus, Summary};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::generation::Generation;
+use base::rate::Bucket;
 use base::{AppVersion, Epoch, LinkSid, ModuleId, Mono, NodeId, Role, ServerId};
 use wire::code::{self, Code};
 use wire::link::{BIND_SIDS_MAX, MODULES_MAX, message};
@@ -13,7 +14,6 @@ use super::health::Health;
 use super::held::Change;
 use super::module::Module;
 use super::moves::Leaving;
-use super::rate::Bucket;
 use super::{Action, Answer, Loss, Request, RequestKey, Router, SessionSelector};
 
 /// A provider's connection: its slab slot, and a generation that distinguishes it from later users of the

@@ -2,13 +2,13 @@
 
 use std::net::SocketAddr;
 
+use base::rate::Bucket;
 use base::{Account, AppVersion, LinkSid, ModuleId, Mono, Role, hash};
 use wire::link::message::Opened;
 
 use super::ProviderRef;
 use super::auth::PendingAuth;
 use super::in_flight::InFlight;
-use super::rate::Bucket;
 
 /// Bits of a sid's counter that name its slot: a worker holds at most about a million sessions. The other 36 count
 /// the slot's uses, so that a sid is never given twice.

@@ -1,13 +1,12 @@
 //! Rate limits: failed logins across all instances, and calls at this instance.
 
-use std::collections::HashMap;
 use std::net::IpAddr;
-use std::time::Duration;
 
+use base::rate::Rate;
 use control_store::Update;
-use parking_lot::Mutex;
+use node::Clock;
+use node::rate_limiter::RateLimiter;
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 
 use super::{Access, expiry};
 use crate::api_error::{ApiError, Result};
@@ -15,8 +14,8 @@ use crate::now_ms;
 use crate::secret::sha256_hex;
 
 pub(super) const PREFIX: &str = "login/";
-/// An operator may use this much of the call rate at once.
-const BURST: Duration = Duration::from_secs(1);
+/// The most operators whose recent calls are remembered.
+const OPERATORS_MAX: usize = 65_536;
 
 #[derive(Serialize, Deserialize)]
 struct Attempts {
@@ -24,9 +23,19 @@ struct Attempts {
     expires_ms: u64,
 }
 
-/// For each operator, the time until which earlier calls have used up the rate.
-#[derive(Default)]
-pub(super) struct CallRates(Mutex<HashMap<String, Instant>>);
+/// The calls of each operator at this instance.
+pub(super) struct CallRates {
+    limiter: RateLimiter,
+    clock: Clock,
+}
+
+impl CallRates {
+    /// An operator may make a second's calls at once. A rate of 0 allows every call.
+    pub(super) fn new(per_second: u32) -> Self {
+        let rate = Rate::new(per_second.into(), per_second.into());
+        Self { limiter: RateLimiter::new(rate, OPERATORS_MAX), clock: Clock::start() }
+    }
+}
 
 /// The name is hashed, since it may be a password that was typed into the wrong field.
 pub(super) fn name_key(name: &str) -> String {
@@ -80,24 +89,19 @@ impl Access {
 
     /// Counts one call of an operator. The owner of a forwarded call does not count it again.
     pub fn count_call(&self, operator: &str) -> Result<()> {
+        if self.calls.limiter.take(self.calls.clock.now(), operator) {
+            return Ok(());
+        }
+
         let rate = self.config.calls_per_second;
-        let Some(cost) = BURST.checked_div(rate) else { return Ok(()) };
-        let (now, mut used) = (Instant::now(), self.calls.0.lock());
-        if !used.contains_key(operator) {
-            used.retain(|_, until| *until > now);
-        }
-        let until = used.entry(operator.to_owned()).or_insert(now);
-        let next = now.max(*until) + cost;
-        if next > now + BURST {
-            return Err(ApiError::rate_limited(&format!("{operator} exceeds {rate} calls per second"), 1));
-        }
-        *until = next;
-        Ok(())
+        Err(ApiError::rate_limited(&format!("{operator} exceeds {rate} calls per second"), 1))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::access::AccessConfig;
 

@@ -59,7 +59,8 @@ struct Expiring {
 impl Access {
     pub fn new(store: Store, config: AccessConfig) -> Self {
         let hashing = Arc::new(Semaphore::new(password::CONCURRENT_MAX));
-        Self { store, config, hashing, calls: limits::CallRates::default() }
+        let calls = limits::CallRates::new(config.calls_per_second);
+        Self { store, config, hashing, calls }
     }
 
     /// Deletes the rows that have expired at `now_ms`. Several instances may do so at once.

@@ -1,24 +1,26 @@
 //! Rate limits per key, in one provider's memory. Their refusals are counted and logged.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasher, Hash, RandomState};
+use std::hash::Hash;
 use std::time::{Duration, Instant};
 
 use linkstead::Result;
+use linkstead::crates::base::rate::Rate;
+use linkstead::crates::base::{Mono, Span};
+use linkstead::crates::node::rate_limiter::RateLimiter;
 use parking_lot::Mutex;
 
 use super::error::KitError;
 
-/// A key is forgotten once this many others, and at most twice as many, have been used after it.
-const KEYS_MAX: usize = 100_000;
+/// The most keys that one limit remembers.
+const KEYS_MAX: usize = 200_000;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Allows each key `count` uses at once, and then `count` per period.
 pub(crate) struct Throttle {
     count: u32,
-    period: Duration,
-    hasher: RandomState,
-    generations: Mutex<Generations>,
+    limiter: RateLimiter,
+    /// The zero of the limiter's clock.
+    started: Instant,
     /// The limit's key below `game.kit`.
     setting: &'static str,
     refusals: metrics::Counter,
@@ -35,32 +37,28 @@ struct Unlogged {
     last_line: Option<Instant>,
 }
 
-/// For each key's hash, the time at which its whole allowance is back.
-#[derive(Default)]
-struct Generations {
-    current: HashMap<u64, Instant>,
-    previous: HashMap<u64, Instant>,
-}
-
 impl Throttle {
     pub fn per_minute(count: u32) -> Self {
+        Self::new(count, Span::secs(60))
+    }
+
+    pub fn per_hour(count: u32) -> Self {
+        Self::new(count, Span::secs(3_600))
+    }
+
+    pub fn per_day(count: u32) -> Self {
+        Self::new(count, Span::secs(86_400))
+    }
+
+    fn new(count: u32, period: Span) -> Self {
         Self {
             count,
-            period: Duration::from_secs(60),
-            hasher: RandomState::new(),
-            generations: Mutex::default(),
+            limiter: RateLimiter::new(Rate::per_period(count, period), KEYS_MAX),
+            started: Instant::now(),
             setting: "rates",
             refusals: metrics::Counter::noop(),
             log: LogLimit::default(),
         }
-    }
-
-    pub fn per_hour(count: u32) -> Self {
-        Self { period: Duration::from_secs(3_600), ..Self::per_minute(count) }
-    }
-
-    pub fn per_day(count: u32) -> Self {
-        Self { period: Duration::from_secs(86_400), ..Self::per_minute(count) }
     }
 
     /// Names the limit in the log and in the counter of refusals, by its key below `game.kit`.
@@ -72,7 +70,7 @@ impl Throttle {
     /// Counts one use. Call it outside transactions, which may run several times.
     pub fn take(&self, key: impl Hash) -> Result<()> {
         let now = Instant::now();
-        if self.take_at(self.hasher.hash_one(key), now) {
+        if self.limiter.take(Mono::ZERO + Span::from(now - self.started), key) {
             return Ok(());
         }
 
@@ -91,21 +89,6 @@ impl Throttle {
                 self.setting
             );
         }
-    }
-
-    fn take_at(&self, key: u64, now: Instant) -> bool {
-        let Some(cost) = self.period.checked_div(self.count) else { return false };
-        let Generations { current, previous } = &mut *self.generations.lock();
-        if current.len() >= KEYS_MAX {
-            *previous = std::mem::take(current);
-        }
-        let restored = current.entry(key).or_insert_with(|| previous.remove(&key).unwrap_or(now));
-        let next = now.max(*restored) + cost;
-        let is_allowed = next <= now + self.period;
-        if is_allowed {
-            *restored = next;
-        }
-        is_allowed
     }
 }
 
@@ -151,25 +134,5 @@ mod tests {
         let start = Instant::now();
         let lines = [0, 1, 59, 60, 61].map(|at| log.count(start + Duration::from_secs(at)));
         assert_eq!(lines, [Some(1), None, None, Some(3), None]);
-    }
-
-    #[test]
-    fn allowance_returns_gradually() {
-        let throttle = Throttle::per_minute(2);
-        let start = Instant::now();
-        let uses = [0, 0, 0, 29, 30, 30].map(|at| throttle.take_at(1, start + Duration::from_secs(at)));
-        assert_eq!(uses, [true, true, false, false, true, false]);
-        assert!(!Throttle::per_minute(0).take_at(1, start));
-    }
-
-    #[test]
-    fn only_idle_keys_are_forgotten() {
-        let throttle = Throttle::per_hour(1);
-        let now = Instant::now();
-        for key in 0..3 * KEYS_MAX as u64 {
-            assert!(throttle.take_at(key, now));
-            assert!(key % 1_000 != 0 || !throttle.take_at(0, now));
-        }
-        assert!(throttle.take_at(1, now));
     }
 }

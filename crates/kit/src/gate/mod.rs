@@ -1,5 +1,7 @@
 //! Refuses the kit's client requests that are switched off or too frequent. Calls of the game do not pass it.
 
+mod classes;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -7,6 +9,9 @@ use linkstead::embedding::{BadSetting, StartError};
 use linkstead::prelude::*;
 use linkstead::requests::{Interceptor, Protocol};
 
+use self::classes::{
+    ATTEMPTS, EDITS, EXPORTS, INVITATIONS, LINES, POSTINGS, RANKINGS, RECEIPTS, REPORTS, SEARCHES,
+};
 use crate::common::Common;
 use crate::common::error::KitError;
 use crate::common::throttle::Throttle;
@@ -23,11 +28,11 @@ impl Gate {
             Arc::new(Throttle::per_minute(rates.requests_per_minute).named("rates.requests_per_minute"));
         let mut rules: HashMap<_, _> =
             requests.iter().map(|name| (*name, Some(vec![general.clone()]))).collect();
-        for (classes, replaces) in [(own_rates(rates), true), (daily_rates(rates), false)] {
-            for (names, throttle) in classes {
+        for (limits, replaces) in [(own_rates(rates), true), (daily_rates(rates), false)] {
+            for (names, throttle) in limits {
                 let throttle = Arc::new(throttle);
                 for name in names {
-                    // A game may have its own module with the name of a part that it has not enabled.
+                    // The part is compiled, but the game has not enabled it.
                     let Some(Some(throttles)) = rules.get_mut(name) else { continue };
                     if replaces {
                         throttles.clear();
@@ -45,44 +50,23 @@ impl Gate {
 }
 
 /// Requests that share a limit.
-type Class = (&'static [&'static str], Throttle);
+type Class = (classes::Requests, Throttle);
 
 /// Returns the limits that replace the general one.
 fn own_rates(rates: &Rates) -> Vec<Class> {
-    let invitations = &["Friends.request", "Guilds.join", "Guilds.invite", "Parties.invite", "Trades.begin"];
-    let edits = &["Profiles.rename", "Guilds.found", "Guilds.edit", "Guilds.set_ranks"];
-    let attempts = &[
-        "Accounts.link",
-        "Passwords.change",
-        "Passwords.verify_email",
-        "Accounts.prove",
-        "Accounts.revoke_authorization",
-        "Passwords.change_email",
-        "Passwords.confirm_email",
-    ];
-    let rankings = &["Leaderboards.top", "Leaderboards.around", "Leaderboards.friends", "Leaderboards.guild"];
     vec![
-        (&["Chat.send"], Throttle::per_minute(rates.lines_per_minute).named("rates.lines_per_minute")),
+        (LINES, Throttle::per_minute(rates.lines_per_minute).named("rates.lines_per_minute")),
         (
-            invitations,
+            INVITATIONS,
             Throttle::per_minute(rates.invitations_per_minute).named("rates.invitations_per_minute"),
         ),
-        (
-            &["Profiles.search", "Guilds.search"],
-            Throttle::per_minute(rates.searches_per_minute).named("rates.searches_per_minute"),
-        ),
-        (rankings, Throttle::per_minute(rates.rankings_per_minute).named("rates.rankings_per_minute")),
-        (edits, Throttle::per_hour(rates.edits_per_hour).named("rates.edits_per_hour")),
-        (&["Chat.report"], Throttle::per_hour(rates.reports_per_hour).named("rates.reports_per_hour")),
-        (
-            &["Privacy.export_data"],
-            Throttle::per_hour(rates.exports_per_hour).named("rates.exports_per_hour"),
-        ),
-        (
-            &["Purchases.redeem"],
-            Throttle::per_minute(rates.receipts_per_minute).named("rates.receipts_per_minute"),
-        ),
-        (attempts, Throttle::per_minute(rates.attempts_per_minute).named("rates.attempts_per_minute")),
+        (SEARCHES, Throttle::per_minute(rates.searches_per_minute).named("rates.searches_per_minute")),
+        (RANKINGS, Throttle::per_minute(rates.rankings_per_minute).named("rates.rankings_per_minute")),
+        (EDITS, Throttle::per_hour(rates.edits_per_hour).named("rates.edits_per_hour")),
+        (REPORTS, Throttle::per_hour(rates.reports_per_hour).named("rates.reports_per_hour")),
+        (EXPORTS, Throttle::per_hour(rates.exports_per_hour).named("rates.exports_per_hour")),
+        (RECEIPTS, Throttle::per_minute(rates.receipts_per_minute).named("rates.receipts_per_minute")),
+        (ATTEMPTS, Throttle::per_minute(rates.attempts_per_minute).named("rates.attempts_per_minute")),
     ]
 }
 
@@ -93,9 +77,9 @@ fn daily_rates(rates: &Rates) -> Vec<Class> {
     let ledger = rates.ledger_requests_per_day.unwrap_or(rates.requests_per_minute.saturating_mul(2));
     let receipts = rates.receipts_per_day.unwrap_or(rates.receipts_per_minute.saturating_mul(20));
     vec![
-        (&["Purchases.redeem"], Throttle::per_day(receipts).named("rates.receipts_per_day")),
-        (&["Chat.send"], Throttle::per_day(lines).named("rates.lines_per_day")),
-        (&["Shop.buy", "Trades.put"], Throttle::per_day(ledger).named("rates.ledger_requests_per_day")),
+        (RECEIPTS, Throttle::per_day(receipts).named("rates.receipts_per_day")),
+        (LINES, Throttle::per_day(lines).named("rates.lines_per_day")),
+        (POSTINGS, Throttle::per_day(ledger).named("rates.ledger_requests_per_day")),
     ]
 }
 

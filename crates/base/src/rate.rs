@@ -1,7 +1,7 @@
 //! Core: rate limiting (GCRA). A bucket is one number: the time at which everything taken so far would have
 //! arrived at the steady rate.
 
-use base::Mono;
+use crate::{Mono, Span};
 
 /// Fractional bits of a cost in nanoseconds. At a gigabyte per second, a byte costs about 1 ns.
 const FRACTION_BITS: u32 = 16;
@@ -16,6 +16,7 @@ pub struct Rate {
 
 /// The result of taking from a bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum Taken {
     Within,
     /// Beyond the burst: refused and counted.
@@ -35,14 +36,27 @@ impl Rate {
     pub const OFF: Rate = Rate { cost: 0, burst_ns: 0 };
 
     /// `per_second` 0 allows everything.
+    #[inline]
     pub fn new(per_second: u64, burst: u64) -> Self {
         if per_second == 0 {
             return Self::OFF;
         }
+
         let rate = Self { cost: ((1_000_000_000 << FRACTION_BITS) / per_second).max(1), burst_ns: 0 };
         Self { burst_ns: rate.nanos(burst), ..rate }
     }
 
+    /// Allows `count` at once, and then `count` per period. A `count` of 0 allows nothing.
+    ///
+    /// One unit may take at most 78 hours; a slower rate counts as that.
+    pub fn per_period(count: u32, period: Span) -> Self {
+        let whole = (u128::from(period.0) * 1_000) << FRACTION_BITS;
+        let cost = whole.checked_div(count.into()).and_then(|cost| u64::try_from(cost).ok());
+        let rate = Self { cost: cost.unwrap_or(u64::MAX), burst_ns: 0 };
+        Self { burst_ns: rate.nanos(count.into()), ..rate }
+    }
+
+    #[inline]
     fn nanos(self, amount: u64) -> u64 {
         let nanos = (u128::from(amount) * u128::from(self.cost)) >> FRACTION_BITS;
         u64::try_from(nanos).unwrap_or(u64::MAX)
@@ -51,10 +65,12 @@ impl Rate {
 
 impl Bucket {
     /// Takes `amount` even if it is over the limit, so a client that ignores refusals reaches `Flood`.
+    #[inline]
     pub fn take(&mut self, now: Mono, rate: Rate, amount: u64) -> Taken {
         if rate == Rate::OFF {
             return Taken::Within;
         }
+
         let ahead = self.ahead(now, rate, amount);
         self.paid_until_ns = nanos(now).saturating_add(ahead);
         match ahead {
@@ -76,12 +92,14 @@ impl Bucket {
     }
 
     /// How far ahead of the steady rate everything with `amount` more would be.
+    #[inline]
     fn ahead(&self, now: Mono, rate: Rate, amount: u64) -> u64 {
         let now = nanos(now);
         self.paid_until_ns.max(now).saturating_add(rate.nanos(amount)) - now
     }
 }
 
+#[inline]
 fn nanos(now: Mono) -> u64 {
     now.0.saturating_mul(1_000)
 }
@@ -89,7 +107,6 @@ fn nanos(now: Mono) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use base::Span;
     use proptest::prelude::*;
 
     #[test]
@@ -105,6 +122,16 @@ mod tests {
         assert_eq!(take(now), Taken::Within);
         assert_eq!(Bucket::default().take(now, Rate::OFF, u64::MAX), Taken::Within);
         assert_eq!(std::mem::size_of::<[Bucket; 2]>(), 16);
+    }
+
+    #[test]
+    fn rate_per_period_allows_its_count_at_once() {
+        for count in [0, 1, 7, 3_600] {
+            let rate = Rate::per_period(count, Span::secs(86_400));
+            let mut bucket = Bucket::default();
+            let within = (0..4_000).filter(|_| bucket.take(Mono(1), rate, 1) == Taken::Within);
+            assert_eq!(within.count(), count as usize);
+        }
     }
 
     proptest! {
