@@ -39,7 +39,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut compiler = protox::Compiler::new(["proto"])?;
     compiler.include_source_info(true).open_file("profiles.proto")?;
     for part in PARTS {
-        if env::var_os(format!("CARGO_FEATURE_{}", part.to_uppercase())).is_some() {
+        if is_enabled(part) {
             compiler.open_file(format!("{part}.proto"))?;
         }
     }
@@ -58,6 +58,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         config.type_attribute(name, "#[derive(linkstead::prelude::Shape)]");
     }
     Ok(config.compile_fds(files)?)
+}
+
+/// A part has the feature of its name, and may have a smaller one that ends with `-core`.
+fn is_enabled(part: &str) -> bool {
+    let variable = format!("CARGO_FEATURE_{}", part.to_uppercase());
+    env::var_os(&variable).is_some() || env::var_os(format!("{variable}_CORE")).is_some()
 }
 
 /// Messages may gain fields, so other crates cannot build them with a struct expression.

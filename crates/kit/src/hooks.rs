@@ -56,7 +56,7 @@ pub trait Hooks: Send + Sync + 'static {
 
     /// Returns whether a player may redeem a test purchase that the settings do not admit. A client can claim any
     /// version.
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     fn admits_sandbox(
         &self,
         tx: &mut DbTx,
@@ -68,7 +68,7 @@ pub trait Hooks: Send + Sync + 'static {
 
     /// Receives a store's request for the facts about a purchase that its buyer wants refunded. Reply through an outbox.
     /// `purchase` is `None` unless a player has it. After an error, the store repeats the request.
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     fn consumption_requested(
         &self,
         tx: &mut DbTx,
@@ -270,18 +270,18 @@ pub enum Action<'a> {
         season: u64,
     },
     /// A store's receipt has granted its goods.
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     Purchase {
         purchase: &'a crate::messages::Purchase,
     },
     /// A non-consumable has moved to the player, from `other` or from an erased account. No `Purchase` follows.
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     RestorePurchase {
         purchase: &'a crate::messages::Purchase,
         other: Option<&'a Account>,
     },
     /// The refunded part of a purchase has changed; after a reversed refund, it is smaller. It cannot be refused.
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     Refund {
         purchase: &'a crate::messages::Purchase,
     },

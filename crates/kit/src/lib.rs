@@ -37,7 +37,7 @@
         feature = "parties",
         feature = "chat",
         feature = "mail",
-        feature = "seasons",
+        feature = "seasons-core",
         feature = "purchases",
         feature = "economy"
     )),
@@ -51,7 +51,7 @@ pub mod chat;
 mod common;
 #[cfg(feature = "economy")]
 pub mod economy;
-#[cfg(feature = "external")]
+#[cfg(feature = "external-core")]
 pub mod external;
 #[cfg(feature = "friends")]
 pub mod friends;
@@ -68,9 +68,9 @@ pub mod parties;
 mod plugin;
 pub mod privacy;
 pub mod profiles;
-#[cfg(feature = "purchases")]
+#[cfg(feature = "purchases-core")]
 pub mod purchases;
-#[cfg(feature = "seasons")]
+#[cfg(feature = "seasons-core")]
 pub mod seasons;
 pub mod settings;
 mod support;

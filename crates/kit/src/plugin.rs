@@ -39,11 +39,11 @@ pub struct Kit {
     verifiers: accounts::verifier::Declared,
     #[cfg(feature = "parties")]
     queues: crate::parties::queues::Declared,
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     stores: crate::purchases::store::Declared,
     #[cfg(feature = "leaderboards")]
     boards: crate::leaderboards::board::Declared,
-    #[cfg(feature = "seasons")]
+    #[cfg(feature = "seasons-core")]
     seasons: crate::seasons::rules::Declared,
 }
 
@@ -67,11 +67,11 @@ impl Kit {
             verifiers: Default::default(),
             #[cfg(feature = "parties")]
             queues: Default::default(),
-            #[cfg(feature = "purchases")]
+            #[cfg(feature = "purchases-core")]
             stores: Default::default(),
             #[cfg(feature = "leaderboards")]
             boards: Default::default(),
-            #[cfg(feature = "seasons")]
+            #[cfg(feature = "seasons-core")]
             seasons: Default::default(),
         };
         kit.part("privacy", PrivacyRequests::open, |builder| builder)
@@ -229,7 +229,7 @@ impl Kit {
     }
 
     /// Enables leaderboards, mail and seasons, and adds a board that starts empty in each season.
-    #[cfg(feature = "seasons")]
+    #[cfg(feature = "seasons-core")]
     pub fn seasons(mut self, board: crate::leaderboards::Board, season: crate::seasons::Season) -> Self {
         use crate::seasons::{SeasonRequests, Seasons};
         self.seasons.0.push((board.name.clone(), season));
@@ -239,7 +239,7 @@ impl Kit {
 
     /// Enables purchases at a store, and its HTTP route `/purchases/NAME`. It needs the [economy](Self::economy). Call
     /// it once per store. Transactions are stored under the name, so never change it.
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     pub fn purchases<S: crate::purchases::Store>(
         mut self,
         name: &str,
@@ -277,13 +277,13 @@ impl Plugin for Kit {
         self = self.with_default_parts();
         #[cfg(feature = "parties")]
         let builder = builder.settings_value(self.queues);
-        #[cfg(feature = "purchases")]
+        #[cfg(feature = "purchases-core")]
         let builder = builder.settings_value(self.stores);
         #[cfg(feature = "leaderboards")]
         let builder = builder.settings_value(self.boards);
-        #[cfg(feature = "seasons")]
+        #[cfg(feature = "seasons-core")]
         let builder = builder.settings_value(self.seasons);
-        #[cfg(feature = "seasons")]
+        #[cfg(feature = "seasons-core")]
         let checks_seasons = self.enabled.0.contains("seasons") && self.enabled.0.contains(CHECK_GOODS);
         let requests = self.requests.clone();
         let builder = crate::support::add_to(builder, &self.enabled)
@@ -298,7 +298,7 @@ impl Plugin for Kit {
             .interceptor_for(&self.modules, move |setup| Gate::open(setup, &self.requests, &self.disabled))
             .session_hooks(ProfileSessions::open)
             .module(move |setup| ProfileRequests::open(setup, open_hooks(setup, self.hooks)?));
-        #[cfg(feature = "seasons")]
+        #[cfg(feature = "seasons-core")]
         let builder =
             if checks_seasons { builder.module(crate::seasons::goods::SeasonGoods::open) } else { builder };
         self.steps.into_iter().fold(builder, |builder, step| step(builder))

@@ -4,10 +4,14 @@ use std::process::Command;
 
 use tidy::repo;
 
-/// The crates that a build of `linkstead` with these features is made of, without those of tests.
 fn crates(features: &[&str]) -> anyhow::Result<Vec<String>> {
+    crates_of("linkstead", features)
+}
+
+/// The crates that a build of a package with these features is made of, without those of tests.
+fn crates_of(package: &str, features: &[&str]) -> anyhow::Result<Vec<String>> {
     let mut tree = Command::new(env!("CARGO"));
-    tree.current_dir(repo::root()).args(["tree", "--locked", "-p", "linkstead", "--no-default-features"]);
+    tree.current_dir(repo::root()).args(["tree", "--locked", "-p", package, "--no-default-features"]);
     tree.args(["--edges", "normal,build", "--prefix", "none", "--format", "{p}"]);
     if !features.is_empty() {
         tree.args(["--features", &features.join(",")]);
@@ -28,6 +32,13 @@ fn only_the_feature_data_brings_its_readers() {
 fn only_the_feature_quic_brings_quinn() {
     let has_quinn = |features| crates(features).unwrap().iter().any(|name| name == "quinn");
     assert!(has_quinn(&["quic"]) && !has_quinn(&["default", "dev"]));
+}
+
+#[test]
+fn core_features_of_the_kit_bring_no_jwt() {
+    let has_jwt =
+        |features| crates_of("linkstead-kit", features).unwrap().iter().any(|name| name == "jsonwebtoken");
+    assert!(has_jwt(&["seasons"]) && !has_jwt(&["seasons-core", "external-core", "purchases-core"]));
 }
 
 /// Holds: C-42.

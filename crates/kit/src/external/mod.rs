@@ -1,9 +1,12 @@
 //! Verifiers for the credentials of identity providers: [`OpenId`], [`Steam`] and [`WeChat`]. Add them with
 //! [`Kit::verifier`](crate::Kit::verifier). They return only a player's stable ID, and store no token or profile.
 
+#[cfg(feature = "external")]
 mod apple;
 mod endpoint;
+#[cfg(feature = "external")]
 mod key_cache;
+#[cfg(feature = "external")]
 mod open_id;
 mod steam;
 mod wechat;
@@ -13,8 +16,10 @@ use std::fmt::Display;
 use linkstead::Error;
 use linkstead::embedding::StartError;
 
+#[cfg(feature = "external")]
 pub use self::apple::AppleRevocation;
 pub use self::endpoint::Endpoint;
+#[cfg(feature = "external")]
 pub use self::open_id::{Nonce, OpenId};
 pub use self::steam::Steam;
 pub use self::wechat::WeChat;

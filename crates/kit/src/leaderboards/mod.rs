@@ -67,7 +67,7 @@ pub struct Leaderboards {
     pub(crate) store: Store,
     pub(crate) boards: Arc<BTreeMap<String, Board>>,
     histograms: Arc<histogram::Cache>,
-    #[cfg(feature = "seasons")]
+    #[cfg(feature = "seasons-core")]
     seasons: Option<crate::seasons::Seasons>,
 }
 
@@ -79,7 +79,7 @@ impl Leaderboards {
             Ok(Self {
                 boards: Arc::new(setup.settings::<board::Declared>()?.by_name()?),
                 histograms: Arc::default(),
-                #[cfg(feature = "seasons")]
+                #[cfg(feature = "seasons-core")]
                 seasons: store
                     .common
                     .has("seasons")
@@ -103,7 +103,7 @@ impl Leaderboards {
 
         let season = self.resolve(tx, board, 0)?;
         let old = self.store.entry(tx, player, board, season)?;
-        #[cfg(feature = "seasons")]
+        #[cfg(feature = "seasons-core")]
         if let Some(seasons) = self.seasons_of(board)
             && let Some(refusal) = seasons.admit_score(tx, board, old.is_some())?
         {
@@ -172,7 +172,7 @@ impl Leaderboards {
         Ok(self.boards.get(name).ok_or(BoardError::NoSuchBoard)?)
     }
 
-    #[cfg(feature = "seasons")]
+    #[cfg(feature = "seasons-core")]
     pub(crate) fn seasons_of(&self, board: &str) -> Option<&crate::seasons::Seasons> {
         self.seasons.as_ref().filter(|seasons| seasons.has(board))
     }
@@ -180,7 +180,7 @@ impl Leaderboards {
     /// Validates a board's name, and replaces the season 0 with the latest.
     fn resolve(&self, tx: &DbTx, board: &str, season: u64) -> Result<u64> {
         let _rules = self.board(board)?;
-        #[cfg(feature = "seasons")]
+        #[cfg(feature = "seasons-core")]
         if let Some(seasons) = self.seasons_of(board) {
             return if season == 0 { seasons.latest_start(tx, board) } else { Ok(season) };
         }
@@ -189,7 +189,7 @@ impl Leaderboards {
 
     /// Returns 1 for a season with brackets, and otherwise 0.
     fn first_bracket(&self, tx: &mut DbTx, board: &str, season: u64) -> Result<u32> {
-        #[cfg(feature = "seasons")]
+        #[cfg(feature = "seasons-core")]
         if let Some(seasons) = self.seasons_of(board) {
             return seasons.has_brackets(tx, board, season).map(u32::from);
         }

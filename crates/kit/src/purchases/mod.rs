@@ -1,7 +1,10 @@
 //! Purchases with real money at the [`AppStore`], [`GooglePlay`] or another [`Store`]. Subscriptions are not supported.
 
+#[cfg(feature = "purchases")]
 mod app_store;
+#[cfg(feature = "purchases")]
 mod google_api;
+#[cfg(feature = "purchases")]
 mod google_play;
 mod notifications;
 mod records;
@@ -21,7 +24,9 @@ use linkstead::transactions::{AutoKey, Outbox};
 use ring::digest::{SHA256, digest};
 use serde_json::{Value, json};
 
+#[cfg(feature = "purchases")]
 pub use self::app_store::AppStore;
+#[cfg(feature = "purchases")]
 pub use self::google_play::GooglePlay;
 pub(crate) use self::notifications::routes;
 use self::records::{Acknowledgement, Buyer, Listed, Sale, SaleKey, WHOLE};

@@ -95,7 +95,7 @@ impl BoardSupport {
     #[gm_function(id = "support.board.seasons", risk = "read")]
     async fn seasons(&self, _cx: &Cx, name: Name) -> Result<Value> {
         let board = &self.0.board(&name.board)?.name;
-        #[cfg(feature = "seasons")]
+        #[cfg(feature = "seasons-core")]
         if let Some(seasons) = self.0.seasons_of(board) {
             return Ok(json!({ "seasons": seasons.list(board).await? }));
         }

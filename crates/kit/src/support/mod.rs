@@ -18,7 +18,7 @@ mod leaderboards;
 mod mail;
 mod players;
 mod privacy;
-#[cfg(feature = "purchases")]
+#[cfg(feature = "purchases-core")]
 mod purchases;
 mod summaries;
 
@@ -62,7 +62,7 @@ pub(crate) fn add_to(builder: Builder, enabled: &Enabled) -> Builder {
     let builder = if enabled.0.contains("chat") { builder.module(chat::ChatSupport::open) } else { builder };
     #[cfg(feature = "mail")]
     let builder = if enabled.0.contains("mail") { builder.module(mail::MailSupport::open) } else { builder };
-    #[cfg(feature = "purchases")]
+    #[cfg(feature = "purchases-core")]
     let builder = if enabled.0.contains("purchases") {
         builder.module(purchases::PurchaseSupport::open)
     } else {
