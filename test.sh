@@ -7,13 +7,13 @@ cd "$(dirname "$0")"
 usage="usage: ./test.sh [all | static | quick | release | long] [STAGE...]
        ./test.sh PACKAGE [FILTER...]
 
-  all        the default: the static checks and, if they pass, Clippy, all tests, doctests, the project template, the
+  all        the default: the static checks and, if they pass, Clippy, the tests, doctests, the project template, the
              commands of the docs, the browser test, the manual and the API reference
   static     only the static checks, which need no build of the framework: format, script lints, repository rules
   quick      the default without the script lints, the docs, the site and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
-  release    the release build, every benchmark, MySQL 8, PgBouncer and MongoDB, other feature sets, a new project,
-             the files in deploy/, the C, C# and Lua clients, the install checks
+  release    the release build, every benchmark and its tests, MySQL 8, PgBouncer and MongoDB, other feature sets, a new
+             project, the files in deploy/, the C, C# and Lua clients, faults planted in JavaScript, the install checks
   long       many rounds of kills, power cuts, full disks and seeds; a memory soak; fuzzing; mutation testing
   STAGE      only these stages of the lane, after its build; an unknown name lists them"
 
@@ -46,8 +46,11 @@ declare -A needs_root=(
     [_needs_netns]="needs root to create network namespaces"
 )
 
-# The packages under test. No package can depend on the benchmarks, and so enable their features.
-selection=(--workspace --features linkstead-bench/mongodb,linkstead-bench/quic)
+# The packages under test. The release lane adds the benchmarks, and through their features the MongoDB driver.
+selection=(--workspace --exclude linkstead-bench)
+bench_features=(--features linkstead-bench/mongodb,linkstead-bench/quic)
+# Gives a build of one package the features of that lane.
+release_features=(--package linkstead-workspace-hack --package linkstead-bench "${bench_features[@]}")
 # The tests among them that nextest runs. The static checks have run the others.
 filterset="not package(linkstead-tidy)"
 
@@ -70,6 +73,11 @@ build() {
     mkdir -p "$target"
     export LINKSTEAD_TEST_BUILD="$target/test-build.json"
     record_warnings cargo_linted build --profile test "$@" --message-format=json-render-diagnostics > "$LINKSTEAD_TEST_BUILD"
+}
+
+# Builds only the programs. `--examples` selects the features of a test build.
+build_programs() {
+    cargo_linted build --profile test "${selection[@]}" --bins --examples
 }
 
 # Lists the tests that are skipped without root, each with its reason. In CI a skip is a failure.
@@ -126,8 +134,12 @@ browser() {
     npm --prefix clients/js ci --no-progress &&
         npm --prefix clients/js run types &&
         npm --prefix clients/js test &&
-        npm --prefix clients/js run planted &&
         npm --prefix clients/js run browser
+}
+
+# Plants faults in the JavaScript client, and fails unless its tests find each.
+planted() {
+    npm --prefix clients/js ci --no-progress && npm --prefix clients/js run planted
 }
 
 docs() {
@@ -162,7 +174,7 @@ build_and_test() {
     stage build build "${selection[@]}" --lib --bins --tests
     stage clippy no_warnings
     stage tests run_tests
-    stage doctests cargo_linted test --workspace --doc
+    stage doctests cargo_linted test "${selection[@]}" --doc
     stage template tests/scripts/new_game.sh "$target/debug/linkstead" prebuilt
 }
 
@@ -188,12 +200,14 @@ package_lane() {
         echo "$usage" >&2
         exit 2
     fi
+    local programs=("${selection[@]}" --bins --examples)
     # With the second package, dependencies keep the features of the workspace build and are not rebuilt.
     selection=(--package "$package" --package linkstead-workspace-hack)
     filterset="all()"
     case $package in
         # These tests start the programs of other packages. `--examples` selects the features of a test build.
-        linkstead-cli | linkstead-tests | linkstead-compat-tests) stage programs build --workspace --bins --examples ;;
+        linkstead-cli | linkstead-tests | linkstead-compat-tests) stage programs build "${programs[@]}" ;;
+        linkstead-bench) selection=("${release_features[@]}") ;;
     esac
     stage build build "${selection[@]}" --tests
     stage clippy no_warnings
@@ -238,6 +252,12 @@ benchmarks() {
     return $status
 }
 
+# The tests of the benchmarks, which run some at their smallest size and check their rows.
+bench_tests() {
+    local selection=("${release_features[@]}") filterset="all()"
+    build "${selection[@]}" --tests && no_warnings && run_tests
+}
+
 # A provider without the mesh, with and without database backends, and the CLI without the example games.
 feature_sets() {
     record_warnings cargo_linted test -p linkstead --no-default-features --test alone &&
@@ -254,16 +274,17 @@ feature_sets() {
 # Each part of the kit without the others.
 kit_parts() {
     local part
-    for part in "" accounts passwords external friends guilds parties chat mail economy purchases leaderboards seasons; do
+    for part in "" accounts passwords external friends guilds parties chat mail economy purchases leaderboards seasons \
+        external-core purchases-core seasons-core; do
         record_warnings cargo clippy -p linkstead-kit --no-default-features --features "$part" || return
     done
 }
 
-# Runs the backend tests whose names contain one of the arguments, with the executable of the default lane.
+# Runs the backend tests, except those that the arguments skip.
 backend_tests() {
-    local filters=("$@" --skip _needs_mongodb)
+    local filters=(backends:: "$@" --skip _needs_mongodb)
     [[ $(id -u) -eq 0 ]] || filters+=(--skip _needs_mount)
-    cargo_linted test -p linkstead-tables -p linkstead-workspace-hack --test backends -- "${filters[@]}"
+    cargo_linted test --package linkstead-tables "${release_features[@]}" --test it -- "${filters[@]}"
 }
 
 # The backend tests with MySQL 8 in place of MariaDB. Debian has no MySQL, so it comes from conda-forge.
@@ -280,7 +301,8 @@ through_pgbouncer() {
 # The tests that need MongoDB, and those that run on any database server. The faults need eleven processes each.
 mongodb() {
     local -x LINKSTEAD_TEST_MONGODB="${LINKSTEAD_TEST_MONGODB:-$(from_conda mongodb-8 mongodb=8.0)}"
-    build "${selection[@]}" --lib --bins --tests &&
+    build "${selection[@]}" --lib --bins --tests && no_warnings &&
+        rounds 1 database::mongodb:: &&
         rounds 1 --test-threads 2 --skip cluster_faults _needs_mongodb scenarios:: unfinished_import different_database \
             visible_to_other_processes from_one_storage_to_the_next &&
         rounds 1 --test-threads 1 cluster_faults &&
@@ -288,7 +310,7 @@ mongodb() {
 }
 
 deploy_files() {
-    cargo_linted build --profile test --workspace --bins --examples && tests/scripts/deploy.sh "$target/debug"
+    build_programs && tests/scripts/deploy.sh "$target/debug"
 }
 
 # Installations, upgrades from the previous chart and rollbacks with Helm 3 and 4. deploy.sh uses the same Kubernetes.
@@ -307,13 +329,13 @@ earlier_release() {
         mkdir -p "$source" && git archive 8e0f179 | tar -xC "$source" &&
             (cd "$source" && cargo build --locked --workspace --bin bazaar --target-dir target) || return
     fi
-    cargo_linted build --profile test --workspace --bins --examples &&
+    build_programs &&
         pg_virtualenv -t python3 -B tests/scripts/deploy/earlier_release.py "$target/debug" "$programs"
 }
 
 # Runs the lints, tests and conformance suite of one SDK. Its script installs the language's tools.
 sdk() {
-    cargo_linted build --profile test --workspace --bins --examples && "clients/$1/test.sh" "$target/debug"
+    build_programs && "clients/$1/test.sh" "$target/debug"
 }
 
 # A C#, a Lua and a browser client in a rolling restart. It uses the files that the SDKs' scripts leave behind.
@@ -336,17 +358,19 @@ sdk_limits() {
 
 # The JavaScript client without the web's globals, over a mock of WeChat, and compiled in Babel's loose mode.
 mini_game() {
-    cargo_linted build --profile test --workspace --bins --examples &&
+    build_programs &&
         npm --prefix clients/js ci --no-progress && node --test clients/js/release/mini-game.test.js
 }
 
 release_lane() {
+    selection=(--workspace "${bench_features[@]}")
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
         "${deploy_packages[@]}" "${browser_packages[@]}"
     stage build cargo build --release -p linkstead-cli -p linkstead-bench --features linkstead-bench/quic
     stage up cargo run --release -- up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
     stage callgrind "$target/release/linkstead" bench txn --callgrind --json
+    stage benchtests bench_tests
     stage mysql mysql_8
     stage pgbouncer through_pgbouncer
     stage mongodb mongodb
@@ -358,6 +382,7 @@ release_lane() {
     stage cbench clients/c/bench/run.sh "$target/debug"
     stage csharp sdk csharp
     stage lua sdk lua
+    stage planted planted
     stage minigame mini_game
     stage chat chat
     stage duel duel

@@ -1,4 +1,5 @@
-//! Traces, from a test cluster to a receiver that decodes OTLP.
+//! Traces, from a test cluster to a receiver that decodes OTLP. It is a separate executable because the exporter
+//! is global.
 
 #![cfg(test)]
 

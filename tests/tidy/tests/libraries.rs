@@ -6,6 +6,9 @@ use std::process::Command;
 
 use tidy::repo;
 
+/// The packages that `./test.sh` builds.
+const DEFAULT_LANE: &[&str] = &["--workspace", "--exclude", "linkstead-bench"];
+
 /// The feature sets of each crate. A crate has two if build scripts or macros use it differently.
 type Features = BTreeMap<String, BTreeSet<String>>;
 
@@ -51,15 +54,25 @@ fn games_and_benchmarks_reuse_the_build_of_the_cli() {
 fn features_match_the_workspace_build() {
     let edges = "normal,build,dev";
     let rebuilt =
-        rebuilt(&features(&["--workspace"], edges), &features(&["-p", "linkstead-workspace-hack"], edges));
+        rebuilt(&features(DEFAULT_LANE, edges), &features(&["-p", "linkstead-workspace-hack"], edges));
     assert!(rebuilt.is_empty(), "add what is missing to tests/workspace-hack/Cargo.toml: {rebuilt:#?}");
 }
 
 #[test]
 fn workspace_build_reuses_the_dependencies_of_tidy() {
     let edges = "normal,build,dev";
-    let rebuilt = rebuilt(&features(&["--workspace"], edges), &features(&["-p", "linkstead-tidy"], edges));
+    let rebuilt = rebuilt(&features(DEFAULT_LANE, edges), &features(&["-p", "linkstead-tidy"], edges));
     assert!(rebuilt.is_empty(), "request the first features in tests/tidy/Cargo.toml: {rebuilt:#?}");
+}
+
+#[test]
+fn default_lane_has_quic_but_no_mongodb_driver() {
+    let built = features(DEFAULT_LANE, "normal,build,dev");
+    let features_of = |name: &str| built.iter().find(|(key, _)| key.split(' ').next() == Some(name));
+    assert!(features_of("mongodb").is_none() && features_of("async-nats").is_none());
+
+    let (_, sets) = features_of("linkstead-cli").unwrap();
+    assert!(sets.iter().all(|set| set.contains("quic")), "{sets:?}");
 }
 
 #[test]

@@ -23,6 +23,7 @@ mod selects;
 mod size;
 mod sockets;
 mod table_ids;
+mod test_binaries;
 mod text;
 mod tree;
 mod troubleshooting;
