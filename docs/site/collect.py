@@ -17,8 +17,10 @@ CONTENTS = ROOT / "docs/README.md"
 LINK = re.compile(r"^```.*?^```|`[^`\n]*`|\[([^\]]*)\]\(([^):#\s]+)(#[^)]*)?\)", re.MULTILINE | re.DOTALL)
 API_PAGE = """# API reference
 
-- [`linkstead`](api/linkstead/index.html), the one dependency of a game. Start with its
+- [`linkstead`](api/linkstead/index.html), the framework. Start with its
   [prelude](api/linkstead/prelude/index.html).
+- [`linkstead-kit`](api/linkstead_kit/index.html), with accounts, social features and the economy. Start with
+  [`Kit`](api/linkstead_kit/struct.Kit.html).
 - [`linkstead-client`](api/linkstead_client/index.html), the Rust client.
 """
 
