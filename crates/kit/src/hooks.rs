@@ -7,6 +7,27 @@ use serde_json::Value;
 ///
 /// A hook runs in the action's transaction, for client requests and for calls of the game alike. Its error undoes the
 /// action and reaches the client. It may be retried, so it causes effects only through `tx`.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::mail::{Draft, Mail};
+/// use linkstead_kit::{Action, Hooks, Kit};
+///
+/// struct Welcome(Mail);
+///
+/// impl Hooks for Welcome {
+///     fn action(&self, tx: &mut DbTx, account: &Account, action: Action<'_>) -> Result<()> {
+///         if action == Action::SignUp {
+///             self.0.send(tx, std::slice::from_ref(account), &Draft::new("Welcome"))?;
+///         }
+///         Ok(())
+///     }
+/// }
+///
+/// fn kit() -> Kit {
+///     Kit::new().accounts().mail().hooks(|setup| Ok(Welcome(Mail::open(setup)?)))
+/// }
+/// ```
 #[allow(unused_variables, reason = "the names document the parameters")]
 pub trait Hooks: Send + Sync + 'static {
     /// Runs after the kit has made the changes of an action by or for `account`. Leaving a guild or party because of

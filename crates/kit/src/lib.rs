@@ -1,5 +1,5 @@
-//! Accounts, friends, guilds, parties, chat, mail and an economy for a Linkstead game. It uses only the public API of
-//! `linkstead`.
+//! Accounts, friends, guilds, parties, chat, mail, an economy, store purchases, leaderboards and seasons for a Linkstead
+//! game. It uses only the public API of `linkstead`. [`Kit`] enables the parts, and [`Hooks`] adds the game's rules.
 //!
 //! Each part has client requests, and a handle whose methods take the game's transaction. Propagate their errors
 //! with `?`, or call them in `tx.nested`: a method that fails may have made some of its changes.

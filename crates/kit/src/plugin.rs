@@ -17,8 +17,8 @@ use crate::settings::Settings;
 
 type MakeHooks = Box<dyn FnOnce(&Setup) -> Result<Arc<dyn Hooks>> + Send>;
 
-/// Selects the parts of the kit, for [`Builder::with`]. Each part needs the cargo feature of its name. Profiles,
-/// export, erasure and cluster-wide sessions are always enabled.
+/// Selects the parts of the kit, for [`Builder::with`]. Each part needs the cargo feature of its name, and the
+/// built-in verifiers need `external`. Profiles, export, erasure and cluster-wide sessions are always on.
 ///
 /// ```
 /// use linkstead_kit::Kit;

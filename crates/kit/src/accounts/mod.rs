@@ -91,6 +91,16 @@ pub enum AccountError {
 }
 
 /// Reads and changes the identities and devices of accounts. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::accounts::Accounts;
+///
+/// /// Returns the account of a Steam ID, if the game has a verifier named `steam`.
+/// fn steam_player(accounts: &Accounts, tx: &mut DbTx, steam_id: &str) -> Result<Option<Account>> {
+///     accounts.find(tx, "steam", steam_id)
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Accounts {
     common: Arc<Common>,

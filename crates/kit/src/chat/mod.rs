@@ -49,6 +49,17 @@ pub enum ChatError {
 }
 
 /// Sends, reads and moderates chat. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::chat::Chat;
+/// use linkstead_kit::messages::Conversation;
+///
+/// fn call_for_help(chat: &Chat, tx: &mut DbTx, player: &Account) -> Result<()> {
+///     chat.send(tx, player, &Conversation::guild(), "Our castle is under attack!")?;
+///     Ok(())
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Chat {
     common: Arc<Common>,

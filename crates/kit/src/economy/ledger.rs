@@ -19,6 +19,19 @@ use crate::profiles::Profiles;
 pub(super) const ASSET_BYTES_MAX: usize = 64;
 
 /// Moves goods between [`Holder`]s inside the game's transactions. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::economy::Ledger;
+/// use linkstead_kit::messages::Goods;
+///
+/// /// Fails with `INSUFFICIENT_FUNDS` if the player has too little iron.
+/// fn forge(ledger: &Ledger, tx: &mut DbTx, player: &Account) -> Result<()> {
+///     ledger.spend(tx, player, "forge", Goods::new("iron", 3))?;
+///     ledger.grant(tx, "forge", player, Goods::new("sword", 1))?;
+///     Ok(())
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Ledger {
     pub(super) common: Arc<Common>,

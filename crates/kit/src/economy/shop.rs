@@ -46,6 +46,17 @@ impl Buy {
 }
 
 /// Lists and sells offers. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::economy::Shop;
+/// use linkstead_kit::messages::{Buy, Goods, Offer};
+///
+/// /// Fails if the price or the goods have changed since the player saw the offer.
+/// fn buy(shop: &Shop, tx: &mut DbTx, player: &Account, seen: &Offer) -> Result<Vec<Goods>> {
+///     shop.buy_as_seen(tx, player, &Buy::new(seen))
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Shop {
     ledger: Ledger,

@@ -45,6 +45,18 @@ struct Participation {
 }
 
 /// Opens, changes and completes trades. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::economy::Trades;
+/// use linkstead_kit::messages::{Goods, Trade};
+///
+/// /// The wood waits in escrow until both players confirm, or the trade is cancelled or expires.
+/// fn offer_wood(trades: &Trades, tx: &mut DbTx, player: &Account, other: &Account) -> Result<Trade> {
+///     let trade = trades.begin(tx, player, other)?;
+///     trades.put(tx, player, trade.id, &[Goods::new("wood", 10)])
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Trades {
     stored: Stored,

@@ -1,5 +1,14 @@
 //! Verifiers for the credentials of identity providers: [`OpenId`], [`Steam`] and [`WeChat`]. Add them with
 //! [`Kit::verifier`](crate::Kit::verifier). They return only a player's stable ID, and store no token or profile.
+//!
+//! ```no_run
+//! use linkstead_kit::Kit;
+//! use linkstead_kit::external::OpenId;
+//!
+//! fn kit() -> Kit {
+//!     Kit::new().verifier("apple", |_| OpenId::apple(&["com.example.game"]))
+//! }
+//! ```
 
 #[cfg(feature = "external")]
 mod apple;

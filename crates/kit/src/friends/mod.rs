@@ -36,6 +36,15 @@ pub enum FriendError {
 }
 
 /// Reads and changes friendships. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::friends::Friends;
+///
+/// fn may_visit(friends: &Friends, tx: &mut DbTx, visitor: &Account, owner: &Account) -> Result<bool> {
+///     Ok(visitor == owner || friends.are_friends(tx, owner, visitor)?)
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Friends {
     common: Arc<Common>,

@@ -60,6 +60,17 @@ pub enum GuildError {
 
 /// Reads and changes guilds. A method that takes a `player` acts for that player, and checks their permissions.
 /// Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::guilds::Guilds;
+///
+/// /// Raises the member limit of the player's guild, if there is one.
+/// fn enlarge_hall(guilds: &Guilds, tx: &mut DbTx, player: &Account) -> Result<()> {
+///     let Some(guild) = guilds.guild_of(tx, player)? else { return Ok(()) };
+///     guilds.set_members_max(tx, guild, 200)
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Guilds {
     common: Arc<Common>,

@@ -62,6 +62,17 @@ pub enum Submitted {
 
 /// Submits scores and reads ranks. A `season` is a start time in Unix milliseconds, or 0 for the latest season and for a
 /// board without seasons. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::leaderboards::Leaderboards;
+///
+/// /// The game declares the board as `Board::new("laps").lowest_first()`.
+/// fn finish_lap(boards: &Leaderboards, tx: &mut DbTx, player: &Account, lap_ms: i64) -> Result<()> {
+///     boards.submit(tx, "laps", player, lap_ms)?;
+///     Ok(())
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Leaderboards {
     pub(crate) store: Store,

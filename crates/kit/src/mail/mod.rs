@@ -99,6 +99,15 @@ pub enum Everyone {
 }
 
 /// Sends, reads and claims mail. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::mail::{Draft, Mail};
+///
+/// fn reward(mail: &Mail, tx: &mut DbTx, winners: &[Account]) -> Result<u64> {
+///     mail.send(tx, winners, &Draft::new("The dragon is dead").attach("coins", 100))
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Mail {
     common: Arc<Common>,

@@ -44,6 +44,19 @@ pub enum PartyError {
 }
 
 /// Reads and changes parties. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::parties::Parties;
+///
+/// /// Returns the players who enter a dungeon together.
+/// fn companions(parties: &Parties, tx: &mut DbTx, player: &Account) -> Result<Vec<Account>> {
+///     match parties.party_of(tx, player)? {
+///         Some(party) => parties.accounts(tx, party),
+///         None => Ok(vec![player.clone()]),
+///     }
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Parties {
     common: Arc<Common>,

@@ -47,6 +47,16 @@ pub struct ExportText {
 }
 
 /// Exports and erases players' data. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::privacy::Privacy;
+///
+/// /// Returns the player's data as one JSON document.
+/// async fn download(privacy: &Privacy, player: &Account) -> Result<String> {
+///     Ok(privacy.export(player).await?.to_string())
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Privacy {
     eraser: Arc<Eraser>,

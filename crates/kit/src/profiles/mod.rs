@@ -21,6 +21,15 @@ use crate::hooks::{Action, TextKind};
 use crate::messages::{NameSearch, OwnProfile, Profile, ProfilePage};
 
 /// Reads and changes profiles. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::profiles::Profiles;
+///
+/// fn choose_avatar(profiles: &Profiles, tx: &mut DbTx, player: &Account, avatar: u32) -> Result<()> {
+///     profiles.set_data(tx, player, &format!(r#"{{"avatar":{avatar}}}"#))
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Profiles {
     common: Arc<Common>,

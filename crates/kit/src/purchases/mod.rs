@@ -85,6 +85,17 @@ impl Verified {
 }
 
 /// Verifies receipts, grants their goods once, and applies refunds. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::messages::{Receipt, Redeemed};
+/// use linkstead_kit::purchases::Purchases;
+///
+/// async fn redeem(purchases: &Purchases, db: &Db, player: &Account, receipt: Receipt) -> Result<Redeemed> {
+///     let verified = purchases.verify(receipt).await?;
+///     db.transact(|tx| purchases.grant(tx, player, &verified)).await
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Purchases {
     common: Arc<Common>,

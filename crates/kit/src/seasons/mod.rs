@@ -43,6 +43,15 @@ pub enum SeasonError {
 }
 
 /// Describes and joins seasons. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::seasons::Seasons;
+///
+/// fn is_cup_open(seasons: &Seasons, tx: &mut DbTx, player: &Account) -> Result<bool> {
+///     Ok(seasons.latest(tx, "cup", player)?.is_open)
+/// }
+/// ```
 #[derive(Clone)]
 pub struct Seasons {
     rules: Arc<BTreeMap<String, Rules>>,
