@@ -29,6 +29,7 @@ file(RELATIVE_PATH include_from_lib "${CMAKE_INSTALL_FULL_LIBDIR}" "${CMAKE_INST
 configure_file(cmake/linkstead.pc.in linkstead.pc @ONLY)
 
 install(DIRECTORY include/linkstead TYPE INCLUDE)
+install(FILES README.md TYPE DOC)
 install(FILES "${LINKSTEAD_LIBRARY_DIR}/liblinkstead_c.a" "${PROJECT_BINARY_DIR}/liblinkstead_c.so" TYPE LIB)
 install(FILES "${LINKSTEAD_LIBRARY_DIR}/liblinkstead_c.so" TYPE LIB RENAME ${soname})
 install(FILES "${PROJECT_BINARY_DIR}/linkstead.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig")

@@ -5,7 +5,7 @@ local harness = require("test.harness")
 for _, name in ipairs({ "codecs", "integers", "client", "match", "prediction", "network", "tls" }) do require("test." .. name) end
 
 harness.test("the rockspec lists every module", function()
-  local file = assert(io.open("linkstead-dev-1.rockspec"))
+  local file = assert(io.popen("cat linkstead-*.rockspec"))
   local rock = file:read("*a")
   file:close()
   for path in assert(io.popen("ls linkstead.lua linkstead/*.lua")):lines() do

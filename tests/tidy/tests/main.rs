@@ -27,6 +27,7 @@ mod test_binaries;
 mod text;
 mod tree;
 mod troubleshooting;
+mod versions;
 mod words;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
