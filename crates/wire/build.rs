@@ -21,6 +21,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .bytes(["."])
         .skip_debug(hidden)
         .type_attribute(".linkstead.login", "#[non_exhaustive]")
+        .type_attribute(".linkstead.link.KickOptions", "#[non_exhaustive]")
+        .type_attribute(".linkstead.link.Ban", "#[non_exhaustive]")
         .compile_fds(descriptors)?;
     Ok(())
 }

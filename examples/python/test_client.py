@@ -34,6 +34,11 @@ class Bytes(unittest.TestCase):
             seen = (fields.get(1, 0), fields.get(2, 0), fields.get(3, b"").decode())
             self.assertEqual(seen, (int(sender), int(code), " ".join(text)))
 
+    def test_reports_with_a_ban_are_read(self):
+        for (until, reason, text), data in self.vectors("ban"):
+            fields = linkstead.read_tagged(data[13:])
+            self.assertEqual((fields[3], fields[14], fields[15]), (text.encode(), int(until), reason.encode()))
+
 
 class Gateway(unittest.TestCase):
     def client(self):

@@ -3,6 +3,7 @@
 use base::{ModuleId, ProtocolId, TypeId};
 use bytes::BytesMut;
 
+use crate::link::message::Ban;
 use crate::payload::{self, Head};
 use crate::{auth, handshake, report, varint};
 
@@ -29,6 +30,10 @@ fn written(what: &[&str]) -> BytesMut {
         "report" => {
             let from = [report::From::Link, report::From::Provider, report::From::DynamicModule];
             report::encode(&mut out, from[number(1) as usize], small(2), &what[3..].join(" "));
+        }
+        "ban" => {
+            let ban = Ban::new(what[2], u64::try_from(number(1)).ok());
+            report::encode_with_ban(&mut out, report::From::Provider, 118, what[3], Some(&ban));
         }
         other => panic!("a line of the unknown kind {other}"),
     }

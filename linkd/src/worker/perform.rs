@@ -3,6 +3,8 @@
 use base::{Account, LinkSid, Mono, TypeId};
 use bytes::{BufMut, Bytes, BytesMut};
 use net::outbox::NotQueued;
+use prost::Message;
+use wire::link::message::{Ban, KickOptions};
 use wire::link::{self, Dispatch, LinkBroken, UserState};
 use wire::node::Meta;
 use wire::payload::{self, Head};
@@ -59,7 +61,10 @@ impl State {
             Action::CloseClient { sid, from, code, text } => {
                 self.counters.closing(code);
                 if let Some(client) = self.end_client(sid) {
-                    client.outbox.close_with(|out| report::encode(out, from, code, &text));
+                    let ban = ban_in_kick(from, bytes);
+                    client
+                        .outbox
+                        .close_with(|out| report::encode_with_ban(out, from, code, &text, ban.as_ref()));
                     client.ended.notify_one();
                 }
             }
@@ -238,4 +243,13 @@ fn encode_authed(assigned: Option<&Account>, out: &mut BytesMut) {
     let mut writer = tagged::Writer::new(out);
     writer.bytes(ACCOUNT_FIELD, assigned.map_or("", Account::as_str).as_bytes());
     writer.end();
+}
+
+/// Returns the ban in the bytes of a provider's Kick. If its options are malformed, the client gets only the text.
+fn ban_in_kick(from: report::From, bytes: &[u8]) -> Option<Ban> {
+    if from != report::From::Provider {
+        return None;
+    }
+
+    KickOptions::decode(bytes).ok()?.ban
 }

@@ -161,7 +161,9 @@ impl Handler for Inbound {
                     {
                         provider.announce_call = Some(call);
                     }
-                    state.step(now, Event::ProviderCall { conn, call, request }, &[]);
+                    // A kick's options bypass the router, which does not depend on them.
+                    let bytes = if kind == KICK { frame.body } else { &[] };
+                    state.step(now, Event::ProviderCall { conn, call, request }, bytes);
                 });
             }
         }

@@ -8,7 +8,7 @@ use wire::code;
 
 use super::module::{Entry, Start};
 use super::session_module::reply;
-use crate::gateway::kick_sender;
+use crate::gateway::kick_sender::{self, Notice};
 use crate::gateway::session::Session;
 use crate::shared::ban::Ban;
 use crate::shared::error::{Error, Result};
@@ -46,8 +46,8 @@ async fn check(session: &Session, now: Span) -> Result<()> {
         session.ban_check_due.store((now + CHECK_INTERVAL).0, Ordering::Relaxed);
         return Ok(());
     };
-    let notice = ban.notice();
+
     // The kick continues after an error.
-    let _ = kick_sender::kick(gateways, &session.link(), code::KICKED.number, &notice).await;
-    Err(Error::framework(&code::KICKED, notice))
+    let _ = kick_sender::kick_with(gateways, &session.link(), Notice::of_ban(&ban)).await;
+    Err(Error::framework(&code::KICKED, ban.notice()))
 }

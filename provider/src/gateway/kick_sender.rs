@@ -7,14 +7,17 @@ use std::time::Duration;
 
 use net::calls::CallError;
 use node::lock::Mutex;
+use prost::Message;
 use tokio::sync::oneshot;
 use wire::code;
 use wire::link::{self, message};
+use wire::node::Meta;
 
 use super::kick_tracker::{Action, Event, Kicks, LEASE};
 use super::link_ref::LinkRef;
 use super::request_queue;
 use super::state::Gateways;
+use crate::shared::ban::Ban;
 use crate::shared::error::{Error, Result};
 
 /// Timeout of one attempt.
@@ -37,9 +40,37 @@ struct State {
 }
 
 struct Order {
-    kick: message::Kick,
+    notice: Notice,
     /// Bounded by the handlers and tasks that wait.
     waiters: Vec<oneshot::Sender<Result<()>>>,
+}
+
+/// The report that a kicked client receives.
+#[derive(Clone)]
+pub(crate) struct Notice {
+    code: i32,
+    text: String,
+    ban: Option<message::Ban>,
+}
+
+impl Notice {
+    pub fn new(code: i32, text: impl Into<String>) -> Self {
+        Self { code, text: text.into(), ban: None }
+    }
+
+    pub fn of_ban(ban: &Ban) -> Self {
+        let fields = message::Ban::new(&ban.reason, ban.until_ms.map(|until_ms| until_ms / 1_000));
+        Self { code: code::KICKED.number, text: ban.notice(), ban: Some(fields) }
+    }
+
+    /// Returns a Kick, followed by its options.
+    fn encode(self, link: &LinkRef) -> Vec<u8> {
+        let kick =
+            message::Kick { link_sid: link.sid.0, code: self.code, text: self.text, report_only: false };
+        let mut options = message::KickOptions::default();
+        options.ban = self.ban;
+        [kick.encode_to_vec(), options.encode_to_vec()].concat()
+    }
 }
 
 impl KickSender {
@@ -55,15 +86,19 @@ impl KickSender {
 
 /// Ends a session, and waits for its linkd.
 pub(crate) async fn kick(gateways: &Arc<Gateways>, link: &LinkRef, code: i32, text: &str) -> Result<()> {
+    kick_with(gateways, link, Notice::new(code, text)).await
+}
+
+/// Like [`kick`], with a notice that may have a ban.
+pub(crate) async fn kick_with(gateways: &Arc<Gateways>, link: &LinkRef, notice: Notice) -> Result<()> {
     let (waiter, done) = oneshot::channel();
-    let kick = message::Kick { link_sid: link.sid.0, code, text: text.to_owned(), report_only: false };
     let to_send = {
         let mut state = gateways.kicks.state.lock();
-        let order = state.orders.entry(link.clone()).or_insert_with(|| Order { kick, waiters: Vec::new() });
+        let order = state.orders.entry(link.clone()).or_insert_with(|| Order { notice, waiters: Vec::new() });
         order.waiters.push(waiter);
         state.step(gateways, Event::Begin(link.clone()))
     };
-    to_send.into_iter().for_each(|(link, kick)| send_kick(gateways, link, kick));
+    to_send.into_iter().for_each(|(link, notice)| send_kick(gateways, link, notice));
     let late = || {
         Error::framework(
             &code::UNAVAILABLE,
@@ -83,20 +118,20 @@ pub(crate) async fn kick(gateways: &Arc<Gateways>, link: &LinkRef, code: i32, te
 /// Steps the tracker and performs its actions.
 pub(crate) fn step(gateways: &Arc<Gateways>, event: Event<'_>) {
     let to_send = gateways.kicks.state.lock().step(gateways, event);
-    to_send.into_iter().for_each(|(link, kick)| send_kick(gateways, link, kick));
+    to_send.into_iter().for_each(|(link, notice)| send_kick(gateways, link, notice));
 }
 
 impl State {
     /// Returns the kicks to send after the lock is released.
-    fn step(&mut self, gateways: &Gateways, event: Event<'_>) -> Vec<(LinkRef, message::Kick)> {
+    fn step(&mut self, gateways: &Gateways, event: Event<'_>) -> Vec<(LinkRef, Notice)> {
         let (mut actions, mut to_send) = (Vec::new(), Vec::new());
         self.core.step(gateways.common.clock.now(), event, &mut actions);
         gateways.kicks.none.store(self.core.is_empty(), Ordering::Release);
         for action in actions {
             match action {
                 Action::Ask(link) => {
-                    let kick = self.orders.get(&link).map(|order| order.kick.clone());
-                    to_send.extend(kick.map(|kick| (link, kick)));
+                    let notice = self.orders.get(&link).map(|order| order.notice.clone());
+                    to_send.extend(notice.map(|notice| (link, notice)));
                 }
                 Action::Done(link) => self.notify_waiters(&link, Ok(())),
                 Action::Refused(link) => {
@@ -123,7 +158,7 @@ impl State {
 }
 
 /// Makes one attempt, after stopping the session locally.
-fn send_kick(gateways: &Arc<Gateways>, link: LinkRef, kick: message::Kick) {
+fn send_kick(gateways: &Arc<Gateways>, link: LinkRef, notice: Notice) {
     let conn = match gateways.conns.find(&link) {
         Ok(conn) => conn,
         Err(Error::Framework { code, .. }) if code.number == code::UNKNOWN_SESSION.number => {
@@ -134,14 +169,16 @@ fn send_kick(gateways: &Arc<Gateways>, link: LinkRef, kick: message::Kick) {
     conn.step(request_queue::Event::Kicked { sid: link.sid });
     let there = gateways.clone();
     gateways.common.spawn(async move {
-        let event = match conn.link.call::<()>(link::KICK, &kick, ATTEMPT_TIMEOUT).await {
-            Ok(()) => Event::Confirmed(link),
-            // The session is already gone, which is the goal.
-            Err(CallError::Refused(refusal)) if refusal.code == code::UNKNOWN_SESSION.number => {
-                Event::Confirmed(link)
-            }
-            Err(_) => Event::Failed(link),
-        };
+        let body = notice.encode(&link);
+        let event =
+            match conn.link.call_with::<()>(Meta::notice(link::KICK), &[], &body, ATTEMPT_TIMEOUT).await {
+                Ok(()) => Event::Confirmed(link),
+                // The session is already gone, which is the goal.
+                Err(CallError::Refused(refusal)) if refusal.code == code::UNKNOWN_SESSION.number => {
+                    Event::Confirmed(link)
+                }
+                Err(_) => Event::Failed(link),
+            };
         step(&there, event);
     });
 }

@@ -21,6 +21,7 @@ use super::records::Bind;
 use super::service::{Service, TxStore, count, kick};
 use super::watch::Cause;
 use crate::gateway::connection::Conn;
+use crate::gateway::kick_sender::Notice;
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::{delivery, kick_sender};
 use crate::shared::ban::Ban;
@@ -97,7 +98,7 @@ impl Service {
             let result = transition.await;
             if let Some(ban) = ban {
                 // A refusal has no text for the client. The kick continues after an error.
-                let _ = kick_sender::kick(&self.gateways, &to.link, code::KICKED.number, &ban.notice()).await;
+                let _ = kick_sender::kick_with(&self.gateways, &to.link, Notice::of_ban(&ban)).await;
             }
             older = match result? {
                 ControlFlow::Break(attached) => return Ok(attached),

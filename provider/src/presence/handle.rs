@@ -11,9 +11,10 @@ use super::delivery::{self, check_channel};
 use super::hooks::{LogoutReason, SessionInfo};
 use super::queue::Outgoing;
 use super::records::{Membership, Session, StoredPush};
-use super::service::{Service, count, kick};
+use super::service::{Service, count, kick_with};
 use crate::api::cx::Cx;
 use crate::api::links::Links;
+use crate::gateway::kick_sender::Notice;
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::send;
 use crate::gateway::state::Gateways;
@@ -196,14 +197,21 @@ impl Presence {
     /// Ends the selected sessions without a protection period, and returns their number. Their hooks run in this
     /// transaction, and their clients receive `code` and `text`.
     pub fn log_out(&self, tx: &mut Tx, who: impl Into<Recipient>, code: i32, text: &str) -> Result<usize> {
+        self.log_out_with(tx, who.into(), &Notice::new(code, text))
+    }
+
+    /// Like [`log_out`](Self::log_out), with a notice that may have a ban.
+    pub(crate) fn log_out_with(&self, tx: &mut Tx, who: Recipient, notice: &Notice) -> Result<usize> {
         let service = Service::of(&self.0)?;
-        let found = service.resolve(tx, &[who.into()])?;
+        let found = service.resolve(tx, &[who])?;
         tx.require(tables::Durability::Sync);
+
         for (account, session) in &found {
             service.machine(tx).end(account, session.id, LogoutReason::Kicked)?;
             if let Some(link) = session.connection() {
-                let (gateways, text) = (self.0.clone(), text.to_owned());
-                tx.add_effect(move || kick(&gateways, link, code, text));
+                let gateways = self.0.clone();
+                let notice = notice.clone();
+                tx.add_effect(move || kick_with(&gateways, link, notice));
             }
         }
         Ok(found.len())

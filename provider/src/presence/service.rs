@@ -21,7 +21,7 @@ use super::pacer::Pacer;
 use super::queue::Limits;
 use super::records::{AccountSessions, Membership, Queue, RoleOwner, Session};
 use super::watch::Watches;
-use crate::gateway::kick_sender;
+use crate::gateway::kick_sender::{self, Notice};
 use crate::gateway::link_ref::LinkRef;
 use crate::gateway::state::Gateways;
 use crate::shared::error::{Error, Result};
@@ -310,9 +310,14 @@ impl TxStore<'_> {
 
 /// Closes a connection in the background.
 pub(super) fn kick(gateways: &Arc<Gateways>, link: LinkRef, code: i32, text: String) {
+    kick_with(gateways, link, Notice::new(code, text));
+}
+
+/// Like [`kick`], with a notice that may have a ban.
+pub(super) fn kick_with(gateways: &Arc<Gateways>, link: LinkRef, notice: Notice) {
     let there = gateways.clone();
     gateways.common.spawn(async move {
-        if let Err(error) = kick_sender::kick(&there, &link, code, &text).await {
+        if let Err(error) = kick_sender::kick_with(&there, &link, notice).await {
             tracing::debug!(%link, %error, "the kick of a connection without a session was not confirmed");
         }
     });

@@ -8,7 +8,7 @@ use tables::{Record, Table, Tx};
 use super::unix_time::unix_millis;
 
 /// The ban of one account. An expired one stays until the account is banned again or unbanned.
-#[derive(Clone, PartialEq, prost::Message, Record)]
+#[derive(Clone, PartialEq, prost::Message, Record, serde::Serialize, serde::Deserialize)]
 #[record(crate = "tables", table = "_bans", id = 0xF000_0070, key = Account, durability = "sync")]
 pub(crate) struct Ban {
     #[prost(string, tag = "1")]
@@ -30,7 +30,8 @@ impl Ban {
         Ok(ban.until_ms.is_none_or(|until| unix_millis(tx.now()) < until).then(|| Self::clone(&ban)))
     }
 
-    /// Returns the text for the client. It does not name the operator. The SDKs parse it, so its form is fixed.
+    /// Returns the text for the client. It does not name the operator. Its form is fixed, because older SDKs
+    /// parse it, and so do all SDKs behind a linkd that does not pass on the ban's fields.
     pub fn notice(&self) -> String {
         match self.until_ms {
             Some(until) => {

@@ -8,10 +8,11 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use wire::code;
 
-use crate::gateway::kick_sender;
+use crate::gateway::kick_sender::{self, Notice};
 use crate::gateway::state::Gateways;
 use crate::runtime::parts::Parts;
 use crate::runtime::setup::Setup;
+use crate::shared::ban::Ban;
 use crate::shared::error::Result;
 
 #[cfg(feature = "cluster")]
@@ -22,6 +23,9 @@ pub(super) struct Request {
     pub account: String,
     /// The text with which the sessions are kicked; `None` only lists them.
     pub kick: Option<String>,
+    /// The cause of the kick, if it is a ban. Release 0.1.2 neither sends nor reads it.
+    #[serde(default)]
+    pub ban: Option<Ban>,
 }
 
 /// The sessions that the providers have reported.
@@ -82,10 +86,13 @@ fn serve(gateways: &Arc<Gateways>, request: &Request) -> Vec<Value> {
                 "client_addr": session.client_addr,
                 "app_version": session.app_version.to_string(),
             }));
-            let Some(text) = request.kick.clone() else { continue };
+
+            let Some(text) = &request.kick else { continue };
+            let notice =
+                request.ban.as_ref().map_or_else(|| Notice::new(code::KICKED.number, text), Notice::of_ban);
             let there = gateways.clone();
             gateways.common.spawn(async move {
-                if let Err(error) = kick_sender::kick(&there, &link, code::KICKED.number, &text).await {
+                if let Err(error) = kick_sender::kick_with(&there, &link, notice).await {
                     tracing::warn!(%link, %error, "an operator's kick was not confirmed");
                 }
             });

@@ -17,6 +17,7 @@ use super::peers::{self, Found, Request};
 use super::records;
 use crate::functions::call::GmCall;
 use crate::functions::entry::{failure, invalid};
+use crate::gateway::kick_sender::Notice;
 use crate::presence::handle::Presence;
 use crate::presence::hooks::SessionInfo;
 use crate::runtime::handle::Status;
@@ -90,7 +91,9 @@ async fn sessions_of(status: &Status, account: &Account) -> Result<Found, Failur
             let sessions = transact(db, |tx| presence.sessions(tx, account)).await?;
             Found { sessions: sessions.iter().map(session_json).collect(), ..Found::default() }
         }
-        None => peers::find(&status.parts, &Request { account: account.to_string(), kick: None }).await,
+        None => {
+            peers::find(&status.parts, &Request { account: account.to_string(), kick: None, ban: None }).await
+        }
     })
 }
 
@@ -128,7 +131,7 @@ pub(super) async fn kick(status: Status, kick: Kick, _: GmCall) -> Outcome {
                 transact(db, |tx| presence.log_out(tx, &account, code::KICKED.number, &kick.reason)).await?;
             Ok(json!({ "sessions": count, "unreached": [] }))
         }
-        None => Ok(kick_everywhere(&status, &account, kick.reason).await),
+        None => Ok(kick_everywhere(&status, &account, kick.reason, None).await),
     }
 }
 
@@ -148,7 +151,7 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
         let ban = Ban { reason: new.reason.clone(), by: call.operator().to_owned(), until_ms };
         bans.put(tx, &account, ban.clone())?;
         let log_out =
-            |presence: &Presence| presence.log_out(tx, &account, code::KICKED.number, &ban.notice());
+            |presence: &Presence| presence.log_out_with(tx, (&account).into(), &Notice::of_ban(&ban));
         let ended = presence.as_ref().map(log_out).transpose()?;
         notify_hooks(&status, tx, &account);
         // After the hooks, which may keep track of the queue entry themselves.
@@ -160,7 +163,7 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
     let (ended, ban) = store.await?;
     let mut reply = match ended {
         Some(count) => json!({ "sessions": count, "unreached": [] }),
-        None => kick_everywhere(&status, &account, ban.notice()).await,
+        None => kick_everywhere(&status, &account, ban.notice(), Some(ban.clone())).await,
     };
     reply["ban"] = ban_json(&ban);
     if !has_records && reply["sessions"] == 0 {
@@ -186,8 +189,9 @@ fn notify_hooks(status: &Status, tx: &mut tables::Tx, account: &Account) {
     }
 }
 
-async fn kick_everywhere(status: &Status, account: &Account, text: String) -> Value {
-    let found = peers::find(&status.parts, &Request { account: account.to_string(), kick: Some(text) }).await;
+async fn kick_everywhere(status: &Status, account: &Account, text: String, ban: Option<Ban>) -> Value {
+    let request = Request { account: account.to_string(), kick: Some(text), ban };
+    let found = peers::find(&status.parts, &request).await;
     json!({ "sessions": found.sessions.len(), "unreached": found.unreached })
 }
 
