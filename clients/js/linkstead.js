@@ -325,6 +325,7 @@ const cause = (kind, text, retry, more) => ({ kind, code: 0, name: "", text, ret
  * @property {number} code from the gateway a number of the registry; from a provider the game's own, or KICKED
  * @property {string} name the code's name when it is the framework's
  * @property {string} text
+ * @property {Ban} [ban] set if the report has the fields of a ban
  */
 
 /** @type {(report: Report) => Cause} */
@@ -336,12 +337,12 @@ function reported(report) {
   const { code: number, name } = report;
   const text = `ended by the server: ${name ? `${name} (${number}): ` : ""}${words}`;
   const retryAfterMs = row?.retryAfterMs ?? 0;
-  const ban = banIn(report);
+  const ban = report.ban ?? banIn(report);
   const details = { ...(reason && { reason }), ...(ban && { ban }) };
   return cause("reported", text, row?.retry ?? "never", { code: number, name, retryAfterMs, ...details });
 }
 
-/** @type {(report: Report) => Ban | null} */
+/** For servers that send a ban only as text. @type {(report: Report) => Ban | null} */
 function banIn({ name, text }) {
   const parts = name === "KICKED" && /^banned(?: until (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ))?: (.*)$/s.exec(text);
   return parts ? { reason: parts[2], until: parts[1] ? new Date(parts[1]) : null } : null;
@@ -780,11 +781,27 @@ function decodeReport(body) {
   const [from, code] = [number(1), number(2)];
   // A game's kick carries the game's own code; only an operator's carries the framework's.
   const ours = from === 0 || code === KICKED;
+  const ban = code === KICKED ? decodeBan(number(14), fields.get(15)) : null;
   return {
     from,
     code,
     name: (ours && findCode(code)?.name) || "",
     text: text instanceof Uint8Array ? utf8Lossy.decode(text) : "",
+    ...(ban && { ban }),
+  };
+}
+
+/** The end of a permanent ban, and the latest end of another, in seconds since 1970. */
+const BAN_PERMANENT = -1;
+const BAN_UNTIL_MAX = 253_402_300_799;
+
+/** Returns the ban in a report's fields, if it has a valid end. @type {(until: number, reason: unknown) => Ban | null} */
+function decodeBan(until, reason) {
+  if (until !== BAN_PERMANENT && (until < 1 || until > BAN_UNTIL_MAX)) return null;
+
+  return {
+    reason: reason instanceof Uint8Array ? utf8Lossy.decode(reason) : "",
+    until: until === BAN_PERMANENT ? null : new Date(until * 1000),
   };
 }
 

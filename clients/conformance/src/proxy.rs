@@ -67,6 +67,8 @@ pub(crate) struct State {
     pub withheld: Option<TypeId>,
     /// Frames of this protocol are recorded, but do not reach the gateway.
     pub lost: Option<TypeId>,
+    /// Changes each frame on its way to the client. The original is recorded.
+    pub rewrite: Option<fn(&Frame) -> Bytes>,
     pub from_client: Vec<Frame>,
     pub from_server: Vec<Frame>,
     pub open_connections: usize,
@@ -200,7 +202,7 @@ async fn forward(
 
 async fn deliver(frame: Frame, client: &mut Connection, state: &Mutex<State>) -> Result<()> {
     poll(state, |state| (!state.is_congested).then_some(())).await;
-    let bytes = frame.encode();
+    let bytes = state.lock().rewrite.unwrap_or(Frame::encode)(&frame);
     let (is_withheld, is_fragmenting) = {
         let mut state = state.lock();
         let is_withheld = state.withheld == Some(frame.type_id);

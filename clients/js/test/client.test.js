@@ -414,6 +414,23 @@ describe("a lost connection", () => {
     }
   });
 
+  it("of a banned player has the ban of the fields, or else of the text", async () => {
+    const inText = { reason: "spam", until: new Date("2100-01-01T00:00:00Z") };
+    for (const [code, fields, ban] of /** @type {const} */ ([
+      [118, { until: -1, reason: "卖号" }, { reason: "卖号", until: null }],
+      [118, { until: 5, reason: "" }, { reason: "", until: new Date(5000) }],
+      [118, undefined, inText],
+      [118, { until: 253_402_300_800, reason: "late" }, inText],
+      [9, { until: -1, reason: "the game's code" }, undefined],
+    ])) {
+      const { client, far } = await open();
+      const closed = next(client, "closed");
+      far.report(1, code, "banned until 2100-01-01T00:00:00Z: spam", fields);
+      far.close(1000);
+      assert.deepEqual((await closed).ban, ban);
+    }
+  });
+
   it("stays lost without `reconnect`", async () => {
     const { gateways, client, far } = await open({ reconnect: false });
     const closed = next(client, "closed");

@@ -54,8 +54,8 @@ export class Far {
     this.say(wire.encodeFrame(type, wire.ONE_WAY, 0n, body));
   }
 
-  /** @param {number} from @param {number} code @param {string} text */
-  report(from, code, text) {
+  /** @param {number} from @param {number} code @param {string} text @param {{ until: number, reason: string }} [ban] */
+  report(from, code, text, ban) {
     const out = new wire.Writer();
     if (from) out.bytes([0x10, from]);
     out.u8(from ? 0x10 : 0x20);
@@ -64,6 +64,14 @@ export class Far {
     const bytes = new TextEncoder().encode(text);
     out.uint(bytes.length);
     out.bytes(bytes);
+    if (ban) {
+      const reason = new TextEncoder().encode(ban.reason);
+      out.u8(0xb0);
+      out.long(BigInt(ban.until));
+      out.u8(0x13);
+      out.uint(reason.length);
+      out.bytes(reason);
+    }
     out.u8(0);
     this.push(wire.REPORT_ERROR, out.finish());
   }

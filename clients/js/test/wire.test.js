@@ -51,6 +51,9 @@ for (const [what, hex] of lines) {
       if (kind === "report") {
         const { from, code, text } = wire.decodeReport(body);
         assert.deepEqual([from, code, text], [Number(values[0]), Number(values[1]), values.slice(2).join(" ")]);
+      } else if (kind === "ban") {
+        const until = values[0] === "-1" ? null : new Date(Number(values[0]) * 1000);
+        assert.deepEqual(wire.decodeReport(body).ban, { reason: values[1], until });
       }
     }
   });

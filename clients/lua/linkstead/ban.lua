@@ -4,6 +4,11 @@ local compat = require("linkstead.compat")
 
 local floor = math.floor
 
+local UNTIL_FIELD, REASON_FIELD = 14, 15
+local PERMANENT = -1
+-- The last second of the year 9999.
+local UNTIL_MAX = 253402300799
+
 ---@class linkstead.Ban
 ---@field reason string The operator's text for the player.
 ---@field ends_at integer? Seconds since 1970, as `os.date` takes them; nil if the ban is permanent.
@@ -21,11 +26,31 @@ local function unix_seconds(text)
   return ((days * 24 + hour) * 60 + minute) * 60 + second
 end
 
----@param report linkstead.Report
+---@param fields table
 ---@return linkstead.Ban?
-return function(report)
-  if report.name ~= "KICKED" then return nil end
-  local time, reason = report.text:match("^banned until (%d%d%d%d%-%d%d%-%d%dT%d%d:%d%d:%d%dZ): (.*)")
-  reason = reason or report.text:match("^banned: (.*)")
+local function from_fields(fields)
+  local ends_at = fields[UNTIL_FIELD]
+  local reason = type(fields[REASON_FIELD]) == "string" and fields[REASON_FIELD] or ""
+  if ends_at == PERMANENT then return { reason = reason } end
+  if type(ends_at) ~= "number" or ends_at < 1 or ends_at > UNTIL_MAX then return nil end
+
+  return { reason = reason, ends_at = ends_at }
+end
+
+---For servers that send a ban only as text.
+---@param text string
+---@return linkstead.Ban?
+local function from_text(text)
+  local time, reason = text:match("^banned until (%d%d%d%d%-%d%d%-%d%dT%d%d:%d%d:%d%dZ): (.*)")
+  reason = reason or text:match("^banned: (.*)")
   return reason and { reason = reason, ends_at = time and unix_seconds(time) }
+end
+
+---@param report linkstead.Report
+---@param fields table? The report's tagged fields.
+---@return linkstead.Ban?
+return function(report, fields)
+  if report.name ~= "KICKED" then return nil end
+
+  return fields and from_fields(fields) or from_text(report.text)
 end

@@ -1,6 +1,7 @@
 -- One socket, from its dial to its end. Each of its requests completes exactly once, at the latest when it ends.
 
 local Probe = require("linkstead.probe")
+local ban_in = require("linkstead.ban")
 local codes = require("linkstead.codes")
 local errors = require("linkstead.errors")
 local frame = require("linkstead.frame")
@@ -13,6 +14,7 @@ local tagged = require("linkstead.tagged")
 ---@field code integer
 ---@field name string Empty unless the code is the framework's.
 ---@field text string
+---@field ban linkstead.Ban? Set if the account is banned.
 
 ---@alias linkstead.Replied fun(body: string?, err: linkstead.Error?)
 
@@ -190,6 +192,7 @@ function Connection:on_report(body)
   -- A provider's code is the game's own, except in an operator's kick and at the end of a session.
   local ends_session = self.login and self.login.session ~= 0 and (name == "SESSION_REPLACED" or name == "SESSION_ENDED")
   report.name = (report.from == 0 or name == "KICKED" or ends_session) and name or ""
+  report.ban = ban_in(report, fields)
   if report.name == "SESSION_REPLACED" then
     if self.ticket_used then return self:close(LEFT) end
     self.replaced = true

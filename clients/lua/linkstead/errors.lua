@@ -1,6 +1,5 @@
 -- The one error type, for failed requests and for the causes of closed connections.
 
-local ban_in = require("linkstead.ban")
 local codes = require("linkstead.codes")
 local fixed = require("linkstead.fixed")
 local int64 = require("linkstead.integers").int64
@@ -106,7 +105,7 @@ function errors.reported(report)
   if row then
     local err = errors.of_code("reported", row)
     err.reason = reason
-    err.ban = ban_in(report)
+    err.ban = report.ban
     if reason then err.message = ("%s (%s)"):format(err.message, reason) end
     return err
   end

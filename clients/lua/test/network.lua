@@ -86,3 +86,28 @@ test("the end of a ban is right in every month", function()
     equal(ban_in({ name = "KICKED", text = os.date("!banned until %Y-%m-%dT%H:%M:%SZ: spam", seconds) }).ends_at, seconds)
   end
 end)
+
+test("bans match the vectors", function()
+  local count = 0
+  for line in io.lines("../../crates/wire/src/vectors.txt") do
+    local ends_at, reason, bytes = line:match("^ban (%S+) (%S+) %S+ = (%x+)$")
+    if ends_at then
+      local client, world = harness.open()
+      world[1].incoming, world[1].ended = harness.unhex(bytes), true
+      world.run()
+      equal(client.cause.ban.reason, reason)
+      equal(client.cause.ban.ends_at, ends_at ~= "-1" and tonumber(ends_at) or nil)
+      count = count + 1
+    end
+  end
+  assert(count > 1)
+end)
+
+test("only valid fields of a ban replace its text", function()
+  local report = { name = "KICKED", text = "banned: text" }
+  equal(ban_in(report, { [14] = -1, [15] = "fields" }).reason, "fields")
+  equal(ban_in(report, { [14] = 5 }).reason, "")
+  for _, ends_at in ipairs({ -2, 253402300800, "5" }) do
+    equal(ban_in(report, { [14] = ends_at, [15] = "fields" }).reason, "text")
+  end
+end)

@@ -1,6 +1,8 @@
 //! The ban of an account, read from the report that closes its connection.
 
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
+
+use wire::link::message;
 
 use crate::{Cause, Error, Report};
 
@@ -30,6 +32,21 @@ impl Ban {
         };
         Some(Self { reason: reason.to_owned(), until })
     }
+}
+
+/// Returns the text of a KICKED report whose `body` has the fields of a ban.
+///
+/// Games build and match [`Report`] and [`Cause`] whole, so neither can gain a member. The fields therefore replace the
+/// report's text, in the form that [`Ban::of`] reads, and a ban does not depend on the server's wording.
+pub(crate) fn text_from_fields(code: i64, body: &[u8]) -> Option<String> {
+    if code != i64::from(wire::code::KICKED.number) {
+        return None;
+    }
+
+    let message::Ban { reason, until_s, .. } = message::Ban::in_report(body)?;
+    let Some(until_s) = until_s else { return Some(format!("banned: {reason}")) };
+    let until = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(until_s))?;
+    Some(format!("banned until {}: {reason}", humantime::format_rfc3339_seconds(until)))
 }
 
 impl Cause {

@@ -82,7 +82,7 @@ pub struct Report {
     /// A registry code from the gateway; a game code or KICKED from a provider; the module id for a dynamic
     /// module.
     pub number: i64,
-    /// The server's description.
+    /// The server's description. For a ban, use [`Cause::ban`].
     pub text: String,
 }
 

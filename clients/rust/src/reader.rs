@@ -147,6 +147,7 @@ impl Reader {
                         && from == report::From::Provider as i64
                         && [SESSION_REPLACED, SESSION_ENDED].iter().any(|end| i64::from(end.number) == code);
                     let from = if ends_session { report::From::Link as i64 } else { from };
+                    let text = crate::ban::text_from_fields(code, body).unwrap_or(text);
                     let report = Report { from, number: code, text };
                     if report.code() == Some(&SESSION_REPLACED) && self.ticket_used() {
                         // If another login is the cause, the next resume finds that out.

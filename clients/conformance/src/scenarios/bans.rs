@@ -3,8 +3,13 @@
 use std::time::UNIX_EPOCH;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
+use wire::code::KICKED;
+use wire::link::message::Ban;
+use wire::report::{self, REPORT_ERROR, ReportError};
 
+use crate::proxy::Frame;
 use crate::setup::{ACCOUNT, Login, Setup};
 use crate::{Sdk, game, hex};
 
@@ -21,17 +26,64 @@ async fn ban_permanently(setup: &Setup) -> Result<()> {
     call(setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON })).await
 }
 
+/// Fails unless the gateway has sent the ban as fields. Without them, an SDK would find it in the text.
+fn expect_fields(setup: &Setup, until_s: Option<u64>) -> Result<()> {
+    let sent = setup.proxy.state().from_server.iter().find_map(ban_in);
+    ensure!(sent == Some(Ban::new(REASON, until_s)), "the gateway has sent the ban {sent:?}");
+    Ok(())
+}
+
 async fn expect_permanent_ban(mut setup: Setup) -> Result<()> {
     setup.driver.expect_event("closed", "code KICKED").await?;
+    expect_fields(&setup, None)?;
     setup.driver.expect_value("ban", &format!("0 {}", hex::encode(REASON))).await?;
     setup.finish().await
 }
 
 pub async fn while_playing(sdk: &Sdk) -> Result<()> {
+    temporary_ban(sdk, Frame::encode).await
+}
+
+/// The SDK takes the ban from its fields.
+pub async fn reworded(sdk: &Sdk) -> Result<()> {
+    temporary_ban(sdk, |frame| {
+        let Some(ban) = ban_in(frame) else { return frame.encode() };
+        kick_frame("账号已被封禁", Some(&ban))
+    })
+    .await
+}
+
+/// Release 0.1.2 sends only the text.
+pub async fn without_fields(sdk: &Sdk) -> Result<()> {
+    temporary_ban(sdk, |frame| match ban_in(frame).and(ReportError::decode(&frame.body).ok()) {
+        Some(report) => kick_frame(&report.text, None),
+        None => frame.encode(),
+    })
+    .await
+}
+
+fn ban_in(frame: &Frame) -> Option<Ban> {
+    if frame.type_id != REPORT_ERROR {
+        return None;
+    }
+
+    Ban::in_report(&frame.body)
+}
+
+fn kick_frame(text: &str, ban: Option<&Ban>) -> Bytes {
+    let mut out = BytesMut::new();
+    report::encode_with_ban(&mut out, report::From::Provider, KICKED.number, text, ban);
+    out.freeze()
+}
+
+async fn temporary_ban(sdk: &Sdk, rewrite: fn(&Frame) -> Bytes) -> Result<()> {
     let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    setup.proxy.state().rewrite = Some(rewrite);
+
     let earliest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS;
     call(&setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON, "seconds": SECONDS })).await?;
     let latest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS;
+
     setup.driver.expect_event("closed", "code KICKED").await?;
     let id = setup.driver.begin("ban", "")?;
     let words = setup.driver.reply(&id).await?;
@@ -41,6 +93,7 @@ pub async fn while_playing(sdk: &Sdk) -> Result<()> {
         "the ban ends at {until} instead of {earliest}"
     );
     ensure!(reason == hex::encode(REASON), "the reason is {reason}");
+    expect_fields(&setup, Some(until.parse()?))?;
     setup.finish().await
 }
 

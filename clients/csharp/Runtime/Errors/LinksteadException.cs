@@ -60,7 +60,7 @@ namespace Linkstead
         public string Reason { get; internal set; } = "";
 
         /// <summary>The ban that refused the login or closed the connection, or null.</summary>
-        public AccountBan? Ban => Code == ErrorCode.Kicked ? AccountBan.Parse(Reason) : null;
+        public AccountBan? Ban { get; private set; }
 
         /// <summary>For <see cref="ErrorKind.MatchEnded"/>, whether the match applied the input.</summary>
         public bool Applied { get; internal set; }
@@ -113,16 +113,19 @@ namespace Linkstead
             var (source, number) = (fields.Number(1), unchecked((int)fields.Number(2)));
             var endsSession = hasSession && source == 1 && (ErrorCode)number is ErrorCode.SessionReplaced or ErrorCode.SessionEnded;
             var isFramework = source == 0 || endsSession || (ErrorCode)number == ErrorCode.Kicked;
-            return (isFramework ? CodeInfo.OfNumber(number)?.ToException(ErrorKind.Reported, reason: fields.Text(3)) : null)
+            var report = (isFramework ? CodeInfo.OfNumber(number)?.ToException(ErrorKind.Reported, reason: fields.Text(3)) : null)
                 ?? new(ErrorKind.Reported, $"the server reported the code {number}: {fields.Text(3)}")
                 {
                     Game = isFramework ? null : new GameCode(0, number, ""),
                     Reason = fields.Text(3),
                 };
+
+            if (report.Code == ErrorCode.Kicked) report.Ban = AccountBan.Read(fields, report.Reason);
+            return report;
         }
 
         /// <summary>Returns another failure that this one has caused.</summary>
         internal LinksteadException Causing(ErrorKind kind, string message, Retry retry) =>
-            new(kind, $"{message}: {Message}", retry, this) { Code = Code, CodeName = CodeName, Reason = Reason };
+            new(kind, $"{message}: {Message}", retry, this) { Code = Code, CodeName = CodeName, Reason = Reason, Ban = Ban };
     }
 }

@@ -64,6 +64,33 @@ namespace Tests
             }
         }
 
+        public static void BansMatchTheVectors()
+        {
+            foreach (var row in Vectors("ban"))
+            {
+                using var server = new FakeServer();
+                server.Feed(row.Last());
+                server.Disconnect();
+
+                var ban = server.Client.CloseCause!.Ban!;
+                Equal(long.Parse(row[1], CultureInfo.InvariantCulture), ban.Until?.ToUnixTimeSeconds() ?? -1);
+                Equal(row[2], ban.Reason);
+            }
+        }
+
+        /// <summary>The fields are absent, or have the end -2 or 2^40.</summary>
+        public static void BanWithoutValidFieldsComesFromTheText()
+        {
+            foreach (var fields in new[] { "", "b0fe", "b07d0000000000" })
+            {
+                using var server = new FakeServer();
+                server.Frame(11011, 918874807, "021001104076" + "1309" + FakeServer.Hex("banned: x".Select(c => (byte)c)) + fields + "00");
+                server.Disconnect();
+
+                Equal("x", server.Client.CloseCause!.Ban!.Reason);
+            }
+        }
+
         public static void RandomPayloadsNeverThrow()
         {
             var random = new Random(1);

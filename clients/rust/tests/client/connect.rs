@@ -1,10 +1,11 @@
 //! Connecting: greeting, login and their failures.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use linkstead_client::{Cause, Client, Error, Options};
 use wire::auth::AUTH;
-use wire::{code, payload};
+use wire::link::message::Ban;
+use wire::{code, payload, report};
 
 use crate::fake_network::{alice, connected, network};
 
@@ -91,6 +92,28 @@ async fn the_report_before_the_close_is_the_cause() {
 }
 
 #[tokio::test]
+async fn ban_comes_from_its_fields_or_else_its_text() {
+    let text = "banned until 2100-01-01T00:00:00Z: spam";
+    let cases = [
+        (None, "spam", Some(4_102_444_800)),
+        (Some(Ban::new("rule 7: 卖号", None)), "rule 7: 卖号", None),
+        (Some(Ban::new("", Some(253_402_300_799))), "", Some(253_402_300_799)),
+    ];
+    for (fields, reason, until_s) in cases {
+        let refused = connect!(alice(), |server| {
+            let from = report::From::Provider;
+            server
+                .send(|out| report::encode_with_ban(out, from, code::KICKED.number, text, fields.as_ref()))
+                .await;
+        });
+
+        let ban = refused.unwrap_err().ban().unwrap();
+        assert_eq!(ban.reason, reason);
+        assert_eq!(ban.until, until_s.map(|until_s| UNIX_EPOCH + Duration::from_secs(until_s)));
+    }
+}
+
+#[tokio::test]
 async fn an_answer_and_a_close_in_one_read_are_both_seen() {
     let refused = connect!(alice(), |server| {
         let (session, _) = server.auth().await;
@@ -98,7 +121,7 @@ async fn an_answer_and_a_close_in_one_read_are_both_seen() {
         server
             .send(|out| {
                 payload::encode_refusal(out, AUTH, session, result);
-                wire::report::encode(out, wire::report::From::Link, code::VERSION_NOT_SERVED.number, "");
+                report::encode(out, report::From::Link, code::VERSION_NOT_SERVED.number, "");
             })
             .await;
     });
