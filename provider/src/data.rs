@@ -25,6 +25,12 @@
 //! linkstead::provider("shop").data("design", Schema::new().table::<Item>()).module(|setup| Ok(Shop(setup.data()?)));
 //! ```
 
+mod declare;
+mod error;
+mod matches;
+mod module;
+mod subjects;
+
 pub use game_data::client::Page;
 #[doc(hidden)]
 pub use game_data::private;
@@ -34,7 +40,7 @@ pub use game_data::{
 };
 pub use redirect_macros::{Choice, Row};
 
-pub use crate::runtime::data::DataError;
-pub use crate::runtime::data::declare::Live;
-pub use crate::runtime::data::matches::ContextExt;
-pub use crate::runtime::data::module::{Fetch, GameData, Version};
+pub use self::declare::Live;
+pub use self::error::DataError;
+pub use self::matches::ContextExt;
+pub use self::module::{Fetch, GameData, Version};

@@ -46,11 +46,11 @@
 // Lets this crate use its own derives.
 extern crate self as linkstead;
 
-// A folder imports only from those before it: bean, shared, records, types, gateway, api, presence, redirect, tx, timers,
-// jobs, views, functions, dispatch, runtime, dev, testing, command_line, data, topics, old_paths.
+// A folder imports only from those before it. The path of a request: bean, shared, records, gateway, api, presence,
+// redirect, tx, timers, jobs, views, functions, dispatch, runtime. The builder's side of the crates below: program, data,
+// dev, testing. The public paths: topics, old_paths.
 mod api;
 pub mod bean;
-mod command_line;
 #[cfg(feature = "data")]
 pub mod data;
 #[cfg(feature = "dev")]
@@ -73,15 +73,14 @@ pub mod testing;
 mod timers;
 mod topics;
 mod tx;
-mod types;
 mod views;
 
 pub use api::cx::Cx;
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
 pub use client::ErrorCode;
-pub use command_line::run;
 pub use old_paths::*;
+pub use program::command_line::run;
 pub use redirect_macros::{
     ErrorCode, every, gm_function, handler, module, on_broken, on_start, on_stop, redirect_all,
     redirect_hash, redirect_to_server, view,
@@ -168,15 +167,8 @@ pub mod settings {
     pub use node::config::{Secret, Size, Time};
 }
 
-/// Items that the `linkstead` command shares with a game's program. Not for games.
 #[doc(hidden)]
-pub mod program {
-    pub use crate::runtime::program::bots::{BotArgs, plan, report};
-    pub use crate::runtime::program::credentials::Credentials;
-    pub use crate::runtime::program::production::{ProductionArgs, check_records};
-    pub use crate::runtime::program::traces::{check_tracing, start_tracing};
-    pub use crate::shared::http_config::ProviderExtra;
-}
+pub mod program;
 
 /// Creates a provider builder. `name` names the program and, with the server id, its node: `chat-1`.
 pub fn provider(name: &str) -> Builder {

@@ -118,6 +118,7 @@ pub mod identifiers {
 /// A provider inside another program, which supplies its configuration, network and storage. See
 /// [`Builder::start`](crate::Builder::start). A game's own program needs only [`run`](crate::run).
 pub mod embedding {
+    pub use client_types::TypesError;
     #[cfg(feature = "cluster")]
     pub use mesh::{Config as MeshConfig, Dial, StartError as MeshStartError};
     pub use net::dial::Backoff;
@@ -141,5 +142,4 @@ pub mod embedding {
     pub use crate::shared::control_config::ControlConfig;
     pub use crate::shared::records_config::{Arbiter, BackendKind, RecordsConfig};
     pub use crate::shared::start_error::StartError;
-    pub use crate::types::TypesError;
 }

@@ -358,7 +358,7 @@ describe("the playground's logs and records", { timeout: 300_000 }, () => {
   });
 
   it("are built without any API that parses markup", () => {
-    const directory = join(root, "provider/playground");
+    const directory = join(root, "crates/dev/playground");
     for (const file of readdirSync(directory)) {
       const source = readFileSync(join(directory, file), "utf8");
       assert.doesNotMatch(source, /(inner|outer|Adjacent|set|parse)HTML|document\.write|DOMParser|ContextualFragment/, file);

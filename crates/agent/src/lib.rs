@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`protocol`] | the messages |
 //! | [`connection`] | JSON calls in both directions, used by both sides |
+//! | [`schema`] | the JSON schemas of functions, and the check of arguments against them |
 //! | `session` | dialling, registration and heartbeats |
 //! | `executor` | validating and running calls |
 //! | `dedup` | the results of recent calls, by idempotency key |
@@ -14,6 +15,7 @@ pub mod connection;
 mod dedup;
 mod executor;
 pub mod protocol;
+pub mod schema;
 mod session;
 mod task;
 

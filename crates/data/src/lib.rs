@@ -1,5 +1,5 @@
-//! Reads designers' files into checked, immutable bundles. Games use this crate as `linkstead::data`, which also stores
-//! and publishes the bundles.
+//! Reads designers' files into checked, immutable bundles. Games use this crate as `linkstead::data`. The crate
+//! `linkstead-publishing` stores and publishes the bundles.
 //!
 //! | module | purpose |
 //! |---|---|

@@ -9,9 +9,16 @@
 //! | [`Services`] | starts the nodes in the documented order and stops them in reverse |
 //! | [`Member`] | one node's registration, credentials and ops port |
 //! | [`web`] | serves a page on loopback |
+//! | [`DevArgs`], [`playground`] | the flags and the page of a game's `dev` subcommand |
+//! | [`Foreground`] | runs a cluster as the whole process |
+//! | [`faults`] | the connections that a test can pause or cut |
 
+mod args;
+pub mod faults;
+mod foreground;
 mod member;
 mod plan;
+pub mod playground;
 mod ports;
 mod services;
 pub mod web;
@@ -19,6 +26,8 @@ pub mod web;
 use std::fmt::Display;
 use std::time::Duration;
 
+pub use args::DevArgs;
+pub use foreground::{Foreground, announce, interrupted};
 pub use linkd::config::{Auth, Config as LinkdConfig, Extra as LinkdExtra, Listen};
 pub use member::Member;
 pub use plan::{Credentials, Plan, Progress};

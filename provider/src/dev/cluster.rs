@@ -1,6 +1,7 @@
 //! The services of an in-process cluster, and its providers.
 
 use dev::{Error, Services, within};
+use node::task::Boxed;
 
 use super::provider::{Provider, ProviderPlan};
 use crate::runtime::start::Builder;
@@ -18,6 +19,24 @@ impl Cluster {
     ///
     /// Fails if a port is in use, a setting is invalid or a module fails to build.
     pub async fn start(services: Services, games: Vec<Builder>, plan: &ProviderPlan) -> Result<Self, Error> {
+        Self::start_boxed(services, games, plan).await
+    }
+
+    /// Boxed and never inlined, so that the caller's crate does not compile it again.
+    #[inline(never)]
+    fn start_boxed(
+        services: Services,
+        games: Vec<Builder>,
+        plan: &ProviderPlan,
+    ) -> Boxed<'_, Result<Self, Error>> {
+        Box::pin(Self::start_providers(services, games, plan))
+    }
+
+    async fn start_providers(
+        services: Services,
+        games: Vec<Builder>,
+        plan: &ProviderPlan,
+    ) -> Result<Self, Error> {
         let name = games.first().map(|game| game.name.clone()).unwrap_or_default();
         let mut providers = Vec::new();
         for (instance, mut game) in (0..).zip(games) {
@@ -29,6 +48,7 @@ impl Cluster {
                 within(member.node.as_str(), game.start(config, env, member.cancel.clone())).await?;
             providers.push(plan.serve(&services, instance, member, started)?);
         }
+
         for provider in &providers {
             provider.ready().await?;
             if services.control_addr(0).is_some() {
@@ -44,6 +64,7 @@ impl Cluster {
                 provider.member.ops_addr
             ));
         }
+
         Ok(Self { services, providers })
     }
 
@@ -54,6 +75,15 @@ impl Cluster {
 
     /// Stops client ports, providers, control instances, gateways, global caches and service managers, in that order.
     pub async fn stop(&self) {
+        self.stop_boxed().await;
+    }
+
+    #[inline(never)]
+    pub(super) fn stop_boxed(&self) -> Boxed<'_, ()> {
+        Box::pin(self.stop_in_order())
+    }
+
+    async fn stop_in_order(&self) {
         let progress = self.services.plan().progress;
         self.services.close_ports();
         for Provider { member, running, .. } in &self.providers {

@@ -1,94 +1,62 @@
 //! The `dev` subcommand: a game, its cluster, its playground and its console in one process.
 
-use std::path::{Path, PathBuf};
-use std::pin::Pin;
+use std::path::PathBuf;
+use std::sync::Arc;
 
+use dev::playground::{Playground, Records};
 use dev::web::{Page, PageListener, Web};
-use dev::{Auth, Error, Ports, Progress, Services};
+use dev::{Auth, DevArgs, Error, Ports, Progress, Services, interrupted};
+use game_program::bots;
+use game_program::output::exit;
+use game_program::sources::{DATA_DIR, SourceArgs};
+use game_program::traces::start_tracing;
 use node::config::{Log, mask_passwords};
+use node::task::Boxed;
+use serde_json::Value;
 use tables::backend::{self, LocalKind};
+use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 
 use super::config::ClusterConfig;
-use super::playground::Playground;
-use super::{Cluster, ProviderPlan, interrupted, run_in_foreground};
-use crate::runtime::program::bots;
-use crate::runtime::program::load::{DATA_DIR, DEV_FILE, SourceArgs};
+use super::{Cluster, ProviderPlan, run_in_foreground};
+use crate::runtime::handle::Status;
 use crate::runtime::start::Builder;
 use crate::shared::records_config::BackendKind;
 
-/// Hides the warnings that the service manager is in-memory and that logins are open, and shows every write of an
-/// operator.
-const LOG: &str = "warn,service_manager=error,linkd::auth::config=error,tables::operator=info,linkstead::runtime::data=info";
+impl Builder {
+    /// Runs until a signal comes or the bots have ended. Exits the process after an error.
+    pub(crate) async fn run_dev(self, args: DevArgs, sources: SourceArgs) {
+        let ended = Box::pin(run_cluster(self, args, sources)).await;
+        node::telemetry::flush();
 
-/// Flags of `dev`.
-#[derive(Debug, Clone, clap::Args)]
-pub(crate) struct DevArgs {
-    /// Number of providers.
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
-    providers: u16,
-    /// Number of control instances, which serve the console. 0 starts none.
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(..=9))]
-    controls: u16,
-    /// The directory of the records [default: provider.records.data_dir, or ./data].
-    #[arg(long, value_name = "DIR")]
-    data_dir: Option<PathBuf>,
-    /// Number of bots to run. The cluster stops when they finish.
-    #[arg(long)]
-    bots: Option<u32>,
-    /// The type name of the bots' scenario, if the game has several.
-    #[arg(long, value_name = "NAME", requires = "bots")]
-    scenario: Option<String>,
-    /// How long the bots play.
-    #[arg(long, default_value_t = 10)]
-    seconds: u64,
-    /// Seed for the bots' random choices.
-    #[arg(long, default_value_t = 1)]
-    seed: u64,
-    /// Print only the bots' summary, as one JSON object.
-    #[arg(long)]
-    json: bool,
-    /// Base port. Ops ports start at +0, the gateway uses +10 to +12, the control plane +50 to +52, and the
-    /// game's HTTP routes +60. 0 picks free ports.
-    #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
-    base_port: u16,
-    /// Address of the playground, or `off`. Defaults to the base port +80.
-    #[arg(long, value_name = "ADDR|off")]
-    web: Option<Web>,
-    /// Log filter for standard error [default: node.log.level, or warnings and the game's own info lines].
-    #[arg(long, value_name = "FILTER")]
-    log: Option<String>,
-}
-
-/// Runs until a signal comes or the bots have ended. Boxed and never inlined, so that it is compiled once, in this
-/// crate, and not in every game.
-#[inline(never)]
-pub(crate) fn run(
-    game: Builder,
-    args: DevArgs,
-    sources: SourceArgs,
-) -> Pin<Box<dyn Future<Output = Result<(), Error>> + Send>> {
-    Box::pin(run_cluster(game, args, sources))
+        match ended {
+            Ok(()) => {}
+            Err(error @ Error::Usage(_)) => exit(2, &error),
+            Err(error) => exit(1, &error),
+        }
+    }
 }
 
 async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) -> Result<(), Error> {
-    if sources.config.is_empty() && Path::new(DEV_FILE).exists() {
-        sources.config.push(DEV_FILE.into());
-    }
-    let (ports, progress) = (Ports::new(args.base_port), Progress::unless_json(args.json));
+    sources.default_to_dev_file();
+    let ports = Ports::new(args.base_port);
+    let progress = Progress::unless_json(args.json);
     let mut config =
         ClusterConfig::load(&mut game, sources.sources(), ports, progress).map_err(Error::usage)?;
     if game.program.has_guests && !config.loaded.is_set("linkd.auth") {
         config.services.linkd.auth = Auth::Module;
     }
     let has_guests = config.has_guests(&game);
-    crate::runtime::program::traces::start_tracing(config.loaded.tracing(), &game.name, "dev")
-        .map_err(Error::usage)?;
+
+    start_tracing(config.loaded.tracing(), &game.name, "dev").map_err(Error::usage)?;
     let scenario = args.bots.map(|_| game.program.bots.find(args.scenario.as_deref()));
     let scenario = scenario.transpose().map_err(Error::Usage)?;
-    let (log, warnings) = (log(&game, &args, &config), game.warnings(&config.loaded));
+    let log = log(&game, &args, &config);
+    let warnings = game.warnings(&config.loaded);
+
     let games = copies(game, args.providers)?;
     #[cfg(feature = "data")]
     let games = games.into_iter().map(Builder::reload_data_on_save).collect();
+
     let play = |addrs: String| async move {
         let Some((play, count)) = scenario.zip(args.bots) else { return std::future::pending().await };
         let plan = bots::plan(&addrs, count, args.seconds, args.seed, None);
@@ -101,17 +69,9 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
 }
 
 fn log(game: &Builder, args: &DevArgs, config: &ClusterConfig) -> Log {
-    let configured = config.loaded.config.node.log.clone();
-    let level = match &args.log {
-        Some(level) => level.clone(),
-        None if config.loaded.is_set("node.log.level") => return configured,
-        None => {
-            let own = game.modules.iter().filter(|module| module.package != env!("CARGO_PKG_NAME"));
-            let own = own.map(|module| format!(",{}=info", module.package.replace('-', "_")));
-            own.fold(LOG.to_owned(), |all, own| if all.contains(&own) { all } else { all + &own })
-        }
-    };
-    Log { level, ..configured }
+    let packages = game.modules.iter().map(|module| module.package);
+    let packages: Vec<_> = packages.filter(|package| *package != env!("CARGO_PKG_NAME")).collect();
+    args.log(config.loaded.config.node.log.clone(), config.loaded.is_set("node.log.level"), &packages)
 }
 
 /// Returns one builder per provider, all with the settings and the clock of `game`.
@@ -128,6 +88,7 @@ fn copies(game: Builder, count: u16) -> Result<Vec<Builder>, Error> {
         copy.game = game.game.clone();
         games.push(copy);
     }
+
     games.insert(0, game);
     Ok(games)
 }
@@ -137,38 +98,39 @@ async fn start(
     args: &DevArgs,
     config: ClusterConfig,
 ) -> Result<(Cluster, Option<Page>), Error> {
-    let (ports, progress) = (config.services.ports, config.services.progress);
-    let playground = games.first().map(|game| Playground::new(game, config.has_guests(game)));
+    let playground = games.first().map(|game| Playground::new(game.for_clients(), config.has_guests(game)));
     let mut services = Services::start(config.services.clone()).await?;
-    let listener = PageListener::bind(args.web.unwrap_or(Web::At(ports.web())))?;
+    let listener = PageListener::bind(args.web.unwrap_or(Web::At(config.services.ports.web())))?;
+
     // After the ports, so that a port in use creates no directory.
     let (providers, records, dir) = open_storage(args, config)?;
     services.start_controls(args.controls, dir.as_deref()).await?;
     let cluster = Cluster::start(services, games, &providers).await?;
-    let (services, mut page) = (cluster.services(), None);
+
+    let mut page = None;
     if let (Some(listener), Some(playground), Some(first)) = (listener, playground, cluster.providers.first())
     {
-        let gateways = services.ws_addrs();
-        let router = listener.same_origin_only(playground.router(&gateways, first.running.reader()));
-        page = Some(listener.serve(&gateways, router)?);
+        let gateways = cluster.services().ws_addrs();
+        let routes = playground.router(&gateways, Arc::new(ProviderRecords(first.running.reader())));
+        let routes = listener.same_origin_only(routes);
+        page = Some(listener.serve(&gateways, routes)?);
     }
-    progress.line("");
-    progress.line(&format!("the cluster is up; clients connect to {}", services.client_addrs().join(" or ")));
-    if let Some(hash) = services.quic_certificate_hash() {
-        progress.line(&format!("  QUIC:       the same port over UDP; certificate hash {hash}"));
-    }
-    if let Some(page) = &page {
-        progress.line(&format!("  playground: http://{}", page.addr));
-    }
-    for (label, url) in services.console_links() {
-        progress.line(&format!("  {label:<11} {url}"));
-    }
-    progress.line(&format!("  records:    {records}"));
-    if let Some(ops) = services.ops_addr() {
-        progress.line(&format!("  status:     linkstead status --ops {ops}"));
-    }
-    progress.line("  stop:       Ctrl-C; press it again to skip the waits");
+
+    dev::announce(cluster.services(), page.as_ref(), &records);
     Ok((cluster, page))
+}
+
+/// The records that the playground shows.
+struct ProviderRecords(Status);
+
+impl Records for ProviderRecords {
+    fn tables(&self) -> Vec<TableInfo> {
+        self.0.tables()
+    }
+
+    fn record(&self, request: RecordRequest) -> Boxed<'_, Result<Value, RecordFailure>> {
+        Box::pin(self.0.record(request))
+    }
 }
 
 /// Opens the storage unless it is a database server. Also returns its location for the user, and its directory.
@@ -195,6 +157,7 @@ fn open_storage(
         BackendKind::Memory | BackendKind::Redb => LocalKind::Redb,
         BackendKind::Sled => LocalKind::Sled,
     };
+
     let configured = Some(records.data_dir.clone()).filter(|dir| !dir.as_os_str().is_empty());
     let dir = args.data_dir.clone().or(configured).unwrap_or_else(|| DATA_DIR.into());
     let failed =
@@ -204,6 +167,7 @@ fn open_storage(
         options.journal.get_or_insert(true);
     }
     plan.storage = Some(backend::open_with(kind, &dir, &options).map_err(failed)?);
+
     Ok(match kind {
         LocalKind::Memory => (plan, "in memory, until the cluster stops".to_owned(), None),
         LocalKind::Sled | LocalKind::Redb => (plan, dir.display().to_string(), Some(dir)),

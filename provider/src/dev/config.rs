@@ -2,12 +2,13 @@
 //! production, except for addresses and identities.
 
 use dev::{Auth, LinkdConfig, Plan, Ports, Progress};
+use game_program::sources::DATA_DIR;
 use node::config::{Loaded, Problem, Sources, schema_of};
 use tables::backend::LocalOptions;
 
 use super::ProviderPlan;
+use crate::program::load::Configuration;
 use crate::runtime::program::Root;
-use crate::runtime::program::load::{Configuration, DATA_DIR};
 use crate::runtime::start::Builder;
 use crate::shared::start_error::StartError;
 
@@ -37,6 +38,7 @@ impl ClusterConfig {
         if game.modules.is_empty() {
             return Err(StartError::NoModules);
         }
+
         // The cluster has a global cache, so a database server needs no further setting.
         sources.set.push("provider.records.global_cache=service_manager".to_owned());
         let more = [("linkd", schema_of::<LinkdConfig>())];
@@ -48,6 +50,7 @@ impl ClusterConfig {
             }
             loaded => loaded?,
         };
+
         let is_set = |key| loaded.is_set(key);
         let mut services = Plan::new(ports, progress);
         let mut linkd: LinkdConfig = loaded.section("linkd").map_err(StartError::Config)?;
@@ -59,11 +62,13 @@ impl ClusterConfig {
                        use, and test TLS with a separate `linkstead linkd`";
             return Err(StartError::Config(vec![loaded.problem("linkd.tls", why)]));
         }
+
         services.cluster.clone_from(&loaded.config.node.cluster);
         services.listen = is_set("linkd.listen").then_some(linkd.listen);
         services.ws_listen = is_set("linkd.ws_listen").then_some(linkd.ws_listen);
         services.linkd = linkd;
         services.linkd_extra = loaded.section("linkd").map_err(StartError::Config)?;
+
         let http_listen = is_set("provider.http.listen").then_some(http.listen);
         let config = loaded.config.provider.clone();
         let providers = ProviderPlan { config, http, http_listen, storage: None };

@@ -9,10 +9,10 @@ use net::hello::Role;
 use node::lifecycle::Budgets;
 use tables::Backend;
 
+use crate::program::http;
+use crate::program::serve::needs_a_fix;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
-use crate::runtime::program::http;
-use crate::runtime::program::serve::needs_a_fix;
 use crate::runtime::start::{Env, Linkds};
 use crate::shared::config::Config;
 use crate::shared::http_config::HttpConfig;
@@ -51,7 +51,8 @@ impl ProviderPlan {
 
     /// Joins provider number `instance` to the service manager, and returns the inputs of its start.
     pub(crate) fn join(&self, services: &Services, instance: u16) -> Result<(Member, Config, Env), Error> {
-        let (plan, name) = (services.plan(), format!("game-{}", instance + 1));
+        let plan = services.plan();
+        let name = format!("game-{}", instance + 1);
         let member = services.join(&name, Role::Provider, plan.ports.provider_ops(instance))?;
         let env = Env {
             budgets: DRAIN,
@@ -59,6 +60,7 @@ impl ProviderPlan {
             storage: self.storage.clone(),
             ..Env::new(&plan.cluster, member.node.clone(), Linkds::Directory(member.directory.clone()))
         };
+
         let mut config = self.config.clone();
         config.server_id = u32::from(instance) + 1;
         config.records.arbiter = Arbiter::Directory;
@@ -81,10 +83,12 @@ impl ProviderPlan {
             crate::Error::Start(error) if needs_a_fix(&error) => Error::usage(error),
             error => Error::failed_to("start a provider")(error),
         })?;
+
         let listen = self.http_listen.filter(|_| instance == 0);
         let listen = listen.unwrap_or(services.plan().ports.provider_http(instance));
         let http = http::serve(&running, &HttpConfig { listen, ..self.http.clone() });
         let http = http.map_err(Error::port_in_use)?;
+
         let operator = Operator { status: running.reader(), directory: member.directory.clone() };
         member.serve_ops(running.shutdown().clone(), operator);
         Ok(Provider { member, running, http })

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use agent::protocol::{Cause, Failure, Function, Risk};
+use agent::schema;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,6 @@ use serde_json::Value;
 use wire::code;
 
 use super::call::GmCall;
-use super::schema;
 use crate::shared::error::Error;
 use crate::shared::game_codes::{self, GameCodes};
 

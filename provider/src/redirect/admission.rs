@@ -5,6 +5,7 @@ use wire::{Level, code};
 
 use super::Redirects;
 use super::executor::{Executor, Job};
+use super::method::MethodExt;
 use super::outcome::refusal;
 use crate::shared::common::Common;
 use crate::shared::method::{Method, RedirectMode};

@@ -22,7 +22,7 @@ use wire::{Level, code};
 use super::Redirects;
 use super::codec::CallInfo;
 use super::members::Members;
-use super::method::MethodTable;
+use super::method::{MethodExt, MethodTable};
 use super::numbers::Numbers;
 use super::outcome::{Outcome, digest, push, refusal, to_refusal};
 use super::outgoing::Request;

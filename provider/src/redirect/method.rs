@@ -86,15 +86,22 @@ pub const fn server(route_key: u32) -> ServerId {
     ServerId(route_key)
 }
 
-impl Method {
+/// The group and the hash that a call of a [`Method`] occupies.
+pub(super) trait MethodExt {
     /// Returns the group that a call belongs to; `None` for a method routed by server id.
-    pub(crate) fn owned(&self, module: i32, route_key: u32) -> Option<GroupId> {
-        Some(GroupId { module, groups: self.groups()?, group: self.group(route_key)? })
-    }
+    fn owned(&self, module: i32, route_key: u32) -> Option<GroupId>;
 
     /// Returns the hash that a call holds exclusively, which its nested calls must not wait for. `None` if
     /// calls may overlap.
-    pub(crate) fn held(&self, module: i32, route_key: u32) -> Option<Held> {
+    fn held(&self, module: i32, route_key: u32) -> Option<Held>;
+}
+
+impl MethodExt for Method {
+    fn owned(&self, module: i32, route_key: u32) -> Option<GroupId> {
+        Some(GroupId { module, groups: self.groups()?, group: self.group(route_key)? })
+    }
+
+    fn held(&self, module: i32, route_key: u32) -> Option<Held> {
         match self.way {
             RedirectMode::Hash { serial: true, .. } => Some(Held { module, hash: route_key }),
             _ => None,

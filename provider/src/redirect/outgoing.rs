@@ -19,7 +19,7 @@ use wire::redirect::{self, CALL, DEPTH_MAX, Head, method as type_id};
 
 use super::Redirects;
 use super::codec;
-use super::method::Argument;
+use super::method::{Argument, MethodExt};
 use super::numbers::Number;
 use super::owners::GroupId;
 use super::pooled::LocalCall;

@@ -248,7 +248,7 @@ impl Status {
             return result;
         }
         #[cfg(feature = "data")]
-        if let Some(data) = self.parts.data.get().filter(|_| call.service == super::data::SERVICE) {
+        if let Some(data) = self.parts.data.get().filter(|_| call.service == publishing::SERVICE) {
             return data.operate(call).await;
         }
         match call.service == super::matches::SERVICE && !self.parts.matches.hosts().is_empty() {

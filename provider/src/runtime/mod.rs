@@ -1,13 +1,10 @@
 //! Builds, starts and stops a provider, and wires the other folders together.
 
 mod access;
-pub(crate) mod client_types;
 #[cfg(feature = "cluster")]
 pub(crate) mod cluster;
 mod collections;
 mod commands;
-#[cfg(feature = "data")]
-pub(crate) mod data;
 pub(crate) mod dial;
 pub(crate) mod discovery;
 pub(crate) mod functions;
@@ -27,7 +24,7 @@ pub(crate) mod plugin;
 mod prepare;
 mod presence;
 pub(crate) mod program;
-mod publication_checks;
+pub(crate) mod publication_checks;
 pub(crate) mod setup;
 pub(crate) mod start;
 pub(crate) mod supervisor;

@@ -30,7 +30,7 @@ pub(crate) struct Parts {
     pub matches: Matches,
     /// Set if the game has data tables or live settings.
     #[cfg(feature = "data")]
-    pub data: OnceLock<super::data::Subjects>,
+    pub data: OnceLock<publishing::Subjects>,
     /// The connection to the control plane, while it runs.
     pub agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
     pub commands: Commands,

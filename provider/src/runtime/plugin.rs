@@ -2,10 +2,11 @@
 
 use std::any::TypeId;
 
+use client_types::shapes::PluginMessages;
+
 use super::setup::Setup;
 use super::start::Builder;
 use crate::shared::error::Result;
-use crate::types::shapes::PluginMessages;
 
 /// A library of modules, hooks and settings that a game adds with [`Builder::with`].
 ///

@@ -14,7 +14,7 @@ type Check = dyn Fn() -> Problems + Send + Sync;
 
 /// The checks are weak, because one may hold the provider's handles.
 #[derive(Clone, Default)]
-pub(super) struct PublicationChecks(Arc<Mutex<Vec<Weak<Check>>>>);
+pub(crate) struct PublicationChecks(Arc<Mutex<Vec<Weak<Check>>>>);
 
 impl Setup {
     /// Checks each publication of data tables or live settings until the returned value is dropped, so keep it in a

@@ -5,6 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use base::{Epoch, NodeId};
+use client_types::shapes::PluginMessages;
+use match_commands::DeclaredMatch;
 use net::dial::Backoff;
 use net::{NetIo, Security};
 use node::discovery::JoinError;
@@ -17,7 +19,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::discovery;
 use super::handle::{Running, Status};
-use super::matches::DeclaredMatch;
 use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
 use super::presence::{self, BuildHooks, MakeHooks};
@@ -30,11 +31,9 @@ use crate::gateway::dial_plan::Linkd;
 use crate::records;
 use crate::shared::common::{Common, GameInputs, Identity};
 use crate::shared::config::Config;
-use crate::shared::descriptor::Descriptor;
+use crate::shared::descriptor::{Descriptor, ModuleDetails};
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
-use crate::types::ModuleDetails;
-use crate::types::shapes::PluginMessages;
 
 /// Capacity for connection-end notices to the supervisor thread. When it is full, diallers wait, which is
 /// harmless.

@@ -35,12 +35,12 @@ impl UnsavedCommits {
 }
 
 /// Returns the number of commits that were dropped so far.
-pub(super) fn lost_commits(parts: &Parts) -> u64 {
+pub(crate) fn lost_commits(parts: &Parts) -> u64 {
     parts.records.get().map_or(0, |records| records.db().unsaved().lost)
 }
 
 /// Logs and stores what a finished stop has left. `lost_before` is [`lost_commits`] at its start.
-pub(super) fn report(parts: &Parts, lost_before: u64) {
+pub(crate) fn report(parts: &Parts, lost_before: u64) {
     let Some(db) = parts.records.get().map(|records| records.db()) else { return };
     let left = db.unsaved();
     let unsaved = match (left.pending + left.lost - lost_before, left.logged) {

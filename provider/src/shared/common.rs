@@ -169,7 +169,8 @@ impl Common {
 
     /// Returns a module's description with its configuration overrides applied.
     pub fn describe(&self, module: &Descriptor) -> message::Module {
-        let mut message = module.message(self.config.modules.get(module.name), self.config.in_flight_max);
+        let choice = self.config.modules.get(module.name).and_then(|config| config.choice);
+        let mut message = module.message(choice.map(|choice| choice.as_str()), self.config.in_flight_max);
         for protocol in &mut message.protocols {
             if let Some(tag) = self.route_tags.get().and_then(|tags| tags.get(&(module.id, protocol.id))) {
                 protocol.route_by = *tag;

@@ -12,8 +12,7 @@ use super::overload::policy::Thresholds;
 use super::records_config::{BackendKind, RecordsConfig};
 
 /// Overrides of `[provider]` in the built-in profiles: `low-latency` shortens the lease of match hosts.
-pub const PRESETS: &[Preset] =
-    &[Preset { profile: "low-latency", values: "[provider.matches]\nlease = \"1500ms\"\n" }];
+pub const PRESETS: &[Preset] = game_program::sources::PRESETS;
 
 /// How a provider serves its modules.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -50,6 +50,12 @@ impl From<String> for Error {
     }
 }
 
+impl From<client_types::TypesError> for Error {
+    fn from(error: client_types::TypesError) -> Self {
+        error.to_string().into()
+    }
+}
+
 impl From<node::config::Problem> for Error {
     fn from(problem: node::config::Problem) -> Self {
         StartError::Config(vec![problem]).into()

@@ -12,14 +12,15 @@ pub(crate) mod game_codes;
 pub(crate) mod http_config;
 pub(crate) mod latency;
 pub(crate) mod lock_order;
-pub(crate) mod method;
 pub(crate) mod metrics;
 pub mod overload;
 pub(crate) mod records_config;
 pub(crate) mod request_field;
 pub(crate) mod sessions_config;
-pub(crate) mod settings;
 pub(crate) mod start_error;
 pub(crate) mod stored_result;
 pub(crate) mod subscription;
 pub(crate) mod unix_time;
+
+pub(crate) use client_types::method;
+pub(crate) use game_program::settings;

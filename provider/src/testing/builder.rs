@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use dev::{Ports, Progress};
+use game_program::sources::SourceArgs;
 use node::config::Time;
 use node::telemetry;
 
 use super::{Cluster, Failure, Result};
 use crate::dev::config::ClusterConfig;
 use crate::runtime::program::Factory;
-use crate::runtime::program::load::SourceArgs;
 use crate::runtime::start::Builder;
 
 /// The most providers of one cluster.
@@ -82,7 +82,7 @@ impl ClusterBuilder {
         if config.loaded.is_set("node.log.level") {
             telemetry::logs(&config.loaded.config.node.log)?;
         }
-        crate::runtime::program::traces::start_tracing(config.loaded.tracing(), &first.name, "test")?;
+        game_program::traces::start_tracing(config.loaded.tracing(), &first.name, "test")?;
         let services = &mut config.services;
         (services.listen, services.ws_listen, config.providers.http_listen) = (None, None, None);
         // The recorder is global, and a test program may have its own.

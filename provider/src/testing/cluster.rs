@@ -8,6 +8,7 @@ use base::Account;
 use client::Options;
 use client::bots::{Plan, Summary};
 use dev::Services;
+use game_program::bots::{self, Scenarios};
 use tables::backend::{self, LocalKind};
 use tables::{Backend, Db, Durability, Record, Table};
 use tokio::runtime::Runtime;
@@ -20,7 +21,6 @@ use crate::dev::config::ClusterConfig;
 use crate::dev::provider::ProviderPlan;
 use crate::runtime::handle::Running;
 use crate::runtime::program::Factory;
-use crate::runtime::program::bots::{self, Scenarios};
 use crate::runtime::start::Builder;
 use crate::shared::common::{Common, GameInputs};
 

@@ -50,13 +50,11 @@
 mod addresses;
 mod builder;
 mod cluster;
-mod database;
 mod drain;
 mod functions;
 mod guests;
 mod host;
 mod matches;
-mod network;
 mod player;
 mod search;
 mod views;
@@ -67,6 +65,7 @@ use std::time::Duration;
 pub use arena::MatchTester;
 pub use builder::ClusterBuilder;
 pub use cluster::Cluster;
+use dev::faults::{database, network};
 pub use player::Player;
 pub use views::{expect_ended, expect_value};
 

@@ -29,6 +29,15 @@ fn only_the_feature_data_brings_its_readers() {
 }
 
 #[test]
+fn default_features_bring_no_optional_crate() {
+    let all = crates(&["data", "dev", "otlp"]).unwrap();
+    let default = crates(&["default"]).unwrap();
+    for name in ["linkstead-publishing", "linkstead-dev", "linkstead-js-client", "linkstead-otlp"] {
+        assert!(all.iter().any(|it| it == name) && !default.iter().any(|it| it == name), "{name}");
+    }
+}
+
+#[test]
 fn only_the_feature_quic_brings_quinn() {
     let has_quinn = |features| crates(features).unwrap().iter().any(|name| name == "quinn");
     assert!(has_quinn(&["quic"]) && !has_quinn(&["default", "dev"]));

@@ -28,11 +28,11 @@ struct CodeTable {
 const CODE_TABLES: &[CodeTable] = &[
     CodeTable { path: "docs/reference/errors.md", row_start: "| ", writer: "cli reference::" },
     CodeTable { path: "clients/js/linkstead.js", row_start: "code(\"", writer: "cli reference::" },
-    CodeTable { path: "clients/lua/linkstead/codes.lua", row_start: "code(\"", writer: "provider types::" },
+    CodeTable { path: "clients/lua/linkstead/codes.lua", row_start: "code(\"", writer: "client-types" },
     CodeTable {
         path: "clients/csharp/Runtime/Errors/ErrorCode.cs",
         row_start: "new(ErrorCode.",
-        writer: "provider types::",
+        writer: "client-types",
     },
 ];
 

@@ -4,7 +4,14 @@ use crate::complaint::{Complaint, lines};
 use crate::rust::Rust;
 use crate::tree::{check_each, sample};
 
-const RANKED: &[&str] = &["provider/src/", "crates/arena/src/", "crates/mesh/src/", "crates/tables/src/"];
+const RANKED: &[&str] = &[
+    "provider/src/",
+    "crates/arena/src/",
+    "crates/match-commands/src/",
+    "crates/mesh/src/",
+    "crates/publishing/src/",
+    "crates/tables/src/",
+];
 /// It defines the public type of a record's lock, and the methods that rank it.
 const CELL: &str = "crates/tables/src/cell/mod.rs";
 

@@ -1,8 +1,18 @@
-//! The log lines of `storage` name their target, because operators select them with the filter `tables`.
+//! Operators select log lines by their targets. Code whose module path is not that target must name it.
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::Rust;
 use crate::tree::sample;
+
+/// `storage` logs as `tables`, and the others as `linkstead::…`.
+const WITH_OTHER_TARGET: &[&str] = &[
+    "crates/storage/src/",
+    "crates/program/src/",
+    "crates/publishing/src/",
+    "crates/match-commands/src/",
+    "crates/dev/src/foreground.rs",
+    "provider/src/program/",
+];
 
 fn rule(file: &Rust) -> Vec<Complaint> {
     let mut complaints = Vec::new();
@@ -10,7 +20,7 @@ fn rule(file: &Rust) -> Vec<Complaint> {
         let with_target = file.find(&format!("{level} ! ( target : LOG_TARGET"));
         for line in file.find_in_production(&format!("{level} ! (")) {
             if !with_target.contains(&line) {
-                let wrong = "the filter `tables` misses this log line".to_owned();
+                let wrong = "operators' filters miss this log line".to_owned();
                 complaints.push(Complaint::new(&file.path, line, wrong, "add `target: LOG_TARGET`"));
             }
         }
@@ -18,10 +28,9 @@ fn rule(file: &Rust) -> Vec<Complaint> {
     complaints
 }
 
-pub fn storage_logs_under_the_target_of_tables(files: &[Rust]) {
-    demand_none(
-        files.iter().filter(|file| file.path.starts_with("crates/storage/src/")).flat_map(rule).collect(),
-    );
+pub fn log_lines_keep_their_targets(files: &[Rust]) {
+    let is_listed = |file: &&Rust| WITH_OTHER_TARGET.iter().any(|path| file.path.starts_with(path));
+    demand_none(files.iter().filter(is_listed).flat_map(rule).collect());
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn rust_files_follow_the_rules() {
         generated::code_tables_match_the_registry,
         generated::config_page_matches_the_doc_comments,
         locks::providers_use_only_ranked_locks,
-        log_targets::storage_logs_under_the_target_of_tables,
+        log_targets::log_lines_keep_their_targets,
         metrics::the_page_and_the_code_know_the_same_metrics,
         purity::the_tree_keeps_cores_pure,
         purity::the_tree_marks_its_cores,

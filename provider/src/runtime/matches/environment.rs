@@ -68,8 +68,8 @@ impl Environment for ProviderEnvironment {
     }
 
     #[cfg(feature = "data")]
-    fn data<'a>(&'a self, hash: Option<&'a str>) -> Pending<'a, crate::runtime::data::MatchDataResult> {
-        Box::pin(crate::runtime::data::for_match(&self.parts, hash))
+    fn data<'a>(&'a self, hash: Option<&'a str>) -> Pending<'a, super::data::MatchDataResult> {
+        Box::pin(super::data::for_match(&self.parts, hash))
     }
 
     #[cfg(feature = "data")]
@@ -77,7 +77,7 @@ impl Environment for ProviderEnvironment {
         &'a self,
         data: &'a arena::host::MatchData,
     ) -> Pending<'a, Result<(), arena::host::DataError>> {
-        Box::pin(crate::runtime::data::keep_for_match(&self.parts, data))
+        Box::pin(super::data::keep_for_match(&self.parts, data))
     }
 
     fn admits_clients(&self) -> bool {

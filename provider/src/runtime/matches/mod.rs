@@ -1,20 +1,22 @@
 //! Adds match types to a provider, and starts and stops their hosts.
 
-mod command;
-mod download;
+#[cfg(feature = "data")]
+mod data;
 mod environment;
-mod inspect;
-mod operator;
 
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use arena::host::{Host, MatchType, Resources, Storage, Tables};
 use arena::{Arena, Hooks, Match};
 use base::NodeId;
+use client_types::matches::MatchMessages;
+pub(super) use match_commands::SERVICE;
+use match_commands::{Catalog, DeclaredMatch, Hosts};
+use node::admin::{Call, CallFailure};
 use node::config::BadSetting;
 use node::lock::Mutex;
 use node::{Directory, Placement};
+use serde_json::Value;
 use wire::code;
 
 use super::prepare::Make;
@@ -25,44 +27,15 @@ use crate::dispatch::matches::{MatchModule, UNFENCED};
 use crate::dispatch::module::Module;
 use crate::dispatch::table::type_id;
 use crate::shared::config::Config;
-use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
-pub(crate) use command::MatchArgs;
-use download::Download;
 use environment::ProviderEnvironment;
-use inspect::Catalog;
-pub(super) use operator::SERVICE;
-
-/// A match type of a game.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct DeclaredMatch {
-    pub game: MatchType,
-    descriptor: &'static Descriptor,
-    /// The Rust paths of its input, reply, entity and summary messages.
-    pub messages: [&'static str; 4],
-    pub rejections: &'static [client::GameCode],
-    /// The Rust path of its event, which clients never receive.
-    event: &'static str,
-}
-
-impl DeclaredMatch {
-    fn entity(&self) -> &'static str {
-        self.messages[2]
-    }
-
-    fn summary(&self) -> &'static str {
-        self.messages[3]
-    }
-}
 
 /// The hosts of a provider's match types.
 #[derive(Default)]
 pub(crate) struct Matches {
-    hosts: OnceLock<Vec<Host>>,
-    catalog: OnceLock<Catalog>,
-    download: Download,
+    hosts: Hosts,
     /// Matches have their own threads, so that busy handlers delay no tick and no heartbeat.
     pool: Mutex<Option<Pool>>,
 }
@@ -77,7 +50,7 @@ impl Builder {
         make: impl FnOnce(&Setup) -> Result<Hooks<M>> + Send + 'static,
     ) -> Self {
         use std::any::type_name;
-        let messages = [
+        let paths = [
             type_name::<M::Input>(),
             type_name::<M::Reply>(),
             type_name::<M::Entity>(),
@@ -87,10 +60,10 @@ impl Builder {
         self.match_types.push(DeclaredMatch {
             game: MatchType::of::<M>(),
             descriptor,
-            messages,
-            rejections: M::REJECTIONS,
+            messages: MatchMessages { module: M::MODULE, name: M::NAME, paths, rejections: M::REJECTIONS },
             event: type_name::<M::Event>(),
         });
+
         self.makes.push(Box::new(|_, table| {
             table.unfenced.extend(UNFENCED.map(|protocol| type_id(M::MODULE, protocol)));
             Ok(())
@@ -130,10 +103,15 @@ impl Builder {
         Ok(())
     }
 
+    /// Leaves out the plugins' messages, which may have the same name as one of the game's without a descriptor.
+    pub(crate) fn match_catalog(&self) -> Catalog {
+        Catalog::new(self.match_types.clone(), self.descriptors.unwrap_or_default())
+    }
+
     /// Returns the step that creates the hosts, if the game has match types.
     pub(super) fn open_matches(&self, home: Placement) -> Option<Make> {
         let name = self.match_types.first()?.game.name;
-        let catalog = Catalog::of(self);
+        let catalog = self.match_catalog();
         let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
         Some(Box::new(move |setup, _| open(setup, catalog, home).map_err(failed)))
     }
@@ -157,11 +135,13 @@ fn not_declared<M: Match>() -> Error {
 }
 
 fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
-    let (parts, db) = (&setup.parts, setup.db()?);
-    let (common, pool) =
-        (&parts.common, Pool::named("linkstead-match", home, parts.common.config.worker_count())?);
+    let parts = &setup.parts;
+    let common = &parts.common;
+    let db = setup.db()?;
+    let pool = Pool::named("linkstead-match", home, common.config.worker_count())?;
     let backend = parts.records.get().map(|records| records.backend());
     let backend = backend.ok_or_else(|| Error::framework(&code::EXCEPTION, "the records are not open"))?;
+
     let resources = Resources {
         node: common.identity.node.clone(),
         incarnation: common.identity.epoch.0,
@@ -172,25 +152,40 @@ fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
         runtime: pool.handle.clone(),
         clock: common.game.clock.clone(),
     };
+
     let host = |declared: &DeclaredMatch| {
         let environment = ProviderEnvironment::new(parts, declared.descriptor);
         let host = Host::new(declared.game, resources.clone(), Box::new(environment));
         environment::offer(setup, &host).map(|()| host)
     };
     let hosts = catalog.types.iter().map(host).collect::<Result<_>>()?;
-    parts.matches.catalog.get_or_init(|| catalog);
-    parts.matches.hosts.get_or_init(|| hosts);
+
+    parts.matches.hosts.set(catalog, hosts);
     *parts.matches.pool.lock() = Some(pool);
     Ok(())
 }
 
 impl Matches {
     pub fn hosts(&self) -> &[Host] {
-        self.hosts.get().map_or(&[], Vec::as_slice)
+        self.hosts.all()
     }
 
     pub fn host(&self, module: i32) -> Option<&Host> {
-        self.hosts().iter().find(|host| host.game().module == module)
+        self.hosts.find(module)
+    }
+
+    #[cfg(feature = "dev")]
+    pub async fn host_of(&self, id: u64) -> Result<&Host, arena::Error> {
+        self.hosts.host_of(id).await
+    }
+
+    /// Returns `matches` for `/status`.
+    pub fn status(&self, reset: bool) -> Value {
+        self.hosts.status(reset)
+    }
+
+    pub async fn operate(&self, call: &Call) -> Result<String, CallFailure> {
+        self.hosts.operate(call).await
     }
 
     /// Returns the number of matches that run here.

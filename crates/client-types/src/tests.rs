@@ -1,0 +1,228 @@
+//! Tests of the generated module and of the errors for unsupported input.
+
+use expect_test::expect;
+use prost::Message;
+use prost_types::field_descriptor_proto::{Label, Type};
+use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet};
+
+use super::TypesError;
+use super::js::module;
+use super::matches::MatchMessages;
+use super::shapes::Shapes;
+use crate::descriptor::{Descriptor, Protocol};
+
+const SAY: Protocol = Protocol {
+    id: 5,
+    name: "Rooms.say",
+    route_by: 0,
+    level: wire::Level::Normal,
+    parallel: false,
+    notify: false,
+    request: "Say",
+    reply: "",
+};
+
+const ROOMS: Descriptor = Descriptor {
+    id: 2,
+    name: "Rooms",
+    choice: "load",
+    dynamic: true,
+    package: "game",
+    protocols: &[SAY],
+    pushes: &[("Rooms.Said", -7)],
+    methods: &[],
+};
+
+fn field(name: &str, number: i32, ty: Type, label: Label) -> FieldDescriptorProto {
+    FieldDescriptorProto {
+        name: Some(name.into()),
+        number: Some(number),
+        r#type: Some(ty.into()),
+        label: Some(label.into()),
+        ..Default::default()
+    }
+}
+
+fn message(name: &str, field: Vec<FieldDescriptorProto>) -> DescriptorProto {
+    DescriptorProto { name: Some(name.into()), field, ..Default::default() }
+}
+
+fn file(package: &str, message_type: Vec<DescriptorProto>) -> FileDescriptorProto {
+    FileDescriptorProto {
+        name: Some(format!("{package}.proto")),
+        package: Some(package.into()),
+        syntax: Some("proto3".into()),
+        message_type,
+        ..Default::default()
+    }
+}
+
+fn read(file: Vec<FileDescriptorProto>) -> Result<Shapes, TypesError> {
+    Shapes::read(&FileDescriptorSet { file }.encode_to_vec())
+}
+
+fn say() -> DescriptorProto {
+    message(
+        "Say",
+        vec![
+            field("loud", 2, Type::Double, Label::Repeated),
+            field("text", 1, Type::String, Label::Optional),
+        ],
+    )
+}
+
+#[test]
+fn protocols_and_the_messages_they_use_are_written() {
+    let unused = message("Unused", vec![]);
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![]), unused])]).unwrap();
+    let text = module(&[ROOMS], &[], &[], &shapes).unwrap();
+    let body = text.split_once("Push */\n").unwrap().1;
+    assert!(!body.contains("Unused"));
+    expect![[r#"
+
+        /**
+         * @typedef {object} Said
+         */
+
+        /**
+         * @typedef {object} Say
+         * @property {string} text
+         * @property {number[]} loud
+         */
+
+        /**
+         * The shapes of the messages.
+         * @type {Readonly<{
+         *   Said: MessageType<Said>,
+         *   Say: MessageType<Say>,
+         * }>}
+         */
+        export const messages = Object.freeze({
+          Said: { name: "game.Said", fields: [] },
+          Say: { name: "game.Say", fields: [
+            { tag: 1, name: "text", kind: "string" },
+            { tag: 2, name: "loud", kind: "double", repeated: true, packed: true },
+          ] },
+        });
+
+        /** Which modules there are, and how a gateway picks a provider for them. */
+        export const modules = Object.freeze([
+          { id: 2, name: "Rooms", choice: "load", dynamic: true },
+        ]);
+
+        /** The protocols of module `Rooms`. */
+        export const Rooms = Object.freeze({
+          /** @type {Rpc<Say, void>} */
+          say: { name: "Rooms.say", module: 2, protocol: 5, request: messages.Say, reply: null },
+          /** @type {Push<Said>} */
+          Said: { name: "Rooms.Said", module: 2, protocol: -7, push: messages.Said },
+        });
+    "#]]
+    .assert_eq(body);
+}
+
+#[test]
+fn view_is_marked_and_may_lack_arguments() {
+    const WALLET: Protocol = Protocol { id: 6, name: "Rooms.wallet", request: "", reply: "Say", ..SAY };
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    let details = [super::ModuleDetails { id: 2, codes: &[], once_tags: Default::default(), views: &[6] }];
+    let text = module(&[Descriptor { protocols: &[SAY, WALLET], ..ROOMS }], &details, &[], &shapes).unwrap();
+    assert!(text.contains(r#"/** @type {import("./view.js").View<object, Say>} */"#), "{text}");
+    assert!(
+        text.contains(r#"request: { name: "()", fields: [] }, reply: messages.Say, view: true }"#),
+        "{text}"
+    );
+    assert_eq!(text.matches("view: true").count(), 1);
+}
+
+#[test]
+fn handler_may_lack_a_request() {
+    const MODULES: &[Descriptor] = &[Descriptor { protocols: &[Protocol { request: "", ..SAY }], ..ROOMS }];
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    assert!(module(MODULES, &[], &[], &shapes).unwrap().contains(r#"{ name: "()", fields: [] }"#));
+    assert!(
+        super::lua::module(MODULES, &[], &[], &shapes).unwrap().contains(r#"{ name = "()", fields = {} }"#)
+    );
+}
+
+#[test]
+fn error_codes_are_written_with_escaped_texts() {
+    const CODES: &[wire::game_code::GameCode] =
+        &[wire::game_code::GameCode::new(3, "NO_ROOM", "Say \"hi\" first.")];
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    let details =
+        [super::ModuleDetails { id: 2, codes: &[CODES], once_tags: Default::default(), views: &[] }];
+    let text = module(&[ROOMS], &details, &[], &shapes).unwrap();
+    expect![[r#"
+        errors = Object.freeze({
+          Rooms: Object.freeze({
+            "NO_ROOM": { module: 2, code: 3, name: "NO_ROOM", text: "Say \"hi\" first." },
+          }),
+        });
+    "#]]
+    .assert_eq(text.rsplit_once("export const ").unwrap().1);
+    let clash = module(&[Descriptor { name: "errors", ..ROOMS }], &details, &[], &shapes);
+    assert_eq!(clash, Err(TypesError::Name("errors".to_owned())));
+}
+
+#[test]
+fn errors_name_the_unsupported_item() {
+    let refused = |files: Vec<FileDescriptorProto>, modules: &[Descriptor]| {
+        read(files).and_then(|shapes| module(modules, &[], &[], &shapes)).unwrap_err().to_string()
+    };
+    let said = || message("Said", vec![]);
+    let missing = refused(vec![file("game", vec![said()])], &[ROOMS]);
+    assert!(missing.starts_with("no `.proto` file has a message `Say`, which Rooms.say uses"), "{missing}");
+    let twice = vec![file("a", vec![say(), said()]), file("b", vec![say()])];
+    let twice = refused(twice, &[ROOMS]);
+    assert!(twice.contains("Rooms.say uses `Say`") && twice.contains("a.Say, b.Say"), "{twice}");
+    let group = message("Say", vec![field("old", 1, Type::Group, Label::Optional)]);
+    let group = refused(vec![file("game", vec![group, said()])], &[ROOMS]);
+    assert!(group.starts_with("`game.Say.old`"), "{group}");
+    let named = Descriptor { name: "class", protocols: &[], pushes: &[], ..ROOMS };
+    let named = refused(vec![], &[named]);
+    assert!(named.starts_with("`class`"), "{named}");
+    let proto2 = FileDescriptorProto { syntax: None, ..file("game", vec![]) };
+    assert!(refused(vec![proto2], &[]).contains("proto3"));
+    let unreadable = Shapes::read(&[0xff]).unwrap_err();
+    assert!(matches!(unreadable, TypesError::Unreadable(_)), "{unreadable}");
+}
+
+#[test]
+fn match_type_replaces_its_framework_protocols() {
+    const JOIN: Protocol = Protocol { name: "Match.join", request: "Join", ..SAY };
+    const DUEL: Descriptor = Descriptor { id: 20, name: "Duel", protocols: &[JOIN], pushes: &[], ..ROOMS };
+    let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    let duel = MatchMessages {
+        module: 20,
+        name: "Duel",
+        paths: ["a::b::Say", "()", "a::Said", "()"],
+        rejections: &[],
+    };
+    let text = module(&[DUEL], &[], &[duel], &shapes).unwrap();
+    assert!(text.contains("@typedef {object} Said"));
+    expect![[r#"
+        modules = Object.freeze([
+          { id: 20, name: "Duel", choice: "load", dynamic: true },
+        ]);
+
+        /** The match types, for `joinMatch` of match.js. */
+        export const matches = Object.freeze({
+          /** @type {import("./match.js").MatchType<Say, object, Said, object>} */
+          "Duel": {
+            name: "Duel",
+            module: 20,
+            input: messages.Say,
+            reply: null,
+            entity: messages.Said,
+            summary: null,
+          },
+        });
+    "#]]
+    .assert_eq(&text[text.find("modules = ").unwrap()..]);
+    let clash = module(&[DUEL, Descriptor { name: "matches", ..ROOMS }], &[], &[duel], &shapes);
+    assert_eq!(clash, Err(TypesError::Name("matches".to_owned())));
+    let unknown =
+        module(&[DUEL], &[], &[MatchMessages { paths: ["()", "a::Shot", "()", "()"], ..duel }], &shapes);
+    assert!(unknown.unwrap_err().to_string().contains("a message `Shot`, which Duel.reply uses"));
+}

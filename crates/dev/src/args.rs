@@ -1,0 +1,67 @@
+//! The flags of a game's `dev` subcommand.
+
+use std::path::PathBuf;
+
+use node::config::Log;
+
+use crate::web::Web;
+
+/// Hides the warnings that the service manager is in-memory and that logins are open, and shows every write of an
+/// operator.
+const LOG: &str = "warn,service_manager=error,linkd::auth::config=error,tables::operator=info,linkstead::runtime::data=info";
+
+/// Flags of `dev`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct DevArgs {
+    /// Number of providers.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
+    pub providers: u16,
+    /// Number of control instances, which serve the console. 0 starts none.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(..=9))]
+    pub controls: u16,
+    /// The directory of the records [default: provider.records.data_dir, or ./data].
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// Number of bots to run. The cluster stops when they finish.
+    #[arg(long)]
+    pub bots: Option<u32>,
+    /// The type name of the bots' scenario, if the game has several.
+    #[arg(long, value_name = "NAME", requires = "bots")]
+    pub scenario: Option<String>,
+    /// How long the bots play.
+    #[arg(long, default_value_t = 10)]
+    pub seconds: u64,
+    /// Seed for the bots' random choices.
+    #[arg(long, default_value_t = 1)]
+    pub seed: u64,
+    /// Print only the bots' summary, as one JSON object.
+    #[arg(long)]
+    pub json: bool,
+    /// Base port. Ops ports start at +0, the gateway uses +10 to +12, the control plane +50 to +52, and the
+    /// game's HTTP routes +60. 0 picks free ports.
+    #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
+    pub base_port: u16,
+    /// Address of the playground, or `off`. Defaults to the base port +80.
+    #[arg(long, value_name = "ADDR|off")]
+    pub web: Option<Web>,
+    /// Log filter for standard error [default: node.log.level, or warnings and the game's own info lines].
+    #[arg(long, value_name = "FILTER")]
+    log: Option<String>,
+}
+
+impl DevArgs {
+    /// Returns the settings of the log. `is_level_set` is whether the configuration has `node.log.level`, and `packages`
+    /// implement the game's modules.
+    pub fn log(&self, configured: Log, is_level_set: bool, packages: &[&str]) -> Log {
+        if let Some(level) = &self.log {
+            return Log { level: level.clone(), ..configured };
+        }
+        if is_level_set {
+            return configured;
+        }
+
+        let own = packages.iter().map(|package| format!(",{}=info", package.replace('-', "_")));
+        let level = own.fold(LOG.to_owned(), |all, own| if all.contains(&own) { all } else { all + &own });
+        Log { level, ..configured }
+    }
+}

@@ -1,0 +1,4 @@
+//! The connections of a test cluster that a test can pause or cut.
+
+pub mod database;
+pub mod network;

@@ -1,0 +1,69 @@
+//! The playground's HTTP routes: the files of `crates/dev/playground`, the game's description, and read-only
+//! access to records. Players connect to the gateways directly. [`web`](crate::web) adds the security headers.
+
+mod description;
+mod records;
+
+use std::future::ready;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::http::header::CONTENT_TYPE;
+use axum::routing::get;
+use bytes::Bytes;
+use client_types::Game;
+pub use records::Records;
+use serde_json::Value;
+
+const SCRIPT: &str = "text/javascript; charset=utf-8";
+
+/// Path, content type and content.
+const FILES: &[(&str, &str, &str)] = &[
+    ("/", "text/html; charset=utf-8", include_str!("../../playground/index.html")),
+    ("/style.css", "text/css; charset=utf-8", include_str!("../../playground/style.css")),
+    ("/app.js", SCRIPT, include_str!("../../playground/app.js")),
+    ("/form.js", SCRIPT, include_str!("../../playground/form.js")),
+    ("/format.js", SCRIPT, include_str!("../../playground/format.js")),
+    ("/game.js", SCRIPT, include_str!("../../playground/game.js")),
+    ("/guests.js", SCRIPT, include_str!("../../playground/guests.js")),
+    ("/log.js", SCRIPT, include_str!("../../playground/log.js")),
+    ("/matches.js", SCRIPT, include_str!("../../playground/matches.js")),
+    ("/player.js", SCRIPT, include_str!("../../playground/player.js")),
+    ("/records.js", SCRIPT, include_str!("../../playground/records.js")),
+    ("/request.js", SCRIPT, include_str!("../../playground/request.js")),
+    ("/scalars.js", SCRIPT, include_str!("../../playground/scalars.js")),
+    ("/views.js", SCRIPT, include_str!("../../playground/views.js")),
+    ("/linkstead.js", SCRIPT, js_client::SOURCE),
+    ("/login.js", SCRIPT, js_client::LOGIN_SOURCE),
+    ("/match.js", SCRIPT, js_client::MATCH_SOURCE),
+    ("/view.js", SCRIPT, js_client::VIEW_SOURCE),
+];
+
+/// The playground of one game.
+pub struct Playground {
+    description: Value,
+}
+
+impl Playground {
+    /// Describes the game. Missing or unusable descriptors become a hint on the page.
+    pub fn new(game: Game, has_guests: bool) -> Self {
+        let mut description = description::of(game);
+        description["guests"] = has_guests.into();
+        Self { description }
+    }
+
+    /// Returns the routes. `gateways` are WebSocket addresses, and the panel of records reads `records`.
+    pub fn router(mut self, gateways: &[SocketAddr], records: Arc<dyn Records>) -> Router {
+        self.description["gateways"] = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
+        let description = ("/game.json", "application/json", Bytes::from(self.description.to_string()));
+
+        let files = FILES
+            .iter()
+            .chain(js_client::UI_FILES)
+            .map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
+        files.chain([description]).fold(records::router(records), |router, (path, kind, body)| {
+            router.route(path, get(move || ready(([(CONTENT_TYPE, kind)], body.clone()))))
+        })
+    }
+}

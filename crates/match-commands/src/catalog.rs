@@ -1,0 +1,45 @@
+//! A game's match types, and the descriptors with which operators see their messages.
+
+use arena::host::MatchType;
+use client_types::descriptor::Descriptor;
+use client_types::matches::MatchMessages;
+use client_types::shapes::Shapes;
+
+/// A match type of a game.
+#[derive(Debug, Clone, Copy)]
+pub struct DeclaredMatch {
+    pub game: MatchType,
+    pub descriptor: &'static Descriptor,
+    pub messages: MatchMessages,
+    /// The Rust path of its event, which clients never receive.
+    pub event: &'static str,
+}
+
+impl DeclaredMatch {
+    pub(crate) fn entity(&self) -> &'static str {
+        let [_input, _reply, entity, _summary] = self.messages.paths;
+        entity
+    }
+
+    pub(crate) fn summary(&self) -> &'static str {
+        let [_input, _reply, _entity, summary] = self.messages.paths;
+        summary
+    }
+}
+
+/// A game's match types and the descriptors of its messages.
+pub struct Catalog {
+    pub types: Vec<DeclaredMatch>,
+    pub(crate) shapes: Shapes,
+}
+
+impl Catalog {
+    /// `descriptors` are the game's compiled `.proto` files. Without usable ones, fields are shown by their tags.
+    pub fn new(types: Vec<DeclaredMatch>, descriptors: &[u8]) -> Self {
+        Self { types, shapes: Shapes::read(descriptors).unwrap_or_default() }
+    }
+
+    pub(crate) fn find(&self, module: i32) -> Option<&DeclaredMatch> {
+        self.types.iter().find(|it| it.game.module == module)
+    }
+}

@@ -1,0 +1,22 @@
+//! The parts of a game's program that need no provider. The crate `linkstead` joins them to its builder, and the
+//! `linkstead` command shares some of them. Not for games.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`sources`] | the flags that select the configuration |
+//! | [`settings`] | the values of the game's own settings |
+//! | [`production`] | the flags of `check-config` for a live game |
+//! | [`bots`] | the game's scenarios, and the `bots` subcommand |
+//! | [`ops`] | how a subcommand reaches a running provider |
+//! | [`output`] | a subcommand's output and exit code |
+//! | [`http`] | the port of the game's own HTTP routes |
+//! | [`traces`] | the export of traces |
+
+pub mod bots;
+pub mod http;
+pub mod ops;
+pub mod output;
+pub mod production;
+pub mod settings;
+pub mod sources;
+pub mod traces;

@@ -1,0 +1,37 @@
+//! A subcommand's output and exit code.
+
+use std::fmt::Display;
+use std::io::{ErrorKind, Write};
+
+use node::output;
+
+/// Returns the value, or exits with code 2.
+pub fn usable<T>(result: Result<T, impl Display>) -> T {
+    result.unwrap_or_else(|error| exit(2, &error))
+}
+
+/// Prints the error and exits. Code 2 means that the provider never served.
+pub fn exit(code: i32, error: &dyn Display) -> ! {
+    output::error_line(&error.to_string());
+    output::flush();
+    std::process::exit(code)
+}
+
+/// Prints a subcommand's output, or exits with code 1.
+pub fn print_line(text: &str) {
+    try_print_line(text).unwrap_or_else(|error| exit(1, &error));
+}
+
+/// Prints a subcommand's output. After the reader has closed the pipe, the command continues for its exit code.
+///
+/// # Errors
+///
+/// Fails on any other error of standard output.
+pub fn try_print_line(text: &str) -> Result<(), String> {
+    match writeln!(std::io::stdout().lock(), "{text}") {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
+            Err(format!("failed to write to standard output: {error}"))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,63 @@
+//! The flags that select a provider's configuration.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use node::config::{self, Preset, Sources};
+
+/// The file that `dev` reads if there is no `--config`.
+pub const DEV_FILE: &str = "linkstead.toml";
+/// Where `dev` stores records if no setting names another place.
+pub const DATA_DIR: &str = "./data";
+/// A provider's values in the built-in profiles.
+pub const PRESETS: &[Preset] =
+    &[Preset { profile: "low-latency", values: "[provider.matches]\nlease = \"1500ms\"\n" }];
+/// Sections of other roles, which a shared file may contain.
+const OTHERS: &[&str] = &["service_manager", "linkd", "global_cache", "control", "client", "up"];
+
+// A doc comment would replace the help text of each subcommand.
+#[derive(Debug, Clone, Default, Args)]
+pub struct SourceArgs {
+    /// A TOML file; may be repeated, later ones win.
+    #[arg(long, value_name = "FILE")]
+    pub config: Vec<PathBuf>,
+    /// Override one setting, such as provider.server_id=2; may be repeated.
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+    /// The profile to apply on top of the files.
+    #[arg(long, value_name = "NAME")]
+    pub profile: Option<String>,
+}
+
+impl SourceArgs {
+    /// Adds the flags that follow these.
+    pub fn extend(&mut self, later: Self) {
+        self.config.extend(later.config);
+        self.set.extend(later.set);
+        self.profile = later.profile.or(self.profile.take());
+    }
+
+    /// Reads the file of `dev` if there is no `--config`.
+    pub fn default_to_dev_file(&mut self) {
+        if self.omits_dev_file() {
+            self.config.push(DEV_FILE.into());
+        }
+    }
+
+    /// Returns whether the file of `dev` exists and there is no `--config`.
+    pub fn omits_dev_file(&self) -> bool {
+        self.config.is_empty() && Path::new(DEV_FILE).exists()
+    }
+
+    /// Returns these sources and the process's environment.
+    pub fn sources(&self) -> Sources {
+        Sources {
+            files: self.config.clone(),
+            profile: self.profile.clone(),
+            env: config::environment(),
+            set: self.set.clone(),
+            presets: config::PRESETS.iter().chain(PRESETS).copied().collect(),
+            tolerated: OTHERS.iter().map(|name| (*name).to_owned()).collect(),
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Finds a provider with the module `GameData`, and calls it at its ops port.
+
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use game_data::Bundle;
+use game_program::ops::{Credentials, providers_of};
+use node::admin::{Call, Client};
+use serde_json::{Value, json};
+
+use crate::upload::PART_BYTES;
+use crate::{MODULE_ID, SERVICE};
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ClusterArgs {
+    /// The ops address of any node of the cluster.
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7700")]
+    ops: String,
+    /// The reason for a change, which is stored with the version.
+    #[arg(long, value_name = "TEXT")]
+    note: Option<String>,
+    #[command(flatten)]
+    credentials: Credentials,
+}
+
+pub(super) struct Connection {
+    client: Client,
+    note: String,
+}
+
+impl ClusterArgs {
+    pub async fn connect(self) -> Result<Connection, String> {
+        let mut entry = self.credentials.connect(&self.ops).await.map_err(|error| error.to_string())?;
+        let nodes = entry.topology().await.map_err(|error| error.to_string())?;
+        let mut addresses = providers_of(&nodes, MODULE_ID);
+        // In a cluster with several games, `--ops` selects the provider.
+        addresses.sort_by_key(|address| *address != self.ops);
+
+        let mut failure =
+            format!("the cluster at {} has no running provider with data tables or live settings", self.ops);
+        for address in addresses {
+            match self.credentials.connect(&address).await {
+                Ok(client) => return Ok(Connection { client, note: self.note.unwrap_or_default() }),
+                Err(error) => failure = error.to_string(),
+            }
+        }
+        Err(failure)
+    }
+}
+
+impl Connection {
+    pub async fn call(&mut self, method: &str, mut arguments: Value) -> Result<Value, String> {
+        let user = std::env::var("USER").unwrap_or_default();
+        arguments["name"] = format!("{user} (command line)").trim().into();
+        arguments["reason"] = self.note.clone().into();
+        let call = Call {
+            service: SERVICE.to_owned(),
+            method: method.to_owned(),
+            json: arguments.to_string(),
+            timeout: TIMEOUT,
+        };
+
+        match self.client.call(call).await {
+            Ok(Ok(result)) => {
+                result.parse().map_err(|error| format!("failed to read the provider's reply: {error}"))
+            }
+            Ok(Err(failure)) => Err(failure.text),
+            Err(error) => Err(format!("{error}; `data list` shows whether anything has changed")),
+        }
+    }
+
+    pub async fn upload(&mut self, bundle: &Bundle) -> Result<(), String> {
+        for (position, part) in bundle.bytes().chunks(PART_BYTES).enumerate() {
+            let base64 = BASE64_STANDARD.encode(part);
+            let request = json!({ "hash": bundle.hash(), "bytes": bundle.bytes().len(), "position": position, "base64": base64 });
+            if self.call("upload", request).await? == true {
+                break;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,198 @@
+//! The `data` subcommand of a game's program.
+
+mod connection;
+mod print;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use game_data::Built;
+use node::task::Boxed;
+use serde_json::{Value, json};
+
+use crate::{Declarations, FilesConfig, TABLES};
+use connection::ClusterArgs;
+
+#[derive(Debug, Args)]
+pub struct DataArgs {
+    #[command(subcommand)]
+    action: Box<Action>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Read the data files and report every error.
+    Check(FileArgs),
+    /// Check the data files and write them into one bundle.
+    Build {
+        #[command(flatten)]
+        files: FileArgs,
+        /// The file to write.
+        #[arg(long, value_name = "FILE.bundle", default_value = "data.bundle")]
+        out: PathBuf,
+    },
+    /// Store the data in the cluster, so that operators can compare and publish it in the console.
+    Upload {
+        #[command(flatten)]
+        files: FileArgs,
+        #[command(flatten)]
+        cluster: ClusterArgs,
+    },
+    /// Store the data and make it the current version, if every provider accepts it.
+    Publish {
+        #[command(flatten)]
+        files: FileArgs,
+        /// Publish at this time, such as 2030-01-31T18:00+08:00.
+        #[arg(long, value_name = "TIME")]
+        at: Option<String>,
+        #[command(flatten)]
+        cluster: ClusterArgs,
+    },
+    /// Override live settings. The new version also has the other overrides that are current now, even with `--at`.
+    Set {
+        /// A section such as game.event.
+        section: String,
+        /// A value is JSON, or text for a text setting.
+        #[arg(value_name = "KEY=VALUE", required_unless_present = "reset")]
+        values: Vec<String>,
+        /// Return the other keys to their configured values.
+        #[arg(long)]
+        reset: bool,
+        /// Publish at this time, such as 2030-01-31T18:00+08:00.
+        #[arg(long, value_name = "TIME")]
+        at: Option<String>,
+        #[command(flatten)]
+        cluster: ClusterArgs,
+    },
+    /// Publish an earlier version again.
+    Rollback {
+        /// By default the version before the current one.
+        #[arg(id = "number", value_name = "VERSION")]
+        version: Option<u64>,
+        #[command(flatten)]
+        target: SubjectArgs,
+    },
+    /// Cancel a scheduled publication.
+    Cancel {
+        /// Its number in `data list`.
+        number: u64,
+        #[command(flatten)]
+        target: SubjectArgs,
+    },
+    /// Show the versions, the scheduled publications and the live settings.
+    List {
+        /// Print JSON, with all versions.
+        #[arg(long)]
+        json: bool,
+        #[command(flatten)]
+        cluster: ClusterArgs,
+    },
+}
+
+#[derive(Debug, Args)]
+struct FileArgs {
+    /// A directory, a data file or a .bundle file [default: game.data.path].
+    path: Option<PathBuf>,
+    /// The encoding of text files that are neither UTF-8 nor UTF-16, such as gbk.
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<String>,
+}
+
+#[derive(Debug, Args)]
+struct SubjectArgs {
+    /// A section of live settings, instead of the tables.
+    #[arg(long, default_value = TABLES, hide_default_value = true)]
+    section: String,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+impl DataArgs {
+    /// Returns the text to print.
+    pub fn run(self, declared: &Declarations, config: FilesConfig) -> Boxed<'_, Result<String, String>> {
+        Box::pin(self.perform(declared, config))
+    }
+
+    async fn perform(self, declared: &Declarations, config: FilesConfig) -> Result<String, String> {
+        match *self.action {
+            Action::Check(files) => Ok(print::built(&files.build(declared, config).await?)),
+            Action::Build { files, out } => {
+                if out.extension().is_none_or(|it| it != "bundle") {
+                    return Err("--out: the name of a bundle ends in .bundle".to_owned());
+                }
+
+                let built = files.build(declared, config).await?;
+                let partial = out.with_extension("bundle.partial");
+                let written = std::fs::write(&partial, built.bundle.bytes())
+                    .and_then(|()| std::fs::rename(&partial, &out));
+                written.map_err(|error| format!("failed to write {}: {error}", out.display()))?;
+
+                Ok(format!("{}\nwrote {}", print::built(&built), out.display()))
+            }
+            Action::Upload { files, cluster } => {
+                let bundle = files.build(declared, config).await?.bundle;
+                cluster.connect().await?.upload(&bundle).await.map(|()| bundle.hash().to_owned())
+            }
+            Action::Publish { files, at, cluster } => {
+                let bundle = files.build(declared, config).await?.bundle;
+                let mut provider = cluster.connect().await?;
+                provider.upload(&bundle).await?;
+                Ok(print::outcome(
+                    &provider.call("publish", json!({ "hash": bundle.hash(), "at": at })).await?,
+                ))
+            }
+            Action::Set { section, values, reset, at, cluster } => {
+                let mut provider = cluster.connect().await?;
+                let values = overrides(&provider.call("list", json!({})).await?, &section, &values, reset)?;
+                Ok(print::outcome(
+                    &provider.call("set", json!({ "subject": section, "values": values, "at": at })).await?,
+                ))
+            }
+            Action::Rollback { version, target } => {
+                let request = json!({ "subject": target.section, "version": version });
+                Ok(print::outcome(&target.cluster.connect().await?.call("rollback", request).await?))
+            }
+            Action::Cancel { number, target } => {
+                let request = json!({ "subject": target.section, "number": number });
+                target.cluster.connect().await?.call("cancel", request).await?;
+                Ok(format!("cancelled {number}"))
+            }
+            Action::List { json, cluster } => {
+                let list = cluster.connect().await?.call("list", json!({})).await?;
+                Ok(if json { list.to_string() } else { print::list(&list) })
+            }
+        }
+    }
+}
+
+impl FileArgs {
+    async fn build(self, declared: &Declarations, mut config: FilesConfig) -> Result<Built, String> {
+        config.path = self.path.unwrap_or(config.path);
+        config.encoding = self.encoding.unwrap_or(config.encoding);
+        let built = declared.files()?.build(&config).await.map_err(|error| error.to_string())?;
+
+        for place in &built.ignored {
+            node::output::error_line(&format!("warning: {place} belongs to no table and is ignored"));
+        }
+        for warning in &built.warnings {
+            node::output::error_line(&format!("warning: {warning}"));
+        }
+        node::output::flush();
+        Ok(built)
+    }
+}
+
+/// Applies `KEY=VALUE` pairs to the current overrides of a section.
+fn overrides(list: &Value, section: &str, pairs: &[String], reset: bool) -> Result<Value, String> {
+    let subject = print::items(&list["subjects"]).iter().find(|it| it["subject"] == section);
+    let settings = subject.map_or(&Value::Null, |it| &it["settings"]);
+    let mut values = settings["overrides"].as_object().filter(|_| !reset).cloned().unwrap_or_default();
+
+    for pair in pairs {
+        let (key, text) = pair.split_once('=').ok_or_else(|| format!("{pair:?} is not KEY=VALUE"))?;
+        let is_text = settings["effective"][key.trim()].is_string();
+        let parsed = text.parse::<Value>().ok().filter(|it| !is_text || it.is_string() || it.is_null());
+        values.insert(key.trim().to_owned(), parsed.unwrap_or_else(|| text.into()));
+    }
+    Ok(values.into())
+}

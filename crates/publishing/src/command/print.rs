@@ -1,0 +1,60 @@
+//! The output of the `data` subcommand. Operators' texts are printed as JSON strings, so they stay on their line.
+
+use std::time::{Duration, SystemTime};
+
+use game_data::Built;
+use serde_json::Value;
+
+const VERSIONS_SHOWN: usize = 10;
+
+pub(super) fn built(built: &Built) -> String {
+    let rows: Vec<_> = built.rows.iter().map(|(table, rows)| format!("{table} {rows}")).collect();
+    format!("the data is valid\nrows: {}\nhash: {}", rows.join(", "), built.bundle.hash())
+}
+
+pub(super) fn outcome(outcome: &Value) -> String {
+    let number = &outcome["number"];
+    let hash = text(&outcome["hash"]);
+    match text(&outcome["state"]) {
+        "scheduled" => format!("scheduled {hash:.12} as number {number}"),
+        "unchanged" => format!("nothing has changed: {hash:.12} is the current version {number}"),
+        _ => format!("published {hash:.12} as version {number}"),
+    }
+}
+
+pub(super) fn list(list: &Value) -> String {
+    let mut lines = Vec::new();
+    for subject in items(&list["subjects"]) {
+        lines.push(text(&subject["subject"]).to_owned());
+        let settings = &subject["settings"];
+        for (key, value) in settings["effective"].as_object().into_iter().flatten() {
+            let configured = settings["overrides"]
+                .get(key)
+                .map(|_| format!(" (configured: {})", settings["configured"][key]));
+            lines.push(format!("  {key} = {value}{}", configured.unwrap_or_default()));
+        }
+
+        lines.extend(items(&subject["scheduled"]).iter().rev().map(|it| publication("scheduled", it)));
+        let versions = items(&subject["versions"]).iter().take(VERSIONS_SHOWN).enumerate();
+        lines.extend(versions.map(|(at, it)| publication(if at == 0 { "current" } else { "version" }, it)));
+    }
+    lines.join("\n")
+}
+
+fn publication(label: &str, entry: &Value) -> String {
+    let time = SystemTime::UNIX_EPOCH + Duration::from_millis(entry["at_ms"].as_u64().unwrap_or_default());
+    let time = humantime::format_rfc3339_seconds(time);
+    let mut line = format!("  {label:<9} {}  {:.12}  {time}", entry["number"], text(&entry["hash"]));
+    for key in ["by", "approved_by", "note", "failure"].into_iter().filter(|key| entry[key] != "") {
+        line += &format!("  {} {}", key.replace('_', " "), entry[key]);
+    }
+    line
+}
+
+pub(super) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

@@ -1,0 +1,80 @@
+//! The subjects that a game declares.
+
+use std::any::TypeId;
+use std::sync::Arc;
+
+use game_data::Data;
+use game_program::settings::GameSettings;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::TABLES;
+use crate::files::Files;
+use crate::settings::Section;
+
+/// The subjects of a game.
+#[derive(Clone, Default)]
+pub struct Declarations {
+    pub(crate) contents: Vec<Content>,
+    /// The files are published whenever they are saved, as in `dev`.
+    pub reloads_on_save: bool,
+}
+
+impl Declarations {
+    /// Returns the declarations that a provider has put among its settings.
+    pub fn of(settings: &GameSettings) -> Arc<Self> {
+        settings.get().unwrap_or_default()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.contents.is_empty()
+    }
+
+    pub fn add_tables(&mut self, files: Files) {
+        self.contents.push(Content::Tables(files));
+    }
+
+    pub fn add_settings<T>(&mut self, section: &'static str)
+    where
+        T: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static,
+    {
+        self.contents.push(Content::Settings(Section::of::<T>(section)));
+    }
+
+    /// Returns the declaration of the tables.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the game has none.
+    pub fn files(&self) -> Result<&Files, String> {
+        let files = self
+            .contents
+            .iter()
+            .find_map(|it| if let Content::Tables(files) = it { Some(files) } else { None });
+        files.ok_or_else(|| "this game declares no data tables; add `.data(path, schema)`".to_owned())
+    }
+}
+
+/// The declaration of a subject.
+#[derive(Clone)]
+pub(crate) enum Content {
+    Tables(Files),
+    Settings(Section),
+}
+
+impl Content {
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Tables(_) => TABLES,
+            Self::Settings(section) => section.name,
+        }
+    }
+
+    pub fn value_type(&self) -> TypeId {
+        match self {
+            Self::Tables(_) => TypeId::of::<Data>(),
+            Self::Settings(section) => section.value_type,
+        }
+    }
+}

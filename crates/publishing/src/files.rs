@@ -1,0 +1,79 @@
+//! The place of a game's data files, and the section `[game.data]`.
+
+use std::path::PathBuf;
+
+use game_data::{Built, ReadOptions, Schema};
+use game_program::settings::GameSettings;
+use node::config::BadSetting;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Result, invalid};
+use crate::in_background;
+
+/// How the data files are read.
+#[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct FilesConfig {
+    /// The designers' directory or a `.bundle` file; empty for the path in the game's code.
+    pub path: PathBuf,
+    /// The encoding of text files that are neither UTF-8 nor UTF-16, such as "gbk".
+    pub encoding: String,
+    /// The time zone of times without an offset, such as "Asia/Shanghai".
+    pub time_zone: String,
+    /// Leaves out the rows with one of these tags of Luban, such as "test".
+    pub skip_tags: Vec<String>,
+    /// Publishes `path` at every start, and not only in a new cluster. Also clears live settings that this build refuses.
+    pub publish_at_start: bool,
+}
+
+impl FilesConfig {
+    pub fn of(settings: &GameSettings) -> Self {
+        Self::clone(&settings.get::<Self>().unwrap_or_default())
+    }
+
+    pub fn check_production(&self) -> Result<(), BadSetting> {
+        if self.publish_at_start {
+            let why = "every start replaces the published tables by this provider's files; turn it off";
+            return Err(BadSetting::new("game.data", "publish_at_start", why));
+        }
+        Ok(())
+    }
+
+    pub fn options(&self) -> Result<ReadOptions, BadSetting> {
+        let mut options = self.skip_tags.iter().fold(ReadOptions::default(), |it, tag| it.skip_tag(tag));
+
+        if !self.encoding.is_empty() {
+            options = options
+                .encoding(&self.encoding)
+                .map_err(|why| BadSetting::new("game.data", "encoding", why))?;
+        }
+        if !self.time_zone.is_empty() {
+            options = options
+                .time_zone(&self.time_zone)
+                .map_err(|why| BadSetting::new("game.data", "time_zone", why))?;
+        }
+
+        Ok(options)
+    }
+}
+
+/// The arguments of `Builder::data`.
+#[derive(Clone)]
+pub struct Files {
+    pub path: PathBuf,
+    pub schema: Schema,
+}
+
+impl Files {
+    pub fn path(&self, config: &FilesConfig) -> PathBuf {
+        if config.path.as_os_str().is_empty() { self.path.clone() } else { config.path.clone() }
+    }
+
+    pub(crate) async fn build(&self, config: &FilesConfig) -> Result<Built> {
+        let schema = self.schema.clone();
+        let path = self.path(config);
+        let options = config.options().map_err(|bad| invalid(bad.why))?;
+        in_background(move || schema.build(path, &options).map_err(invalid)).await
+    }
+}

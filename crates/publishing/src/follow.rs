@@ -1,0 +1,254 @@
+//! The part that every provider plays: it loads the current version before it serves, votes on proposals, and publishes
+//! scheduled versions. In `dev` it also publishes the files when they are saved.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use agent::protocol::truncated;
+use game_data::modification_marks;
+use node::task::Boxed;
+use tables::Tx;
+use tokio::task::JoinSet;
+
+use crate::declarations::{Content, Declarations};
+use crate::error::{Result, refused};
+use crate::files::{Files, FilesConfig};
+use crate::operations::Subjects;
+use crate::preview::Checks;
+use crate::records::{Publication, Vote, Votes};
+use crate::settings::Overrides;
+use crate::subject::Subject;
+
+/// The target by which operators' filters select these log lines.
+const LOG_TARGET: &str = "linkstead::runtime::data::follow";
+const RETRY: Duration = Duration::from_millis(200);
+/// About every ten seconds.
+const FAILURES_PER_WARNING: u32 = 50;
+/// The wall clock may jump, so a scheduled time is compared again after this long.
+const CLOCK_POLL: Duration = Duration::from_secs(1);
+const FILE_POLL: Duration = Duration::from_millis(200);
+const REFUSAL_BYTES_MAX: usize = 2_000;
+
+impl Subjects {
+    /// Returns the background tasks. Fails if this build refuses a current version.
+    pub fn start(&self) -> Boxed<'_, Result<JoinSet<()>>> {
+        Box::pin(self.start_all())
+    }
+
+    async fn start_all(&self) -> Result<JoinSet<()>> {
+        let mut tasks = JoinSet::new();
+        let Some(first) = self.all().first() else { return Ok(tasks) };
+
+        let votes =
+            self.all().iter().map(|it| Vote { subject: it.name.clone(), ..Vote::default() }).collect();
+        let votes = Votes { votes };
+        let register = |tx: &mut Tx| Ok(first.votes.put(tx, &first.node(), votes.clone())?);
+        first.persist("register for publications", || first.transact(register)).await?;
+
+        for subject in self.all() {
+            tasks.spawn(subject.clone().vote_on_proposals());
+            subject.start(&mut tasks).await?;
+            tasks.spawn(subject.clone().follow_head());
+            tasks.spawn(subject.clone().follow_schedule());
+        }
+        Ok(tasks)
+    }
+}
+
+impl Subject {
+    async fn start(self: &Arc<Self>, tasks: &mut JoinSet<()>) -> Result<()> {
+        let settings = &self.provider.settings;
+        let reloads = Declarations::of(settings).reloads_on_save;
+        if let Content::Tables(files) = &self.content
+            && reloads
+            && self.provider.is_first
+        {
+            tasks.spawn(self.clone().publish_on_save(files));
+        }
+
+        let publishes = reloads || FilesConfig::of(settings).publish_at_start;
+        let hash = self.persist("publish the first version", || self.first_version(publishes)).await?;
+        self.persist("load the current version", || self.load(&hash)).await.map(drop).map_err(|error| {
+            refused(format_args!(
+                "this build refuses the current version of {}; publish one that fits, or set game.data.publish_at_start: {error}",
+                self.name
+            ))
+        })
+    }
+
+    /// The overrides of settings stay as long as this build accepts them.
+    async fn is_replaced_at_start(self: &Arc<Self>, hash: &str) -> bool {
+        matches!(self.content, Content::Tables(_)) || self.load(hash).await.is_err_and(|it| it.is_permanent())
+    }
+
+    /// Returns the current hash. A cluster without one gets this provider's files.
+    async fn first_version(self: &Arc<Self>, publishes: bool) -> Result<String> {
+        match self.transact(|tx| Ok(self.heads.get(tx, &self.name)?)).await? {
+            Some(head) if publishes && self.is_replaced_at_start(&head.hash).await => {
+                Ok(self.publish(self.upload_own("at the start").await?, Checks::Skip).await?.hash)
+            }
+            Some(head) => Ok(head.hash.clone()),
+            None => {
+                let first = self.upload_own("the first version").await?;
+                self.load(&first.hash).await?;
+                let commit = |tx: &mut Tx| match self.heads.get(tx, &self.name)? {
+                    Some(head) => Ok(head.hash.clone()),
+                    None => Ok(self.make_current(tx, &first)?.hash),
+                };
+                self.transact(commit).await
+            }
+        }
+    }
+
+    async fn upload_own(&self, note: &str) -> Result<Publication> {
+        let bundle = match &self.content {
+            Content::Tables(files) => {
+                let built = files.build(&FilesConfig::of(&self.provider.settings)).await?;
+                built.warnings.iter().for_each(
+                    |warning| tracing::warn!(target: LOG_TARGET, "check the data files: {warning}"),
+                );
+                built.bundle
+            }
+            Content::Settings(section) => section.pack(&Overrides::new())?,
+        };
+
+        self.upload(&bundle, &self.node()).await?;
+        Ok(Publication {
+            hash: bundle.hash().to_owned(),
+            by: self.node(),
+            note: note.to_owned(),
+            ..Publication::default()
+        })
+    }
+
+    async fn vote_on_proposals(self: Arc<Self>) {
+        let step = || async {
+            let (catalog, watch) = self.provider.db.watch(|tx| self.catalog(tx)).await?;
+            let catalog = catalog?;
+            if !catalog.proposal.is_empty() {
+                self.vote(catalog.round, &catalog.proposal).await?;
+            }
+            Ok(watch.invalidated().await)
+        };
+        while self.persist("check a new version", step).await.is_ok() {}
+    }
+
+    async fn vote(self: &Arc<Self>, round: u64, hash: &str) -> Result<()> {
+        let refusal = match self.load(hash).await {
+            Ok(_) => None,
+            Err(error) => Some(
+                error
+                    .permanent_cause()
+                    .map(|why| truncated(why, REFUSAL_BYTES_MAX).to_owned())
+                    .ok_or(error)?,
+            ),
+        };
+
+        let store = |tx: &mut Tx| {
+            let votes = &mut self.votes.get_or_default(tx, &self.node())?.votes;
+            votes.retain(|vote| vote.subject != self.name);
+            votes.push(Vote { subject: self.name.clone(), round, refusal: refusal.clone() });
+            Ok(())
+        };
+        self.transact(store).await
+    }
+
+    /// Keeps the head cached and its bundle loaded, so that no request waits for them.
+    async fn follow_head(self: Arc<Self>) {
+        let step = || async {
+            let (head, watch) = self.provider.db.watch(|tx| self.heads.get(tx, &self.name)).await?;
+            let hash = head?.unwrap_or_default().hash.clone();
+            let before = std::mem::replace(&mut *self.followed.lock(), hash.clone());
+
+            match self.load(&hash).await {
+                Ok(_) if before == hash || before.is_empty() => {}
+                Ok(_) => {
+                    tracing::info!(target: LOG_TARGET, subject = self.name, hash, "a new version is in use")
+                }
+                Err(error) if !error.is_permanent() => return Err(error),
+                Err(error) => tracing::error!(
+                    target: LOG_TARGET,
+                    subject = self.name,
+                    "failed to load the current version: {error}; requests that read it fail until it is rolled back"
+                ),
+            }
+            Ok(watch.invalidated().await)
+        };
+        while self.persist("load the current version", step).await.is_ok() {}
+    }
+
+    async fn follow_schedule(self: Arc<Self>) {
+        let step = || async {
+            let advanced = self.provider.clock.advanced();
+            let (catalog, watch) = self.provider.db.watch(|tx| self.catalog(tx)).await?;
+            let next = catalog?.scheduled.iter().find(|it| it.failure.is_empty()).cloned();
+            let wait = Duration::from_millis(
+                next.as_ref().map_or(u64::MAX, |it| it.at_ms.saturating_sub(self.now_ms())),
+            );
+
+            match &next {
+                Some(due) if wait.is_zero() => self.publish_due(due).await?,
+                _ => tokio::select! {
+                    biased;
+                    _ = watch.invalidated() => {}
+                    () = advanced => {}
+                    () = tokio::time::sleep(wait.min(CLOCK_POLL)), if next.is_some() => {}
+                },
+            }
+            Ok(())
+        };
+        while self.persist("publish at the set time", step).await.is_ok() {}
+    }
+
+    /// Lists the files at once, so that a save during the start is not missed.
+    fn publish_on_save(self: Arc<Self>, files: &Files) -> impl Future<Output = ()> + use<> {
+        let path = files.path(&FilesConfig::of(&self.provider.settings));
+        let mut published = modification_marks(&path);
+        let mut seen = published.clone();
+
+        async move {
+            loop {
+                tokio::time::sleep(FILE_POLL).await;
+                // An editor saves in several steps, so the files must rest for one interval.
+                if std::mem::replace(&mut seen, modification_marks(&path)) != seen || seen == published {
+                    continue;
+                }
+
+                published.clone_from(&seen);
+                let publish =
+                    || async { self.publish(self.upload_own("a file was saved").await?, Checks::Run).await };
+                if let Err(error) = self.persist("publish the saved files", publish).await {
+                    tracing::error!(
+                        target: LOG_TARGET,
+                        "failed to reload the data, so the last version stays: {error}"
+                    );
+                }
+            }
+        }
+    }
+
+    /// Repeats an operation until it succeeds or fails for good.
+    async fn persist<T, F: Future<Output = Result<T>>>(
+        &self,
+        what: &str,
+        operation: impl Fn() -> F,
+    ) -> Result<T> {
+        let mut failures = 0_u32;
+        loop {
+            match Box::pin(operation()).await {
+                Err(error) if !error.is_permanent() => {
+                    failures = failures.wrapping_add(1);
+                    if failures % FAILURES_PER_WARNING == 3 {
+                        tracing::warn!(
+                            target: LOG_TARGET,
+                            subject = self.name,
+                            "failed to {what}: {error}; retrying"
+                        );
+                    }
+                    tokio::time::sleep(RETRY).await;
+                }
+                result => return result,
+            }
+        }
+    }
+}

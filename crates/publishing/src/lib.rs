@@ -1,0 +1,71 @@
+//! Stores and publishes data tables and live settings. Games use this crate as `linkstead::data`.
+//! A *subject* is all tables, or one section of settings.
+//!
+//! Each transaction that uses a subject reads its head record, which names the current bundle. A publication is
+//! therefore one serializable write. Before it, every provider loads the bundle and stores its vote.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `error`, `provider` | the errors, and the services that a provider supplies |
+//! | `records` | the stored state |
+//! | `declarations`, `files`, `settings` | a game's declarations, and the loading of each kind of bundle |
+//! | `subject` | the loaded bundles of one subject |
+//! | `upload`, `retention` | stores bundles, and frees unused ones |
+//! | `staging` | the files that designers upload in the console |
+//! | `kept` | refuses an upload that would undo a later change of another table |
+//! | `publish`, `preview` | votes and versions, and the game's checks against its records |
+//! | `follow` | each provider's start and background tasks |
+//! | `operations`, `command` | the requests of operators |
+
+mod command;
+mod declarations;
+mod error;
+mod files;
+mod follow;
+mod kept;
+mod operations;
+mod preview;
+mod provider;
+mod publish;
+mod records;
+mod retention;
+mod settings;
+mod staging;
+mod subject;
+mod upload;
+
+use std::time::SystemTime;
+
+pub use command::DataArgs;
+pub use declarations::Declarations;
+use error::refused;
+pub use error::{Error, Result};
+pub use files::{Files, FilesConfig};
+pub use operations::{Cancel, Compare, Publish, Rollback, Set, Subjects};
+pub use preview::previewed;
+pub use provider::{Game, Provider};
+pub use publish::Outcome;
+pub use staging::{Finish, Piece, Report, Staging};
+pub use subject::{Loaded, Subject};
+use wire::code;
+
+/// The id of the module through which a provider serves its subjects.
+pub const MODULE_ID: i32 = 11_280;
+/// The service name of the command line's calls at the ops port.
+pub const SERVICE: &str = "_data";
+/// The subject of the data tables.
+const TABLES: &str = "tables";
+
+/// Parses or compares bundles away from the threads that serve requests.
+async fn in_background<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| match error.is_panic() {
+        true => Err(refused(error)),
+        false => Err(Error::framework(&code::SHUTTING_DOWN, "the provider is stopping")),
+    })
+}
+
+/// Returns the milliseconds since 1970, or 0 before that.
+fn unix_millis(time: SystemTime) -> u64 {
+    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,303 @@
+//! The operations that the console and the command line share.
+
+use std::any::TypeId;
+use std::sync::Arc;
+
+use agent::protocol::{Caller, truncated};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use node::admin::{Call, CallFailure};
+use node::task::Boxed;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tables::Tx;
+use wire::code;
+
+use crate::declarations::{Content, Declarations};
+use crate::error::{Result, invalid};
+use crate::files::FilesConfig;
+use crate::preview::Checks;
+use crate::provider::Provider;
+use crate::publish::Outcome;
+use crate::records::{Publication, StoredBundle};
+use crate::retention::BUNDLES_MAX;
+use crate::settings::Overrides;
+use crate::subject::{Subject, Tables};
+use crate::{TABLES, in_background, unix_millis};
+
+const NAME_BYTES_MAX: usize = 64;
+const NOTE_BYTES_MAX: usize = 256;
+/// The versions and the bundles of all subjects in one list, which must fit into a function's result.
+const LISTED_MAX: usize = 400;
+
+/// All subjects of a provider.
+#[derive(Clone)]
+pub struct Subjects(Arc<[Arc<Subject>]>);
+
+#[derive(Deserialize, JsonSchema)]
+pub struct Compare {
+    #[serde(default = "tables")]
+    subject: String,
+    /// The hash of the earlier bundle; by default the current one.
+    from: Option<String>,
+    to: String,
+    /// The `next` of the previous page.
+    #[serde(default)]
+    skip: usize,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub struct Publish {
+    /// "tables", or a section of live settings.
+    #[serde(default = "tables")]
+    subject: String,
+    hash: String,
+    /// A time such as 2030-01-31T18:00+08:00; by default now.
+    at: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub struct Rollback {
+    #[serde(default = "tables")]
+    subject: String,
+    /// By default the version before the current one.
+    version: Option<u64>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub struct Set {
+    /// A section of live settings, such as "game.event".
+    subject: String,
+    /// All overrides. Other keys return to their configured values.
+    values: Overrides,
+    /// A time such as 2030-01-31T18:00+08:00; by default now.
+    at: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub struct Cancel {
+    #[serde(default = "tables")]
+    subject: String,
+    number: u64,
+}
+
+#[derive(Deserialize)]
+struct Upload {
+    hash: String,
+    bytes: u32,
+    position: u32,
+    base64: String,
+}
+
+fn tables() -> String {
+    TABLES.to_owned()
+}
+
+impl Subjects {
+    /// Opens the records of the subjects that the provider's settings declare.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the tables are declared twice, or the records are open already.
+    pub fn open(provider: Provider) -> Result<Self> {
+        let declared = Declarations::of(&provider.settings);
+        if declared.contents.iter().filter(|it| matches!(it, Content::Tables(_))).count() > 1 {
+            return Err(invalid("`.data(…)` is called twice; put all tables into one schema"));
+        }
+
+        let tables = Tables::open(&provider.db)?;
+        let provider = Arc::new(provider);
+        let subject = |content: &Content| Subject::new(content.clone(), provider.clone(), &tables);
+        Ok(Self(declared.contents.iter().map(subject).collect()))
+    }
+
+    /// Returns the subject of the data tables.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the game has only live settings.
+    pub fn tables(&self) -> Result<&Arc<Subject>> {
+        self.find(TABLES)
+    }
+
+    /// Returns the subject whose versions have this type.
+    pub fn of_type(&self, value_type: TypeId) -> Option<&Arc<Subject>> {
+        self.0.iter().find(|subject| subject.content.value_type() == value_type)
+    }
+
+    pub(crate) fn all(&self) -> &[Arc<Subject>] {
+        &self.0
+    }
+
+    pub(crate) fn find(&self, name: &str) -> Result<&Arc<Subject>> {
+        self.0.iter().find(|subject| subject.name == name).ok_or_else(|| {
+            let names: Vec<_> = self.0.iter().map(|subject| &*subject.name).collect();
+            invalid(format_args!("the game has no {name:?} to publish, only {}", names.join(", ")))
+        })
+    }
+
+    /// Lists the versions, stored bundles and scheduled publications.
+    pub fn list(&self) -> Boxed<'_, Result<Value>> {
+        Box::pin(async move {
+            let count = LISTED_MAX / self.0.len().max(1);
+            let mut subjects = Vec::new();
+            for subject in self.all() {
+                let catalog = subject.read_catalog().await?;
+                let settings = match &subject.content {
+                    Content::Settings(section) => section
+                        .describe(&subject.download(catalog.current()).await?, &subject.provider.settings)?,
+                    Content::Tables(_) => Value::Null,
+                };
+                subjects.push(json!({
+                "subject": subject.name,
+                "current": catalog.current(),
+                "versions": Vec::from_iter(catalog.versions.iter().rev().take(count)),
+                "scheduled": catalog.scheduled,
+                "bundles": Vec::from_iter(catalog.bundles.iter().rev().filter(|it| it.is_complete).take(count)),
+                "settings": settings,
+            }));
+            }
+
+            Ok(json!({ "subjects": subjects }))
+        })
+    }
+
+    /// Returns one page of the differences between two bundles.
+    pub fn compare(&self, request: Compare) -> Boxed<'_, Result<Value>> {
+        let Compare { subject, from, to, skip } = request;
+        Box::pin(async move {
+            let subject = self.find(&subject)?;
+            let catalog = subject.read_catalog().await?;
+            let before = subject.download(from.as_deref().unwrap_or(catalog.current())).await?;
+            let after = subject.download(&to).await?;
+
+            in_background(move || {
+                let before = before.document().map_err(invalid)?;
+                Ok(json!(game_data::diff::between(&before, &after.document().map_err(invalid)?, skip)))
+            })
+            .await
+        })
+    }
+
+    /// Publishes a stored bundle, if every provider and the game's checks accept it.
+    pub fn publish<'a>(&'a self, request: Publish, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
+        Box::pin(self.publish_with(request, caller, Checks::Run))
+    }
+
+    async fn publish_with(&self, request: Publish, caller: &Caller, checks: Checks) -> Result<Outcome> {
+        let Publish { subject, hash, at } = request;
+        let subject = self.find(&subject)?;
+
+        let wanted = Publication {
+            hash,
+            at_ms: at.map_or(Ok(0), |at| future_time(subject, &at))?,
+            by: name_of(caller),
+            approved_by: caller.approved_by.clone().unwrap_or_default(),
+            note: truncated(&caller.reason, NOTE_BYTES_MAX).to_owned(),
+            ..Publication::default()
+        };
+        Box::pin(subject.publish(wanted, checks)).await
+    }
+
+    /// Publishes an earlier version again, without the game's checks.
+    pub fn roll_back<'a>(&'a self, request: Rollback, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
+        let Rollback { subject, version } = request;
+        Box::pin(async move {
+            let catalog = self.find(&subject)?.read_catalog().await?;
+            let found = match version {
+                Some(number) => catalog.versions.iter().find(|it| it.number == number),
+                None => catalog.versions.iter().nth_back(1),
+            };
+            let found =
+                found.ok_or_else(|| invalid("there is no such earlier version; `data list` shows them"))?;
+
+            let mut caller = caller.clone();
+            if caller.reason.is_empty() {
+                caller.reason = format!("rollback to version {}", found.number);
+            }
+            self.publish_with(Publish { subject, hash: found.hash.clone(), at: None }, &caller, Checks::Skip)
+                .await
+        })
+    }
+
+    /// Replaces the overrides of a section of live settings.
+    pub fn set<'a>(&'a self, request: Set, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
+        let Set { subject: name, values, at } = request;
+        Box::pin(async move {
+            let subject = self.find(&name)?;
+            let Content::Settings(section) = &subject.content else {
+                return Err(invalid("tables are published from files"));
+            };
+
+            let bundle = section.pack(&values)?;
+            // Before the upload, so that typing mistakes do not displace stored versions.
+            section.load(&bundle, &subject.provider.settings)?;
+
+            subject.upload(&bundle, &name_of(caller)).await?;
+            self.publish(Publish { subject: name, hash: bundle.hash().to_owned(), at }, caller).await
+        })
+    }
+
+    /// Cancels a scheduled publication.
+    pub fn cancel(&self, request: Cancel) -> Boxed<'_, Result<()>> {
+        let Cancel { subject, number } = request;
+        Box::pin(async move {
+            let subject = self.find(&subject)?;
+            let cancel = |tx: &mut Tx| {
+                let scheduled = &mut subject.catalogs.get_or_default(tx, &subject.name)?.scheduled;
+                let removed = scheduled.extract_if(.., |it| it.number == number).next();
+                removed
+                    .map(drop)
+                    .ok_or_else(|| invalid(format_args!("no scheduled publication has the number {number}")))
+            };
+
+            subject.transact(cancel).await
+        })
+    }
+
+    /// Serves a call of the command line. It needs neither a mesh nor a control plane.
+    pub fn operate(&self, call: Call) -> Boxed<'_, Result<String, CallFailure>> {
+        Box::pin(async move {
+            let result = self.perform(&call).await;
+            result
+                .map(|it| it.to_string())
+                .map_err(|error| CallFailure { code: code::EXCEPTION.number, text: error.to_string() })
+        })
+    }
+
+    async fn perform(&self, call: &Call) -> Result<Value> {
+        let caller: Caller = arguments(call)?;
+        Ok(match &*call.method {
+            "list" => self.list().await?,
+            "publish" => json!(self.publish(arguments(call)?, &caller).await?),
+            "rollback" => json!(self.roll_back(arguments(call)?, &caller).await?),
+            "set" => json!(self.set(arguments(call)?, &caller).await?),
+            "cancel" => json!(self.cancel(arguments(call)?).await?),
+            "upload" => {
+                let Upload { hash, bytes, position, base64 } = arguments(call)?;
+                let entry = StoredBundle { hash, bytes, by: name_of(&caller), ..StoredBundle::default() };
+                let part = BASE64_STANDARD.decode(base64).map_err(invalid)?;
+                json!(self.tables()?.upload_part(&entry, position, part.into(), BUNDLES_MAX).await?)
+            }
+            other => return Err(invalid(format_args!("there is no method {other:?}"))),
+        })
+    }
+}
+
+fn arguments<T: DeserializeOwned>(call: &Call) -> Result<T> {
+    serde_json::from_str(&call.json).map_err(invalid)
+}
+
+pub(crate) fn name_of(caller: &Caller) -> String {
+    truncated(&caller.name, NAME_BYTES_MAX).to_owned()
+}
+
+fn future_time(subject: &Subject, text: &str) -> Result<u64> {
+    let options = FilesConfig::of(&subject.provider.settings).options().map_err(invalid)?;
+    let at_ms = unix_millis(options.parse_time(text).map_err(invalid)?);
+    if at_ms <= subject.now_ms() {
+        return Err(invalid(format_args!("{text:?} has passed; omit the time to publish now")));
+    }
+    Ok(at_ms)
+}

@@ -1,0 +1,51 @@
+//! Runs the game's checks of a version that is not yet current.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use crate::error::{Result, refused};
+use crate::subject::Subject;
+
+/// The problems that a refusal lists.
+const LISTED_MAX: usize = 10;
+
+tokio::task_local! {
+    /// The `Data` or the settings that a check sees in place of the current ones.
+    static PREVIEW: Arc<dyn Any + Send + Sync>;
+}
+
+/// Whether a publication needs the consent of the game's checks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Checks {
+    Run,
+    /// Records must not prevent a rollback or a start.
+    Skip,
+}
+
+/// Returns the version that this task is checking, if it has this type.
+pub fn previewed<T: Send + Sync + 'static>() -> Option<Arc<T>> {
+    PREVIEW.try_with(Arc::clone).ok()?.downcast().ok()
+}
+
+impl Subject {
+    /// Fails if the game's checks find a problem that the current version does not have.
+    pub(crate) async fn preview(self: &Arc<Self>, hash: &str) -> Result<()> {
+        let value = self.load(hash).await?.value.clone();
+        let mut problems = PREVIEW.scope(value, self.provider.game.problems()).await?;
+        if !problems.is_empty() {
+            problems = &problems - &self.provider.game.problems().await?;
+        }
+        if problems.is_empty() {
+            return Ok(());
+        }
+
+        let mut listed: Vec<_> = problems.iter().take(LISTED_MAX).cloned().collect();
+        if problems.len() > LISTED_MAX {
+            listed.push(format!("and {} more", problems.len() - LISTED_MAX));
+        }
+        Err(refused(format_args!(
+            "nothing was published, because the game refuses it: {}",
+            listed.join("; ")
+        )))
+    }
+}

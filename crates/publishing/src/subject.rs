@@ -1,0 +1,188 @@
+//! One subject at one provider: its records, and the bundles that it has loaded.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use game_data::Bundle;
+use game_data::client::Pages;
+use node::lock::Mutex;
+use node::task::Boxed;
+use tables::{Db, Table, Tx};
+use wire::code;
+
+use crate::declarations::Content;
+use crate::error::{Error, Result, refused};
+use crate::provider::Provider;
+use crate::records::{Catalog, Head, Part, Votes};
+use crate::{in_background, unix_millis};
+
+/// The bundles that stay loaded besides the current one. A match holds its own.
+const RECENT_MAX: usize = 3;
+
+/// A bundle that this build accepts.
+pub struct Loaded {
+    pub bundle: Bundle,
+    /// The `Data`, or the settings.
+    pub value: Arc<dyn Any + Send + Sync>,
+    pub pages: Option<Pages>,
+}
+
+/// This build's verdict on a bundle.
+#[derive(Clone)]
+struct Checked {
+    hash: String,
+    result: Result<Arc<Loaded>>,
+}
+
+/// The tables that all subjects share.
+pub(crate) struct Tables {
+    heads: Table<String, Head>,
+    catalogs: Table<String, Catalog>,
+    parts: Table<(String, u32), Part>,
+    votes: Table<String, Votes>,
+}
+
+impl Tables {
+    pub(crate) fn open(db: &Db) -> Result<Self> {
+        Ok(Self { heads: db.table()?, catalogs: db.table()?, parts: db.table()?, votes: db.table()? })
+    }
+}
+
+/// All data tables, or one section of live settings.
+pub struct Subject {
+    pub(crate) name: String,
+    pub(crate) content: Content,
+    pub(crate) provider: Arc<Provider>,
+    pub(crate) heads: Table<String, Head>,
+    pub(crate) catalogs: Table<String, Catalog>,
+    pub(crate) parts: Table<(String, u32), Part>,
+    pub(crate) votes: Table<String, Votes>,
+    /// The hash that this provider has last seen as current.
+    pub(crate) followed: Mutex<String>,
+    /// The latest first.
+    checked: ArcSwap<Vec<Checked>>,
+    loading: tokio::sync::Mutex<()>,
+}
+
+impl Subject {
+    pub(crate) fn new(content: Content, provider: Arc<Provider>, tables: &Tables) -> Arc<Self> {
+        Arc::new(Self {
+            name: content.name().to_owned(),
+            content,
+            provider,
+            heads: tables.heads.clone(),
+            catalogs: tables.catalogs.clone(),
+            parts: tables.parts.clone(),
+            votes: tables.votes.clone(),
+            followed: Mutex::default(),
+            checked: ArcSwap::default(),
+            loading: tokio::sync::Mutex::default(),
+        })
+    }
+
+    pub(crate) fn node(&self) -> String {
+        self.provider.node.clone()
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        unix_millis(self.provider.clock.now())
+    }
+
+    pub(crate) fn transact<T>(
+        &self,
+        code: impl FnMut(&mut Tx) -> Result<T>,
+    ) -> impl Future<Output = Result<T>> {
+        self.provider.db.run(code)
+    }
+
+    pub(crate) fn catalog(&self, tx: &mut Tx) -> Result<Arc<Catalog>> {
+        Ok(self.catalogs.get(tx, &self.name)?.unwrap_or_default())
+    }
+
+    pub(crate) async fn read_catalog(&self) -> Result<Arc<Catalog>> {
+        self.transact(|tx| self.catalog(tx)).await
+    }
+
+    /// Returns the version of this transaction. If it is not loaded yet, the transaction runs again once it is.
+    ///
+    /// # Errors
+    ///
+    /// Fails as the read of a record does, or if this provider refuses the current version.
+    pub fn current(self: &Arc<Self>, tx: &mut Tx) -> Result<Arc<Loaded>> {
+        let failed = |why: String| format!("failed to load the current version of {}: {why}", self.name);
+        let Some(head) = self.heads.get(tx, &self.name)? else {
+            return Err(Error::framework(
+                &code::WARMING,
+                failed("the first one is not published yet".to_owned()),
+            ));
+        };
+
+        if let Some(result) = self.find(&head.hash) {
+            return result.map_err(|error| Error::framework(&code::EXCEPTION, failed(error.to_string())));
+        }
+
+        // This provider has not voted on it, because it was starting or cut off.
+        let subject = self.clone();
+        let load = async move {
+            match subject.load(&head.hash).await {
+                Err(error) if error.is_permanent() => Err(tables::Error::Schema(error.to_string())),
+                Err(_) => Err(tables::Error::NotYet),
+                Ok(_) => Ok(()),
+            }
+        };
+        Err(tx.wait_for(Box::pin(load)).into())
+    }
+
+    /// Returns the version with this hash, or else the current one.
+    pub fn version<'a>(self: &'a Arc<Self>, hash: Option<&'a str>) -> Boxed<'a, Result<Arc<Loaded>>> {
+        Box::pin(async move {
+            match hash {
+                Some(hash) => self.load(hash).await,
+                None => self.transact(|tx| self.current(tx)).await,
+            }
+        })
+    }
+
+    fn find(&self, hash: &str) -> Option<Result<Arc<Loaded>>> {
+        self.checked.load().iter().find(|it| it.hash == hash).map(|it| it.result.clone())
+    }
+
+    /// Reads a stored bundle and checks it with this build's types and rules.
+    pub(crate) async fn load(self: &Arc<Self>, hash: &str) -> Result<Arc<Loaded>> {
+        if let Some(result) = self.find(hash) {
+            return result;
+        }
+
+        let _alone = self.loading.lock().await;
+        if let Some(result) = self.find(hash) {
+            return result;
+        }
+
+        let bundle = self.download(hash).await?;
+        let subject = self.clone();
+        let result = in_background(move || subject.check(bundle).map(Arc::new)).await;
+
+        let followed = self.followed.lock().clone();
+        let before = self.checked.load_full();
+        let kept = before.iter().enumerate().filter(|(at, it)| at + 1 < RECENT_MAX || it.hash == followed);
+        let added = Checked { hash: hash.to_owned(), result: result.clone() };
+        self.checked.store(Arc::new([added].into_iter().chain(kept.map(|(_, it)| it.clone())).collect()));
+
+        // Freeing a large bundle takes long too.
+        tokio::task::spawn_blocking(move || drop(before));
+        result
+    }
+
+    fn check(&self, bundle: Bundle) -> Result<Loaded> {
+        match &self.content {
+            Content::Tables(files) => {
+                let (data, pages) = files.schema.load(&bundle).map_err(refused)?;
+                Ok(Loaded { bundle, value: Arc::new(data), pages: Some(pages) })
+            }
+            Content::Settings(section) => {
+                Ok(Loaded { value: section.load(&bundle, &self.provider.settings)?, bundle, pages: None })
+            }
+        }
+    }
+}

@@ -1,2 +1,0 @@
-// The server serves the match client beside these files. This file points the type checker to its source.
-export * from "../../clients/js/match.js";

@@ -1,0 +1,181 @@
+//! A game's declarations of data tables and live settings, and its handles to their current values.
+
+use std::any::{TypeId, type_name};
+use std::marker::PhantomData;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use game_data::{Data, Schema};
+use game_program::sources::SourceArgs;
+use publishing::{Declarations, Files, FilesConfig, Subject, previewed};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use wire::code;
+
+use super::module::GameData;
+use super::subjects;
+use crate::runtime::plugin::Plugin;
+use crate::runtime::setup::Setup;
+use crate::runtime::start::Builder;
+use crate::shared::error::{Error, Result};
+use crate::shared::start_error::StartError;
+
+/// Data tables or settings that change while the game runs. Cheap to clone. See [`Setup::data`] and
+/// [`Setup::live_settings`].
+pub struct Live<T> {
+    subject: Arc<Subject>,
+    value: PhantomData<fn() -> T>,
+}
+
+impl<T> Clone for Live<T> {
+    fn clone(&self) -> Self {
+        Self { subject: self.subject.clone(), value: PhantomData }
+    }
+}
+
+impl<T: Send + Sync + 'static> Live<T> {
+    /// Returns the version of this transaction. It reads one cached record, so a transaction that overlaps a publication
+    /// runs again, and a view sends its new value.
+    ///
+    /// # Errors
+    ///
+    /// Fails as the read of a record does, or if this provider refuses the current version.
+    pub fn current(&self, tx: &mut tables::Tx) -> Result<Arc<T>> {
+        if let Some(value) = previewed() {
+            return Ok(value);
+        }
+        self.subject.current(tx)?.value.clone().downcast().map_err(|_| undeclared::<T>())
+    }
+}
+
+struct DataPlugin;
+
+impl Plugin for DataPlugin {
+    const NAME: &str = "Data";
+
+    fn add_to(self, builder: Builder) -> Builder {
+        let mut builder = builder.module(GameData::open);
+        // It starts first, so that the `#[on_start]` hooks of the game can read the data.
+        builder.makes.rotate_right(1);
+        builder
+            .settings::<FilesConfig>("game.data")
+            .check_settings(|config: &FilesConfig| config.options().map(drop))
+            .check_production(FilesConfig::check_production)
+    }
+}
+
+impl Builder {
+    /// Declares the game's [data tables](crate::data). `path` is the default of `game.data.path`: the designers'
+    /// directory or a bundle, which becomes version 1 of a new cluster. Later versions are published.
+    pub fn data(self, path: impl Into<PathBuf>, schema: Schema) -> Self {
+        self.declare_tables(Files { path: path.into(), schema })
+    }
+
+    /// Like [`settings`](Self::settings), for a section whose values operators can override at run time.
+    ///
+    /// ```
+    /// use linkstead::data::Live;
+    ///
+    /// #[derive(Default, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+    /// #[serde(default)]
+    /// struct Event { double_rewards: bool }
+    ///
+    /// struct Quests(Live<Event>);
+    /// #[linkstead::module(id = 1)]
+    /// impl Quests {}
+    ///
+    /// linkstead::provider("game").live_settings::<Event>("game.event").module(|setup| Ok(Quests(setup.live_settings()?)));
+    /// ```
+    pub fn live_settings<T>(self, section: &'static str) -> Self
+    where
+        T: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static,
+    {
+        let mut builder = self.settings::<T>(section).with_data_plugin();
+        builder.program.data.add_settings::<T>(section);
+        builder
+    }
+
+    fn declare_tables(self, files: Files) -> Self {
+        let mut builder = self.with_data_plugin();
+        builder.program.data.add_tables(files);
+        builder.describe_data();
+        builder
+    }
+
+    /// Adds the module `GameData` before the first declaration.
+    fn with_data_plugin(self) -> Self {
+        if !self.program.data.is_empty() {
+            return self;
+        }
+
+        let mut builder = self.with(DataPlugin);
+        builder.describe_data();
+        builder
+    }
+
+    /// Sets the descriptors of the plugin's messages, which include the client columns of the tables.
+    fn describe_data(&mut self) {
+        let schema = self.program.data.files().map(|files| files.schema.clone()).unwrap_or_default();
+        if let Some(plugin) = self.plugins.iter_mut().find(|plugin| plugin.modules == ["GameData"]) {
+            plugin.compiled = game_data::client::descriptors(&schema).into();
+        }
+    }
+
+    /// Reads the files as `dev` does, but only `[game.data]`: a designer lacks the secrets of other sections.
+    pub(crate) fn read_data_config(&self, mut sources: SourceArgs) -> Result<FilesConfig, StartError> {
+        sources.default_to_dev_file();
+        self.load_unchecked(&sources)?.section("game.data").map_err(StartError::Config)
+    }
+
+    #[cfg(feature = "dev")]
+    pub(crate) fn reload_data_on_save(mut self) -> Self {
+        self.program.data.reloads_on_save = true;
+        self
+    }
+
+    /// Puts the declarations among the game's settings, which reach every `Setup`.
+    pub(crate) fn share_data_declarations(&mut self) {
+        self.game.settings.insert(std::mem::take(&mut self.program.data));
+    }
+}
+
+impl Setup {
+    /// Returns the handle to the game's [data tables](crate::data).
+    ///
+    /// # Errors
+    ///
+    /// Fails without [`Builder::data`].
+    pub fn data(&self) -> Result<Live<Data>> {
+        self.live_settings()
+    }
+
+    /// Returns the handle to the live settings of type `T`.
+    ///
+    /// # Errors
+    ///
+    /// Fails without [`Builder::live_settings`] for `T`.
+    pub fn live_settings<T: Send + Sync + 'static>(&self) -> Result<Live<T>> {
+        let subject = self.subject(TypeId::of::<T>())?.ok_or_else(undeclared::<T>)?;
+        Ok(Live { subject, value: PhantomData })
+    }
+
+    fn subject(&self, value_type: TypeId) -> Result<Option<Arc<Subject>>> {
+        // A game without declarations must not open its records for them.
+        if Declarations::of(&self.parts.common.game.settings).is_empty() {
+            return Ok(None);
+        }
+        Ok(subjects::open(self)?.of_type(value_type).cloned())
+    }
+}
+
+fn undeclared<T: 'static>() -> Error {
+    let text = match TypeId::of::<T>() == TypeId::of::<Data>() {
+        true => "the game declares no data tables; add `.data(path, schema)`".to_owned(),
+        false => format!(
+            "the game does not declare these settings; add `.live_settings::<{}>(…)`",
+            type_name::<T>()
+        ),
+    };
+    Error::framework(&code::EXCEPTION, text)
+}

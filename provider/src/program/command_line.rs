@@ -1,0 +1,205 @@
+//! The command line of a game's program: selects the subcommand, and passes it the game.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use client_types::Language;
+use game_program::bots::BotsCommand;
+use game_program::output::{exit, print_line, usable};
+use game_program::production::ProductionArgs;
+use game_program::sources::{DEV_FILE, SourceArgs};
+use game_program::traces::start_tracing;
+use node::startup::print_warnings;
+use node::task::Boxed;
+use node::{output, telemetry};
+
+use super::serve::needs_a_fix;
+use crate::dispatch::table::Table;
+use crate::runtime::program::Factory;
+use crate::runtime::start::Builder;
+use crate::shared::error::{Error, Result};
+
+/// A provider of the game's modules.
+#[derive(Debug, Parser)]
+#[command(version = telemetry::VERSION_TEXT)]
+struct Cli {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    sources: SourceArgs,
+}
+
+impl Cli {
+    /// Accepts the configuration flags before and after the subcommand. clap's global flags would drop those before
+    /// it if there are both.
+    fn read() -> Result<Self, clap::Error> {
+        let matches = Self::command().mut_subcommands(SourceArgs::augment_args).try_get_matches()?;
+        let mut cli = Self::from_arg_matches(&matches)?;
+        if let Some((_, later)) = matches.subcommand() {
+            cli.sources.extend(SourceArgs::from_arg_matches(later)?);
+        }
+        Ok(cli)
+    }
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Serve (the default).
+    Run,
+    /// Run the game with a whole cluster and a playground page in this process.
+    #[cfg(feature = "dev")]
+    Dev(dev::DevArgs),
+    /// Run the game with a whole cluster in this process. Needs the feature `dev`.
+    #[cfg(not(feature = "dev"))]
+    Dev {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
+        _ignored: Vec<String>,
+    },
+    /// Run the game's bots against a running cluster.
+    Bots(BotsCommand),
+    /// Validate the configuration, report any problems and exit.
+    CheckConfig(ProductionArgs),
+    /// Print the effective configuration.
+    PrintConfig,
+    /// Print the lines of protocols.lock.
+    Protocols,
+    /// Print the protocols and their messages for clients in another language.
+    Types {
+        #[arg(value_enum)]
+        language: Language,
+    },
+    /// Check, build and publish data tables and live settings.
+    #[cfg(feature = "data")]
+    Data(publishing::DataArgs),
+    /// Export matches, and replay them under this program's rules.
+    Match(match_commands::MatchArgs),
+    /// Print the version.
+    Version,
+    /// Simulate one match for the provider that started this process.
+    #[command(hide = true)]
+    MatchProcess {
+        #[arg(long)]
+        module: i32,
+        #[arg(long)]
+        instance: u64,
+    },
+}
+
+/// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
+/// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `bots`, `check-config`,
+/// `print-config`, `protocols`, `types`, `data`, `match`, `version`.
+///
+/// `game` is called once for each provider in the process. Tests start their cluster from the same function.
+///
+/// ```no_run
+/// # struct Chat;
+/// # #[linkstead::module(id = 1)] impl Chat {}
+/// fn provider() -> linkstead::Builder {
+///     linkstead::provider("chat").module(|_| Ok(Chat))
+/// }
+///
+/// #[tokio::main]
+/// async fn main() -> linkstead::Result<()> {
+///     linkstead::run(provider).await
+/// }
+/// ```
+///
+/// # Errors
+///
+/// Fails if the provider cannot start or its shutdown times out. A configuration error is printed, and exits the
+/// process with code 2. A stop that leaves [unsaved commits](crate::embedding::UnsavedCommits) exits it with 74 or 75.
+pub async fn run(game: impl Fn() -> Builder + Send + Sync + 'static) -> Result<()> {
+    run_factory(Arc::new(game)).await
+}
+
+/// Boxed and never inlined, so that a game does not compile the commands again.
+#[inline(never)]
+fn run_factory(game: Factory) -> Boxed<'static, Result<()>> {
+    let mut builder = game();
+    builder.program.factory = Some(game);
+    builder.run()
+}
+
+impl Builder {
+    /// The older form of [`run`]. A builder makes one provider, so it does not support `dev --providers N`.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn run(self) -> Pin<Box<dyn Future<Output = Result<()>> + Send>> {
+        Box::pin(self.run_command())
+    }
+
+    async fn run_command(mut self) -> Result<()> {
+        let Cli { command, sources } = Cli::read().unwrap_or_else(|error| error.exit());
+        let shows_config = matches!(command, Some(Command::CheckConfig(_) | Command::PrintConfig));
+        if shows_config && sources.omits_dev_file() {
+            output::error_line(&format!(
+                "warning: only `dev` reads {DEV_FILE} by default; add --config {DEV_FILE}"
+            ));
+        }
+
+        match command.unwrap_or(Command::Run) {
+            Command::Run => return self.run_provider(&sources).await,
+            #[cfg(feature = "dev")]
+            Command::Dev(args) => self.run_dev(args, sources).await,
+            #[cfg(not(feature = "dev"))]
+            Command::Dev { .. } => exit(
+                2,
+                &"this program was built without `dev`; enable that feature of linkstead: \
+                  `cargo run --features linkstead/dev -- dev`",
+            ),
+            Command::Bots(command) => {
+                let running = command.run(&self.program.bots, self.program.has_guests);
+                running.await;
+            }
+            Command::CheckConfig(args) => self.check_config(&sources, &args).await,
+            Command::PrintConfig => {
+                let configuration = usable(self.load(&sources.sources(), &[]));
+                print_warnings(&self.warnings(&configuration.loaded));
+                print_line(usable(self.print_config(&configuration)).trim_end());
+            }
+            Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
+            Command::Types { language } => {
+                print_line(usable(self.for_clients().generate(language)).trim_end())
+            }
+            #[cfg(feature = "data")]
+            Command::Data(args) => {
+                let config = usable(self.read_data_config(sources));
+                let printed = args.run(&self.program.data, config).await;
+                print_line(&printed.unwrap_or_else(|error| exit(1, &error)));
+            }
+            Command::Match(args) => {
+                args.run(Box::new(self), sources).await.unwrap_or_else(|error| exit(1, &error))
+            }
+            Command::Version => print_line(&format!("{} {}", self.name, telemetry::VERSION_TEXT)),
+            Command::MatchProcess { module, instance } => self.run_match_process(module, instance),
+        }
+        Ok(())
+    }
+
+    async fn check_config(mut self, sources: &SourceArgs, args: &ProductionArgs) {
+        let start = usable(self.prepare(sources));
+        print_warnings(&start.warnings);
+
+        if args.production {
+            usable(node::production::verdict(&self.production_findings(&start).await, &args.allow));
+        }
+        print_line("the configuration is valid");
+    }
+
+    async fn run_provider(mut self, sources: &SourceArgs) -> Result<()> {
+        let start = usable(self.prepare(sources));
+        usable(start_tracing(&start.tracing, &self.name, start.prepared.node.as_str()));
+
+        let served = self.serve(start).await;
+        let flushed = telemetry::flush();
+
+        match served {
+            Err(Error::Start(error)) if needs_a_fix(&error) => exit(2, &error),
+            // `main` would print the error, and block on the stalled log.
+            Err(error) if !flushed => exit(1, &error),
+            Ok(Some(unsaved)) => exit(unsaved.exit_code(), &unsaved),
+            served => served.map(drop),
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The builder's side of the `match` subcommand, and of the child process that simulates one match.
+
+use game_program::output::{exit, usable};
+use game_program::sources::{DATA_DIR, SourceArgs};
+use match_commands::{Catalog, DataFiles, Game, Location};
+
+use crate::runtime::start::Builder;
+use crate::shared::records_config::BackendKind;
+use crate::shared::start_error::StartError;
+
+impl Builder {
+    pub(super) fn run_match_process(&self, module: i32, instance: u64) {
+        let declared = self.match_types.iter().find(|it| it.game.module == module);
+        let declared =
+            usable(declared.ok_or(format!("this program has no match type with module id {module}")));
+
+        #[cfg(feature = "data")]
+        let served = self.serve_match_process(&declared.game, instance);
+        #[cfg(not(feature = "data"))]
+        let served = arena::host::serve_process(&declared.game, instance);
+        served.unwrap_or_else(|error| exit(1, &error));
+    }
+}
+
+impl Game for Builder {
+    fn catalog(&self) -> Catalog {
+        self.match_catalog()
+    }
+
+    #[cfg(feature = "data")]
+    fn data_files(&self, sources: &SourceArgs) -> Result<Option<DataFiles>, String> {
+        self.read_match_data(sources)
+    }
+
+    #[cfg(not(feature = "data"))]
+    fn data_files(&self, _: &SourceArgs) -> Result<Option<DataFiles>, String> {
+        Ok(None)
+    }
+
+    /// Reads `[provider.records]` with the defaults of `dev`.
+    fn location(&self, sources: &SourceArgs) -> Result<Location, String> {
+        let loaded = self.load_unchecked(sources).map_err(|error| error.to_string())?;
+        let config = &loaded.config.provider.records;
+
+        if let Some(settings) = config.database().map_err(|bad| StartError::from(bad).to_string())? {
+            return Ok(Location::Database(settings));
+        }
+        if config.backend == BackendKind::Memory && loaded.is_set("provider.records.backend") {
+            return Ok(Location::Memory);
+        }
+        if config.data_dir.as_os_str().is_empty() {
+            return Ok(Location::Local(DATA_DIR.into()));
+        }
+        Ok(Location::Local(config.data_dir.clone()))
+    }
+}

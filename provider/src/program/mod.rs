@@ -1,0 +1,32 @@
+//! A game's program around its provider. The crates that its subcommands call have the parts that need no provider.
+//! The public items are for the `linkstead` command, not for games.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `command_line` | selects the subcommand |
+//! | `load` | reads and checks the configuration |
+//! | `settings` | the game's own settings |
+//! | `production` | the checks for a live game |
+//! | `serve` | telemetry, the ops port and signal handling |
+//! | `reload` | reloads the overload thresholds |
+//! | `http` | the game's own HTTP routes |
+//! | `bots`, `types`, `matches` | the builder's side of these subcommands |
+
+mod bots;
+pub(crate) mod command_line;
+pub(crate) mod http;
+pub(crate) mod load;
+mod matches;
+mod production;
+mod reload;
+pub(crate) mod serve;
+mod settings;
+mod types;
+
+pub use game_program::bots::{BotArgs, plan, report};
+pub use game_program::ops::Credentials;
+pub use game_program::production::ProductionArgs;
+pub use game_program::traces::{check_tracing, start_tracing};
+pub use production::check_records;
+
+pub use crate::shared::http_config::ProviderExtra;

@@ -1,0 +1,79 @@
+//! A provider's part of `check-config --production`. Unlike the other checks, it connects to the database.
+
+use std::sync::Arc;
+
+use node::config::BadSetting;
+use node::production;
+use node::task::Boxed;
+use tables::backend::{BackendError, Database, DatabaseSettings};
+
+use super::load::Start;
+use crate::runtime::start::Builder;
+use crate::shared::config::Config;
+use crate::shared::records_config::BackendKind;
+
+impl Builder {
+    /// Adds a rule for the [settings](Self::settings) of type `T` that only `check-config --production` applies.
+    ///
+    /// ```
+    /// use linkstead::embedding::BadSetting;
+    /// # struct Rules { cheats: bool }
+    ///
+    /// linkstead::provider("game").check_production(|rules: &Rules| match rules.cheats {
+    ///     true => Err(BadSetting::new("game", "cheats", "every player can cheat; turn it off")),
+    ///     false => Ok(()),
+    /// });
+    /// ```
+    pub fn check_production<T: Send + Sync + 'static>(
+        mut self,
+        check: impl Fn(&T) -> Result<(), BadSetting> + Send + Sync + 'static,
+    ) -> Self {
+        self.program.production_checks.push(Arc::new(move |settings| check(&*settings.get::<T>()?).err()));
+        self
+    }
+
+    pub(crate) async fn production_findings(self, start: &Start) -> Vec<BadSetting> {
+        let provider = &start.root.provider;
+        let http = self.program.has_routes.then_some(start.http.listen);
+        let listeners = [provider.mesh_listen(), http, start.root.node.ops, start.probes];
+        let mut found = production::check(&start.root.node, &listeners);
+
+        found.extend(self.program.production_checks.iter().filter_map(|check| check(&self.game.settings)));
+        found.extend(check_records(provider).await);
+        found
+    }
+}
+
+/// Returns the risks of a provider's storage. Like a start, it creates the tables of a new database.
+pub async fn check_records(config: &Config) -> Vec<BadSetting> {
+    check_records_boxed(config).await
+}
+
+#[inline(never)]
+fn check_records_boxed(config: &Config) -> Boxed<'_, Vec<BadSetting>> {
+    Box::pin(record_findings(config))
+}
+
+async fn record_findings(config: &Config) -> Vec<BadSetting> {
+    let checked = match config.records.database() {
+        Ok(Some(settings)) => check_database(&settings).await,
+        Ok(None) => {
+            let is_volatile = config.records.backend == BackendKind::Memory;
+            let why = "all records are lost when the process exits; choose another backend";
+            return production::findings("provider", [("records.backend", is_volatile, why)]);
+        }
+        Err(bad) => return vec![bad],
+    };
+
+    checked.unwrap_or_else(|error| {
+        vec![BadSetting::new("database", "connection", format!("failed to check the server: {error}"))]
+    })
+}
+
+async fn check_database(settings: &DatabaseSettings) -> Result<Vec<BadSetting>, BackendError> {
+    let database = Database::open(settings).await?;
+    let warnings =
+        database.warnings().await?.into_iter().map(|why| BadSetting::new("database", "settings", why));
+    let standby = database.standby_warning().await?.map(|why| BadSetting::new("database", "standby", why));
+    Ok(warnings.chain(standby).collect())
+}

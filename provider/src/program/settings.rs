@@ -1,0 +1,158 @@
+//! A game's own settings: the `[game]` section of its configuration.
+
+use std::any::{TypeId, type_name};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use node::config::{self, BadSetting, Loaded, Problem};
+use schemars::{JsonSchema, Schema};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use wire::code;
+
+use crate::runtime::program::{Root, Section};
+use crate::runtime::setup::Setup;
+use crate::runtime::start::Builder;
+use crate::shared::error::{Error, Result};
+use crate::shared::settings::GameSettings;
+use crate::shared::start_error::StartError;
+
+/// The only section that every other role ignores.
+pub(super) const SECTION: &str = "game";
+
+impl Builder {
+    /// Declares settings of type `T` in the section `game`, or in one below it such as `game.shop`. They come from
+    /// the same files, profiles, variables and flags as all other settings. An unknown key or a bad value stops
+    /// the start. Modules get them from [`Setup::settings`].
+    ///
+    /// ```
+    /// use linkstead::settings::Time;
+    ///
+    /// #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
+    /// #[serde(default)]
+    /// struct Rules {
+    ///     starting_coins: u64,
+    ///     gift_interval: Time,
+    /// }
+    ///
+    /// impl Default for Rules {
+    ///     fn default() -> Self {
+    ///         Self { starting_coins: 100, gift_interval: Time::secs(3_600) }
+    ///     }
+    /// }
+    ///
+    /// struct Bank { rules: std::sync::Arc<Rules> }
+    /// #[linkstead::module(id = 1)]
+    /// impl Bank {}
+    ///
+    /// linkstead::provider("bank").settings::<Rules>("game").module(|setup| Ok(Bank { rules: setup.settings()? }));
+    /// ```
+    pub fn settings<T>(mut self, section: &'static str) -> Self
+    where
+        T: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static,
+    {
+        // `start` reads no configuration, so its modules get the values of an empty section.
+        if self.game.settings.get::<T>().is_none()
+            && let Ok(defaults) = T::deserialize(serde_json::json!({}))
+        {
+            self.game.settings.insert(defaults);
+        }
+
+        self.program.sections.push(Section {
+            name: section,
+            type_id: TypeId::of::<T>(),
+            schema: config::schema_of::<T>,
+            read: |loaded, name, settings| loaded.section::<T>(name).map(|value| settings.insert(value)),
+            print: print::<T>,
+        });
+        self
+    }
+
+    /// Adds a rule for the [settings](Self::settings) of type `T`. `check-config` applies it, and so does every command
+    /// that reads the configuration.
+    ///
+    /// ```
+    /// use linkstead::embedding::BadSetting;
+    /// # struct Rules { lives: u32 }
+    ///
+    /// linkstead::provider("game").check_settings(|rules: &Rules| match rules.lives {
+    ///     0 => Err(BadSetting::new("game", "lives", "use at least 1")),
+    ///     _ => Ok(()),
+    /// });
+    /// ```
+    pub fn check_settings<T: Send + Sync + 'static>(
+        mut self,
+        check: impl Fn(&T) -> Result<(), BadSetting> + Send + Sync + 'static,
+    ) -> Self {
+        self.game.settings.checks.push(Arc::new(move |settings| check(&*settings.get::<T>()?).err()));
+        self
+    }
+
+    /// Sets the value of [`Setup::settings`] for [`start`](Self::start), which reads no configuration.
+    pub fn settings_value<T: Send + Sync + 'static>(mut self, value: T) -> Self {
+        self.game.settings.insert(value);
+        self
+    }
+
+    pub(super) fn settings_schemas(&self) -> Result<Vec<(&'static str, Schema)>, StartError> {
+        let sections = &self.program.sections;
+        for (at, Section { name, type_id, .. }) in sections.iter().enumerate() {
+            let bad = |why: &str| Err(BadSetting { key: (*name).to_owned(), why: why.to_owned() }.into());
+            let is_key = |key: &str| {
+                !key.is_empty() && key.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+            };
+            if *name != SECTION && !name.split_once('.').is_some_and(|(it, key)| it == SECTION && is_key(key))
+            {
+                return bad(
+                    "name the section `game` or `game.some_name`, since other roles ignore only those",
+                );
+            }
+            if sections[..at].iter().any(|other| other.name == *name || other.type_id == *type_id) {
+                return bad("this section or its type is declared twice; remove one `.settings(…)`");
+            }
+        }
+        Ok(sections.iter().map(|section| (section.name, (section.schema)())).collect())
+    }
+
+    /// Stores the value of each section, and returns the bad values.
+    pub(super) fn read_settings(&mut self, loaded: &Loaded<Root>) -> Vec<Problem> {
+        let settings = &mut self.game.settings;
+        let read = |section: &Section| (section.read)(loaded, section.name, settings).err();
+        self.program.sections.iter().filter_map(read).flatten().collect()
+    }
+
+    /// Adds the game's settings to a printed configuration.
+    pub(super) fn print_settings(&self, printed: String) -> Result<String, String> {
+        let add = |printed, section: &Section| (section.print)(&self.game.settings, section.name, printed);
+        self.program.sections.iter().try_fold(printed, add)
+    }
+}
+
+fn print<T>(settings: &GameSettings, name: &str, printed: String) -> Result<String, String>
+where
+    T: Serialize + Send + Sync + 'static,
+{
+    let Some(value) = settings.get::<T>() else { return Ok(printed) };
+    let added = match name.split_once('.') {
+        Some((outer, inner)) => {
+            config::print_extra(&printed, &BTreeMap::from([(outer, BTreeMap::from([(inner, value)]))]))
+        }
+        None => config::print_extra(&printed, &BTreeMap::from([(name, value)])),
+    };
+    added.map_err(|error| format!("failed to print [{name}]: {error}"))
+}
+
+impl Setup {
+    /// Returns the game's settings of type `T`. See [`Builder::settings`].
+    ///
+    /// # Errors
+    ///
+    /// Fails if the builder does not declare them.
+    pub fn settings<T: Send + Sync + 'static>(&self) -> Result<Arc<T>> {
+        self.parts.common.game.settings.get().ok_or_else(|| {
+            let name = type_name::<T>();
+            let text = format!("there are no settings of type {name}; add `.settings::<{name}>(\"game\")`");
+            Error::framework(&code::EXCEPTION, text)
+        })
+    }
+}

@@ -1,0 +1,54 @@
+//! The declarations that a builder holds for the game's program. The folder `program` reads them.
+
+use std::any::TypeId;
+use std::sync::{Arc, OnceLock};
+
+use game_program::bots::Scenarios;
+use node::config::{Loaded, NodeConfig, Problem};
+use schemars::{JsonSchema, Schema};
+use serde::{Deserialize, Serialize};
+
+use super::parts::Parts;
+use super::start::Builder;
+use crate::shared::config::Config;
+use crate::shared::settings::{Check, GameSettings};
+
+/// All sections that a provider reads.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Root {
+    /// Process identity and lifecycle.
+    pub node: NodeConfig,
+    /// How the provider serves its modules.
+    pub provider: Config,
+}
+
+/// Builds the game, once per provider of a process.
+pub(crate) type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
+
+/// The parts of a game that only its program uses.
+#[derive(Default)]
+pub(crate) struct ProgramParts {
+    pub sections: Vec<Section>,
+    pub production_checks: Vec<Check>,
+    pub bots: Scenarios,
+    #[cfg(feature = "data")]
+    pub data: publishing::Declarations,
+    pub has_routes: bool,
+    /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.
+    pub starting: Arc<OnceLock<Arc<Parts>>>,
+    pub has_guests: bool,
+    #[cfg_attr(not(feature = "dev"), allow(dead_code, reason = "only `dev` starts several providers"))]
+    pub factory: Option<Factory>,
+}
+
+/// A section of settings that the game declared, with the functions of its type.
+pub(crate) struct Section {
+    pub name: &'static str,
+    pub type_id: TypeId,
+    pub schema: fn() -> Schema,
+    pub read: Read,
+    pub print: fn(&GameSettings, &str, String) -> Result<String, String>,
+}
+
+type Read = fn(&Loaded<Root>, &str, &mut GameSettings) -> Result<(), Vec<Problem>>;
