@@ -1,5 +1,5 @@
-//! Size limits: 400 production lines per file (600 for a marked core) and 70 per function. Every file starts
-//! with a module comment.
+//! Size limits: 400 production lines per file (600 for a marked core) and 70 per function, without blank lines.
+//! Every file starts with a module comment.
 
 use syn::visit::{self, Visit};
 
@@ -12,9 +12,9 @@ const CORE_LINES_MAX: usize = 600;
 const FUNCTION_LINES_MAX: usize = 70;
 
 fn files(file: &Rust) -> Vec<Complaint> {
-    let length = |lines: &Lines| lines.end() + 1 - lines.start();
-    let tests: usize = file.test_mods.iter().map(length).sum();
-    let production = file.text.lines().count() - tests;
+    let is_test = |number: &usize| file.test_mods.iter().any(|lines| lines.contains(number));
+    let production = filled_lines(file).filter(|number| !is_test(number)).count();
+
     let limit = if file.is_core() { CORE_LINES_MAX } else { FILE_LINES_MAX };
     if production <= limit {
         return Vec::new();
@@ -26,8 +26,10 @@ fn files(file: &Rust) -> Vec<Complaint> {
 fn functions(file: &Rust) -> Vec<Complaint> {
     let mut finder = Finder::default();
     finder.visit_file(&file.file);
+
+    let filled: Vec<_> = filled_lines(file).collect();
     let long = finder.found.into_iter().filter_map(|(name, lines)| {
-        let length = lines.end() + 1 - lines.start();
+        let length = filled.iter().filter(|number| lines.contains(number)).count();
         (length > FUNCTION_LINES_MAX).then_some((name, *lines.start(), length))
     });
     let complain = |(name, line, length): (String, usize, usize)| {
@@ -35,6 +37,11 @@ fn functions(file: &Rust) -> Vec<Complaint> {
         Complaint::new(&file.path, line, wrong, "keep the branches here and move the work into helpers")
     };
     long.map(complain).collect()
+}
+
+/// Returns the numbers of the lines that are not blank.
+fn filled_lines(file: &Rust) -> impl Iterator<Item = usize> {
+    (1..).zip(file.text.lines()).filter(|(_, line)| !line.trim().is_empty()).map(|(number, _)| number)
 }
 
 fn heads(file: &Rust) -> Vec<Complaint> {
@@ -106,6 +113,15 @@ fn fires_on_a_long_function() {
     assert_eq!(lines(&functions(&sample("a.rs", &method))), [4]);
     let shorter = "    a();\n".repeat(FUNCTION_LINES_MAX - 2);
     assert!(functions(&sample("a.rs", &format!("//! x\nfn a() {{\n{shorter}}}\n"))).is_empty());
+}
+
+#[test]
+fn blank_lines_do_not_count() {
+    let filler = "    a();\n\n".repeat(FUNCTION_LINES_MAX - 2);
+    assert!(functions(&sample("a.rs", &format!("//! x\nfn a() {{\n{filler}}}\n"))).is_empty());
+
+    let filler = "const A: u8 = 1;\n\n".repeat(FILE_LINES_MAX - 1);
+    assert!(files(&sample("a.rs", &format!("//! x\n{filler}"))).is_empty());
 }
 
 #[test]
