@@ -80,6 +80,7 @@ pub(crate) async fn clients_behind<N: NetIo>(
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
     loop {
         let Some((stream, addr)) = accept(&io, &listener).await else { continue };
+
         let admission = match port.admit(&limits, &proxies, addr) {
             Ok(admission) => admission,
             Err(why) => {
@@ -91,6 +92,7 @@ pub(crate) async fn clients_behind<N: NetIo>(
                 continue;
             }
         };
+
         io.limit_unsent(&stream);
         let worker = pool.least_loaded();
         let stream = match io.detach(stream) {
@@ -101,10 +103,12 @@ pub(crate) async fn clients_behind<N: NetIo>(
                 continue;
             }
         };
+
         let transport = port.transport;
         let Err(command) = worker.mailbox.post(Command::Client { stream, addr, admission, transport }) else {
             continue;
         };
+
         // The worker serves its sessions first. Further clients wait in the kernel's queue.
         tokio::time::sleep(ACCEPT_BACKOFF).await;
         if worker.mailbox.post(command).is_err() {
@@ -188,6 +192,7 @@ async fn hand_over<N: NetIo>(
             return;
         }
     };
+
     // An unknown worker index goes to worker 0, which rejects it after the hello.
     let index = usize::try_from(wanted).unwrap_or(usize::MAX);
     let at = if index < pool.workers.len() { index } else { 0 };
@@ -199,6 +204,7 @@ async fn hand_over<N: NetIo>(
         epoch: greeting.directory.current_epoch(),
         worker: at as u32,
     };
+
     let (conn, workers) = (pool.generation(), pool.workers.len());
     let Greeting { security, directory: service_manager, .. } = greeting;
     let guest = Box::new(PendingProvider {
@@ -211,6 +217,7 @@ async fn hand_over<N: NetIo>(
         directory: service_manager,
         place: slot,
     });
+
     let posted = io.detach(stream).map(|stream| worker.mailbox.post(Command::Provider { stream, guest }));
     if !matches!(posted, Ok(Ok(()))) {
         provider_refused("handover");

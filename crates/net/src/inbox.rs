@@ -91,6 +91,7 @@ impl Inbox {
         if fresh == 0 {
             return Poll::Ready(Ok(None));
         }
+
         let fresh = &room[..ahead + fresh];
         let result = if ahead == rest {
             let (used, result) = decode(fresh);

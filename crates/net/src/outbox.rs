@@ -106,6 +106,7 @@ impl Outbox {
             blocked: false,
             stalled_since: None,
         };
+
         let (pending, writer) = (Mutex::new(pending), Mutex::new(writer));
         Self(Arc::new(Shared {
             pending,
@@ -134,10 +135,12 @@ impl Outbox {
         if pending.closing {
             return Err(NotQueued::Closed);
         }
+
         let queued = pending.queued();
         if queued != 0 && queued + len > bytes_max {
             return Err(NotQueued::Full { queued, bytes_max });
         }
+
         write(&mut pending.buf);
         Ok(())
     }
@@ -149,11 +152,13 @@ impl Outbox {
         if pending.closing {
             return Err(NotQueued::Closed);
         }
+
         if !pending.buf.is_empty() && pending.buf.len() + len > self.0.bytes_max {
             let full = std::mem::take(&mut pending.buf);
             pending.sealed_bytes += full.len();
             pending.sealed.push_back(full);
         }
+
         write(&mut pending.buf);
         Ok(())
     }
@@ -238,9 +243,11 @@ impl Outbox {
             // again.
             return self.wake();
         };
+
         if writer.blocked {
             return;
         }
+
         let mut cx = Context::from_waker(Waker::noop());
         let done = matches!(self.poll_write(&mut writer, &mut cx), Poll::Ready(Ok(())));
         drop(writer);
@@ -264,14 +271,17 @@ impl Outbox {
                     writer.stalled_since.get_or_insert_with(Instant::now);
                     return flushed;
                 }
+
                 writer.stalled_since = None;
                 self.0.drained.notify_waiters();
                 return Poll::Ready(Ok(()));
             }
+
             let Writer { io: Some(io), buf, written, moved, unflushed, blocked, stalled_since } = writer
             else {
                 return Poll::Ready(Err(io::ErrorKind::NotConnected.into()));
             };
+
             match Pin::new(io).poll_write(cx, &buf[*written..]) {
                 Poll::Ready(Ok(0)) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 Poll::Ready(Ok(n)) => {
@@ -298,6 +308,7 @@ impl Outbox {
         if writer.buf.capacity() > self.0.keep_bytes {
             writer.buf = BytesMut::new();
         }
+
         let mut pending = self.0.pending.lock();
         match pending.sealed.pop_front() {
             Some(sealed) => {
@@ -305,6 +316,7 @@ impl Outbox {
             }
             None => std::mem::swap(&mut pending.buf, &mut writer.buf),
         }
+
         pending.in_flight = writer.buf.len();
         pending.in_flight != 0
     }
@@ -350,6 +362,7 @@ impl Outbox {
         if let Some(mut writer) = self.0.writer.try_lock() {
             writer.io = None;
         }
+
         self.0.drained.notify_waiters();
         self.wake();
         dropped
@@ -380,6 +393,7 @@ async fn run(outbox: Outbox, stall: Option<Duration>) -> io::Result<()> {
             outbox.abandon();
             return Err(error);
         }
+
         if outbox.is_drained_for_good() {
             return outbox.shutdown().await;
         }

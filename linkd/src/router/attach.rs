@@ -153,6 +153,7 @@ impl Router {
             }
             SessionEvent::DrainTick => self.tick_drain(now, actions),
         }
+
         self.defer(actions);
     }
 
@@ -200,6 +201,7 @@ impl Router {
     ) -> Result<(), &'static Code> {
         let session = self.sessions.get(sid).ok_or(&code::UNKNOWN_SESSION)?;
         let (addr, id) = (session.addr, session.cluster_session);
+
         // The providers' login rates do not limit a planned move.
         let purpose = if session.has_moved { ChoicePurpose::Request } else { ChoicePurpose::Bind };
         let (player, account, options) = match login {
@@ -209,6 +211,7 @@ impl Router {
                 (session.player(), session.account.as_ref(), (id == 0).then(options))
             }
         };
+
         let attach = Box::new(Attach {
             link_sid: sid.0,
             account: account.ok_or(&code::NOT_AUTHED)?.as_str().into(),
@@ -217,13 +220,16 @@ impl Router {
             options,
             session: id,
         });
+
         let busy = |code| if code == &code::PROVIDER_BUSY { &code::BUSY } else { code };
         let to = self.choose(now, player, MODULE, None, purpose).map_err(busy)?;
         self.attachments.moves += usize::from(login.is_none());
+
         // Otherwise a burst of logins would follow request counts that it does not change.
         if let Some(home) = self.providers.get_mut(to) {
             home.requests.count(now);
         }
+
         let is_sent = purpose == ChoicePurpose::Request || !self.is_at_login_limit(to);
         self.attachments
             .calls
@@ -269,6 +275,7 @@ impl Router {
             }
             Ok((result, attached))
         });
+
         match (self.take_call(sid), result) {
             (Some(Call { login, held, .. }), Ok((result, attached))) => {
                 let id = result.session;
@@ -317,17 +324,20 @@ impl Router {
         let (Some(session), Some(home)) = (self.sessions.get_mut(sid), self.providers.get(to)) else {
             return;
         };
+
         // A role from before the session existed is not in its record.
         let role = role.or(session.role.filter(|_| session.cluster_session == 0));
         if std::mem::replace(&mut session.role, role) != role {
             actions.extend(session.opened.iter().map(|&to| Action::UserState { to, sid, role }));
         }
+
         session.binds.retain(|(module, _)| *module != MODULE && !home.static_modules.contains(module));
         session.binds.push((MODULE, to));
         (session.cluster_session, session.has_home) = (id, true);
         if !session.opened.contains(&to) {
             session.opened.push(to);
         }
+
         // Sent even if the provider knows the connection: it confirms the Attach.
         let opened = Box::new(session.introduction());
         self.emit(SessionAction::Opened { to, opened, session: id });
@@ -361,11 +371,13 @@ impl Router {
         let is_final = error.code == &code::SESSION_REPLACED
             || error.code == &code::SESSION_ENDED
             || !has_session && error.code.blame == Blame::Client;
+
         // The requests were never forwarded, so any other code would suggest an unknown outcome.
         let code = if is_final { error.code } else { &code::BUSY };
         for frame in self.release(now, sid, held, actions) {
             self.refuse_held(now, sid, &frame, code, actions);
         }
+
         if is_final {
             self.close(sid, code, actions);
         } else if has_session {
@@ -390,10 +402,12 @@ impl Router {
         if !self.attachments.enabled {
             return;
         }
+
         for session in self.sessions.iter_mut().filter(|session| session.has_home) {
             let Some(home) = session.bound(MODULE).filter(|&home| matches(session.sid, home)) else {
                 continue;
             };
+
             let is_dynamic =
                 |module| self.providers.get(home).is_some_and(|p| p.dynamic_modules.contains(&module));
             session.binds.retain(|&(module, at)| at != home || is_dynamic(module));
@@ -406,12 +420,14 @@ impl Router {
         if !self.attachments.enabled {
             return;
         }
+
         self.leave_unhealthy_homes(now);
         let Attachments { due, failed, retry_at, .. } = &mut self.attachments;
         if now >= *retry_at {
             due.append(failed);
             *retry_at = now + RETRY_EVERY;
         }
+
         self.start_moves(now);
     }
 
@@ -434,6 +450,7 @@ impl Router {
         if self.attachments.queued.remove(&sid).is_some() {
             self.emit(SessionAction::Dequeue { sid });
         }
+
         if let Some(call) = self.take_call(sid) {
             call.held.discard(actions);
         }
@@ -446,6 +463,7 @@ impl Router {
         for &sid in sids.chain(self.channels.connections()) {
             assert!(self.sessions.get(sid).is_some(), "{sid} has ended and left state behind");
         }
+
         assert_eq!(*moves, calls.values().filter(|call| call.login.is_none()).count());
         assert_eq!(*held_bytes, calls.values().map(|call| call.held.bytes).sum::<usize>());
         for session in self.sessions.iter().filter(|session| session.cluster_session != 0) {

@@ -70,18 +70,22 @@ impl Router {
         if frame.head.family != Family::Request {
             return self.close(frame.sid, &code::BAD_FRAME, actions);
         }
+
         if session.account.is_some() {
             return self.refuse(frame, &code::ALREADY_AUTHED, actions);
         }
+
         if session.authing.is_some() {
             return self.refuse(frame, &code::AUTH_RUNNING, actions);
         }
+
         let addr = session.addr;
         let authing = |version| PendingAuth { session: frame.head.session, version };
         let (account, version, token) = match parse(frame.body) {
             Ok(auth) => auth,
             Err(code) => return self.auth_failed(frame.sid, authing(AppVersion(0)), code.into(), actions),
         };
+
         session.claimed_hash = account.as_ref().map_or(0, |it| hash::bytes(it.as_str().as_bytes()));
         // A game without sessions may use the field for something else.
         let options =
@@ -89,6 +93,7 @@ impl Router {
         let Some(options) = options else {
             return self.auth_failed(frame.sid, authing(version), (&code::DECODE_ERROR).into(), actions);
         };
+
         if options.resume.is_some() {
             let authing = authing(version);
             return match account {
@@ -96,6 +101,7 @@ impl Router {
                 None => self.auth_failed(frame.sid, authing, (&code::NAME_INVALID).into(), actions),
             };
         }
+
         self.attachments.options.insert(frame.sid, options);
         let by = match (self.rules.judge, account) {
             (Verifier::Nobody, Some(account)) => {
@@ -109,6 +115,7 @@ impl Router {
                 self.authenticator(frame.sid, account.as_ref(), version).map(|to| (account, Some(to)))
             }
         };
+
         match by {
             Ok((account, by)) => {
                 let proof = Proof { account, token, app_version: version, addr, by };
@@ -154,6 +161,7 @@ impl Router {
             rpc: authing.session,
             refusal,
         });
+
         self.close(sid, code, actions);
     }
 
@@ -179,6 +187,7 @@ impl Router {
         actions: &mut Vec<Action>,
     ) {
         let Some(session) = self.sessions.get_mut(sid) else { return };
+
         session.authing = None;
         self.attachments.options.remove(&sid);
         actions.push(Action::AuthFailed { addr: session.addr, code });
@@ -222,6 +231,7 @@ fn parse(body: &[u8]) -> Result<(Option<Account>, AppVersion, Secret), &'static 
             Some(account.ok_or(&code::NAME_INVALID)?)
         }
     };
+
     let version = std::str::from_utf8(auth.app_version).ok().and_then(|text| text.parse().ok());
     Ok((account, version.ok_or(&code::VERSION_INVALID)?, Secret::new(auth.token)))
 }

@@ -22,18 +22,21 @@ impl Router {
             return Err((&code::LIMIT, format!("a Bind names at most {BIND_SIDS_MAX} sessions")));
         }
         let Some(provider) = self.providers.by_conn(conn) else { return Ok(Answer::Done) };
+
         let reference = provider.reference();
         let ids: Vec<_> = bind.modules.iter().map(|m| ModuleId(m.id)).collect();
         if let Some(id) = ids.iter().find(|id| provider.narrowed.contains(id)) {
             let text = format!("this linkd takes module {id} from other providers; see linkd.modules");
             return Err((&code::NOT_OWNER, text));
         }
+
         if let Some(id) = ids.iter().find(|id| !provider.dynamic_modules.contains(id)) {
             return Err((
                 &code::PROTOCOL_ORDER,
                 format!("module {id} was not subscribed as dynamic by this provider"),
             ));
         }
+
         let mut result = message::BindResult::default();
         for &sid in &bind.link_sids {
             match self.bind_session(LinkSid(sid), &ids, reference, actions) {
@@ -57,12 +60,14 @@ impl Router {
         if self.hold_change(sid, Change::Bind(ids.to_vec(), to), actions).is_none() {
             return Ok(());
         }
+
         let session =
             self.sessions.get_mut(sid).filter(|s| s.account.is_some()).ok_or(&code::UNKNOWN_SESSION)?;
         for &id in ids {
             session.binds.retain(|(module, _)| *module != id);
             session.binds.push((id, to));
         }
+
         self.open_at(sid, to, actions);
         Ok(())
     }
@@ -76,11 +81,13 @@ impl Router {
         let Some(reference) = self.providers.by_conn(conn).map(|p| p.reference()) else {
             return Ok(Answer::Done);
         };
+
         let ids: Vec<_> = unbind.modules.iter().copied().map(ModuleId).collect();
         if unbind.link_sids.is_empty() {
             if ids.contains(&MODULE) {
                 self.leave_homes(|_, home| home == reference);
             }
+
             for &id in &ids {
                 self.leave_module(id, reference);
                 self.with(conn, |provider| {
@@ -89,11 +96,14 @@ impl Router {
                     provider.narrowed.retain(|&m| m != id);
                 });
             }
+
             return Ok(Answer::Done);
         }
+
         if unbind.link_sids.len() > BIND_SIDS_MAX {
             return Err((&code::LIMIT, format!("an UnBind names at most {BIND_SIDS_MAX} sessions")));
         }
+
         let mut result = message::BindResult::default();
         for &sid in &unbind.link_sids {
             if let Err(code) = self.unbind_session(LinkSid(sid), &ids, reference, actions) {
@@ -114,8 +124,10 @@ impl Router {
         if self.hold_change(sid, Change::UnBind(ids.to_vec(), from), actions).is_none() {
             return Ok(());
         }
+
         let session = self.sessions.get_mut(sid).ok_or(&code::UNKNOWN_SESSION)?;
         let foreign = ids.iter().any(|&id| session.bound(id).is_some_and(|to| to != from));
+
         // Only an Attach changes a session's home.
         session.binds.retain(|(module, to)| !(ids.contains(module) && *to == from) || *module == MODULE);
         if foreign { Err(&code::NOT_OWNER) } else { Ok(()) }

@@ -86,6 +86,7 @@ impl ChannelQueue {
             publishes.push(next.clone());
             self.pop();
         }
+
         Run { channel, publishes, after: Bound::Unbounded }
     }
 }
@@ -171,11 +172,13 @@ impl Router {
             membership.leave.iter().for_each(|channel| self.channels.leave(sid, channel));
             membership.join.iter().for_each(|channel| self.channels.join(sid, channel));
         }
+
         let change = self.hold_change(sid, Change::Membership(membership), actions);
         let Some(Change::Membership(Membership { join, leave, .. })) = change else { return };
         if self.sessions.get(sid).is_none_or(|session| session.account.is_none()) {
             return actions.push(Action::Dropped(Loss::SessionGone));
         }
+
         leave.iter().for_each(|channel| self.channels.leave(sid, channel));
         join.iter().for_each(|channel| self.channels.join(sid, channel));
     }
@@ -196,16 +199,20 @@ impl Router {
                     None => return,
                 },
             };
+
             let members = self.channels.members.get(&run.channel).into_iter();
             let members = members.flat_map(|members| members.range((run.after, Bound::Unbounded)));
             let members: Vec<_> = members.take(budget).copied().collect();
+
             for publish in &run.publishes {
                 self.deliver(now, publish, &members, actions);
             }
+
             if let Some(&last) = members.get(budget - 1) {
                 run.after = Bound::Excluded(last);
                 self.channels.run = Some(run);
             }
+
             budget -= members.len().max(1);
         }
     }

@@ -34,10 +34,12 @@ impl Router {
             let never = self.registered.as_ref().is_some_and(|registered| !registered.contains(&module));
             return Err(if never { &code::UNKNOWN_MODULE } else { &code::NO_PROVIDER });
         };
+
         let key = key.or_else(|| player.hash_for(module.choice));
         if key.is_none() && module.choice == Choice::HashRole {
             return Err(&code::NO_ROLE);
         }
+
         // A hash keeps its owner under load, or the players who are bound there would be unreachable.
         let limits_logins = purpose == ChoicePurpose::Bind && key.is_none();
         let tiers =
@@ -163,10 +165,12 @@ impl<'a> View<'a> {
         if served.peek().is_none() {
             return &code::NO_PROVIDER;
         }
+
         let mut right_version = served.filter(|p| self.player.app_version.matches(p.app_version)).peekable();
         if right_version.peek().is_none() {
             return &code::VERSION_NOT_SERVED;
         }
+
         if right_version.all(|p| p.disabled) { &code::NO_PROVIDER } else { &code::PROVIDER_BUSY }
     }
 }

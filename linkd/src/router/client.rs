@@ -56,10 +56,12 @@ impl Router {
             actions.push(Action::RefuseClient { token, code: &code::SHUTTING_DOWN });
             return;
         }
+
         let Some(sid) = self.sessions.open(now, addr) else {
             actions.push(Action::RefuseClient { token, code: &code::TOO_MANY_CONNECTIONS });
             return;
         };
+
         let broadcast = self.broadcasts.last();
         if let Some(session) = self.sessions.get_mut(sid) {
             session.handshake_done = handshaken;
@@ -69,9 +71,11 @@ impl Router {
                 self.idle_deadlines.insert((session.idle_due, sid));
             }
         }
+
         if let Some(drain) = &mut self.drain {
             drain.add(sid);
         }
+
         self.unauthed.insert((since + self.rules.auth_timeout, sid));
         actions.push(Action::Accept { token, sid });
     }
@@ -95,20 +99,24 @@ impl Router {
             actions.push(Action::Dropped(Loss::SessionGone));
             return;
         };
+
         session.last_received = now;
         let taken = session.frames.take(now, self.rules.frames, 1).max(session.bytes.take(
             now,
             self.rules.bytes,
             frame.whole.len() as u64,
         ));
+
         let authed = session.account.is_some();
         let is_ordinary = !session.is_diverted && (session.has_home || !self.attachments.enabled);
         let Ok((head, body)) = payload::decode(frame.payload) else {
             return self.close(sid, &code::BAD_FRAME, actions);
         };
+
         let inbound = Inbound::new(sid, frame, head, body);
         let module = frame.type_id.module();
         let is_auth = frame.type_id == AUTH || frame.type_id == self.auth_alias;
+
         // A refusal costs as much as a response, so only authenticated application frames get one.
         let worth_refusing = authed && module != ModuleId(0) && !is_auth;
         if taken == Taken::Flood || taken == Taken::Over && !worth_refusing {
@@ -138,14 +146,17 @@ impl Router {
     #[cold]
     pub(super) fn hold_or_route(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
+
         let lacks_home = self.attachments.enabled && !session.has_home;
         let is_diverted = self.may_move(session) || self.is_closing(frame.sid);
         if let Some(session) = self.sessions.get_mut(frame.sid) {
             session.is_diverted = is_diverted;
         }
+
         if is_diverted && self.hold_for_move(now, frame, actions) {
             return;
         }
+
         if lacks_home {
             self.route_without_home(now, frame, actions)
         } else {
@@ -177,14 +188,17 @@ impl Router {
 
     fn before_login(&mut self, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get_mut(frame.sid) else { return };
+
         session.unauthed_frames += 1;
         if session.unauthed_frames > self.rules.unauthed_frames_max {
             return self.close(frame.sid, &code::NOT_AUTHED, actions);
         }
+
         self.refuse(frame, &code::NOT_AUTHED, actions);
         if frame.head.family != Family::Request {
             actions.push(Action::Dropped(Loss::NotAuthed));
         }
+
         let (code, text) = (code::NOT_AUTHED.number, code::NOT_AUTHED.name.to_string());
         actions.push(Action::Report { sid: frame.sid, from: From::Link, code, text });
     }
@@ -192,6 +206,7 @@ impl Router {
     /// Forwards or refuses an authenticated session's application frame.
     pub(super) fn route(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
+
         let module = frame.type_id.module();
         let known = self.modules.get(&module);
         let protocol = known.and_then(|m| m.protocol(frame.type_id.protocol()));
@@ -199,11 +214,13 @@ impl Router {
         if frame.head.family == Family::Request && session.owed.len() >= self.in_flight_max(frame.level) {
             return self.refuse(frame, &code::BUSY, actions);
         }
+
         // Shed on the way in: the response would add to saturated egress.
         let spared = frame.head.family == Family::Response;
         if !spared && self.line.sheds(now, self.rules.out_bytes_per_second, frame.level) {
             return self.not_routed(now, frame, &code::BUSY, Loss::OutShed, actions);
         }
+
         let route_by = protocol.map_or(0, |p| p.route_by);
         if route_by != 0 {
             // A routing key maps to one provider for all sessions, regardless of binds.
@@ -213,23 +230,29 @@ impl Router {
                     return self.not_routed(now, frame, &code::DECODE_ERROR, Loss::BadRouteKey, actions);
                 }
             };
+
             return self.choose_and_send(now, frame, Some(key), ChoicePurpose::Request, actions);
         }
+
         if let Some(to) = session.bound(module) {
             let state = |p: &Provider| (p.needs_shedding(), p.health.unavailable);
             let (overloaded, unavailable) = self.providers.get(to).map_or((true, false), state);
             if unavailable && !spared && self.leave_unhealthy(now, frame.sid, module, to) {
                 return self.hold_or_route(now, frame, actions);
             }
+
             if overloaded && frame.level != Level::CriticalPlus {
                 return self.not_routed(now, frame, &code::PROVIDER_BUSY, Loss::Overloaded, actions);
             }
+
             return self.dispatch(now, frame, to, None, true, actions);
         }
+
         if frame.head.family == Family::Response {
             actions.push(Action::Dropped(Loss::StrayAnswer));
             return;
         }
+
         let purpose =
             if known.is_some_and(|m| m.dynamic) { ChoicePurpose::Request } else { ChoicePurpose::Bind };
         self.choose_and_send(now, frame, None, purpose, actions);
@@ -245,10 +268,12 @@ impl Router {
     ) {
         let module = frame.type_id.module();
         let Some(player) = self.sessions.get(frame.sid).map(|s| s.player()) else { return };
+
         let to = match self.choose(now, player, module, key, purpose) {
             Ok(to) => to,
             Err(code) => return self.not_routed(now, frame, code, Loss::NoProvider, actions),
         };
+
         let binds = purpose == ChoicePurpose::Bind;
         let key = key.or_else(|| player.hash_for(self.modules.get(&module)?.choice)).filter(|_| !binds);
         let former_owner = key.and_then(|key| self.former_owner(frame, key, to));
@@ -260,11 +285,14 @@ impl Router {
                 Some(from) => self.begin_move(now, frame.sid, from, Extent::Modules(Vec::new())),
                 None => self.delay_bind(now, frame.sid, to),
             }
+
             return self.hold_or_route(now, frame, actions);
         }
+
         if binds {
             self.bind_static(frame.sid, to);
         }
+
         self.dispatch(now, frame, to, key, self.sheds_requests(to), actions);
     }
 
@@ -283,6 +311,7 @@ impl Router {
         let Some(provider) = self.providers.get_mut(to) else { return };
         let Some(session) = self.sessions.get_mut(sid) else { return };
         provider.bound_since_load = provider.bound_since_load.saturating_add((!session.has_moved).into());
+
         for &module in &provider.static_modules {
             if session.bound(module).is_none() {
                 session.binds.push((module, to));
@@ -305,6 +334,7 @@ impl Router {
             }
             provider.requests.count(now);
         }
+
         self.open_at(frame.sid, to, actions);
         let Inbound { sid, type_id, level, .. } = frame;
         if let Some(session) = self.sessions.get_mut(sid) {
@@ -313,12 +343,14 @@ impl Router {
             } else if let Some(key) = key {
                 session.owed.add_one_way(to.conn, key);
             }
+
             if self.hot.looks()
                 && let Some(account) = &session.account
             {
                 self.hot.count(account);
             }
         }
+
         actions.push(Action::Dispatch { to, sid, type_id, level, bound });
     }
 
@@ -345,6 +377,7 @@ impl Router {
         if frame.head.family == Family::Request {
             return self.refuse(frame, code, actions);
         }
+
         actions.push(Action::Dropped(loss));
         let Some(session) = self.sessions.get_mut(frame.sid) else { return };
         if session.reported.is_none_or(|at| now.since(at) >= REPORT_EVERY) {
@@ -375,10 +408,12 @@ impl Router {
         actions: &mut Vec<Action>,
     ) {
         let Ok((head, body)) = payload::decode(frame.payload) else { return };
+
         let inbound = Inbound::new(sid, frame, head, body);
         if let Some(session) = self.sessions.get_mut(sid) {
             session.owed.settle(to.conn, Request { type_id: frame.type_id, session: head.session });
         }
+
         let gone = self.providers.get(to).is_none();
         let code = if gone { &code::NO_PROVIDER } else { &code::BUSY };
         if head.family == Family::Request {
@@ -423,11 +458,13 @@ impl Router {
         self.admit_delayed(now, actions);
         self.tick_attachments(now);
         self.tick_moves(now, actions);
+
         while let Some(&(due, sid)) = self.unauthed.first() {
             let waiting = self.sessions.get(sid).filter(|s| s.account.is_none());
             if waiting.is_some() && due > now {
                 break;
             }
+
             let handshaken = waiting.map(|s| s.handshake_done);
             self.unauthed.pop_first();
             match handshaken {
@@ -439,6 +476,7 @@ impl Router {
                 None => {}
             }
         }
+
         self.close_idle(now, actions);
     }
 

@@ -144,26 +144,31 @@ impl Router {
     /// Gives the turns that are due, and closes the clients that can be closed.
     pub(super) fn tick_drain(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let Some(mut drain) = self.drain.take() else { return };
+
         let (elapsed, budget) = (now.since(drain.began), drain.rules.budget);
         let is_late = elapsed.0 >= budget.0 - budget.0 / 4;
         for sid in std::mem::take(&mut drain.due) {
             self.give_turn(now, &mut drain, sid, is_late);
         }
+
         while drain.taken < drain.turns_due(elapsed)
             && let Some(sid) = drain.waiting.pop_front()
         {
             drain.taken += u64::from(self.sessions.get(sid).is_some());
             self.give_turn(now, &mut drain, sid, is_late);
         }
+
         while let Some(&(_, sid)) = drain.leaving.front().filter(|(until, _)| is_late || *until <= now) {
             drain.leaving.pop_front();
             drain.closing.insert(sid);
             drain.refusing.insert(sid);
         }
+
         drain.refusing.retain(|&sid| self.sessions.get(sid).is_some());
         drain.closing.retain(|&sid| self.sessions.get_mut(sid).map(|it| it.is_diverted = true).is_some());
         let (closing, aborts) = (drain.closing.clone(), drain.rules.aborts && elapsed >= budget);
         self.drain = Some(drain);
+
         for sid in closing {
             if aborts { self.close_for_stop(sid, actions) } else { self.close_if_idle(sid, actions) }
         }
@@ -171,6 +176,7 @@ impl Router {
 
     fn give_turn(&mut self, now: Mono, drain: &mut Drain, sid: LinkSid, is_late: bool) {
         let Some(session) = self.sessions.get(sid) else { return };
+
         let DrainRules { has_alternative, jitter, patience, .. } = drain.rules;
         let is_logging_in = session.account.is_none()
             && !self.attachments.queued.contains_key(&sid)
@@ -178,6 +184,7 @@ impl Router {
         if is_logging_in && !is_late {
             return drain.due.push(sid);
         }
+
         drain.leaving.push_back((now + jitter + patience, sid));
         if session.account.is_some() && session.wants_hint && has_alternative {
             // A short budget shortens the delay, which must leave time for the move.
@@ -208,6 +215,7 @@ impl Router {
     /// Closes a client whose turn has come, if it waits for no reply from a provider.
     pub(super) fn close_if_idle(&mut self, sid: LinkSid, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(sid).filter(|_| self.is_closing(sid)) else { return };
+
         let is_verified = session.authing.is_none() || self.attachments.queued.contains_key(&sid);
         // A move that has just ended still has its frames among the session actions.
         let is_holding =
@@ -224,12 +232,14 @@ impl Router {
             self.attachments.calls.get_mut(&sid).into_iter().flat_map(|call| call.held.take_requests()),
         );
         let Some(session) = self.sessions.get_mut(sid) else { return };
+
         let (now, login) = (session.last_received, session.authing.map(|authing| authing.session));
         for RequestKey { type_id, session } in session.owed.take_all() {
             // The provider may still run it, so the code must mean an unknown outcome.
             actions.push(Action::Refuse { sid, type_id, session, result: code::TIMEOUT.result() });
             self.drained.aborted += 1;
         }
+
         if let Some(session) = login {
             actions.push(Action::Refuse {
                 sid,
@@ -238,10 +248,12 @@ impl Router {
                 result: code::SHUTTING_DOWN.result(),
             });
         }
+
         self.drained.rejected += held.len() as u64 + u64::from(login.is_some());
         for frame in held {
             self.refuse_held(now, sid, &frame, &code::SHUTTING_DOWN, actions);
         }
+
         self.drained.closed += 1;
         self.close(sid, &code::SHUTTING_DOWN, actions);
     }

@@ -63,6 +63,7 @@ impl Meter {
         if passed < FOLD {
             return;
         }
+
         let before = self.per_second.saturating_mul(RATE_OVER.0);
         let fresh = self.sum.saturating_mul(1_000_000 << FRACTION_BITS);
         let whole = before.saturating_add(fresh);
@@ -87,6 +88,7 @@ impl EgressLimiter {
         if bytes_per_second_max == 0 {
             return false;
         }
+
         match Pressure::of(self.bytes.per_second(now), bytes_per_second_max) {
             Pressure::Calm => false,
             Pressure::High => level == Level::Sheddable,
@@ -142,6 +144,7 @@ impl Guard {
         if !spared {
             self.check_pressure(now, bounds, weight)?;
         }
+
         self.backlog += weight.bytes as u64;
         if request {
             self.requests.add(now, 1);
@@ -160,6 +163,7 @@ impl Guard {
         if weight.level == Level::Sheddable && (crowded >= Pressure::High || full == Pressure::Full) {
             return Err(Loss::ProviderShed);
         }
+
         if request && full == Pressure::Full {
             return Err(Loss::ProviderFull);
         }

@@ -45,6 +45,7 @@ impl Router {
         if homes.is_empty() || !self.moves.unhealthy.is_empty() {
             return;
         }
+
         let attached = self.sessions.iter().filter_map(|session| Some((session.sid, session.bound(MODULE)?)));
         self.moves.unhealthy = attached.filter(|(_, home)| homes.contains(home)).collect();
     }
@@ -61,6 +62,7 @@ impl Router {
         let (Some(session), Some(old)) = (self.sessions.get(sid), self.providers.get(from)) else {
             return false;
         };
+
         let moves = |id: &ModuleId| {
             old.static_modules.contains(id) && self.has_replacement(now, old, *id, session.app_version)
         };
@@ -68,6 +70,7 @@ impl Router {
         if !modules.contains(&module) || !self.can_begin_move(sid) {
             return false;
         }
+
         self.begin_move(now, sid, from, Extent::Modules(modules));
         // As after the loss of a provider, the session's state in the old provider's memory does not move.
         let broken = &code::PROVIDER_BROKEN;

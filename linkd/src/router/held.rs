@@ -64,6 +64,7 @@ impl Router {
         {
             return None;
         }
+
         held.bytes += bytes;
         self.attachments.held_bytes += bytes;
         Some(held)
@@ -77,15 +78,18 @@ impl Router {
             actions.push(Action::Dropped(Loss::SessionGone));
             return false;
         };
+
         if std::mem::replace(&mut session.sent, self.sends) == self.sends {
             return true;
         }
+
         self.attachments.held_frames += 1;
         let broadcast = FIRST_NUMBER + self.attachments.held_frames;
         let Some(held) = self.reserve(sid, pushed.bytes) else {
             self.emit(SessionAction::HeldFull);
             return false;
         };
+
         held.pushes.push((broadcast, pushed));
         actions.push(Action::Keep { broadcast });
         true
@@ -104,6 +108,7 @@ impl Router {
             self.close(sid, &code::SESSION_ENDED, actions);
             return None;
         }
+
         let bytes = if let Change::Membership(membership) = &change { membership.encoded_len() } else { 0 };
         call.held.bytes += bytes;
         self.attachments.held_bytes += bytes;
@@ -115,16 +120,19 @@ impl Router {
     #[cold]
     pub(super) fn route_without_home(&mut self, now: Mono, frame: Inbound<'_>, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get(frame.sid) else { return };
+
         let is_bound_elsewhere =
             session.cluster_session != 0 && session.bound(frame.type_id.module()).is_some();
         if is_bound_elsewhere || frame.head.family == Family::Response {
             return self.route(now, frame, actions);
         }
+
         if !self.attachments.calls.contains_key(&frame.sid)
             && let Err(code) = self.attach(now, frame.sid, None)
         {
             return self.not_routed(now, frame, code, Loss::NoProvider, actions);
         }
+
         match self.reserve(frame.sid, frame.whole.len()) {
             Some(held) => held.requests.push(Bytes::copy_from_slice(frame.whole)),
             None => self.not_routed(now, frame, &code::BUSY, Loss::NoProvider, actions),
@@ -159,6 +167,7 @@ impl Router {
                 }
             }
         }
+
         for (broadcast, pushed) in held.pushes {
             let shed = self.sheds(now, pushed);
             actions.push(if shed {

@@ -43,6 +43,7 @@ impl Hot {
             counter.seen += 1;
             return;
         }
+
         let mut others = 0;
         if self.counters.len() >= COUNTERS {
             let least = self.counters.iter().min_by_key(|(_, counter)| counter.seen);
@@ -52,6 +53,7 @@ impl Hot {
             self.counters.remove(&least);
             others = counter.seen;
         }
+
         self.counters.insert(account.clone(), Counter { seen: others + 1, others });
     }
 
@@ -59,6 +61,7 @@ impl Hot {
         if now.since(self.halved) < HALF_LIFE {
             return;
         }
+
         self.halved = now;
         self.total /= 2;
         self.counters.retain(|_, counter| {

@@ -39,6 +39,7 @@ impl Router {
             actions.push(Action::Dropped(Loss::ConnectionGone));
             return;
         };
+
         let newest = provider.held_load.as_ref().map_or(provider.load.seq, |held| held.seq);
         // An invalid report leaves the last valid one in effect.
         let sound = load.overload <= OVERLOAD && load.propose_max_online > 0;
@@ -46,9 +47,11 @@ impl Router {
             actions.push(Action::Dropped(Loss::StaleLoad));
             return;
         }
+
         if provider.held_load.replace(load).is_some() {
             actions.push(Action::Dropped(Loss::LoadCoalesced));
         }
+
         provider.take_load(now);
         self.admit_delayed(now, actions);
     }
@@ -71,10 +74,12 @@ impl Provider {
         if self.held_load.is_none() {
             return;
         }
+
         let mut after = self.reports;
         if after.take(now, Rate::new(REPORTS_PER_SECOND, REPORTS_PER_SECOND), 1) != Taken::Within {
             return;
         }
+
         self.reports = after;
         let Some(load) = self.held_load.take() else { return };
         self.bound_since_load = 0;

@@ -59,6 +59,7 @@ impl Router {
             let calls = self.attachments.calls.values().filter(|call| call.to == home);
             calls.filter(|call| call.login.as_ref().is_some_and(is_ahead)).count()
         };
+
         let mut homes =
             self.providers.iter().filter(|it| !it.disabled && it.static_modules.contains(&MODULE)).peekable();
         homes.peek().is_some() && homes.all(|home| backlog(home.reference()) >= BACKLOG_MAX)
@@ -85,6 +86,7 @@ impl Router {
         if calls.is_empty() {
             return;
         }
+
         sids.retain(|sid| {
             let Some(Login { publishes, .. }) = calls.get_mut(sid).and_then(|call| call.login.as_mut())
             else {
@@ -104,6 +106,7 @@ impl Router {
         if self.attachments.enabled {
             return self.enqueue(now, sid, login, actions);
         }
+
         // A linkd that has just started does not know yet whether the game has sessions.
         let may_come = !self.providers.iter().any(|provider| provider.bound)
             || self.registered.as_ref().is_some_and(|modules| modules.contains(&MODULE));
@@ -113,10 +116,12 @@ impl Router {
 
     pub(super) fn enqueue(&mut self, now: Mono, sid: LinkSid, login: Login, actions: &mut Vec<Action>) {
         let Some(session) = self.sessions.get_mut(sid) else { return };
+
         session.authing = Some(login.authing);
         if !self.attachments.has_queue {
             return self.proceed(now, sid, login, actions);
         }
+
         let kind = if login.options.resume.is_some() { LoginKind::Resume } else { LoginKind::Login };
         let prechecked = kind == LoginKind::Login && self.rules.judge != Verifier::Nobody;
         let (applicant, addr) =
@@ -146,11 +151,13 @@ impl Router {
             }
             return;
         }
+
         let Login { authing, account, options: LoginOptions { device, .. }, .. } = login;
         if !device.is_empty() {
             // For the Attach, if a provider binds the session module later.
             self.attachments.options.insert(sid, LoginOptions { device, ..LoginOptions::default() });
         }
+
         self.set_logged_in(sid, authing, account);
         actions.push(Action::Authed { sid, session: authing.session });
     }

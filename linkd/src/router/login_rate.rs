@@ -33,17 +33,21 @@ impl Router {
         if self.delayed.is_empty() {
             return;
         }
+
         // A login counts at its provider only once its Attach has succeeded.
         let mut attaching = BTreeMap::<ProviderRef, u32>::new();
         for call in self.attachments.calls.values().filter(|call| call.is_sent) {
             *attaching.entry(call.to).or_default() += 1;
         }
+
         for delayed in std::mem::take(&mut self.delayed) {
             let Delayed { sid, to, since, .. } = delayed;
             let Some(addr) = self.sessions.get(sid).map(|session| session.addr) else { continue };
+
             let attaching = attaching.entry(to).or_default();
             let owner = self.providers.get(to).filter(|provider| !provider.disabled);
             let is_admitted = owner.is_some_and(|provider| provider.takes_logins(*attaching));
+
             match delayed.attach {
                 Some(attach) if is_admitted => {
                     *attaching += 1;

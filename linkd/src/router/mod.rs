@@ -494,6 +494,7 @@ impl Router {
         self.check_moves();
         let watched = if self.rules.idle_timeout == Span::ZERO { 0 } else { self.sessions.len() };
         assert_eq!(self.idle_deadlines.len(), watched, "idle deadlines do not match the sessions");
+
         for session in self.sessions.iter() {
             let deadline = (session.idle_due, session.sid);
             assert!(
@@ -501,34 +502,41 @@ impl Router {
                 "{} has no idle deadline",
                 session.sid
             );
+
             for &(module, to) in &session.binds {
                 assert!(self.providers.get(to).is_some(), "{} is bound to a gone provider", session.sid);
                 let count = session.binds.iter().filter(|(m, _)| *m == module).count();
                 assert_eq!(count, 1, "{} has two binds for module {module}", session.sid);
             }
+
             for &to in &session.opened {
                 assert!(self.providers.get(to).is_some(), "{} is open at a gone provider", session.sid);
             }
+
             assert!(
                 session.owed.len() <= self.in_flight_max(Level::CriticalPlus),
                 "{} has too many in-flight requests",
                 session.sid
             );
+
             for conn in session.owed.conns() {
                 let open = session.opened.iter().any(|to| to.conn == conn);
                 assert!(open, "{} has a request in flight at {conn}, which does not know it", session.sid);
             }
+
             assert!(
                 session.account.is_none() || session.authing.is_none(),
                 "{} is authenticating after login",
                 session.sid
             );
+
             assert!(
                 session.account.is_some() || session.binds.is_empty(),
                 "{} bound before login",
                 session.sid
             );
         }
+
         for (id, module) in &self.modules {
             for &p in &module.providers {
                 let provider = self.providers.get(p);
@@ -537,6 +545,7 @@ impl Router {
                     "module {id} lists a provider that doesn't serve it"
                 );
             }
+
             let is_current = module.ring.get().is_none_or(|ring| ring.len() == module.providers.len());
             assert!(is_current, "the ring of module {id} is stale");
         }

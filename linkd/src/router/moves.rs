@@ -131,9 +131,11 @@ impl Router {
         if request.movable.len() > MODULES_MAX {
             return Err((&code::LIMIT, format!("a Move names at most {MODULES_MAX} modules")));
         }
+
         let Some(provider) = self.providers.by_conn(conn).filter(|provider| provider.announced) else {
             return Err((&code::PROTOCOL_ORDER, "announce before a Move".to_owned()));
         };
+
         let (from, is_first) = (provider.reference(), provider.leaving.is_none());
         provider.disabled = true;
         let leaving = provider.leaving.get_or_insert_default();
@@ -146,12 +148,15 @@ impl Router {
                 leaving.unordered.insert(session.sid);
             }
         }
+
         if leaving.due.is_empty() {
             self.scan(from);
         }
+
         let leaving = self.providers.get(from).and_then(|provider| provider.leaving.as_ref());
         let (due, staying) = leaving.map_or((0, 0), |leaving| (leaving.due.len(), leaving.staying));
         let active = self.moves.active.values().filter(|active| active.from == from).count();
+
         // These logins chose the provider before it was disabled, and move once they are complete.
         let arriving = self.attachments.calls.values().filter(|call| call.to == from).count();
         self.begin_moves(now);
@@ -170,6 +175,7 @@ impl Router {
                 None => staying += 1,
             }
         }
+
         due.sort_unstable_by(|a, b| b.cmp(a));
         if let Some(leaving) = self.providers.get_mut(from).and_then(|provider| provider.leaving.as_mut()) {
             (leaving.due, leaving.staying) = (due.into_iter().map(|(_, sid)| sid).collect(), staying);
@@ -189,10 +195,12 @@ impl Router {
                     && session.app_version.matches(other.app_version)
             })
         };
+
         let mut bound: Vec<_> = session.bound_at(from).collect();
         if leaving.all {
             return (bound.is_empty() || bound.iter().any(has_replacement)).then_some(Extent::Whole);
         }
+
         bound.retain(|id| leaving.movable.contains(id) || *id == MODULE && provider.is_movable());
         if !bound.iter().all(has_replacement) {
             None
@@ -210,9 +218,11 @@ impl Router {
                 self.leave_unhealthy(now, sid, MODULE, home);
                 continue;
             }
+
             let next =
                 |provider: &mut Provider| Some((provider.leaving.as_mut()?.due.pop()?, provider.reference()));
             let Some((sid, from)) = self.providers.iter_mut().find_map(next) else { return };
+
             let is_free = self.can_begin_move(sid);
             let session = self.sessions.get(sid).filter(|session| is_free && session.opened.contains(&from));
             if let Some(extent) = session.and_then(|session| self.extent(session, from)) {
@@ -263,6 +273,7 @@ impl Router {
             self.not_routed(now, frame, &code::BUSY, Loss::NoProvider, actions);
             return true;
         }
+
         let whole = frame.whole;
         active.held.push(Bytes::copy_from_slice(whole));
         active.held_bytes += whole.len() + FRAME_OVERHEAD_BYTES;
@@ -277,10 +288,12 @@ impl Router {
         let protocol = self.modules.get(&id)?.protocol(frame.type_id.protocol());
         let follows_bind =
             protocol.is_none_or(|protocol| protocol.route_by == 0) && session.bound(id).is_some();
+
         // Frames that an Attach holds are older than this one, so it must queue behind them.
         if follows_bind || self.attachments.calls.contains_key(&frame.sid) {
             return None;
         }
+
         let from = session.opened.iter().copied().find(|&at| {
             let leaving = self.providers.get(at).filter(|p| p.serves(id)).and_then(|p| p.leaving.as_ref());
             leaving.is_some_and(|leaving| leaving.unordered.contains(&frame.sid))
@@ -307,11 +320,13 @@ impl Router {
     pub(super) fn continue_move(&mut self, now: Mono, sid: LinkSid, actions: &mut Vec<Action>) {
         let active = self.moves.active.get_mut(&sid).filter(|active| active.stage == Stage::Released);
         let (Some(active), Some(session)) = (active, self.sessions.get_mut(sid)) else { return };
+
         let from = active.from;
         let Some(provider) = self.providers.get(from) else { return };
         if session.owed.conns().any(|conn| conn == from.conn) {
             return;
         }
+
         session.owed.forget_one_way(from.conn);
         let mut lost: Vec<_> = session.bound_at(from).collect();
         match &active.extent {
@@ -325,6 +340,7 @@ impl Router {
                 session.opened.retain(|&at| at != from);
             }
         }
+
         session.binds.retain(|(id, _)| !lost.contains(id));
         session.has_moved |= !lost.is_empty();
         lost.retain(|id| provider.static_modules.contains(id));
@@ -336,6 +352,7 @@ impl Router {
         } else if session.has_home || !self.attachments.enabled {
             self.bind_elsewhere(now, sid, &lost, actions);
         }
+
         self.end_move(sid);
         self.begin_moves(now);
     }
@@ -392,9 +409,11 @@ impl Router {
                 overdue.push((active.from.conn, sid));
             }
         }
+
         for (conn, sid) in overdue {
             self.released(now, conn, sid, actions);
         }
+
         self.begin_moves(now);
     }
 
@@ -403,6 +422,7 @@ impl Router {
         let Moves { active, recent, held_bytes, .. } = &self.moves;
         assert_eq!(*recent, active.values().filter(|active| !active.is_slow).count());
         assert_eq!(*held_bytes, active.values().map(|active| active.held_bytes).sum::<usize>());
+
         for (&sid, active) in active {
             assert!(self.sessions.get(sid).is_some_and(|s| s.is_diverted), "{sid} moves and does not hold");
             let is_awaited = match active.stage {

@@ -210,6 +210,7 @@ impl Router {
             actions.push(Action::CloseProvider { conn, code: &code::STALE_EPOCH, text });
             return;
         }
+
         *newest = epoch;
         // The newest connection of a node wins; the one before is closed by its own identity.
         if let Some(old) = self.nodes.owner(&node) {
@@ -217,6 +218,7 @@ impl Router {
             actions.push(Action::CloseProvider { conn: old, code: &code::SUPERSEDED, text });
             self.provider_closed(old, actions);
         }
+
         self.nodes.insert(node.clone(), conn, ());
         self.providers.open(conn, node);
     }
@@ -232,22 +234,26 @@ impl Router {
             actions.push(Action::Dropped(Loss::ConnectionGone));
             return;
         };
+
         let (announced, bound) = (provider.announced, provider.bound);
         let in_order = match &request {
             Request::Announce(_) => !announced,
             Request::Subscribe(_) => announced && bound,
             _ => announced,
         };
+
         if !in_order {
             let text = "announce once, then bind, then subscribe".to_string();
             actions.push(Action::CloseProvider { conn, code: &code::PROTOCOL_ORDER, text });
             self.provider_closed(conn, actions);
             return;
         }
+
         let registers = match &request {
             Request::Bind(bind) => bind.link_sids.is_empty(),
             other => matches!(other, Request::Announce(_) | Request::Subscribe(_)),
         };
+
         let outcome = match request {
             Request::Announce(announce) => self.announce(conn, announce),
             Request::Bind(bind) if bind.link_sids.is_empty() => {
@@ -263,9 +269,11 @@ impl Router {
             Request::Kick(kick) => self.provider_kick(kick, actions),
             Request::Check(check) => self.check_sessions(&check),
         };
+
         if registers {
             self.with(conn, |provider| provider.refusal = outcome.as_ref().err().cloned());
         }
+
         let answer = outcome.unwrap_or_else(|(code, text)| Answer::Refused { code, text });
         actions.push(Action::Answer { conn, call, answer });
     }
@@ -287,6 +295,7 @@ impl Router {
                 format!("{other} already has server id {server}; give {node} another provider.server_id"),
             ));
         }
+
         self.servers.insert(server, conn, node);
         self.with(conn, |provider| {
             provider.announced = true;
@@ -309,11 +318,13 @@ impl Router {
         actions: &mut Vec<Action>,
     ) -> Outcome {
         let Some(provider) = self.providers.by_conn(conn) else { return Ok(Answer::Done) };
+
         let (node, version) = (provider.node.clone(), provider.app_version);
         let have = provider.static_modules.len() + provider.dynamic_modules.len() + provider.narrowed.len();
         if have + specs.len() > MODULES_MAX {
             return Err((&code::LIMIT, format!("a provider serves at most {MODULES_MAX} modules")));
         }
+
         // Validate every module before changing anything.
         let mut defined = Vec::with_capacity(specs.len());
         for spec in specs {
@@ -321,16 +332,19 @@ impl Router {
                 let text = format!("module {} is announced as both static and dynamic", spec.name);
                 return Err((&code::CHOICE_CLASH, text));
             }
+
             let is_reserved = spec.id <= 0 || spec.id == 10_000 || ModuleId::BUILT_IN.contains(&spec.id);
             if is_reserved && !ModuleId::KIT.contains(&spec.id) && (spec.id != MODULE.0 || dynamic) {
                 let text =
                     format!("module id {} is the framework's, as are 10000 and 11000 to 11999", spec.id);
                 return Err((&code::BAD_MESSAGE, text));
             }
+
             let Some(module) = Module::define(spec, node.clone(), version) else {
                 let text = format!("module {} has no choice named {:?}", spec.name, spec.choice);
                 return Err((&code::BAD_MESSAGE, text));
             };
+
             if let Err((code, text)) = self.check_definition(&module) {
                 let news = self.clashes.note(module.id, node, &text);
                 // Every provider connects to every worker, so only worker 0 logs the conflict.
@@ -339,8 +353,10 @@ impl Router {
                 }
                 return Err((code, text));
             }
+
             defined.push(module);
         }
+
         for module in defined {
             self.clashes.settled(module.id, &node);
             if self.rules.narrow.admits(&module.name, &node) {
@@ -352,6 +368,7 @@ impl Router {
                 });
             }
         }
+
         self.with(conn, |provider| provider.bound = true);
         Ok(Answer::Done)
     }
@@ -366,6 +383,7 @@ impl Router {
             );
             return Err((&code::CONTRACT_CLASH, text));
         }
+
         if !old.agrees(new) && new.definer_version <= old.definer_version {
             let text = format!(
                 "{} routes module {} by {}, {} by {}; only a higher app version may change it",
@@ -375,6 +393,7 @@ impl Router {
                 new.definer,
                 new.choice.as_str()
             );
+
             return Err((&code::CHOICE_CLASH, text));
         }
         Ok(())
@@ -383,11 +402,13 @@ impl Router {
     fn add_server(&mut self, conn: Generation, module: Module) {
         let (id, dynamic) = (module.id, module.dynamic);
         let Some(provider) = self.providers.by_conn(conn) else { return };
+
         let reference = provider.reference();
         if !provider.serves(id) {
             let list = if dynamic { &mut provider.dynamic_modules } else { &mut provider.static_modules };
             list.push(id);
         }
+
         match self.modules.get_mut(&id) {
             Some(known) if known.providers.is_empty() || module.definer_version > known.definer_version => {
                 known.redefine(module);
@@ -397,9 +418,11 @@ impl Router {
                 self.modules.insert(id, module);
             }
         }
+
         if let Some(known) = self.modules.get_mut(&id).filter(|m| !m.providers.contains(&reference)) {
             known.providers.push(reference);
         }
+
         self.attachments.enabled |= id == MODULE;
         self.reset_ring(id);
     }
@@ -424,6 +447,7 @@ impl Router {
         if self.sessions.get(sid).is_none() {
             return Err((&code::UNKNOWN_SESSION, format!("session {sid} is not connected here")));
         }
+
         if kick.report_only {
             actions.push(Action::Report { sid, from: From::Provider, code: kick.code, text: kick.text });
         } else {
@@ -468,13 +492,16 @@ impl Router {
             actions.push(Action::Dropped(Loss::ConnectionGone));
             return;
         };
+
         if self.hold_change(sid, Change::Role(role), actions).is_none() {
             return;
         }
+
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.account.is_some()) else {
             actions.push(Action::Dropped(Loss::SessionGone));
             return;
         };
+
         session.role = role;
         let others = session.opened.iter().filter(|&&to| to != from);
         actions.extend(others.map(|&to| Action::UserState { to, sid, role }));
@@ -486,24 +513,29 @@ impl Router {
     pub(super) fn provider_closed(&mut self, conn: Generation, actions: &mut Vec<Action>) {
         let Some(provider) = self.providers.by_conn(conn).map(|p| p.reference()) else { return };
         let Some(gone) = self.providers.remove(conn) else { return };
+
         self.forget_broadcasts(conn);
         self.leave_homes(|_, home| home == provider);
         self.end_moves_from(provider);
         self.clashes.gone(&gone.node);
         self.nodes.remove(&gone.node, conn);
         self.servers.remove(&gone.server, conn);
+
         for &id in gone.static_modules.iter().chain(&gone.dynamic_modules) {
             self.leave_module(id, provider);
         }
+
         for session in self.sessions.iter_mut() {
             // Any session introduced to the provider may have a request there, bound or not.
             let knew = session.opened.contains(&provider);
             session.binds.retain(|&(_, to)| to != provider);
             session.opened.retain(|&to| to != provider);
             let (sid, result) = (session.sid, code::PROVIDER_BROKEN.result());
+
             for RequestKey { type_id, session } in session.owed.lose(conn) {
                 actions.push(Action::Refuse { sid, type_id, session, result });
             }
+
             if knew {
                 let code = &code::PROVIDER_BROKEN;
                 let text = code.name.to_string();

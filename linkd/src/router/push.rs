@@ -74,6 +74,7 @@ impl Router {
             actions.push(Action::Dropped(Loss::ConnectionGone));
             return;
         }
+
         let sids = match wire::link::send_sids(head) {
             Ok(sids) => sids,
             Err(error) => {
@@ -83,6 +84,7 @@ impl Router {
                 return;
             }
         };
+
         self.sends += 1;
         let mut missed = Vec::new();
         for sid in sids {
@@ -91,6 +93,7 @@ impl Router {
                 missed.push(sid.0);
             }
         }
+
         if call != 0 {
             let answer = Answer::Sent(message::SendResult { missed });
             actions.push(Action::Answer { conn, call, answer });
@@ -110,21 +113,26 @@ impl Router {
             // Deliver earlier broadcasts first.
             self.catch_up(now, sid, actions);
         }
+
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.account.is_some()) else {
             return self.hold_push(sid, pushed, actions);
         };
+
         if session.sent == self.sends {
             return true;
         }
+
         session.sent = self.sends;
         let is_diverted = session.is_diverted;
         if let Some(request) = pushed.reply {
             session.owed.settle(from, request);
         }
+
         if self.sheds(now, pushed) {
             actions.push(Action::Dropped(Loss::OutShed));
             return false;
         }
+
         actions.push(Action::Forward { sid });
         if is_diverted && pushed.reply.is_some() {
             self.continue_move(now, sid, actions);
@@ -139,6 +147,7 @@ impl Router {
         if pushed.reply.is_none() && self.line.sheds(now, limit, pushed.level) {
             return true;
         }
+
         if limit != 0 {
             self.line.sent(now, pushed.bytes);
         }
@@ -151,6 +160,7 @@ impl Router {
             actions.push(Action::Dropped(Loss::ConnectionGone));
             return;
         }
+
         let (bytes_max, running_max) = (self.rules.broadcast_bytes_max, self.rules.broadcasts_max);
         let refused: Option<(&'static Code, String)> = if to.pushed.bytes > bytes_max {
             let text = format!("a broadcast of {} bytes, at most {bytes_max}", to.pushed.bytes);
@@ -160,6 +170,7 @@ impl Router {
         } else {
             None
         };
+
         if let Some((code, text)) = refused {
             actions.push(Action::Dropped(Loss::BroadcastRefused));
             if to.call != 0 {
@@ -168,6 +179,7 @@ impl Router {
             }
             return;
         }
+
         self.broadcasts.last += 1;
         let (number, result) = (self.broadcasts.last, message::BroadcastResult::default());
         self.broadcasts.under.push_back(ActiveBroadcast { number, to, slot: 0, result });
@@ -182,6 +194,7 @@ impl Router {
     /// Sends one batch of the oldest broadcast.
     pub(super) fn fan_out(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let Some(oldest) = self.broadcasts.under.front_mut() else { return };
+
         let end = (oldest.slot + SLOTS_PER_TURN).min(self.sessions.slots());
         let slots = oldest.slot..end;
         oldest.slot = end;
@@ -189,6 +202,7 @@ impl Router {
         for sid in sids {
             self.broadcast_to(now, 0, sid, actions);
         }
+
         if end == self.sessions.slots() {
             self.broadcast_over(actions);
         }
@@ -198,6 +212,7 @@ impl Router {
         let Some(ActiveBroadcast { number, to, result, .. }) = self.broadcasts.under.pop_front() else {
             return;
         };
+
         actions.push(Action::Forget { broadcast: number });
         if to.call != 0 {
             let answer = Answer::Broadcast(result);
@@ -215,13 +230,16 @@ impl Router {
     /// One broadcast to one session, unless it had it.
     fn broadcast_to(&mut self, now: Mono, index: usize, sid: LinkSid, actions: &mut Vec<Action>) {
         let Some(under) = self.broadcasts.under.get(index) else { return };
+
         let (number, to) = (under.number, under.to);
         let Some(session) = self.sessions.get_mut(sid).filter(|s| s.broadcast < number) else { return };
+
         session.broadcast = number;
         let meant = to.version.matches(session.app_version);
         if session.account.is_none() || !meant {
             return;
         }
+
         let shed = self.sheds(now, to.pushed);
         let Some(under) = self.broadcasts.under.get_mut(index) else { return };
         if shed {

@@ -145,6 +145,7 @@ impl LoginQueue {
             abandoned: 0,
             is_held: false,
         };
+
         Self {
             kinds: [new(logins), new(resumes)],
             arrivals: 0,
@@ -167,10 +168,12 @@ impl LoginQueue {
         if !applicant.prechecked && self.is_full(now, applicant.kind, applicant.notices) {
             return Entry::Full;
         }
+
         let queue = &mut self.kinds[applicant.kind as usize];
         if queue.waiting.is_empty() && queue.take_token(nanos(now)) {
             return Entry::Admitted;
         }
+
         self.arrivals += 1;
         queue.waiting.insert(self.arrivals, Waiter { applicant, notified: now });
         self.numbers.insert(applicant.sid, (applicant.kind, self.arrivals));
@@ -202,6 +205,7 @@ impl LoginQueue {
                 }
             }
         }
+
         self.admitted.remove(&worker).unwrap_or_default()
     }
 
@@ -220,6 +224,7 @@ impl LoginQueue {
                     due.push((applicant.sid, position));
                 }
             }
+
             notices.extend(due.into_iter().map(|(sid, position)| (sid, queue.notice(nanos(now), position))));
         }
         notices

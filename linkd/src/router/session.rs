@@ -172,6 +172,7 @@ impl Sessions {
         if self.live >= self.sessions_max {
             return None;
         }
+
         let index = self.free_slot().unwrap_or_else(|| {
             self.slots.push(Slot { uses: self.uses_given_back, session: None });
             (self.slots.len() - 1) as u32
@@ -208,6 +209,7 @@ impl Sessions {
             opened: Vec::new(),
             owed: InFlight::default(),
         }));
+
         self.live += 1;
         Some(sid)
     }
@@ -250,6 +252,7 @@ impl Sessions {
         while let Some(last) = self.slots.pop_if(|slot| slot.session.is_none()) {
             self.uses_given_back = self.uses_given_back.max(last.uses);
         }
+
         let used = self.slots.len();
         if give_back_room(&mut self.slots) {
             self.free.retain(|&index| (index as usize) < used);
@@ -301,6 +304,7 @@ impl Sessions {
         let free = self.free.iter().filter(|&&index| (index as usize) < self.slots.len()).count();
         assert_eq!(free + self.live, self.slots.len());
         assert!(self.slots.last().is_none_or(|last| last.session.is_some()));
+
         for (index, slot) in self.slots.iter().enumerate() {
             if let Some(session) = &slot.session {
                 assert_eq!(self::slot(session.sid), index);

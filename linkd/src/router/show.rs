@@ -96,6 +96,7 @@ impl Router {
         let bind = |&(module, to): &(ModuleId, ProviderRef)| {
             self.providers.get(to).map(|provider| (module, provider.node.clone()))
         };
+
         Some(Found {
             sid: session.sid,
             account: session.account.clone()?,

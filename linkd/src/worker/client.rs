@@ -56,6 +56,7 @@ where
     let now = worker.now();
     let Arrival { addr, admission, transport, since, pulse } = arrival;
     let handshaken = transport != AnyTransport::Tcp;
+
     // A QUIC client learns of its stream from the first bytes.
     let greets = transport == AnyTransport::Quic || (worker.settings.greet && !handshaken);
     let sid = worker.with(|state| {
@@ -77,6 +78,7 @@ where
             _ => Err(&code::BUSY),
         }
     });
+
     match sid {
         Ok(sid) => {
             if greets {
@@ -139,6 +141,7 @@ async fn serve<R>(
             }
         }
     };
+
     outbox.abandon();
     let now = worker.now();
     worker.with(|state| {
@@ -165,6 +168,7 @@ async fn receive(
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         pings
     });
+
     loop {
         let next = inbox.receive(read, &mut scratch, |bytes| decode(worker, sid, bytes));
         let input = next_input(next, pulse.as_ref(), pings.as_mut());
@@ -177,6 +181,7 @@ async fn receive(
                 }
             }
         };
+
         let Batch { frames, congested } = match input {
             Input::Bytes(Ok(Some(Ok(batch)))) => batch,
             Input::Bytes(Ok(Some(Err(SessionEnded)))) => return End::Ended,
@@ -190,12 +195,14 @@ async fn receive(
                 continue;
             }
         };
+
         // Later bytes of the same frame do not extend its deadline.
         partial_since = match partial_since {
             _ if !inbox.is_partial() => None,
             Some(since) if frames == 0 => Some(since),
             _ => Some(Instant::now()),
         };
+
         if let Some(congested) = congested {
             // Only the sender that fills the buffer waits. A provider that never drains is disconnected,
             // which also ends the wait.
@@ -230,6 +237,7 @@ async fn next_input(
         }
         Poll::Pending
     });
+
     tokio::select! {
         biased;
         never = pinging => never,
@@ -302,6 +310,7 @@ impl State {
         if frame.type_id == wire::auth::AUTH || frame.type_id == self.router.auth_alias {
             self.trace_login(sid, frame.payload);
         }
+
         let mut actions = std::mem::take(&mut self.actions);
         self.router.step(now, Event::ClientFrame { sid, frame }, &mut actions);
         self.perform_routed(now, sid, frame, &mut actions);
@@ -309,9 +318,11 @@ impl State {
         if self.router.has_session_actions() {
             self.perform_session_actions(now);
         }
+
         while let Some(slow) = self.slow.pop() {
             self.step(now, Event::ClientViolation { sid: slow, code: &code::SLOW_READER }, &[]);
         }
+
         self.deliver_auth_results(now);
     }
 
@@ -343,6 +354,7 @@ impl State {
                 other => self.perform(other, &[]),
             }
         }
+
         if let Some((to, why)) = not_sent {
             // The step reuses the buffer, so that shedding does not allocate.
             std::mem::swap(&mut self.actions, actions);

@@ -248,6 +248,7 @@ pub(crate) async fn run_with<N: NetIo>(
         "the relay of a worker",
         relay::receive(worker.clone()),
     ));
+
     let drain = node::task::spawn_local(drain::follow(worker.clone()));
     #[cfg(feature = "quic")]
     node::task::spawn_local(quic::receive(worker.clone()));
@@ -264,6 +265,7 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
     let mut registered: Option<Arc<BTreeSet<ModuleId>>> = None;
     let mut stopping = Vec::new();
     let mut arrivals = 0_u64;
+
     loop {
         tokio::select! {
             biased;
@@ -315,6 +317,7 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                 tokio::task::yield_now().await;
             }
         }
+
         if !stopping.is_empty() && worker.is_empty() {
             worker.part();
             mailbox.close();

@@ -131,6 +131,7 @@ impl State {
         if let Some(client) = self.client(sid) {
             trace::replied(&mut client.traces, head.session, head.code);
         }
+
         self.queue_for_client(sid, OWN_FRAME_BYTES, |out| match game_code::encode_name(name) {
             Some(body) => payload::encode_frame(out, type_id, head, |out| out.put_slice(&body)),
             None => payload::encode_refusal(out, type_id, head.session, head.code),
@@ -156,6 +157,7 @@ impl State {
             provider.guard.observe(now, provider.link.outbox.queued());
             provider.touched = true;
         }
+
         let admitted = provider.guard.admit(now, bounds, weight).and_then(|()| {
             let (meta, head) = (Meta { trace, ..Meta::notice(link::DISPATCH) }, dispatch.encode());
             provider.link.push(&meta, &head, payload).map_err(|error| match error {
@@ -163,9 +165,11 @@ impl State {
                 NotQueued::Closed => Loss::NoProvider,
             })
         });
+
         if fresh {
             self.touched_providers.push(to.slot);
         }
+
         admitted.inspect(|()| self.counters.dispatched())
     }
 
@@ -200,6 +204,7 @@ impl State {
             self.counters.dropped(Loss::SessionGone);
             return false;
         };
+
         // A refused push has not called the closure, so `write` is left for the second one.
         let mut write = Some(write);
         let mut write = |out: &mut BytesMut| write.take().into_iter().for_each(|write| write(out));
@@ -211,9 +216,11 @@ impl State {
                 pushed = outbox.push_beyond(len, write);
             }
         }
+
         if !touched {
             self.touched_clients.push(sid);
         }
+
         match pushed {
             Ok(()) => true,
             Err(NotQueued::Full { .. }) => {

@@ -71,6 +71,7 @@ where
         place: _place,
         ..
     } = guest;
+
     let secured = security.accept(stream, addr, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
     let peer = hello::accept_if(&mut stream, &proof, &ours, &[Role::Provider], |peer| {
@@ -82,6 +83,7 @@ where
             _ => Err(format!("there is no worker {wanted}; this linkd has 0 to {}", workers - 1)),
         }
     });
+
     let peer = peer.await?;
     service_manager.met(peer.epoch);
     Ok((stream, peer))
@@ -99,6 +101,7 @@ async fn serve<R: AsyncRead + Unpin>(worker: Rc<Worker>, link: Link, mut read: R
         }
         state.flush();
     });
+
     tracing::info!(%node, %epoch, worker = link.peer.worker, "provider connected");
     let mut scratch = worker.scratch.clone();
     let mut inbound = Inbound { worker: worker.clone(), conn, batch: None };

@@ -121,11 +121,13 @@ impl State {
             _ if is_resume && !self.gate.allows(addr.ip()) => Err(&code::TOO_MANY_ATTEMPTS),
             link => link.ok_or(&code::NO_PROVIDER),
         };
+
         let kind = match attach.session {
             0 if is_resume => "resume",
             0 => "login",
             _ => "move",
         };
+
         let trace = self.login_trace(LinkSid(attach.link_sid)).filter(|_| attach.session == 0);
         let meta = Meta { trace: trace.and_then(Context::to_bytes), ..Meta::notice(session::ATTACH) };
         let worker = self.worker.clone();
@@ -168,6 +170,7 @@ impl State {
                 Entry::Waiting(notice) => return self.wait_in_queue(applicant, notice),
             }
         };
+
         self.router.step_session(now, SessionEvent::Admitted { sid, result });
     }
 
@@ -176,9 +179,11 @@ impl State {
         if let Some(client) = self.client(applicant.sid) {
             client.admission.authed();
         }
+
         if applicant.notices {
             self.send_notice(applicant.sid, notice);
         }
+
         if !std::mem::replace(&mut self.polls_login_queue, true) {
             node::task::spawn_local(poll_login_queue(self.worker.clone()));
         }
@@ -194,16 +199,20 @@ impl State {
     /// Continues the admitted logins. Returns whether clients of this worker still wait.
     fn poll_login_queue(&mut self, now: Mono, worker: u8) -> bool {
         let Some(queue) = self.login_queue.clone() else { return false };
+
         for kind in LoginKind::ALL {
             let is_held = self.router.homes_are_behind(kind);
             queue.with(|queue, _| queue.hold(kind, is_held));
         }
+
         for sid in queue.with(|queue, now| queue.admit(now, worker)) {
             self.step_session(now, SessionEvent::Admitted { sid, result: Ok(()) });
         }
+
         for (sid, notice) in queue.with(|queue, now| queue.notices(now, worker, NOTICE_EVERY)) {
             self.send_notice(sid, notice);
         }
+
         self.perform_session_actions(now);
         self.flush();
         self.polls_login_queue = self.router.has_queued_logins();

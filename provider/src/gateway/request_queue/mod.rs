@@ -249,6 +249,7 @@ impl<S, J> Sessions<S, J> {
         if self.closed || self.index.get(sid).is_some() {
             return actions.push(Action::Ignored { sid });
         }
+
         let (waiting, schedule, running, overlapping) = (VecDeque::new(), Schedule::new(), false, 0);
         let session = Session {
             sid,
@@ -261,6 +262,7 @@ impl<S, J> Sessions<S, J> {
             kicked: false,
             end: None,
         };
+
         let slot = self.slots.insert(session);
         self.index.insert(sid, slot);
     }
@@ -276,6 +278,7 @@ impl<S, J> Sessions<S, J> {
             debug_assert!(false, "done without a session");
             return;
         };
+
         let session = &mut self.slots[slot];
         self.in_flight = self.in_flight.saturating_sub(1);
         if parallel {
@@ -287,6 +290,7 @@ impl<S, J> Sessions<S, J> {
                 actions.push(Action::Run { sid, job, parallel: false, waited: now.since(since) });
             }
         }
+
         self.settle(slot, actions);
         self.report_idle(actions);
     }
@@ -304,10 +308,12 @@ impl<S, J> Sessions<S, J> {
         let Some(slot) = self.index.get(sid) else {
             return actions.push(Action::Ignored { sid });
         };
+
         let session = &mut self.slots[slot];
         if session.end.is_some() {
             return actions.push(Action::Ignored { sid });
         }
+
         session.end = Some(cause);
         self.settle(slot, actions);
     }
@@ -327,6 +333,7 @@ impl<S, J> Sessions<S, J> {
             self.slots[slot].end.get_or_insert(cause);
             self.settle(slot, actions);
         }
+
         self.report_idle(actions);
     }
 
@@ -336,6 +343,7 @@ impl<S, J> Sessions<S, J> {
             session.running &= ready.request.parallel;
             session.overlapping -= usize::from(ready.request.parallel);
         }
+
         for Pending { request, .. } in session.schedule.ready.drain(..).chain(session.waiting.drain(..)) {
             self.in_flight -= 1;
             session.schedule.urgent -= usize::from(request.class.is_urgent());
@@ -363,9 +371,11 @@ impl<S, J> Sessions<S, J> {
         assert_eq!(self.index.len(), self.slots.len(), "each session has one slot");
         let in_flight: usize = self.slots.iter().map(|(_, session)| session.in_flight()).sum();
         assert_eq!(self.in_flight, in_flight, "the total matches the sessions");
+
         for (slot, session) in &self.slots {
             let sid = session.sid;
             assert_eq!(self.index.get(sid), Some(slot), "{sid} is found");
+
             // Only `critical_plus` requests raise a session above its limit.
             assert!(session.in_flight() <= self.in_flight_max.saturating_mul(2), "{sid} keeps its bound");
             let is_busy = session.running || session.committing > 0;
@@ -374,6 +384,7 @@ impl<S, J> Sessions<S, J> {
             assert!(!self.closed || session.end.is_some(), "{sid} outlives its connection");
             assert!(!session.kicked || session.waiting.is_empty(), "{sid} is kicked and runs no more");
         }
+
         self.check_turns();
     }
 }

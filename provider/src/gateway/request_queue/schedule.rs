@@ -85,10 +85,12 @@ impl<S, J> Session<S, J> {
             if let Some(at) = ready.iter().position(is_urgent) {
                 return Some((at, Urgency::Direct));
             }
+
             if let Some(at) = blocked() {
                 return Some((at, Urgency::Inherited));
             }
         }
+
         (!ready.is_empty()).then_some((0, Urgency::Ordinary))
     }
 
@@ -124,6 +126,7 @@ impl<S, J> Session<S, J> {
         if let Some(at) = at.checked_sub(self.schedule.ready.len()) {
             return Some(self.waiting.remove(at)?.request.job);
         }
+
         let Request { job, parallel, .. } = self.schedule.ready.remove(at)?.request;
         self.release(parallel);
         Some(job)
@@ -153,11 +156,13 @@ impl<S, J> Sessions<S, J> {
                 return None;
             }
         };
+
         if self.draining || !self.make_space(slot, class, actions) {
             let why = if self.draining { Refused::ShuttingDown } else { Refused::Busy };
             actions.push(Action::Refuse { sid, job: request.job, why });
             return None;
         }
+
         self.in_flight += 1;
         let session = &mut self.slots[slot];
         session.schedule.urgent += usize::from(class.is_urgent());
@@ -169,6 +174,7 @@ impl<S, J> Sessions<S, J> {
             actions.push(Action::Run { sid, job: request.job, parallel, waited: Span::ZERO });
             return None;
         }
+
         let pending = Pending { request, since: now, delayed: session.schedule.delayed(now) };
         if waits { &mut session.waiting } else { &mut session.schedule.ready }.push_back(pending);
         self.ticket(now, slot)
@@ -183,6 +189,7 @@ impl<S, J> Sessions<S, J> {
             return true;
         }
         let Some(job) = session.evict_below(class) else { return false };
+
         self.in_flight -= 1;
         actions.push(Action::Refuse { sid: session.sid, job, why: Refused::Busy });
         true
@@ -250,6 +257,7 @@ impl<S, J> Sessions<S, J> {
             debug_assert!(false, "finished without a session");
             return None;
         };
+
         let session = &mut self.slots[slot];
         session.schedule.urgent = session.schedule.urgent.saturating_sub(usize::from(urgent));
         release(session);
@@ -272,6 +280,7 @@ impl<S, J> Sessions<S, J> {
         let session = &mut self.slots[slot];
         session.schedule.turn.filter(|turn| turn.id == id)?;
         session.schedule.end_turn(now);
+
         while let Some((at, urgency)) = session.next() {
             let urgent = urgency != Urgency::Ordinary;
             let pending = &session.schedule.ready[at];
@@ -280,15 +289,18 @@ impl<S, J> Sessions<S, J> {
             if !is_shed && !policy.may_start(class, urgent) {
                 break;
             }
+
             let Request { job, parallel, .. } = session.schedule.ready.remove(at)?.request;
             if !is_shed {
                 actions.push(Action::Run { sid, job, parallel, waited });
                 break;
             }
+
             actions.push(Action::Refuse { sid, job, why: Refused::Busy });
             session.release(parallel);
             self.in_flight -= 1;
         }
+
         let ticket = self.ticket(now, slot);
         self.settle(slot, actions);
         self.report_idle(actions);
@@ -303,6 +315,7 @@ impl<S, J> Sessions<S, J> {
         if schedule.turn.is_some_and(|turn| turn.urgency <= urgency) {
             return None;
         }
+
         schedule.end_turn(now);
         self.tickets += 1;
         schedule.turn = Some(Turn { id: self.tickets, urgency, since: now });
