@@ -2,9 +2,10 @@
 //!
 //! Scans are not transactional: they acquire no records, and may or may not see concurrent commits.
 
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use storage::{BackendError, KEY_BYTES_MAX, TableId};
 use tokio::sync::oneshot;
@@ -13,10 +14,11 @@ use crate::cache::Cache;
 pub(crate) use crate::cache::io::Order;
 pub use crate::cache::io::{Page, Rows};
 use crate::cache::timeouts::Awaited;
+use crate::cell::Meta;
 use crate::error::Error;
 use crate::key::Key;
 use crate::record::{Durability, Record};
-use crate::table::Table;
+use crate::table::{Table, catalog};
 use crate::tx::RUN_TIMEOUT;
 
 /// The cause of a timeout while a scan reads.
@@ -158,60 +160,86 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         from: Bound<Vec<u8>>,
         order: Order,
         count: usize,
-        within: impl Fn(&[u8], &K) -> bool,
+        within: impl Fn(&[u8], &K) -> bool + Sync,
     ) -> Result<Vec<(K, Arc<V>)>, Error> {
-        let refused = |what| Err(Error::Unfit { table: V::TABLE, what });
-        if V::DURABILITY == Durability::Memory {
-            return refused("it is in memory only and cannot be scanned");
-        }
-        if !(1..=SCAN_RECORDS_MAX).contains(&count) {
-            return refused("a scan must request 1 to 10,000 records");
-        }
-        if self.cache().log.defers(V::ID) {
-            apply_logs(self.cache()).await?;
-        }
-        admitted(self.cache(), READ, self.read(self.cache(), from, order, count, within)).await
+        let mut found = Vec::new();
+        let mut take = |key: &[u8], value: Bytes| {
+            let decoded = catalog::decode::<K>(key).ok_or_else(|| invalid_key(key))?;
+            if !within(key, &decoded) {
+                return Ok(ControlFlow::Break(()));
+            }
+
+            found.push((decoded, Arc::new(V::decode(value).map_err(|error| error.to_string())?)));
+            Ok(ControlFlow::Continue(()))
+        };
+
+        Scan { table: self.erased().meta(), from, order, count }.run(self.cache(), &mut take).await?;
+        Ok(found)
+    }
+}
+
+/// Decodes and keeps a row, or ends the scan before it. An error describes the row's damage.
+type TakeRow<'a> = dyn FnMut(&[u8], Bytes) -> Result<ControlFlow<()>, String> + Send + 'a;
+
+/// The part of a scan that is compiled once for all tables.
+struct Scan<'a> {
+    table: &'a Meta,
+    from: Bound<Vec<u8>>,
+    order: Order,
+    count: usize,
+}
+
+impl<'a> Scan<'a> {
+    fn run(self, cache: &'a Cache, take: &'a mut TakeRow<'a>) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let refused = |what| Err(Error::Unfit { table: self.table.name, what });
+            if self.table.durability == Durability::Memory {
+                return refused("it is in memory only and cannot be scanned");
+            }
+            if !(1..=SCAN_RECORDS_MAX).contains(&self.count) {
+                return refused("a scan must request 1 to 10,000 records");
+            }
+
+            if cache.log.defers(self.table.id) {
+                apply_logs(cache).await?;
+            }
+            admitted(cache, READ, self.read(cache, take)).await
+        })
     }
 
-    async fn read(
-        &self,
-        cache: &Cache,
-        mut from: Bound<Vec<u8>>,
-        order: Order,
-        count: usize,
-        within: impl Fn(&[u8], &K) -> bool,
-    ) -> Result<Vec<(K, Arc<V>)>, Error> {
-        let (mut found, mut bytes, mut next) = (Vec::new(), 0, FIRST);
+    async fn read(self, cache: &Cache, take: &mut TakeRow<'_>) -> Result<(), Error> {
+        let Self { table, mut from, order, count } = self;
+        let damaged =
+            |what| Error::Storage(BackendError::Damaged { what: format!("table {}: {what}", table.name) });
+
+        let mut found = 0;
+        let mut bytes = 0;
+        let mut next = FIRST;
         loop {
-            let asked = next.min(count - found.len());
-            let rows = read_page(cache, V::ID, from, order, asked).await?;
+            let asked = next.min(count - found);
+            let rows = read_page(cache, table.id, from, order, asked).await?;
             let is_last = rows.len() < asked;
             let last = rows.last().map(|(key, _)| key.to_vec());
+
             for (key, stored) in rows {
-                let damaged = |what: String| {
-                    Error::Storage(BackendError::Damaged { what: format!("table {}: {what}", V::TABLE) })
-                };
-                let mut rest = &key[..];
-                let decoded = K::decode(&mut rest).filter(|_| rest.is_empty());
-                let decoded =
-                    decoded.ok_or_else(|| damaged(format!("invalid key of {} bytes", key.len())))?;
-                if !within(&key, &decoded) {
-                    return Ok(found);
-                }
                 bytes += key.len() + stored.value.len();
-                let value = V::decode(stored.value).map_err(|error| damaged(error.to_string()))?;
-                found.push((decoded, Arc::new(value)));
-                if bytes >= SCAN_BYTES_MAX {
-                    return Ok(found);
+                if take(&key, stored.value).map_err(damaged)?.is_break() || bytes >= SCAN_BYTES_MAX {
+                    return Ok(());
                 }
+                found += 1;
             }
-            let Some(last) = last.filter(|_| !is_last && found.len() < count) else { return Ok(found) };
+
+            let Some(last) = last.filter(|_| !is_last && found < count) else { return Ok(()) };
             from = Bound::Excluded(last);
             // As many as fit, if they are as large as those before.
-            let mean = (bytes / found.len().max(1)).max(1);
+            let mean = (bytes / found.max(1)).max(1);
             next = ((SCAN_BYTES_MAX - bytes) / mean).clamp(1, NEXT_MAX);
         }
     }
+}
+
+fn invalid_key(key: &[u8]) -> String {
+    format!("invalid key of {} bytes", key.len())
 }
 
 /// Reads up to `count` rows of any table, without decoding them.
@@ -242,7 +270,6 @@ pub(crate) fn end_of_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
 
 /// Writes the rows of all durable commits, so that a scan of a deferred table sees them.
 pub(crate) fn apply_logs(cache: &Cache) -> BoxFuture<'_, Result<(), Error>> {
-    // Boxed, so that it is not compiled for each table.
     Box::pin(admitted(cache, "the storage to apply any commit logs before a scan", async {
         let (answer, applied) = oneshot::channel();
         cache.io.apply_logs(answer);
