@@ -2,6 +2,7 @@
 
 mod state;
 
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -40,6 +41,9 @@ struct Handle {
     _closes: DropGuard,
 }
 
+/// A connection attempt, over any network.
+pub(crate) type Connecting = Pin<Box<dyn Future<Output = Result<Client, Error>> + Send>>;
+
 /// A request that the client has accepted.
 enum Begun {
     Sent(Waiting),
@@ -61,8 +65,9 @@ impl Client {
     /// let client = Client::connect(Options::new("127.0.0.1:7710", "alice")).await?;
     /// # Ok(()) }
     /// ```
-    pub async fn connect(options: Options) -> Result<Self, Error> {
-        Self::connect_over(Tcp, options).await
+    pub fn connect(options: Options) -> impl Future<Output = Result<Self, Error>> + Send {
+        // Boxed, so that the connection is compiled once, in this crate.
+        Box::pin(Self::connect_over(Tcp, options)) as Connecting
     }
 
     /// As [`connect`](Self::connect), over another network: a simulated one, or a test's double.
@@ -147,6 +152,11 @@ impl Client {
     /// Sends a request by type id, for tools that know only a protocol's id. The reply is returned undecoded.
     pub async fn call(&self, type_id: TypeId, body: &impl Message, within: Duration) -> Result<Bytes, Error> {
         let begun = self.begin(type_id, body)?;
+        self.reply_to(begun, within).await
+    }
+
+    /// The part of a call that is the same for all types of request.
+    async fn reply_to(&self, begun: Begun, within: Duration) -> Result<Bytes, Error> {
         let reply = async {
             let mut waiting = match begun {
                 Begun::Sent(waiting) => waiting,
@@ -157,10 +167,12 @@ impl Client {
             };
             waiting.wait().await.map_err(Error::Lost)
         };
+
         let Ok(reply) = timeout(within, reply).await else {
             self.link().iter().for_each(|link| link.activity.expect_data());
             return Err(Error::Timeout(within));
         };
+
         match reply? {
             (0, body) => Ok(body),
             (code, body) => Err(self.refused(code, &body)),

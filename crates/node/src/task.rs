@@ -16,6 +16,11 @@ pub fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> Boxed<'a, T>
     Box::pin(future)
 }
 
+/// Like [`boxed`], for a future that is not `Send`.
+pub fn boxed_local<'a, T>(future: impl Future<Output = T> + 'a) -> Pin<Box<dyn Future<Output = T> + 'a>> {
+    Box::pin(future)
+}
+
 /// Like [`tokio::spawn`].
 pub fn spawn<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     tokio::spawn(boxed(future))
@@ -31,6 +36,5 @@ pub fn spawn_essential<T: Send + 'static>(
 
 /// Like [`tokio::task::spawn_local`].
 pub fn spawn_local<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandle<T> {
-    let future: Pin<Box<dyn Future<Output = T>>> = Box::pin(future);
-    tokio::task::spawn_local(future)
+    tokio::task::spawn_local(boxed_local(future))
 }

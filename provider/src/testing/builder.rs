@@ -7,6 +7,7 @@ use std::sync::Arc;
 use dev::{Ports, Progress};
 use game_program::sources::SourceArgs;
 use node::config::Time;
+use node::task::boxed_local;
 use node::telemetry;
 
 use super::{Cluster, Failure, Result};
@@ -68,38 +69,47 @@ impl ClusterBuilder {
     /// # Errors
     ///
     /// Fails if a setting is invalid or a module fails to build.
-    pub async fn start(self) -> Result<Cluster> {
-        if !(1..=PROVIDERS_MAX).contains(&self.providers) {
-            return Err(Failure::new(format_args!("a test cluster has 1 to {PROVIDERS_MAX} providers")));
-        }
-        if !(1..=LINKDS_MAX).contains(&self.linkds) {
-            return Err(Failure::new(format_args!("a test cluster has 1 to {LINKDS_MAX} gateways")));
-        }
-        let mut sources = self.sources.sources();
-        sources.env.clear();
-        let mut first = (self.game)();
-        let mut config = ClusterConfig::load(&mut first, sources, Ports::new(0), Progress::Quiet)?;
-        if config.loaded.is_set("node.log.level") {
-            telemetry::logs(&config.loaded.config.node.log)?;
-        }
-        game_program::traces::start_tracing(config.loaded.tracing(), &first.name, "test")?;
-        let services = &mut config.services;
-        (services.listen, services.ws_listen, config.providers.http_listen) = (None, None, None);
-        // The recorder is global, and a test program may have its own.
-        services.metrics = false;
-        // Many clusters share the machine, and a busy node must not expire.
-        services.node_ttl = Time::secs(30);
-        let matches = &mut first.game.matches;
-        for (key, period) in [("lease", &mut matches.lease), ("tick_delay_max", &mut matches.tick_delay_max)]
-        {
-            if !config.loaded.is_set(&format!("provider.matches.{key}")) {
-                *period = Time::secs(30);
+    pub fn start(self) -> impl Future<Output = Result<Cluster>> {
+        boxed_local(async move {
+            if !(1..=PROVIDERS_MAX).contains(&self.providers) {
+                return Err(Failure::new(format_args!("a test cluster has 1 to {PROVIDERS_MAX} providers")));
             }
-        }
-        services.linkds = self.linkds;
-        if !config.loaded.is_set("linkd.workers") {
-            services.linkd.workers = 1;
-        }
-        Box::pin(Cluster::launch(self.game, first, config, self.providers)).await
+            if !(1..=LINKDS_MAX).contains(&self.linkds) {
+                return Err(Failure::new(format_args!("a test cluster has 1 to {LINKDS_MAX} gateways")));
+            }
+
+            let mut sources = self.sources.sources();
+            sources.env.clear();
+            let mut first = (self.game)();
+            let mut config = ClusterConfig::load(&mut first, sources, Ports::new(0), Progress::Quiet)?;
+
+            if config.loaded.is_set("node.log.level") {
+                telemetry::logs(&config.loaded.config.node.log)?;
+            }
+            game_program::traces::start_tracing(config.loaded.tracing(), &first.name, "test")?;
+
+            let services = &mut config.services;
+            (services.listen, services.ws_listen, config.providers.http_listen) = (None, None, None);
+            // The recorder is global, and a test program may have its own.
+            services.metrics = false;
+            // Many clusters share the machine, and a busy node must not expire.
+            services.node_ttl = Time::secs(30);
+
+            let matches = &mut first.game.matches;
+            for (key, period) in
+                [("lease", &mut matches.lease), ("tick_delay_max", &mut matches.tick_delay_max)]
+            {
+                if !config.loaded.is_set(&format!("provider.matches.{key}")) {
+                    *period = Time::secs(30);
+                }
+            }
+
+            services.linkds = self.linkds;
+            if !config.loaded.is_set("linkd.workers") {
+                services.linkd.workers = 1;
+            }
+
+            Cluster::launch(self.game, first, config, self.providers).await
+        })
     }
 }

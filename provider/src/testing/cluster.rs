@@ -9,6 +9,7 @@ use client::Options;
 use client::bots::{Plan, Summary};
 use dev::Services;
 use game_program::bots::{self, Scenarios};
+use node::task::{boxed, boxed_local};
 use tables::backend::{self, LocalKind};
 use tables::{Backend, Db, Durability, Record, Table};
 use tokio::runtime::Runtime;
@@ -112,6 +113,7 @@ impl Cluster {
         for host in self.running() {
             host.provider.ready().await?;
         }
+
         let others = self.running().count().saturating_sub(1);
         let is_connected = |host: &Host| {
             let nodes = host.provider.running.nodes().list();
@@ -168,16 +170,18 @@ impl Cluster {
     /// # Errors
     ///
     /// Fails if the game has no bots or a bot fails.
-    pub async fn run_bots(&self, count: u32, seconds: u64) -> Result<Summary> {
-        let plan = bots::plan(&self.addrs(), count, seconds, 1, None);
-        let has_guests =
-            (self.game)().program.has_guests && self.services.plan().linkd.auth == dev::Auth::Module;
-        let plan = if has_guests { plan.guests() } else { plan };
-        let summary = self.bots.find(None).map_err(Failure)?(Plan { progress: false, ..plan }).await;
-        match summary.passed() {
-            true => Ok(summary),
-            false => Err(Failure(format!("bots failed: {}", summary.failures.join("; ")))),
-        }
+    pub fn run_bots(&self, count: u32, seconds: u64) -> impl Future<Output = Result<Summary>> + Send {
+        boxed(async move {
+            let plan = bots::plan(&self.addrs(), count, seconds, 1, None);
+            let has_guests =
+                (self.game)().program.has_guests && self.services.plan().linkd.auth == dev::Auth::Module;
+            let plan = if has_guests { plan.guests() } else { plan };
+            let summary = self.bots.find(None).map_err(Failure)?(Plan { progress: false, ..plan }).await;
+            match summary.passed() {
+                true => Ok(summary),
+                false => Err(Failure(format!("bots failed: {}", summary.failures.join("; ")))),
+            }
+        })
     }
 
     /// Returns a running provider, for its status, links and named services.
@@ -275,20 +279,22 @@ impl Cluster {
     /// # Errors
     ///
     /// Fails if one of them fails.
-    pub async fn advance(&self, by: Duration) -> Result {
-        self.inputs.clock.advance(by);
-        // They then follow when the database resumes.
-        if *self.paused.borrow() {
-            return Ok(());
-        }
-        for Host { provider, .. } in self.running() {
-            let (parts, cx) = (provider.running.parts.clone(), provider.running.cx());
-            let Some(db) = parts.common.db.get().cloned() else { continue };
-            let pool = parts.common.pool().clone();
-            pool.spawn(async move { parts.timers.fire_due(&cx).await }).await??;
-            db.remove_due().await?;
-        }
-        Ok(())
+    pub fn advance(&self, by: Duration) -> impl Future<Output = Result> + Send {
+        boxed(async move {
+            self.inputs.clock.advance(by);
+            // They then follow when the database resumes.
+            if *self.paused.borrow() {
+                return Ok(());
+            }
+            for Host { provider, .. } in self.running() {
+                let (parts, cx) = (provider.running.parts.clone(), provider.running.cx());
+                let Some(db) = parts.common.db.get().cloned() else { continue };
+                let pool = parts.common.pool().clone();
+                pool.spawn(async move { parts.timers.fire_due(&cx).await }).await??;
+                db.remove_due().await?;
+            }
+            Ok(())
+        })
     }
 
     /// Kills a provider, as `kill -9` does: no hook runs, requests in flight get no reply from it, and commits that
@@ -297,10 +303,12 @@ impl Cluster {
     /// # Errors
     ///
     /// Fails if the provider is not running.
-    pub async fn kill_provider(&mut self, index: usize) -> Result {
-        self.take_host(index)?.kill().await?;
-        self.services.poll_linkds().await;
-        Ok(())
+    pub fn kill_provider(&mut self, index: usize) -> impl Future<Output = Result> + Send {
+        boxed(async move {
+            self.take_host(index)?.kill().await?;
+            self.services.poll_linkds().await;
+            Ok(())
+        })
     }
 
     /// Stops a provider gracefully, as SIGTERM does.
@@ -322,14 +330,16 @@ impl Cluster {
     /// # Errors
     ///
     /// Fails if there is no such provider, or it fails to start.
-    pub async fn restart_provider(&mut self, index: usize) -> Result {
-        match self.providers.get(index) {
-            None => return Err(self.not_running(index)),
-            Some(Some(_)) => self.stop_provider(index).await?,
-            Some(None) => {}
-        }
-        self.providers[index] = Some(self.host(index, None).await?);
-        self.settle().await
+    pub fn restart_provider(&mut self, index: usize) -> impl Future<Output = Result> {
+        boxed_local(async move {
+            match self.providers.get(index) {
+                None => return Err(self.not_running(index)),
+                Some(Some(_)) => self.stop_provider(index).await?,
+                Some(None) => {}
+            }
+            self.providers[index] = Some(self.host(index, None).await?);
+            self.settle().await
+        })
     }
 
     /// Stops the gateway that a player is connected to, which closes all its connections.
@@ -337,10 +347,13 @@ impl Cluster {
     /// # Errors
     ///
     /// Fails if the player is not connected.
-    pub async fn stop_linkd_of(&self, player: &Player) -> Result {
-        let addr = player.addr().ok_or_else(|| Failure(format!("{} is not connected", player.account())))?;
-        self.services.stop_linkd(&addr).await;
-        Ok(())
+    pub fn stop_linkd_of<'a>(&'a self, player: &'a Player) -> impl Future<Output = Result> + Send + 'a {
+        boxed(async move {
+            let addr =
+                player.addr().ok_or_else(|| Failure(format!("{} is not connected", player.account())))?;
+            self.services.stop_linkd(&addr).await;
+            Ok(())
+        })
     }
 
     /// Makes every read and write of the storage wait until [`resume_database`](Self::resume_database). Cached

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use arena::host::Storage;
 use dev::{Services, within};
+use node::task::boxed;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::LocalSet;
@@ -70,39 +71,44 @@ impl Host {
 
     /// Ends the provider at once. The other nodes would notice when its leases expire; to spare the test that wait,
     /// its matches, records and registration are then released for it.
-    pub async fn kill(self) -> Result {
-        let Self { thread, ended, provider, database } = self;
-        drop(thread);
-        let node = &provider.member.node;
-        let blocked = |_| Failure::new(format_args!("failed to kill {node}: a handler blocks its thread"));
-        tokio::time::timeout(PATIENCE, ended.cancelled()).await.map_err(blocked)?;
-        let records = provider.running.parts.records.get();
-        let log_out = async {
-            if let Some(records) = records
-                && tokio::time::timeout(RELEASE_TIMEOUT, records.log_out()).await.is_err()
-            {
-                tracing::warn!(%node, "timed out releasing a killed provider's records; its lease frees them");
-            }
-        };
-        database.disconnect(log_out).await;
+    pub fn kill(self) -> impl Future<Output = Result> + Send {
+        boxed(async move {
+            let Self { thread, ended, provider, database } = self;
+            drop(thread);
+            let node = &provider.member.node;
+            let blocked =
+                |_| Failure::new(format_args!("failed to kill {node}: a handler blocks its thread"));
+            tokio::time::timeout(PATIENCE, ended.cancelled()).await.map_err(blocked)?;
+            let records = provider.running.parts.records.get();
+            let log_out = async {
+                if let Some(records) = records
+                    && tokio::time::timeout(RELEASE_TIMEOUT, records.log_out()).await.is_err()
+                {
+                    tracing::warn!(%node, "timed out releasing a killed provider's records; its lease frees them");
+                }
+            };
+            database.disconnect(log_out).await;
 
-        let matches = &provider.running.parts.matches;
-        for host in matches.hosts() {
-            let storage = Storage::start(Arc::downgrade(database.storage()), &Handle::current());
-            host.stop(Some(storage)).await;
-        }
-        // The send buffers outlive their tasks, and own the sockets.
-        for conn in provider.running.parts.gateways.conns.all() {
-            conn.link.outbox.abandon();
-        }
-        if let Some(records) = records {
-            // Nothing is left to write, so a timeout only leaves its threads to end later.
-            if tokio::time::timeout(RELEASE_TIMEOUT, records.end()).await.is_err() {
-                tracing::warn!("timed out closing the records of a killed provider; its threads end later");
+            let matches = &provider.running.parts.matches;
+            for host in matches.hosts() {
+                let storage = Storage::start(Arc::downgrade(database.storage()), &Handle::current());
+                host.stop(Some(storage)).await;
             }
-        }
-        provider.member.leave().await;
-        Ok(())
+            // The send buffers outlive their tasks, and own the sockets.
+            for conn in provider.running.parts.gateways.conns.all() {
+                conn.link.outbox.abandon();
+            }
+            if let Some(records) = records {
+                // Nothing is left to write, so a timeout only leaves its threads to end later.
+                if tokio::time::timeout(RELEASE_TIMEOUT, records.end()).await.is_err() {
+                    tracing::warn!(
+                        "timed out closing the records of a killed provider; its threads end later"
+                    );
+                }
+            }
+            provider.member.leave().await;
+            Ok(())
+        })
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use client::{Client, Event, Options};
 use node::lock::Mutex;
+use node::task::boxed;
 use tokio::sync::watch;
 use wire::Push;
 
@@ -37,11 +38,13 @@ impl Deref for Player {
 }
 
 impl Player {
-    pub(super) async fn connect(options: Options) -> Result<Self, client::Error> {
-        let (network, state) = watch::channel(State::default());
-        let client =
-            Client::connect_over(Network(state), Options { events_max: EVENTS_MAX, ..options }).await?;
-        Ok(Self { client, network, skipped: Mutex::default() })
+    pub(super) fn connect(options: Options) -> impl Future<Output = Result<Self, client::Error>> + Send {
+        boxed(async move {
+            let (network, state) = watch::channel(State::default());
+            let client =
+                Client::connect_over(Network(state), Options { events_max: EVENTS_MAX, ..options }).await?;
+            Ok(Self { client, network, skipped: Mutex::default() })
+        })
     }
 
     /// Takes this player's network down: both sides lose the connection, and new ones fail until

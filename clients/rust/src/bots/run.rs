@@ -1,10 +1,11 @@
 //! Starts the bots at their times, lets them play to the end, and sums up.
 
 use std::collections::HashMap;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use net::{NetIo, Tcp};
+use net::NetIo;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -12,7 +13,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::bots::progress::Progress;
 use crate::bots::tally::Tally;
 use crate::bots::{Bot, Failure, Plan, Scenario, Summary};
-use crate::{Client, Error, MemoryStorage};
+use crate::client::Connecting;
+use crate::{Client, MemoryStorage};
 
 /// State shared by the bots of one run.
 pub(crate) struct Run {
@@ -32,8 +34,20 @@ struct Guest {
 }
 
 /// Connects a bot over the run's network. Type-erased, so that [`Bot`] has no type parameter.
-type Dial = Box<dyn Fn(crate::Options) -> Dialling + Send + Sync>;
-type Dialling = std::pin::Pin<Box<dyn Future<Output = Result<Client, Error>> + Send>>;
+type Dial = Box<dyn Fn(crate::Options) -> Connecting + Send + Sync>;
+
+/// [`Scenario`] as a trait object, so that a run is compiled once, in this crate.
+trait Rounds: Send + Sync {
+    fn play<'a>(&'a self, bot: &'a mut Bot) -> Boxed<'a, Result<(), Failure>>;
+}
+
+impl<S: Scenario> Rounds for S {
+    fn play<'a>(&'a self, bot: &'a mut Bot) -> Boxed<'a, Result<(), Failure>> {
+        Box::pin(self.run(bot))
+    }
+}
+
+type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 impl Run {
     /// Returns a bot's account, or `None` for a guest that has not logged in yet.
@@ -69,45 +83,60 @@ impl Run {
 /// Runs bots over TCP on the current runtime. Ends by itself: at the latest the plan's `seconds` and `grace` after
 /// it began.
 pub async fn run(scenario: impl Scenario, plan: Plan) -> Summary {
-    run_over(Tcp, scenario, plan).await
+    run_erased(dial_tcp(), Arc::new(scenario), plan).await
 }
 
 /// As [`run`], over another network.
 pub async fn run_over<N: NetIo>(io: N, scenario: impl Scenario, plan: Plan) -> Summary {
-    let started = Instant::now();
     let dial: Dial = Box::new(move |options| Box::pin(Client::connect_over(io.clone(), options)));
+    run_erased(dial, Arc::new(scenario), plan).await
+}
+
+fn dial_tcp() -> Dial {
+    Box::new(|options| Box::pin(Client::connect(options)))
+}
+
+fn run_erased(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan) -> Boxed<'static, Summary> {
+    Box::pin(play_all(dial, scenario, plan))
+}
+
+async fn play_all(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan) -> Summary {
+    let started = Instant::now();
     let ends = started + std::time::Duration::from_secs(plan.seconds);
     let run =
         Arc::new(Run { tally: Tally::new(plan.failures_max), ends, dial, plan, guests: Mutex::default() });
-    let scenario = Arc::new(scenario);
     let progress = Progress::start(&run);
+
     let mut bots = JoinSet::new();
     for index in 0..run.plan.bots {
         let starts = started + run.plan.start(index);
         bots.spawn(play(index, starts, run.clone(), scenario.clone()));
     }
+
     while let Some(played) = bots.join_next().await {
         if let Err(error) = played {
             // A scenario that panics has failed an assertion of its own.
             run.tally.failed("a bot", &Failure::Check(error.to_string()));
         }
     }
+
     drop(progress);
     Summary::new(run.plan.bots, started.elapsed(), &run.tally)
 }
 
 /// Runs one bot from connect to disconnect.
-async fn play(index: u32, starts: Instant, run: Arc<Run>, scenario: Arc<impl Scenario>) {
+async fn play(index: u32, starts: Instant, run: Arc<Run>, scenario: Arc<dyn Rounds>) {
     // A bot that would start after the end still plays one round, because the plan includes it.
     sleep_until(starts).await;
     let mut bot = match run.connect(index).await {
         Ok(client) => Bot::new(index, client, run.clone()),
         Err(failure) => return run.tally.failed(&run.plan.account(index), &failure),
     };
+
     let give_up = run.ends.max(starts) + run.plan.grace;
     let rounds = async {
         loop {
-            scenario.run(&mut bot).await?;
+            scenario.play(&mut bot).await?;
             run.tally.rounds.fetch_add(1, Ordering::Relaxed);
             bot.round += 1;
             if bot.is_over() {
@@ -115,6 +144,7 @@ async fn play(index: u32, starts: Instant, run: Arc<Run>, scenario: Arc<impl Sce
             }
         }
     };
+
     let played = timeout_at(give_up, rounds).await.unwrap_or(Err(Failure::Overdue(run.plan.grace)));
     if let Err(failure) = played {
         run.tally.failed(bot.account(), &failure);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use agent::protocol::{Kind, MESSAGE_BYTES_MAX, truncated};
 use control_store::Store;
+use node::task::boxed;
 use tokio::time::timeout;
 
 use crate::audit::{AuditLog, Entry, NotStored, Outcome};
@@ -45,36 +46,42 @@ impl Instance {
     /// # Errors
     ///
     /// As [`start`](Self::start).
-    pub async fn start_on(config: &Config, mut env: Env, store: Store) -> Result<Self, StartError> {
-        config.http.check()?;
-        config.access.check()?;
-        let unusable = |error: std::io::Error| {
-            node::config::BadSetting::new("control.http", "listen", error.to_string())
-        };
-        let listener = net::Tcp::listen(config.http.listen).map_err(unusable)?;
-        let http_addr = listener.local_addr().map_err(unusable)?;
-        // The audit writer needs the name before the first forwarded call can arrive.
-        let audit = AuditLog::start(store.clone(), env.instance_id().as_str());
-        let owner_side = audit.clone();
-        let on_delivery = Arc::new(move |delivery| owner_side.note(delivery_entry(delivery)));
-        let cluster = Box::pin(Cluster::start(config, env, store.clone(), on_delivery)).await?;
-        let app = Arc::new(App::new(config, http_addr, cluster, store, audit));
-        erasures::select_scopes(&app);
-        let mut instance = Self { app, http_addr, setup_link: None };
-        match instance.first_link().await {
-            Ok(link) => instance.setup_link = link,
-            Err(error) => {
-                instance.app.cluster.stop().await;
-                return Err(error.into());
+    pub fn start_on(
+        config: &Config,
+        mut env: Env,
+        store: Store,
+    ) -> impl Future<Output = Result<Self, StartError>> + Send {
+        boxed(async move {
+            config.http.check()?;
+            config.access.check()?;
+            let unusable = |error: std::io::Error| {
+                node::config::BadSetting::new("control.http", "listen", error.to_string())
+            };
+            let listener = net::Tcp::listen(config.http.listen).map_err(unusable)?;
+            let http_addr = listener.local_addr().map_err(unusable)?;
+            // The audit writer needs the name before the first forwarded call can arrive.
+            let audit = AuditLog::start(store.clone(), env.instance_id().as_str());
+            let owner_side = audit.clone();
+            let on_delivery = Arc::new(move |delivery| owner_side.note(delivery_entry(delivery)));
+            let cluster = Box::pin(Cluster::start(config, env, store.clone(), on_delivery)).await?;
+            let app = Arc::new(App::new(config, http_addr, cluster, store, audit));
+            erasures::select_scopes(&app);
+            let mut instance = Self { app, http_addr, setup_link: None };
+            match instance.first_link().await {
+                Ok(link) => instance.setup_link = link,
+                Err(error) => {
+                    instance.app.cluster.stop().await;
+                    return Err(error.into());
+                }
             }
-        }
-        let app = &instance.app;
-        let accepting = node::watchdog::essential("the HTTP port", http::accept(app.clone(), listener));
-        app.tasks.spawn(app.aborted.clone().run_until_cancelled_owned(accepting));
-        app.tasks.spawn(app.closing.clone().run_until_cancelled_owned(sweep(app.clone())));
-        let following = erasures::follow(app.clone(), config.cluster.heartbeat.0);
-        app.tasks.spawn(app.closing.clone().run_until_cancelled_owned(following));
-        Ok(instance)
+            let app = &instance.app;
+            let accepting = node::watchdog::essential("the HTTP port", http::accept(app.clone(), listener));
+            app.tasks.spawn(app.aborted.clone().run_until_cancelled_owned(accepting));
+            app.tasks.spawn(app.closing.clone().run_until_cancelled_owned(sweep(app.clone())));
+            let following = erasures::follow(app.clone(), config.cluster.heartbeat.0);
+            app.tasks.spawn(app.closing.clone().run_until_cancelled_owned(following));
+            Ok(instance)
+        })
     }
 
     async fn first_link(&self) -> Result<Option<String>, control_store::Error> {
@@ -153,11 +160,13 @@ impl Instance {
     /// # Errors
     ///
     /// The store did not take the entries within 5 s.
-    pub async fn close(&self) -> Result<(), NotStored> {
-        self.cancel_all();
-        // The first flush saves the entries even if the caller gives up on the rest.
-        let _ = tokio::join!(self.app.audit.flush(), self.app.cluster.stop());
-        self.app.audit.flush().await
+    pub fn close(&self) -> impl Future<Output = Result<(), NotStored>> + Send {
+        boxed(async move {
+            self.cancel_all();
+            // The first flush saves the entries even if the caller gives up on the rest.
+            let _ = tokio::join!(self.app.audit.flush(), self.app.cluster.stop());
+            self.app.audit.flush().await
+        })
     }
 
     /// Drains for at most 15 s, and closes.

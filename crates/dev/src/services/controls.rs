@@ -10,6 +10,7 @@ use control::{Config, Instance, Operator, Store};
 use net::hello::Role;
 use node::lifecycle::Budgets;
 use node::ops::{self, Ops, Readiness};
+use node::task::Boxed;
 use node::{Clock, Shutdown};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -31,17 +32,23 @@ impl Services {
     /// # Errors
     ///
     /// Fails if a port is in use or the store cannot be opened.
-    pub async fn start_controls(&mut self, count: u16, records_dir: Option<&Path>) -> Result<(), Error> {
-        let store = match records_dir {
-            _ if count == 0 => return Ok(()),
-            Some(dir) => Store::embedded(&dir.join(DIR)).await,
-            None => Store::memory(),
-        };
-        let store = store.map_err(Error::usage)?;
-        for number in 0..count {
-            Box::pin(self.start_control(number, count > 1, store.clone())).await?;
-        }
-        Ok(())
+    pub fn start_controls<'a>(
+        &'a mut self,
+        count: u16,
+        records_dir: Option<&'a Path>,
+    ) -> Boxed<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let store = match records_dir {
+                _ if count == 0 => return Ok(()),
+                Some(dir) => Store::embedded(&dir.join(DIR)).await,
+                None => Store::memory(),
+            };
+            let store = store.map_err(Error::usage)?;
+            for number in 0..count {
+                self.start_control(number, count > 1, store.clone()).await?;
+            }
+            Ok(())
+        })
     }
 
     async fn start_control(&mut self, number: u16, has_peers: bool, store: Store) -> Result<(), Error> {
@@ -97,7 +104,7 @@ impl Services {
 
     pub(super) async fn stop_controls(&self) {
         for Control { instance, .. } in &self.controls {
-            Box::pin(instance.stop()).await;
+            instance.stop().await;
             self.plan.progress.line(&format!("{:<17} stopped", instance.cluster().instance()));
         }
     }

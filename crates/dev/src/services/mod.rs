@@ -16,6 +16,7 @@ use net::{Security, Tcp};
 use node::config::{NodeConfig, Reconnect, Time};
 use node::lifecycle::Budgets;
 use node::ops::Readiness;
+use node::task::Boxed;
 use node::telemetry::{self, Metrics};
 use node::{Clock, Directory, Join, Shutdown};
 use tempfile::TempDir;
@@ -44,32 +45,34 @@ impl Services {
     /// # Errors
     ///
     /// Fails if a port is in use or a setting is invalid.
-    pub async fn start(plan: Plan) -> Result<Self, Error> {
-        let mut config = NodeConfig {
-            cluster: plan.cluster.clone(),
-            reconnect: Reconnect { first: Time::millis(10), max: Time::millis(200) },
-            // The default address may belong to another cluster.
-            directory: Vec::new(),
-            ..NodeConfig::default()
-        };
-        config.stop.propagation = Time::millis(0);
-        let metrics = plan.metrics.then(telemetry::metrics).transpose();
-        let mut services = Self {
-            metrics: metrics.map_err(Error::failed_to("set up metrics"))?,
-            plan,
-            config,
-            service_managers: Vec::new(),
-            global_caches: Vec::new(),
-            linkds: Vec::new(),
-            controls: Vec::new(),
-            raft_dir: None,
-        };
-        services.start_service_managers()?;
-        services.start_global_caches().await?;
-        for instance in 0..services.plan.linkds {
-            services.start_linkd(instance).await?;
-        }
-        Ok(services)
+    pub fn start(plan: Plan) -> Boxed<'static, Result<Self, Error>> {
+        Box::pin(async move {
+            let mut config = NodeConfig {
+                cluster: plan.cluster.clone(),
+                reconnect: Reconnect { first: Time::millis(10), max: Time::millis(200) },
+                // The default address may belong to another cluster.
+                directory: Vec::new(),
+                ..NodeConfig::default()
+            };
+            config.stop.propagation = Time::millis(0);
+            let metrics = plan.metrics.then(telemetry::metrics).transpose();
+            let mut services = Self {
+                metrics: metrics.map_err(Error::failed_to("set up metrics"))?,
+                plan,
+                config,
+                service_managers: Vec::new(),
+                global_caches: Vec::new(),
+                linkds: Vec::new(),
+                controls: Vec::new(),
+                raft_dir: None,
+            };
+            services.start_service_managers()?;
+            services.start_global_caches().await?;
+            for instance in 0..services.plan.linkds {
+                services.start_linkd(instance).await?;
+            }
+            Ok(services)
+        })
     }
 
     pub fn plan(&self) -> &Plan {
@@ -179,27 +182,29 @@ impl Services {
     }
 
     /// Stops control instances, gateways, global caches and service managers, in that order.
-    pub async fn stop(&self) {
-        self.stop_controls().await;
-        let stopped = |node: &NodeId| self.plan.progress.line(&format!("{:<17} stopped", node.as_str()));
-        // Concurrently, since each waits for its clients to receive the close code.
-        let stopping = |linkd: Arc<linkd::Linkd>| node::task::spawn(async move { linkd.stop().await });
-        let stops: Vec<_> = self.linkds.iter().map(|(_, linkd)| stopping(linkd.clone())).collect();
-        for ((member, _), stop) in self.linkds.iter().zip(stops) {
-            // A stop that panicked has stopped too.
-            let _ = stop.await;
-            member.leave().await;
-            stopped(&member.node);
-        }
-        for (member, server) in &self.global_caches {
-            server.stop().await;
-            member.leave().await;
-            stopped(&member.node);
-        }
-        for manager in &self.service_managers {
-            manager.stop().await;
-            stopped(&manager.node);
-        }
+    pub fn stop(&self) -> Boxed<'_, ()> {
+        Box::pin(async move {
+            self.stop_controls().await;
+            let stopped = |node: &NodeId| self.plan.progress.line(&format!("{:<17} stopped", node.as_str()));
+            // Concurrently, since each waits for its clients to receive the close code.
+            let stopping = |linkd: Arc<linkd::Linkd>| node::task::spawn(async move { linkd.stop().await });
+            let stops: Vec<_> = self.linkds.iter().map(|(_, linkd)| stopping(linkd.clone())).collect();
+            for ((member, _), stop) in self.linkds.iter().zip(stops) {
+                // A stop that panicked has stopped too.
+                let _ = stop.await;
+                member.leave().await;
+                stopped(&member.node);
+            }
+            for (member, server) in &self.global_caches {
+                server.stop().await;
+                member.leave().await;
+                stopped(&member.node);
+            }
+            for manager in &self.service_managers {
+                manager.stop().await;
+                stopped(&manager.node);
+            }
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The methods of [`Db`] for operators.
 
+use node::task::boxed;
 use serde_json::Value;
 use storage::TableId;
 
@@ -53,24 +54,29 @@ impl Db {
     /// # Errors
     ///
     /// Fails if the table is unknown, if the key or the value does not fit it, or if the transaction fails.
-    pub async fn operate(&self, request: &RecordRequest) -> Result<Value, RecordFailure> {
-        use RecordOperation::{CheckIndex, DropIndex, DryRun, Migrate};
-        if matches!(request.operation, CheckIndex | DropIndex | Migrate | DryRun) {
-            let declared = self.shared.table_jobs.declared.lock().clone();
-            return operator::jobs::execute(
-                &declared,
+    pub fn operate<'a>(
+        &'a self,
+        request: &'a RecordRequest,
+    ) -> impl Future<Output = Result<Value, RecordFailure>> + Send + 'a {
+        boxed(async move {
+            use RecordOperation::{CheckIndex, DropIndex, DryRun, Migrate};
+            if matches!(request.operation, CheckIndex | DropIndex | Migrate | DryRun) {
+                let declared = self.shared.table_jobs.declared.lock().clone();
+                return operator::jobs::execute(
+                    &declared,
+                    self.shared.registrar.catalog(),
+                    &self.shared.collections,
+                    request,
+                )
+                .await;
+            }
+            operator::execute(
+                self.cache_handle(),
                 self.shared.registrar.catalog(),
                 &self.shared.collections,
                 request,
             )
-            .await;
-        }
-        operator::execute(
-            self.cache_handle(),
-            self.shared.registrar.catalog(),
-            &self.shared.collections,
-            request,
-        )
-        .await
+            .await
+        })
     }
 }
