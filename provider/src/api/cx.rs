@@ -146,7 +146,7 @@ impl Cx {
         let conn = &session.conn;
         let sent =
             send::to_one(conn, session.sid, P::TYPE_ID, Head::PROTOCOL, P::LEVEL, send::Body::Message(push));
-        let metrics = &conn.gateways.common.metrics;
+        let metrics = conn.metrics();
         match sent {
             Ok(()) => metrics.pushes.add(1),
             Err(net::outbox::NotQueued::Full { .. }) => metrics.dropped(Drop::PushFull),

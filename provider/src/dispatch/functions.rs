@@ -3,18 +3,20 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use agent::protocol::Risk;
+use agent::protocol::{Failure, Risk};
+use futures_util::FutureExt;
+use serde_json::Value;
 use tables::Durability;
 use wire::code;
 
 use super::module::{Handlers, Module};
 use crate::api::cx::Cx;
 use crate::functions::call::GmCall;
-use crate::functions::entry::{Entry, GmSpec, Input, Output, decode, encode, failure};
+use crate::functions::entry::{Entry, GmSpec, Input, Output, Reply, decode, encode, failure};
 use crate::shared::error::{Error, Result};
-use crate::shared::metrics::HandlerIndex;
+use crate::shared::game_codes::GameCodes;
 use crate::tx::Tx;
-use crate::tx::drive::{Ended, RunOptions, drive};
+use crate::tx::drive::{RunOptions, Running, drive_to_value};
 
 impl<M: Module> Handlers<M> {
     /// Adds a `#[gm_function]` method that is no transaction.
@@ -24,7 +26,7 @@ impl<M: Module> Handlers<M> {
         R: Future<Output = Result<A>> + Send + 'static,
     {
         let module = self.module.clone();
-        self.functions.push(Entry::new::<Q, A>(spec, move |cx, arguments, call| {
+        self.list.functions.push(Entry::new::<Q, A>(spec, move |cx, arguments, call| {
             let module = module.clone();
             Box::pin(async move {
                 let result = run(module, cx, decode(&arguments)?, call).await;
@@ -43,34 +45,46 @@ impl<M: Module> Handlers<M> {
         R: Future<Output = Result<A>> + Send + 'static,
     {
         let module = self.module.clone();
-        let durability = if spec.risk == Risk::Read { Durability::Memory } else { Durability::Sync };
-        let internal =
-            |failure: agent::protocol::Failure| Error::framework(&code::EXCEPTION, failure.message);
-        self.transactional = true;
-        self.functions.push(Entry::new::<Q, A>(spec, move |cx: Cx, arguments, call| {
+        self.list.transactional = true;
+        self.list.functions.push(Entry::new::<Q, A>(spec, move |cx: Cx, arguments, call| {
             let module = module.clone();
-            Box::pin(async move {
-                let mut first = Some(decode::<Q>(&arguments)?);
-                let attempt = |tx| {
-                    let arguments = first.take().map_or_else(|| decode(&arguments), Ok).map_err(internal)?;
-                    let running = run(module.clone(), tx, arguments, call.clone());
-                    // A result that cannot be sent is not committed.
-                    Ok(async move { encode(&running.await?).map_err(internal) })
-                };
-                let (protocol, handler) = (spec.id, HandlerIndex::NONE);
-                let options = RunOptions {
-                    protocol,
-                    handler,
-                    once: None,
-                    durability,
-                    encode: |_| Ok(Vec::new()),
-                    order: None,
-                };
-                match drive(&cx, &options, attempt).await {
-                    Ended::Ran(result) => result.map_err(|error| failure(&error, M::ERROR_CODES, true)),
-                    Ended::Before(_) => unreachable!("a function's transaction is not deduplicated"),
-                }
-            })
+            let handler = move |tx, arguments: &Value| -> Result<Running<Value>> {
+                let arguments = decode(arguments).map_err(internal)?;
+                Ok(Box::pin(run(module.clone(), tx, arguments, call.clone()).map(encode_result::<A>)))
+            };
+            let validate = |arguments: &Value| decode::<Q>(arguments).map(drop);
+            transaction(cx, spec, M::ERROR_CODES, arguments, validate, Box::new(handler))
         }));
     }
+}
+
+/// Starts one attempt on a call's arguments.
+type CallHandler = Box<dyn Fn(Tx, &Value) -> Result<Running<Value>> + Send + Sync>;
+
+/// Runs a function as a transaction.
+fn transaction(
+    cx: Cx,
+    spec: GmSpec,
+    codes: GameCodes,
+    arguments: Value,
+    validate: fn(&Value) -> Result<(), Failure>,
+    handler: CallHandler,
+) -> Reply {
+    Box::pin(async move {
+        validate(&arguments)?;
+
+        let durability = if spec.risk == Risk::Read { Durability::Memory } else { Durability::Sync };
+        let options = RunOptions::new(spec.id, durability);
+        let result = drive_to_value(&cx, &options, &mut |tx| handler(tx, &arguments)).await;
+        result.map_err(|error| failure(&error, codes, true))
+    })
+}
+
+/// Runs before the commit, so that a result that cannot be sent is not committed.
+fn encode_result<A: Output>(result: Result<A>) -> Result<Value> {
+    encode(&result?).map_err(internal)
+}
+
+fn internal(failure: Failure) -> Error {
+    Error::framework(&code::EXCEPTION, failure.message)
 }

@@ -138,11 +138,12 @@ impl Interceptors {
         for interceptor in &self.0 {
             let Err(error) = interceptor.before(cx, protocol).await else { continue };
             self.after(cx, protocol, answer, Some(&error));
-            if let Err(unsent) = answer.finish::<()>(cx.session(), protocol, codes, Err(error)) {
-                answer.wait(cx.session(), unsent).await;
+            if let Some(later) = answer.finish(cx.session(), protocol, codes, Err(&error)) {
+                later.await;
             }
             return;
         }
+
         handler.await;
     }
 

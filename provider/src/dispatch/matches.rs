@@ -83,9 +83,9 @@ impl<M: Match> Module for MatchModule<M> {
             let applied = module.host.timed_input(&connection(&cx), input);
             reply(cx, applied.await)
         });
-        if handlers.interceptors.is_none() {
-            let input = handlers.entries.pop().map(reply_from_match);
-            handlers.entries.extend(input);
+        if handlers.list.interceptors.is_none() {
+            let input = handlers.list.entries.pop().map(reply_from_match);
+            handlers.list.entries.extend(input);
         }
         handlers.request(&ACK, protocols.ack, |module: Arc<Self>, cx: Cx, ack| async move {
             module.host.acknowledge(&connection(&cx), &ack);

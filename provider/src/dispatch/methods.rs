@@ -4,6 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tables::Durability;
@@ -12,11 +13,10 @@ use super::module::Module;
 use crate::api::cx::Cx;
 use crate::redirect::Calls;
 use crate::redirect::codec::{self, CallInfo};
-use crate::redirect::method::{Argument, Entry, Start};
+use crate::redirect::method::{Argument, Entry, Running, Start};
 use crate::shared::error::Result;
 use crate::shared::method::Method;
-use crate::shared::metrics::HandlerIndex;
-use crate::tx::drive::{Ended, RunOptions, drive};
+use crate::tx::drive::{self, Handler, RunOptions, drive};
 use crate::tx::{Tx, once};
 
 /// A module with redirect methods. Implemented by `#[module]` for each block that has a `#[redirect_…]`
@@ -74,15 +74,15 @@ impl<M: Module> Methods<M> {
             method,
             Box::new(move |cx, body, info| {
                 let mut first = Some(codec::read::<Q>(body)?);
-                let (module, body) = (module.clone(), body.clone());
-                Ok(Box::pin(async move {
-                    let route_key = info.route_key;
-                    let handler = |tx| {
-                        let arguments = first.take().map_or_else(|| codec::read(&body), Ok)?;
-                        Ok(run(module.clone(), tx, route_key, arguments))
-                    };
-                    transaction(cx, method, info, handler).await
-                }))
+                let module = module.clone();
+                let body = body.clone();
+                let route_key = info.route_key;
+
+                let handler = move |tx| -> Result<drive::Running> {
+                    let arguments = first.take().map_or_else(|| codec::read(&body), Ok)?;
+                    Ok(Box::pin(run(module.clone(), tx, route_key, arguments).map(encode_result::<A>)))
+                };
+                Ok(transaction(cx, method, info, Box::new(handler)))
             }),
         );
     }
@@ -92,35 +92,28 @@ impl<M: Module> Methods<M> {
     }
 }
 
+/// Runs before the commit, so that a result that cannot be sent is not committed.
+fn encode_result<A: Serialize>(result: Result<A>) -> Result<Vec<u8>> {
+    codec::write(&result?).map(Vec::from)
+}
+
 /// Runs a transactional method and returns its encoded result.
-async fn transaction<A, F>(
+fn transaction(
     cx: Cx,
     method: &'static Method,
     info: CallInfo,
-    handler: impl FnMut(Tx) -> Result<F>,
-) -> Result<Bytes>
-where
-    A: Serialize,
-    F: Future<Output = Result<A>>,
-{
-    let table = cx.common().once.get().filter(|_| info.once > 0);
-    let once = table.map(|table| {
-        let group = method.group(info.route_key).unwrap_or(info.route_key);
-        let (node, epoch) = (&info.caller.0, info.caller.1);
-        once::of_call(table, (node, epoch), (info.module, group), info.once, info.digest)
-    });
-    let durability = if info.elsewhere { Durability::Sync } else { Durability::Memory };
-    let encode = |result: &A| codec::write(result).map(Vec::from);
-    let options = RunOptions {
-        protocol: method.name,
-        handler: HandlerIndex::NONE,
-        once,
-        durability,
-        encode,
-        order: None,
-    };
-    match drive(&cx, &options, handler).await {
-        Ended::Ran(result) => codec::write(&result?),
-        Ended::Before(reply) => Ok(reply.into()),
-    }
+    mut handler: Box<Handler<'static>>,
+) -> Running {
+    Box::pin(async move {
+        let table = cx.common().once.get().filter(|_| info.once > 0);
+        let once = table.map(|table| {
+            let group = method.group(info.route_key).unwrap_or(info.route_key);
+            let (node, epoch) = &info.caller;
+            once::of_call(table, (node, *epoch), (info.module, group), info.once, info.digest)
+        });
+
+        let durability = if info.elsewhere { Durability::Sync } else { Durability::Memory };
+        let options = RunOptions { once, ..RunOptions::new(method.name, durability) };
+        drive(&cx, &options, &mut *handler).await.map(Bytes::from)
+    })
 }

@@ -10,6 +10,8 @@ pub(crate) mod methods;
 pub(crate) mod module;
 mod ranges;
 pub(crate) mod reader;
+mod replier;
 mod session_module;
 pub(crate) mod table;
+mod transaction;
 mod views;

@@ -7,27 +7,28 @@ use std::time::SystemTime;
 
 use base::{ModuleId, ProtocolId, TypeId};
 use client::GameCode;
+use futures_util::FutureExt;
 use prost::Message;
-use tables::Durability;
 use wire::Rpc;
-use wire::code;
 
 use super::interceptor::Interceptors;
 use super::methods::Methods;
+use super::replier::Replier;
+use super::transaction::{self, Decode};
 use crate::api::cx::Cx;
 use crate::functions::entry;
-use crate::gateway::commit_queue::ReplyOrder;
 use crate::gateway::job::Work;
 use crate::gateway::moves::OneWay;
 use crate::gateway::reply::Answer;
+use crate::gateway::send::Body;
 use crate::shared::descriptor::{Descriptor, Protocol};
-use crate::shared::error::{Error, Result};
+use crate::shared::error::Result;
+use crate::shared::game_codes::GameCodes;
 use crate::shared::metrics::HandlerIndex;
 use crate::shared::request_field::{self, Purpose, RequestField};
 use crate::timers::recurring;
 use crate::timers::schedule::Every;
-use crate::tx::drive::{Ended, RunOptions, drive};
-use crate::tx::{Tx, once};
+use crate::tx::Tx;
 
 /// A numbered set of protocols that gateways route to a provider. Implemented by `#[module]`.
 pub trait Module: Send + Sync + Sized + 'static {
@@ -87,43 +88,73 @@ pub(crate) struct Entry {
 /// The handlers of one module, as `#[module]` lists them.
 pub struct Handlers<M> {
     pub(crate) module: Arc<M>,
-    pub(crate) entries: Vec<Entry>,
-    pub(crate) hook: Option<Hook>,
-    pub(crate) on_start: Option<LifecycleHook>,
-    pub(crate) on_stop: Option<LifecycleHook>,
-    pub(crate) recurring: Vec<(Every, recurring::Method)>,
-    pub(crate) functions: Vec<entry::Entry<Cx>>,
-    pub(crate) fields: Vec<RequestField>,
+    pub(crate) list: HandlerList,
+}
+
+/// The part of [`Handlers`] that is compiled once for all modules.
+#[derive(Default)]
+pub(crate) struct HandlerList {
+    pub module_id: i32,
+    pub codes: GameCodes,
+    pub entries: Vec<Entry>,
+    pub hook: Option<Hook>,
+    pub on_start: Option<LifecycleHook>,
+    pub on_stop: Option<LifecycleHook>,
+    pub recurring: Vec<(Every, recurring::Method)>,
+    pub functions: Vec<entry::Entry<Cx>>,
+    pub fields: Vec<RequestField>,
     /// The ids of the `once` protocols.
-    pub(crate) deduplicated: Vec<i32>,
+    pub deduplicated: Vec<i32>,
     /// The ids of the protocols that are transactions.
-    pub(crate) transactions: Vec<i32>,
+    pub transactions: Vec<i32>,
     /// The handler of each view's Subscribe, by the view's id.
-    pub(super) views: Vec<(i32, Start)>,
-    pub(super) interceptors: Option<Arc<Interceptors>>,
+    pub views: Vec<(i32, Start)>,
+    pub interceptors: Option<Arc<Interceptors>>,
     /// Some handlers are transactions.
-    pub(crate) transactional: bool,
+    pub transactional: bool,
+}
+
+impl HandlerList {
+    fn new(
+        module_id: i32,
+        codes: GameCodes,
+        fields: Vec<RequestField>,
+        interceptors: Option<Arc<Interceptors>>,
+    ) -> Self {
+        Self { module_id, codes, fields, interceptors, ..Self::default() }
+    }
+
+    pub(super) fn replier(&self, protocol: &'static Protocol) -> Replier {
+        Replier { protocol, codes: self.codes, interceptors: self.interceptors.clone() }
+    }
+
+    pub(super) fn add(&mut self, protocol: &'static Protocol, start: Start) {
+        let type_id = TypeId::new(ModuleId(self.module_id), ProtocolId(protocol.id));
+        let start = match self.interceptors.clone() {
+            Some(interceptors) => interceptors.wrap(protocol, self.codes, start),
+            None => start,
+        };
+        self.entries.push(Entry { type_id, protocol, start, index: HandlerIndex::NONE });
+    }
+
+    fn add_transaction(&mut self, protocol: &'static Protocol, field: u32, decode: Decode) {
+        let field = request_field::tag_of(&self.fields, protocol.id, Purpose::Once).unwrap_or(field);
+        if field != 0 {
+            self.deduplicated.push(protocol.id);
+        }
+
+        self.add(protocol, transaction::start(self.replier(protocol), field, decode));
+        self.transactional = true;
+        self.transactions.push(protocol.id);
+    }
 }
 
 impl<M: Module> Handlers<M> {
-    pub(crate) fn of(module: M, interceptors: Option<Arc<Interceptors>>) -> Self {
-        let mut handlers = Self {
-            module: Arc::new(module),
-            entries: Vec::new(),
-            hook: None,
-            on_start: None,
-            on_stop: None,
-            recurring: Vec::new(),
-            functions: Vec::new(),
-            fields: M::request_fields(),
-            deduplicated: Vec::new(),
-            transactions: Vec::new(),
-            views: Vec::new(),
-            interceptors,
-            transactional: false,
-        };
+    pub(crate) fn of(module: Arc<M>, interceptors: Option<Arc<Interceptors>>) -> HandlerList {
+        let list = HandlerList::new(M::DESCRIPTOR.id, M::ERROR_CODES, M::request_fields(), interceptors);
+        let mut handlers = Self { module, list };
         M::handlers(&mut handlers);
-        handlers
+        handlers.list
     }
 
     /// Adds a handler. It returns the context with its result, because the reply needs it.
@@ -134,24 +165,26 @@ impl<M: Module> Handlers<M> {
         F: Fn(Arc<M>, Cx, Q) -> R + Send + Sync + Copy + 'static,
         R: Future<Output = (Cx, Result<A>)> + Send + 'static,
     {
-        let (module, interceptors) = (self.module.clone(), self.interceptors.clone());
+        let module = self.module.clone();
+        let replier = self.list.replier(protocol);
         let start: Start = Box::new(move |cx, answer, body| {
             let request = Q::decode(body)?;
-            let (module, interceptors) = (module.clone(), interceptors.clone());
+            let module = module.clone();
+            let replier = replier.clone();
             let one_way = count_one_way(&cx, answer);
+
             Ok(Box::pin(async move {
                 let _one_way = one_way;
                 let (cx, result) = handler(module, cx, request).await;
-                if let Some(interceptors) = interceptors {
-                    interceptors.after(&cx, protocol, answer, result.as_ref().err());
-                }
-                if let Err(unsent) = answer.finish(cx.session(), protocol, M::ERROR_CODES, result) {
-                    // Boxed, so that this rare path does not enlarge every request's future.
-                    Box::pin(answer.wait(cx.session(), unsent)).await;
+
+                let later = replier.reply(&cx, answer, result.as_ref().map(|reply| Body::Message(reply)));
+                if let Some(later) = later {
+                    drop(result);
+                    later.await;
                 }
             }))
         });
-        self.add(protocol, start);
+        self.list.add(protocol, start);
     }
 
     /// Adds a transactional handler. `field` is the tag of the request id field used for deduplication, or 0.
@@ -167,71 +200,21 @@ impl<M: Module> Handlers<M> {
         F: Fn(Arc<M>, Tx, Q) -> R + Send + Sync + Copy + 'static,
         R: Future<Output = Result<A>> + Send + 'static,
     {
-        let field = request_field::tag_of(&self.fields, protocol.id, Purpose::Once).unwrap_or(field);
-        self.deduplicated.extend((field != 0).then_some(protocol.id));
-        let (module, interceptors) = (self.module.clone(), self.interceptors.clone());
-        let start: Start = Box::new(move |cx, answer, body| {
-            let body = once::Body::new(field, body);
-            let mut first = Some(Q::decode(body.bytes.as_slice())?);
-            let (module, interceptors) = (module.clone(), interceptors.clone());
-            let one_way = count_one_way(&cx, answer);
-            Ok(Box::pin(async move {
-                let _one_way = one_way;
-                let run = |tx| {
-                    // The first attempt reuses the request that was decoded for validation.
-                    let request = first.take().map_or_else(|| Q::decode(body.bytes.as_slice()), Ok);
-                    let request =
-                        request.map_err(|error| Error::framework(&code::DECODE_ERROR, error.to_string()))?;
-                    Ok(handler(module.clone(), tx, request))
+        let module = self.module.clone();
+        let decode: Decode = Box::new(move |body| {
+            let mut first = Some(Q::decode(body)?);
+            let module = module.clone();
+
+            Ok(Box::new(move |tx, body| {
+                // The first attempt reuses the request that was decoded for validation.
+                let request = match first.take() {
+                    Some(request) => request,
+                    None => Q::decode(body)?,
                 };
-                let order = ReplyOrder::new(answer, protocol.parallel, interceptors.is_some());
-                let ended = match once::of(protocol.name, field, &cx, &body) {
-                    Ok(once) => {
-                        let options = RunOptions {
-                            protocol: protocol.name,
-                            handler: answer.handler,
-                            once,
-                            durability: Durability::Memory,
-                            encode: |reply: &A| Ok(reply.encode_to_vec()),
-                            order: Some(&order),
-                        };
-                        drive(&cx, &options, run).await
-                    }
-                    Err(error) => Ended::Ran(Err(error)),
-                };
-                if order.is_encoded() {
-                    return;
-                }
-                if let Some(session) = cx.session() {
-                    order.wait(session).await;
-                }
-                let result = match ended {
-                    Ended::Ran(result) => result,
-                    Ended::Before(reply) => A::decode(reply.as_slice()).map_err(|error| {
-                        let text = format!("failed to decode a stored reply: {error}");
-                        Error::framework(&code::EXCEPTION, text)
-                    }),
-                };
-                if let Some(interceptors) = interceptors {
-                    interceptors.after(&cx, protocol, answer, result.as_ref().err());
-                }
-                if let Err(unsent) = answer.finish(cx.session(), protocol, M::ERROR_CODES, result) {
-                    Box::pin(answer.wait(cx.session(), unsent)).await;
-                }
+                Ok(Box::pin(handler(module.clone(), tx, request).map(encode_reply::<A>)))
             }))
         });
-        self.add(protocol, start);
-        self.transactional = true;
-        self.transactions.push(protocol.id);
-    }
-
-    pub(super) fn add(&mut self, protocol: &'static Protocol, start: Start) {
-        let type_id = TypeId::new(ModuleId(M::DESCRIPTOR.id), ProtocolId(protocol.id));
-        let start = match self.interceptors.clone() {
-            Some(interceptors) => interceptors.wrap(protocol, M::ERROR_CODES, start),
-            None => start,
-        };
-        self.entries.push(Entry { type_id, protocol, start, index: HandlerIndex::NONE });
+        self.list.add_transaction(protocol, field, decode);
     }
 
     /// Adds the hook that runs before the provider serves anything.
@@ -240,7 +223,7 @@ impl<M: Module> Handlers<M> {
         R: Future<Output = Result<()>> + Send + 'static,
     {
         let module = self.module.clone();
-        self.on_start = Some(Arc::new(move |cx| Box::pin(hook(module.clone(), cx))));
+        self.list.on_start = Some(Arc::new(move |cx| Box::pin(hook(module.clone(), cx))));
     }
 
     /// Adds the hook that runs at shutdown, after the last request.
@@ -249,7 +232,7 @@ impl<M: Module> Handlers<M> {
         R: Future<Output = Result<()>> + Send + 'static,
     {
         let module = self.module.clone();
-        self.on_stop = Some(Arc::new(move |cx| Box::pin(hook(module.clone(), cx))));
+        self.list.on_stop = Some(Arc::new(move |cx| Box::pin(hook(module.clone(), cx))));
     }
 
     /// Adds an `#[every]` method.
@@ -262,7 +245,7 @@ impl<M: Module> Handlers<M> {
         R: Future<Output = Result<()>> + Send + 'static,
     {
         let module = self.module.clone();
-        self.recurring.push((every, Arc::new(move |tx, due| Box::pin(method(module.clone(), tx, due)))));
+        self.list.recurring.push((every, Arc::new(move |tx, due| Box::pin(method(module.clone(), tx, due)))));
     }
 
     /// Adds the hook that runs after the last request of an ended session.
@@ -272,11 +255,15 @@ impl<M: Module> Handlers<M> {
         R: Future<Output = ()> + Send + 'static,
     {
         let module = self.module.clone();
-        self.hook = Some(Arc::new(move |cx| Box::pin(handler(module.clone(), cx))));
+        self.list.hook = Some(Arc::new(move |cx| Box::pin(handler(module.clone(), cx))));
     }
 }
 
+fn encode_reply<A: Message>(result: Result<A>) -> Result<Vec<u8>> {
+    Ok(result?.encode_to_vec())
+}
+
 /// Makes a move of the session wait for a message that gets no reply.
-fn count_one_way(cx: &Cx, answer: Answer) -> Option<OneWay> {
+pub(super) fn count_one_way(cx: &Cx, answer: Answer) -> Option<OneWay> {
     if answer.request.is_some() { None } else { cx.session().map(OneWay::begin) }
 }

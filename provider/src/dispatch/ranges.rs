@@ -9,6 +9,7 @@ use wire::{Level, code};
 
 use super::module::{Entry, Start};
 use crate::api::cx::Cx;
+use crate::gateway::send::Body;
 use crate::shared::descriptor::Protocol;
 use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
@@ -33,8 +34,10 @@ pub(super) fn entry(module: i32, protocols: Vec<i32>) -> Entry {
         Ok(Box::pin(async move {
             let range = |first| IssuedRange { first, count: once::RANGE_IDS, protocols };
             let result = issue(&cx, module).await.map(range);
-            if let Err(unsent) = answer.finish(cx.session(), &PROTOCOL, &[], result) {
-                answer.wait(cx.session(), unsent).await;
+
+            let body = result.as_ref().map(|range| Body::Message(range));
+            if let Some(later) = answer.finish(cx.session(), &PROTOCOL, &[], body) {
+                later.await;
             }
         }))
     });

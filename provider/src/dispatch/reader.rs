@@ -78,7 +78,7 @@ impl Handler for RequestReader {
     fn around<W, R>(whole: &mut W, part: impl Fn(&mut W) -> &mut Self, batch: impl FnOnce(&mut W) -> R) -> R {
         let conn = part(whole).conn.clone();
         // Tasks and timers that a handler creates must belong to the pool, where it would continue.
-        let _pool = conn.gateways.common.pool().enter();
+        let _pool = conn.pool().enter();
         batch(whole)
     }
 
@@ -86,12 +86,16 @@ impl Handler for RequestReader {
     #[inline(never)]
     fn frame(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         if self.batch.is_none() {
-            self.now = self.conn.gateways.common.clock.now();
-            (self.batch, self.latest, self.finished) = (Some(self.now), self.now, 0);
-            (self.flushing, self.longest) = (Span::ZERO, Span::ZERO);
+            self.now = self.conn.now();
+            self.batch = Some(self.now);
+            self.latest = self.now;
+            self.finished = 0;
+            self.flushing = Span::ZERO;
+            self.longest = Span::ZERO;
             self.allowance = Span::ZERO;
             self.conn.batch_begin();
         }
+
         match frame.meta.kind {
             link::DISPATCH => self.dispatch(frame),
             link::OPENED => self.opened(frame.body),
@@ -112,12 +116,14 @@ impl Handler for RequestReader {
 
     fn batch_end(&mut self) {
         let Some(began) = self.batch.take() else { return };
+
         self.count();
         self.conn.reply_between_batches();
         self.conn.batch_end();
         self.conn.report_in_flight();
+
         // Inline work delayed everything behind it.
-        self.conn.gateways.common.gauge.note(self.latest.since(began));
+        self.conn.gauge().note(self.latest.since(began));
     }
 }
 
@@ -149,7 +155,7 @@ impl RequestReader {
 
     /// Updates the metrics before anything is sent, so that a request is counted when its reply arrives.
     fn count(&mut self) {
-        let metrics = &self.conn.gateways.common.metrics;
+        let metrics = self.conn.metrics();
         metrics.requests.add(std::mem::take(&mut self.requests));
         metrics.inline.add(std::mem::take(&mut self.inline));
     }
@@ -157,26 +163,28 @@ impl RequestReader {
     fn dispatch(&mut self, frame: Frame<'_>) -> Result<(), Closed> {
         let Dispatch { link_sid, type_id } = Dispatch::decode(frame.head).map_err(bad_head)?;
         self.requests += 1;
-        let gateways = &self.conn.gateways;
+
         let Ok((head, body)) = payload::decode(frame.body) else {
-            gateways.common.metrics.dropped(Drop::BadPayload);
+            self.conn.metrics().dropped(Drop::BadPayload);
             return Ok(());
         };
         let Some(answer) = Answer::to(type_id, head, self.latest) else {
-            gateways.common.metrics.dropped(Drop::Response);
+            self.conn.metrics().dropped(Drop::Response);
             return Ok(());
         };
+
         let mut actions = std::mem::take(&mut self.actions);
         let admitted = self.admit(link_sid, answer, body, &frame.meta.trace, &mut actions);
         self.perform(&mut actions);
         self.actions = actions;
+
         match admitted {
             Ok(ticket) => self.conn.enqueue(self.latest, ticket),
             Err(Rejection::Shed(answer)) => answer.refuse(&self.conn, link_sid, &code::BUSY),
-            Err(Rejection::NoSession(why)) => self.conn.gateways.common.metrics.dropped(why.into()),
+            Err(Rejection::NoSession(why)) => self.conn.metrics().dropped(why.into()),
             Err(Rejection::Refused(code, drop)) => {
                 if let (None, Some(drop)) = (answer.request, drop) {
-                    self.conn.gateways.common.metrics.dropped(drop);
+                    self.conn.metrics().dropped(drop);
                 }
                 answer.refuse(&self.conn, link_sid, code);
             }
@@ -199,10 +207,12 @@ impl RequestReader {
         let unknown = Rejection::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify));
         let &(ref entry, class) = self.table.route(answer.type_id).ok_or(unknown)?;
         let answer = Answer { handler: entry.index, level: class.level, ..answer };
-        let scheduler = &self.conn.gateways.common.scheduler;
+
+        let scheduler = self.conn.scheduler();
         if scheduler.refuses(class, sessions.unreported()) {
             return Err(Rejection::Shed(answer));
         }
+
         let unreadable = |_| Rejection::Refused(&code::DECODE_ERROR, Some(Drop::BadNotify));
         let work = (entry.start)(Cx::new(session.clone()), answer, body).map_err(unreadable)?;
         let work = match trace {
@@ -210,6 +220,7 @@ impl RequestReader {
             Some(trace) => self.traced(*trace, sid, entry.protocol.name, work),
         };
         let job = Job { work: level::scoped(class.level, work), answer };
+
         let inline = self.has_budget() && scheduler.allows_inline(self.latest, class);
         let request = Request { job, class, parallel: entry.protocol.parallel };
         Ok(sessions.submit(self.latest, sid, request, inline, actions))
@@ -227,7 +238,7 @@ impl RequestReader {
     #[cold]
     fn traced(&self, trace: [u8; 16], sid: LinkSid, name: &str, work: Work) -> Work {
         let mut span = trace::Span::under(trace::Context::from_bytes(trace), name, trace::Kind::Server);
-        span.set("linkstead.node", &self.conn.gateways.common.identity.node);
+        span.set("linkstead.node", self.conn.local_node());
         span.set("linkstead.session", &self.conn.link_ref(sid));
         Box::pin(span.around(work))
     }
@@ -252,16 +263,19 @@ impl RequestReader {
     fn run(&mut self, sid: LinkSid, mut job: Job, parallel: bool, waited: Span) {
         let polled =
             job::advance(&mut job.work, self.conn.scope(sid), &mut Context::from_waker(Waker::noop()));
-        let began = std::mem::replace(&mut self.latest, self.conn.gateways.common.clock.now());
+        let began = std::mem::replace(&mut self.latest, self.conn.now());
         self.longest = self.longest.max(self.latest.since(began));
+
         self.unchecked += 1;
         if self.unchecked >= REQUESTS_PER_CHECK || polled.is_pending() {
-            (self.unchecked, self.now) = (0, self.latest);
+            self.unchecked = 0;
+            self.now = self.latest;
             self.count();
             self.conn.link.outbox.flush_early();
-            self.latest = self.conn.gateways.common.clock.now();
+            self.latest = self.conn.now();
             self.flushing = self.flushing + self.latest.since(self.now);
         }
+
         match polled {
             // The pool polls it again, which registers the real waker.
             Poll::Pending => return self.conn.hand_over(sid, job, parallel, waited),
@@ -273,6 +287,7 @@ impl RequestReader {
                 return self.conn.enqueue(self.latest, next);
             }
         }
+
         self.count_inline(CHEAP_REQUEST);
         let mut actions = Vec::new();
         let next = self.conn.finish(self.latest, sid, job.answer, parallel, &mut actions);
@@ -291,6 +306,7 @@ impl RequestReader {
         let opened = message::Opened::decode(body).map_err(|error| bad(error.to_string()))?;
         let account = Account::new(&opened.account).map_err(|error| bad(error.to_string()))?;
         let sid = LinkSid(opened.link_sid);
+
         match (self.conn.session(sid), &self.table.presence) {
             (Err(Dropped::NotOpen), _) => {}
             // It confirms an Attach of a connection that was already open here.
@@ -299,10 +315,11 @@ impl RequestReader {
                 return Ok(());
             }
             _ => {
-                self.conn.gateways.common.metrics.dropped(Drop::Ignored);
+                self.conn.metrics().dropped(Drop::Ignored);
                 return Ok(());
             }
         }
+
         let opened = Opened {
             sid,
             account,
@@ -314,6 +331,7 @@ impl RequestReader {
         let state = Session::open(self.conn.clone(), opened);
         let account = state.account.clone();
         self.step(Event::Opened { sid, state });
+
         if let Some(service) = &self.table.presence {
             service.opened(account, self.conn.link_ref(sid));
         }
@@ -327,7 +345,7 @@ impl RequestReader {
         let UserState { link_sid, role } = UserState::decode(head).map_err(bad_head)?;
         match self.conn.session(link_sid) {
             Ok(session) => session.role_changed(role),
-            Err(why) => self.conn.gateways.common.metrics.dropped(why.into()),
+            Err(why) => self.conn.metrics().dropped(why.into()),
         }
         Ok(())
     }

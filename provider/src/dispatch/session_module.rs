@@ -11,6 +11,7 @@ use super::table::type_id;
 use crate::api::cx::Cx;
 use crate::gateway::commit_queue::ReplyOrder;
 use crate::gateway::reply::Answer;
+use crate::gateway::send::Body;
 use crate::presence::service::Service;
 use crate::shared::descriptor::{Descriptor, Protocol};
 use crate::shared::error::{Error, Result};
@@ -96,10 +97,11 @@ pub(super) async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, 
         }
         other => other,
     });
+
     if let Some(session) = cx.session() {
         ReplyOrder::new(answer, protocol.parallel, false).wait(session).await;
     }
-    if let Err(unsent) = answer.finish(cx.session(), protocol, &[], result) {
-        Box::pin(answer.wait(cx.session(), unsent)).await;
+    if let Some(later) = answer.finish(cx.session(), protocol, &[], result.as_ref().map(|()| Body::EMPTY)) {
+        later.await;
     }
 }

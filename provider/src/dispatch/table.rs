@@ -7,7 +7,7 @@ use base::{ModuleId, ProtocolId, TypeId};
 
 use super::interceptor::AllInterceptors;
 use super::methods::Methods;
-use super::module::{Entry, Handlers, Hook, LifecycleHook, Module};
+use super::module::{Entry, HandlerList, Handlers, Hook, LifecycleHook, Module};
 use super::{bans, ranges, session_module};
 use crate::api::cx::Cx;
 use crate::functions::entry;
@@ -16,7 +16,7 @@ use crate::gateway::connection::ModuleHooks;
 use crate::gateway::job;
 use crate::gateway::session::Session;
 use crate::presence::service::Service;
-use crate::redirect::MethodTable;
+use crate::redirect::{MethodTable, method};
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::Result;
 use crate::shared::fast_map::FastMap;
@@ -78,59 +78,59 @@ impl Table {
 
     /// Refuses a second module of the same id or name.
     pub fn add<M: Module>(&mut self, module: M) -> Result<(), StartError> {
-        let descriptor = M::DESCRIPTOR;
-        let same = |other: &&Descriptor| other.id == descriptor.id || other.name == descriptor.name;
-        if let Some(other) = self.modules.iter().find(same) {
-            let (name, id) = (descriptor.name, descriptor.id);
+        let module = Arc::new(module);
+        let handlers = Handlers::of(module.clone(), self.interceptors.of_module(M::DESCRIPTOR.id));
+        self.add_lists(M::DESCRIPTOR, handlers, Methods::of(module).entries)
+    }
+
+    fn add_lists(
+        &mut self,
+        descriptor: Descriptor,
+        handlers: HandlerList,
+        methods: Vec<method::Entry>,
+    ) -> Result<(), StartError> {
+        let Descriptor { id, name, .. } = descriptor;
+        if let Some(other) = self.modules.iter().find(|other| other.id == id || other.name == name) {
             return Err(StartError::DuplicateModule { name, id, other: other.name, other_id: other.id });
         }
-        let Handlers {
-            entries,
-            hook,
-            on_start,
-            on_stop,
-            recurring,
-            functions,
-            fields,
-            deduplicated,
-            transactional,
-            transactions,
-            module,
-            views,
-            ..
-        } = Handlers::of(module, self.interceptors.of_module(descriptor.id));
-        for field in fields {
-            let tag = field.tag.map_err(|why| StartError::Module { name: descriptor.name, why })?;
+
+        for field in handlers.fields {
+            let tag = field.tag.map_err(|why| StartError::Module { name, why })?;
             if field.purpose == Purpose::RouteBy {
-                self.route_tags.insert((descriptor.id, field.protocol), tag);
+                self.route_tags.insert((id, field.protocol), tag);
             }
         }
-        self.methods.add(Methods::of(module).entries);
-        self.transactional |= transactional || descriptor.methods.iter().any(|method| method.transaction);
+
+        self.methods.add(methods);
+        self.transactional |=
+            handlers.transactional || descriptor.methods.iter().any(|method| method.transaction);
+
         // A handler that has the reserved id replaces this entry.
-        if !deduplicated.is_empty() {
-            let entry = ranges::entry(descriptor.id, deduplicated);
-            self.insert(entry);
+        if !handlers.deduplicated.is_empty() {
+            self.insert(ranges::entry(id, handlers.deduplicated));
         }
-        if !views.is_empty() {
-            super::views::entries(descriptor.id, views).into_iter().for_each(|entry| self.insert(entry));
+        if !handlers.views.is_empty() {
+            super::views::entries(id, handlers.views).into_iter().for_each(|entry| self.insert(entry));
         }
-        for entry in entries {
+
+        for entry in handlers.entries {
             let index = HandlerIndex(self.names.len() as u32);
             self.names.push(entry.protocol.name);
             self.insert(Entry { index, ..entry });
         }
-        for protocol in transactions {
-            if let Some((_, class)) = self.entries.get_mut(&type_id(descriptor.id, protocol)) {
+        for protocol in handlers.transactions {
+            if let Some((_, class)) = self.entries.get_mut(&type_id(id, protocol)) {
                 class.transaction = true;
             }
         }
+
+        let HandlerList { on_start, on_stop, recurring, functions, hook, .. } = handlers;
         if on_start.is_some() || on_stop.is_some() {
-            self.lifecycles.push(Lifecycle { module: descriptor.name, on_start, on_stop });
+            self.lifecycles.push(Lifecycle { module: name, on_start, on_stop });
         }
-        self.recurring.extend(recurring.into_iter().map(|(every, method)| (descriptor.name, every, method)));
-        self.functions.extend(functions.into_iter().map(|function| (descriptor.name, function)));
-        self.hooks.extend(hook.map(|hook| (descriptor.name, hook)));
+        self.recurring.extend(recurring.into_iter().map(|(every, method)| (name, every, method)));
+        self.functions.extend(functions.into_iter().map(|function| (name, function)));
+        self.hooks.extend(hook.map(|hook| (name, hook)));
         self.modules.push(descriptor);
         Ok(())
     }
@@ -187,24 +187,26 @@ impl ModuleHooks for Table {
     }
 
     fn session_ended(self: Arc<Self>, session: Arc<Session>) {
-        let common = session.conn.gateways.common.clone();
+        let conn = session.conn.clone();
         if let Some(service) = &self.presence {
             service.ended(session.account.clone(), session.link(), session.end().unwrap_or_default());
         }
+
         if self.hooks.is_empty() {
             let data = session.data.close();
             if !data.is_empty() {
                 // Destructors are the game's code, which may panic.
-                common.spawn(async move { drop(data) });
+                conn.spawn(async move { drop(data) });
             }
             return;
         }
-        common.spawn(async move {
+
+        conn.spawn(async move {
             for (module, hook) in &self.hooks {
                 if let Err(panic) =
                     job::run(hook(Cx::new(session.clone())), session.conn.scope(session.sid)).await
                 {
-                    session.conn.gateways.common.metrics.panics.add(1);
+                    session.conn.metrics().panics.add(1);
                     tracing::error!(module, panic, "the hook of an ended session panicked");
                 }
             }

@@ -9,12 +9,13 @@ use tables::Tx;
 use wire::view::{self, ARGUMENTS_BYTES_MAX, Acknowledge, Subscribe, Unsubscribe};
 use wire::{Level, Rpc, code};
 
-use super::interceptor::Interceptors;
-use super::module::{Entry, Handlers, Module, Payload, Start};
+use super::module::{Entry, HandlerList, Handlers, Module, Payload, Start};
+use super::replier::Replier;
 use super::table::type_id;
 use crate::api::cx::Cx;
 use crate::gateway::job::Work;
 use crate::gateway::reply::Answer;
+use crate::gateway::send::Body;
 use crate::gateway::session::Session;
 use crate::shared::descriptor::Protocol;
 use crate::shared::error::{Error, Result};
@@ -50,7 +51,7 @@ impl<M: Module> Handlers<M> {
     pub fn view<Q: Payload, A: Payload>(
         &mut self,
         protocol: &'static Protocol,
-        rpc: Rpc<Q, A>,
+        _rpc: Rpc<Q, A>,
         method: fn(&M, &mut Tx, &Subscriber, Q) -> Result<A>,
         authorize: Option<Authorize<M, Q>>,
     ) {
@@ -58,7 +59,7 @@ impl<M: Module> Handlers<M> {
         let compute = Compute::PerSubscriber(Box::new(move |tx, subscriber, arguments| {
             Ok(method(&module, tx, subscriber, decode(arguments)?)?.encode_to_vec())
         }));
-        self.add_view(protocol, rpc, compute, authorize);
+        self.add_view(protocol, compute, authorize);
     }
 
     /// Adds a view whose value does not depend on the subscriber.
@@ -66,7 +67,7 @@ impl<M: Module> Handlers<M> {
     pub fn shared_view<Q: Payload, A: Payload>(
         &mut self,
         protocol: &'static Protocol,
-        rpc: Rpc<Q, A>,
+        _rpc: Rpc<Q, A>,
         method: fn(&M, &mut Tx, Q) -> Result<A>,
         authorize: Option<Authorize<M, Q>>,
     ) {
@@ -74,13 +75,12 @@ impl<M: Module> Handlers<M> {
         let compute = Compute::Shared(Box::new(move |tx, arguments| {
             Ok(method(&module, tx, decode(arguments)?)?.encode_to_vec())
         }));
-        self.add_view(protocol, rpc, compute, authorize);
+        self.add_view(protocol, compute, authorize);
     }
 
-    fn add_view<Q: Payload, A: Payload>(
+    fn add_view<Q: Payload>(
         &mut self,
         protocol: &'static Protocol,
-        _rpc: Rpc<Q, A>,
         compute: Compute,
         authorize: Option<Authorize<M, Q>>,
     ) {
@@ -88,15 +88,26 @@ impl<M: Module> Handlers<M> {
         let authorize = authorize.map(|method| -> PerSubscriber<()> {
             Box::new(move |tx, subscriber, arguments| method(&module, tx, subscriber, &decode(arguments)?))
         });
+        self.list.add_view(protocol, compute, authorize, |arguments| Q::decode(arguments).map(drop));
+    }
+}
+
+impl HandlerList {
+    fn add_view(
+        &mut self,
+        protocol: &'static Protocol,
+        compute: Compute,
+        authorize: Option<PerSubscriber<()>>,
+        validate: fn(&[u8]) -> Result<(), DecodeError>,
+    ) {
         let metrics = ViewMetrics::new(protocol.name);
-        let module = ModuleId(M::DESCRIPTOR.id);
-        let view = View { module, protocol, codes: M::ERROR_CODES, compute, authorize, metrics };
-        let validate = |arguments: &[u8]| Q::decode(arguments).map(drop);
-        let interceptors = self.interceptors.clone();
+        let module = ModuleId(self.module_id);
+        let view = Arc::new(View { module, protocol, codes: self.codes, compute, authorize, metrics });
         let served =
-            Arc::new(ServedView { view: Arc::new(view), feeds: Arc::default(), validate, interceptors });
+            Arc::new(ServedView { view, feeds: Arc::default(), validate, replier: self.replier(protocol) });
+
         self.views.push((protocol.id, served.clone().subscribe()));
-        self.add(protocol, served.read_once::<A>());
+        self.add(protocol, served.read_once());
         self.transactional = true;
     }
 }
@@ -106,12 +117,12 @@ struct ServedView {
     view: Arc<View>,
     feeds: Arc<Feeds>,
     validate: fn(&[u8]) -> Result<(), DecodeError>,
-    interceptors: Option<Arc<Interceptors>>,
+    replier: Replier,
 }
 
 impl ServedView {
     /// Returns the handler of an ordinary request to the view.
-    fn read_once<A: Payload>(self: Arc<Self>) -> Start {
+    fn read_once(self: Arc<Self>) -> Start {
         Box::new(move |cx, answer, body| {
             (self.validate)(body)?;
             let served = self.clone();
@@ -119,7 +130,7 @@ impl ServedView {
             Ok(Box::pin(async move {
                 let Some(subscriber) = cx.session().map(|session| Subscriber::of(session)) else { return };
                 let (value, _) = served.view.evaluate(cx.common(), &subscriber, &arguments).await;
-                served.reply(&cx, answer, value.and_then(|value| decode::<A>(&value))).await;
+                served.reply(&cx, answer, value.as_deref().map(Body::Encoded)).await;
             }))
         })
     }
@@ -127,14 +138,15 @@ impl ServedView {
     /// Returns the handler of a Subscribe to this view. The interceptors see it as a request to the view.
     fn subscribe(self: Arc<Self>) -> Start {
         let view = self.view.clone();
-        let interceptors = self.interceptors.clone();
+        let interceptors = self.replier.interceptors.clone();
         let start: Start = Box::new(move |cx, answer, body| {
             let request = Subscribe::decode(body)?;
             (self.validate)(&request.arguments)?;
             let served = self.clone();
             Ok(Box::pin(async move {
                 let Some(session) = cx.session().cloned() else { return };
-                served.reply(&cx, answer, served.start(session, request)).await;
+                let started = served.start(session, request);
+                served.reply(&cx, answer, started.as_ref().map(|()| Body::EMPTY)).await;
             }))
         });
         match interceptors {
@@ -155,13 +167,9 @@ impl ServedView {
         Registry::subscribe(number, subscription)
     }
 
-    async fn reply<A: Message>(&self, cx: &Cx, answer: Answer, result: Result<A>) {
-        let View { protocol, codes, .. } = *self.view;
-        if let Some(interceptors) = &self.interceptors {
-            interceptors.after(cx, protocol, answer, result.as_ref().err());
-        }
-        if let Err(unsent) = answer.finish(cx.session(), protocol, codes, result) {
-            answer.wait(cx.session(), unsent).await;
+    async fn reply(&self, cx: &Cx, answer: Answer, result: Result<Body<'_>, &Error>) {
+        if let Some(later) = self.replier.reply(cx, answer, result) {
+            later.await;
         }
     }
 }

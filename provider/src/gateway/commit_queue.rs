@@ -186,6 +186,7 @@ impl CommitQueue {
         if state.consumer.is_some() {
             return None;
         }
+
         state.consumer = Some(if suits_io_worker { Consumer::IoWorker } else { Consumer::Pool });
         state.consumer
     }
@@ -205,6 +206,7 @@ impl CommitQueue {
         if state.consumer != Some(consumer) {
             return Step::Pause(Pause::Idle);
         }
+
         match state.parked.pop_front() {
             None => {
                 state.consumer = None;

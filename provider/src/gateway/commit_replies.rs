@@ -30,14 +30,16 @@ impl Conn {
     ) -> Option<Ticket> {
         let parked = Parked { sid, answer: job.answer, parallel, parking, since: now };
         if reply.is_some() {
-            self.gateways.common.begin_storage_wait(now);
+            self.provider().begin_storage_wait(now);
         }
         let remainder = reply.map_or(Remainder::Future(job.work), Remainder::Reply);
+
         // Under one lock, so that the session's next request cannot enter the commit queue first.
         let mut sessions = self.sessions();
         let next = if parking == Parking::Pipelined { sessions.begin_committing(now, sid) } else { None };
         let consumer = self.commits.push(parked, remainder);
         drop(sessions);
+
         match consumer {
             Some(Consumer::IoWorker) => self.commits.wakeup.notify_one(),
             Some(Consumer::Pool) => PoolConsumer::spawn(self),
@@ -50,10 +52,12 @@ impl Conn {
     pub async fn serve_commits(self: Arc<Self>) {
         self.commits.attach_io_worker();
         let _attached = Attached(&self);
+
         loop {
             self.batch_begin();
             let pause = self.reply_on_io_worker();
             self.batch_end();
+
             match pause {
                 Some(Pause::Storage { committed, since }) => self.wait_for_storage(committed, since).await,
                 Some(_) => self.commits.wakeup.notified().await,
@@ -82,12 +86,12 @@ impl Conn {
     /// Returns `None` at the end of a slice. Not inlined, so that profilers attribute its cost.
     #[inline(never)]
     fn queue_durable_replies(self: &Arc<Self>, consumer: Consumer) -> Option<Pause> {
-        let common = &self.gateways.common;
-        let now = common.clock.now();
+        let now = self.now();
         let outcome = |committed, since: Mono| {
             let is_late = now.since(since) >= RUN_TIMEOUT;
-            common.db.get()?.outcome(committed).or_else(|| is_late.then_some(Err(tables::Error::Unknown)))
+            self.db()?.outcome(committed).or_else(|| is_late.then_some(Err(tables::Error::Unknown)))
         };
+
         for _ in 0..REPLIES_PER_SLICE {
             match self.commits.next(consumer, outcome) {
                 Step::Reply(parked, written) => self.reply(now.max(parked.since), parked, written),
@@ -98,25 +102,25 @@ impl Conn {
     }
 
     fn reply(self: &Arc<Self>, now: Mono, parked: Parked, written: Result<EncodedReply, tables::Error>) {
-        let common = &self.gateways.common;
-        common.end_storage_wait(now, Wait::Commit, parked.since);
+        self.provider().end_storage_wait(now, Wait::Commit, parked.since);
+
         let body = written.map(|EncodedReply { body, pushes, .. }| {
-            common.metrics.commits.add(1);
+            self.metrics().commits.add(1);
             if let Some(send) = pushes {
                 send();
             }
             body
         });
+
         match parked.answer.finish_encoded(self, parked.sid, body) {
-            Ok(()) => self.end_parked(now, parked),
-            Err(retry) => self.commits.put_back(parked, retry),
+            None => self.end_parked(now, parked),
+            Some(retry) => self.commits.put_back(parked, retry),
         }
     }
 
     async fn wait_for_storage(&self, committed: Committed, since: Mono) {
-        let common = &self.gateways.common;
-        if let Some(db) = common.db.get() {
-            db.wait_for_outcome(committed, common.clock.instant(since + RUN_TIMEOUT)).await;
+        if let Some(db) = self.db() {
+            db.wait_for_outcome(committed, self.provider().clock.instant(since + RUN_TIMEOUT)).await;
         }
     }
 
@@ -124,12 +128,12 @@ impl Conn {
         if let Err(text) = job::run(work, self.scope(parked.sid)).await {
             self.broke(parked.sid, parked.answer, &text);
         }
-        self.end_parked(self.gateways.common.clock.now(), parked);
+        self.end_parked(self.now(), parked);
     }
 
     fn end_parked(self: &Arc<Self>, now: Mono, Parked { sid, answer, parallel, parking, .. }: Parked) {
-        let common = &self.gateways.common;
-        common.metrics.replied(answer.handler, answer.arrived, now);
+        self.metrics().replied(answer.handler, answer.arrived, now);
+
         let urgent = answer.level == Level::CriticalPlus;
         let mut actions = Vec::new();
         let mut sessions = self.sessions();
@@ -137,8 +141,9 @@ impl Conn {
             Parking::Blocking => sessions.finish(now, sid, (parallel, urgent), &mut actions),
             Parking::Pipelined => sessions.finish_committing(now, sid, urgent, &mut actions),
         };
-        common.scheduler.report_in_flight(sessions.report());
+        self.scheduler().report_in_flight(sessions.report());
         drop(sessions);
+
         actions.into_iter().for_each(|action| self.perform(action));
         self.enqueue(now, next);
     }
@@ -163,7 +168,7 @@ struct PoolConsumer {
 
 impl PoolConsumer {
     fn spawn(conn: &Arc<Conn>) {
-        conn.gateways.common.spawn_unboxed(Self { conn: conn.clone(), is_finished: false }.run());
+        conn.spawn_unboxed(Self { conn: conn.clone(), is_finished: false }.run());
     }
 
     async fn run(mut self) {

@@ -73,6 +73,7 @@ impl Conn {
         if gateways.common.draining.load(Ordering::Acquire) {
             sessions.step(gateways.common.clock.now(), Event::Drain, &mut Vec::new());
         }
+
         Arc::new(Self {
             linkd: trace::intern(&link.peer.node),
             window: Window::new(link.clone()),
@@ -183,7 +184,7 @@ impl Conn {
     /// Steps the request queues and performs the actions; requests go to the pool.
     pub fn step(self: &Arc<Self>, event: ConnEvent) {
         let mut actions = Vec::new();
-        self.step_into(self.gateways.common.clock.now(), event, &mut actions);
+        self.step_into(self.now(), event, &mut actions);
         for action in actions {
             self.perform(action);
         }
@@ -200,9 +201,9 @@ impl Conn {
                 };
                 job.answer.refuse(self, sid, code);
             }
-            Action::Drop { why, .. } => self.gateways.common.metrics.dropped(why.into()),
+            Action::Drop { why, .. } => self.metrics().dropped(why.into()),
             Action::Gone { state, cause, .. } => self.gone(state, cause),
-            Action::Ignored { .. } => self.gateways.common.metrics.dropped(Drop::Ignored),
+            Action::Ignored { .. } => self.metrics().dropped(Drop::Ignored),
             Action::Idle => self.gateways.idle.notify_waiters(),
         }
     }
@@ -213,8 +214,8 @@ impl Conn {
 
     /// Reports a handler panic. The request still gets one reply.
     pub fn broke(self: &Arc<Self>, sid: LinkSid, answer: Answer, text: &str) {
-        self.gateways.common.metrics.panics.add(1);
-        self.gateways.common.metrics.handled(answer.handler, true);
+        self.metrics().panics.add(1);
+        self.metrics().handled(answer.handler, true);
         let protocol = self.protocol_name(answer);
         let _scope = self.scope(sid).enter();
         tracing::error!(protocol, "handler panicked: {text}; replying EXCEPTION");
@@ -241,7 +242,7 @@ impl Conn {
     /// Sends a load report. It is skipped if the send buffer is full; the next one supersedes it.
     pub fn report(&self, report: &Report) {
         let seq = self.load_seq.fetch_add(1, Ordering::AcqRel) + 1;
-        let config = &self.gateways.common.config;
+        let config = &self.provider().config;
         let load = message::Load {
             seq,
             online: report.online,
@@ -250,6 +251,7 @@ impl Conn {
             max_online_new: config.max_online_new,
             overload: report.overload,
         };
+
         // The borrow orders concurrent reports, so that the last one has the current state.
         let unavailable = self.gateways.records_unavailable.borrow();
         let options =

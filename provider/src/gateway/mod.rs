@@ -10,6 +10,7 @@ pub(crate) mod connection;
 pub(crate) mod delivery;
 pub mod dial_plan;
 pub(crate) mod disable;
+mod handles;
 pub(crate) mod job;
 pub(crate) mod kick_sender;
 pub mod kick_tracker;

@@ -130,13 +130,13 @@ impl Conn {
             // As when the connection to the linkd closes: the session ends here, but its client may be connected.
             self.step(Event::Broken { sid, cause: code::UNAVAILABLE.number });
         } else if let Some(session) = session {
-            self.gateways.common.spawn(async move {
+            self.spawn(async move {
                 session.one_way.finished().await;
                 drop(released);
             });
         }
         if self.gateways.records_unavailable.borrow().is_some() && !self.gateways.is_leaving() {
-            self.gateways.common.pool().spawn(self.clone().give_up_queue(sid));
+            self.pool().spawn(self.clone().give_up_queue(sid));
         }
         Ok(())
     }
@@ -165,7 +165,7 @@ impl Drop for Released {
         let body = message::Released { link_sid: self.sid.0 }.encode_to_vec();
         // On a closed connection, the linkd ends the move by itself.
         if let Err(NotQueued::Full { .. }) = conn.link.notice(link::RELEASED, &[], &body) {
-            conn.gateways.common.clone().spawn(async move {
+            conn.clone().spawn(async move {
                 backpressure::retry(&conn.link.outbox, || conn.link.notice(link::RELEASED, &[], &body)).await
             });
         }

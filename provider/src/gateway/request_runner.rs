@@ -21,12 +21,12 @@ struct SessionTurn {
 impl Turn for SessionTurn {
     fn take(self: Box<Self>, now: Mono, policy: &Policy) -> Option<Started> {
         let Self { conn, ticket } = *self;
-        let common = &conn.gateways.common;
         let mut actions = Vec::new();
         let mut sessions = conn.sessions();
         let next = sessions.take_turn(now, ticket, policy, &mut actions);
-        common.scheduler.report_in_flight(sessions.report());
+        conn.scheduler().report_in_flight(sessions.report());
         drop(sessions);
+
         let mut started = None;
         for action in actions {
             match action {
@@ -35,6 +35,7 @@ impl Turn for SessionTurn {
             }
         }
         conn.enqueue(now, next);
+
         let (sid, job, parallel, waited) = started?;
         Some(Box::pin(conn.run_on_pool(sid, job, parallel, waited)))
     }
@@ -44,7 +45,7 @@ impl Conn {
     /// Queues a session's turn, if it needs one.
     pub fn enqueue(self: &Arc<Self>, now: Mono, ticket: Option<Ticket>) {
         if let Some(ticket) = ticket {
-            self.gateways.common.enqueue(now, self.clone().queued(ticket));
+            self.provider().enqueue(now, self.clone().queued(ticket));
         }
     }
 
@@ -54,13 +55,16 @@ impl Conn {
 
     /// Continues a request on the pool without a turn, because it has started or is the framework's own.
     pub fn hand_over(self: &Arc<Self>, sid: LinkSid, job: Job, parallel: bool, waited: Span) {
-        let (conn, common) = (self.clone(), self.gateways.common.clone());
-        let queued = common.clock.now();
-        self.gateways.common.spawn_unboxed(async move {
-            let delay = common.clock.now().since(queued);
-            common.gauge.note(delay);
+        let conn = self.clone();
+        let provider = self.provider().clone();
+        let queued = self.now();
+
+        self.spawn_unboxed(async move {
+            let delay = conn.now().since(queued);
+            conn.gauge().note(delay);
+
             if let Some(next) = conn.run_on_pool(sid, job, parallel, waited + delay).await {
-                common.enqueue(common.clock.now(), next);
+                provider.enqueue(provider.clock.now(), next);
             }
         });
     }
@@ -73,20 +77,22 @@ impl Conn {
         parallel: bool,
         waited: Span,
     ) -> Option<Queued> {
-        let (answer, common) = (job.answer, &self.gateways.common);
-        common.metrics.pooled.add(1);
-        common.metrics.wait.record(waited.0 as f64 / 1e6);
+        let answer = job.answer;
+        self.metrics().pooled.add(1);
+        self.metrics().wait.record(waited.0 as f64 / 1e6);
+
         match poll_fn(|task| job::advance(&mut job.work, self.scope(sid), task)).await {
             Progress::Ended(Ok(())) => {}
             Progress::Ended(Err(text)) => self.broke(sid, answer, &text),
             Progress::Parked(parking, reply) => {
-                let next = self.park(common.clock.now(), sid, job, parallel, parking, reply);
+                let next = self.park(self.now(), sid, job, parallel, parking, reply);
                 return next.map(|ticket| self.queued(ticket));
             }
         }
         drop(job);
-        let (now, mut actions) = (common.clock.now(), Vec::new());
-        let next = self.finish(now, sid, answer, parallel, &mut actions);
+
+        let mut actions = Vec::new();
+        let next = self.finish(self.now(), sid, answer, parallel, &mut actions);
         self.report_in_flight();
         actions.into_iter().for_each(|action| self.perform(action));
         next.map(|ticket| self.queued(ticket))
@@ -101,13 +107,13 @@ impl Conn {
         parallel: bool,
         actions: &mut Vec<ConnAction>,
     ) -> Option<Ticket> {
-        self.gateways.common.metrics.replied(answer.handler, answer.arrived, now);
+        self.metrics().replied(answer.handler, answer.arrived, now);
         self.sessions().finish(now, sid, (parallel, answer.level == Level::CriticalPlus), actions)
     }
 
     /// Adds the change of this connection's in-flight requests to the provider's total.
     pub fn report_in_flight(&self) {
         let change = self.sessions().report();
-        self.gateways.common.scheduler.report_in_flight(change);
+        self.scheduler().report_in_flight(change);
     }
 }

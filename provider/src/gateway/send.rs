@@ -15,26 +15,37 @@ use super::connection::Conn;
 /// A payload head is at most this long: family, result code, RPC session.
 pub(crate) const HEAD_BYTES_MAX: usize = 1 + 9 + 9;
 
+/// The encoding half of [`Message`] as a trait object, so that sending is compiled once for all messages.
+pub(crate) trait Encode: Sync {
+    fn encoded_len(&self) -> usize;
+    fn write(&self, out: &mut BytesMut);
+}
+
+impl<M: Message> Encode for M {
+    fn encoded_len(&self) -> usize {
+        Message::encoded_len(self)
+    }
+
+    fn write(&self, out: &mut BytesMut) {
+        // `BytesMut` grows as needed, so encoding cannot fail.
+        self.encode_raw(out);
+    }
+}
+
 /// The body that follows a payload head.
-#[derive(Debug)]
-pub(crate) enum Body<'a, M> {
-    Message(&'a M),
+#[derive(Clone, Copy)]
+pub(crate) enum Body<'a> {
+    Message(&'a dyn Encode),
     /// The empty bean, which every client can decode.
     Refusal,
     /// An encoded message, or a refusal that names its code.
     Encoded(&'a [u8]),
 }
 
-impl<M> Clone for Body<'_, M> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
+impl Body<'_> {
+    pub const EMPTY: Self = Self::Encoded(&[]);
 
-impl<M> Copy for Body<'_, M> {}
-
-impl<M: Message> Body<'_, M> {
-    fn len(self) -> usize {
+    pub fn len(self) -> usize {
         match self {
             Body::Message(message) => message.encoded_len(),
             Body::Refusal => 1,
@@ -42,10 +53,9 @@ impl<M: Message> Body<'_, M> {
         }
     }
 
-    fn write(self, out: &mut BytesMut) {
+    pub fn write(self, out: &mut BytesMut) {
         match self {
-            // `BytesMut` grows as needed, so encoding cannot fail.
-            Body::Message(message) => message.encode_raw(out),
+            Body::Message(message) => message.write(out),
             Body::Refusal => out.put_u8(0),
             Body::Encoded(body) => out.put_slice(body),
         }
@@ -53,13 +63,13 @@ impl<M: Message> Body<'_, M> {
 }
 
 /// Queues a frame for one session in a single write: node header, link sid, client frame.
-pub(crate) fn to_one<M: Message>(
+pub(crate) fn to_one(
     conn: &Conn,
     sid: LinkSid,
     type_id: TypeId,
     head: Head,
     level: Level,
-    body: Body<'_, M>,
+    body: Body<'_>,
 ) -> Result<(), NotQueued> {
     let capacity = node::HEADER_BYTES + 8 + frame::HEADER_BYTES + HEAD_BYTES_MAX + body.len();
     conn.link.outbox.push(capacity, |out| {
@@ -70,14 +80,15 @@ pub(crate) fn to_one<M: Message>(
         let size = (out.len() - start - 4) as u32;
         out[start..start + 4].copy_from_slice(&size.to_le_bytes());
     })?;
+
     conn.pushed();
     Ok(())
 }
 
 /// A whole client frame, encoded once for many sessions.
-pub(crate) fn whole<M: Message>(type_id: TypeId, message: &M) -> BytesMut {
+pub(crate) fn whole(type_id: TypeId, message: &dyn Encode) -> BytesMut {
     let mut out = BytesMut::with_capacity(frame::HEADER_BYTES + 1 + message.encoded_len());
-    payload::encode_frame(&mut out, type_id, Head::PROTOCOL, |out| Body::Message(message).write(out));
+    payload::encode_frame(&mut out, type_id, Head::PROTOCOL, |out| message.write(out));
     out
 }
 
@@ -92,6 +103,7 @@ pub(crate) fn to_many(conn: &Conn, sids: &[LinkSid], level: Level, frame: &[u8])
             queued += chunk.len();
         }
     }
+
     conn.pushed();
     queued
 }

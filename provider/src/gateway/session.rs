@@ -55,7 +55,7 @@ pub(crate) struct Opened {
 impl Session {
     /// Registers it as online.
     pub fn open(conn: Arc<Conn>, opened: Opened) -> Arc<Self> {
-        let generation = conn.gateways.common.next_generation();
+        let generation = conn.next_generation();
         let Opened { sid, account, role, client_addr, app_version, moved } = opened;
         let login = Mutex::new(Login { role, end: None });
         let session = Arc::new(Self {
@@ -71,11 +71,13 @@ impl Session {
             login,
             role_changes: Notify::new(),
         });
+
         let gateways = &session.conn.gateways;
         gateways.online.open(session.account.clone(), generation, session.link());
         if let Some(role) = role {
             gateways.online.play(role, generation, session.link());
         }
+
         gateways.common.metrics.logins.add((!moved).into());
         session
     }
@@ -128,9 +130,11 @@ impl Session {
         if let Some(old) = login.role.filter(|old| Some(*old) != role) {
             online.stop_playing(old, self.generation);
         }
+
         if let Some(role) = role {
             online.play(role, self.generation, self.link());
         }
+
         login.role = role;
         self.role_changes.notify_waiters();
     }

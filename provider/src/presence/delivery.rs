@@ -156,7 +156,7 @@ impl Service {
 fn push_on<P: Push>(conn: &Conn, link: &LinkRef, push: &P) -> bool {
     let sent =
         send::to_one(conn, link.sid, P::TYPE_ID, Head::PROTOCOL, P::LEVEL, Body::Message(push)).is_ok();
-    conn.gateways.common.metrics.pushes.add(sent.into());
+    conn.metrics().pushes.add(sent.into());
     sent
 }
 

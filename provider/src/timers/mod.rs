@@ -36,10 +36,9 @@ use crate::gateway::job;
 use crate::shared::common::Common;
 use crate::shared::error::{Error, Result};
 use crate::shared::lock_order;
-use crate::shared::metrics::HandlerIndex;
 use crate::shared::unix_time::unix_millis;
 use crate::tx::Tx;
-use crate::tx::drive::{Ended, RunOptions, drive};
+use crate::tx::drive::{RunOptions, drive_to_value};
 use durable::Kind;
 use recurring::Recurring;
 
@@ -118,27 +117,25 @@ fn backoff(failures: u32) -> Duration {
 
 /// Runs a timer's transaction. It is durable before its pushes leave, so that a crash cannot repeat them. `body`
 /// returns the due time if it fired the timer.
-async fn transact(cx: &Cx, name: &'static str, body: impl FnMut(Tx) -> Running<Option<u64>>) -> Result<bool> {
-    let (handler, durability, mut body) = (HandlerIndex::NONE, Durability::Sync, body);
-    let options = RunOptions {
-        protocol: name,
-        handler,
-        once: None,
-        durability,
-        encode: |_| Ok(Vec::new()),
-        order: None,
-    };
-    let mut driven = Box::pin(drive(cx, &options, |tx| Ok(body(tx))));
+async fn transact(
+    cx: &Cx,
+    name: &'static str,
+    mut body: impl FnMut(Tx) -> Running<Option<u64>> + Send,
+) -> Result<bool> {
+    let options = RunOptions::new(name, Durability::Sync);
+    let mut handler = |tx| Ok(body(tx));
+    let mut driven = Box::pin(drive_to_value(cx, &options, &mut handler));
+
     let mut span = Span::sampled_root("timer");
     span.set("linkstead.timer", &name);
     let scope = Scope { trace: span.context(), ..Scope::NONE };
     let result = match scope.around(poll_fn(|task| job::poll(&mut driven, task))).await {
-        Ok(Ended::Ran(result)) => result,
-        Ok(Ended::Before(_)) => Ok(None),
+        Ok(result) => result,
         Err(panic) => {
             Err(Error::framework(&code::EXCEPTION, format!("the timer's handler panicked: {panic}")))
         }
     };
+
     match &result {
         Ok(Some(due)) => {
             let late = Duration::from_millis(now_millis(cx.common()).saturating_sub(*due));

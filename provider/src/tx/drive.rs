@@ -1,11 +1,17 @@
 //! Runs a transactional handler, with retries. Its effects are sent after the commit, and after it is durable
 //! if that was requested. The reply is sent last.
+//!
+//! Handlers arrive as trait objects and encode their own replies, so that no game compiles this again.
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::pin::{Pin, pin};
+use std::pin::pin;
+use std::sync::Arc;
 use std::task::Poll;
 
+use futures_util::TryFutureExt;
+use node::lock::Mutex;
+use node::task::Boxed;
 use tables::Durability;
 use tables::history::By;
 use tables::tx::{Attempt, Committed, End, Options};
@@ -21,21 +27,30 @@ use crate::shared::error::{Error, Result};
 use crate::shared::metrics::HandlerIndex;
 use crate::shared::overload::storage_limit::Wait;
 
+/// One attempt of a handler. By default it yields the encoded reply.
+pub(crate) type Running<T = Vec<u8>> = Boxed<'static, Result<T>>;
+
+/// Starts an attempt on the original request. Fails if that cannot be decoded.
+pub(crate) type Handler<'a, T = Vec<u8>> = dyn FnMut(Tx) -> Result<Running<T>> + Send + 'a;
+
 /// How a handler is run.
-pub(crate) struct RunOptions<'a, A> {
+pub(crate) struct RunOptions<'a> {
     pub protocol: &'static str,
     pub handler: HandlerIndex,
     /// The request's identity, if it is deduplicated.
     pub once: Option<Once>,
     /// The minimum durability before the reply.
     pub durability: Durability,
-    /// Encodes the result that is stored for duplicate requests, or that waits in the commit queue.
-    pub encode: fn(&A) -> Result<Vec<u8>>,
     /// Set for a client's request, whose effects follow the replies to its session's earlier requests.
     pub order: Option<&'a ReplyOrder>,
 }
 
-impl<A> RunOptions<'_, A> {
+impl RunOptions<'_> {
+    /// Returns the options of a transaction that no client has requested.
+    pub fn new(protocol: &'static str, durability: Durability) -> Self {
+        Self { protocol, handler: HandlerIndex::NONE, once: None, durability, order: None }
+    }
+
     /// Waits for the session's earlier replies. With `parking`, it waits in the commit queue even if there are none.
     async fn wait_in_order(&self, cx: &Cx, parking: Option<Parking>) {
         match (self.order.zip(cx.session()), parking) {
@@ -46,67 +61,70 @@ impl<A> RunOptions<'_, A> {
     }
 }
 
-/// The outcome of a transactional handler.
-pub(crate) enum Ended<A> {
-    /// The handler ran.
-    Ran(Result<A>),
-    /// The request is a duplicate; this is its stored reply.
-    Before(Vec<u8>),
-}
+/// Runs `handler` until it commits or fails. Returns its reply, or the stored one of a duplicate request. The result
+/// is empty if the commit queue has taken the reply, which [`ReplyOrder::is_encoded`] shows.
+pub(crate) async fn drive(cx: &Cx, options: &RunOptions<'_>, handler: &mut Handler<'_>) -> Result<Vec<u8>> {
+    let metrics = &cx.common().metrics;
+    let Some(db) = cx.common().db.get() else { return Err(tables::Error::Stopping.into()) };
 
-/// Runs `handler` until it commits or fails, each time on the original request.
-pub(crate) async fn drive<A, F>(
-    cx: &Cx,
-    options: &RunOptions<'_, A>,
-    mut handler: impl FnMut(Tx) -> Result<F>,
-) -> Ended<A>
-where
-    F: Future<Output = Result<A>>,
-{
-    let common = cx.common();
-    let metrics = &common.metrics;
-    let Some(db) = common.db.get() else {
-        return Ended::Ran(Err(Error::from(tables::Error::Stopping)));
-    };
     let mut attempt = db.attempt(Options { durability: options.durability, ..Options::default() });
     loop {
-        match run(cx, options, &mut attempt, &mut handler).await {
+        match run(cx, options, &mut attempt, handler).await {
             Run::Again => {
                 metrics.tx_retries.add(1);
                 metrics.handler(options.handler).inspect(|handler| handler.retries.increment(1));
             }
-            Run::Encoded(reply) => return Ended::Ran(Ok(reply)),
-            Run::Over(ended) => {
-                metrics.commits.add(u64::from(matches!(ended, Ended::Ran(Ok(_)))));
-                return ended;
+            Run::Acknowledged(reply) => {
+                metrics.commits.add(1);
+                return Ok(reply);
             }
+            Run::Parked => return Ok(Vec::new()),
+            Run::Duplicate(reply) => return Ok(reply),
+            Run::Failed(error) => return Err(error),
         }
     }
 }
 
+/// Like [`drive`], for a result that is neither sent nor stored.
+pub(crate) async fn drive_to_value<T: Send + 'static>(
+    cx: &Cx,
+    options: &RunOptions<'_>,
+    handler: &mut Handler<'_, T>,
+) -> Result<T> {
+    let latest: Arc<Mutex<Option<T>>> = Arc::default();
+    let mut keeping = |tx| -> Result<Running> {
+        let latest = latest.clone();
+        Ok(Box::pin(handler(tx)?.map_ok(move |value| {
+            *latest.lock() = Some(value);
+            Vec::new()
+        })))
+    };
+    drive(cx, options, &mut keeping).await?;
+
+    let value = latest.lock().take();
+    value.ok_or_else(|| Error::framework(&code::EXCEPTION, "a duplicate request has no value"))
+}
+
 /// The outcome of one attempt.
-enum Run<A> {
+enum Run {
     Again,
+    /// It has committed, and its effects are sent.
+    Acknowledged(Vec<u8>),
     /// It has committed, and the commit queue has the reply.
-    Encoded(A),
-    Over(Ended<A>),
+    Parked,
+    /// The handler did not run; this is the stored reply.
+    Duplicate(Vec<u8>),
+    Failed(Error),
 }
 
 /// Runs one attempt. Every request in flight holds this future, so only plain functions handle the large `Tx`.
-async fn run<A, F>(
-    cx: &Cx,
-    options: &RunOptions<'_, A>,
-    attempt: &mut Attempt,
-    handler: &mut impl FnMut(Tx) -> Result<F>,
-) -> Run<A>
-where
-    F: Future<Output = Result<A>>,
-{
+async fn run(cx: &Cx, options: &RunOptions<'_>, attempt: &mut Attempt, handler: &mut Handler<'_>) -> Run {
     let turn = cx.common().storage_wait(Wait::Records, pin!(attempt.turn())).await;
     let turn = match turn {
         Ok(turn) => turn,
         Err(error) => return given_up(cx, attempt, error),
     };
+
     let slot = Slot::default();
     let mut ran = match begin(cx, options, attempt, &slot, handler) {
         Begun::Running(running) => caught(running).await,
@@ -114,13 +132,14 @@ where
         Begun::Undecodable(error) => Ok(Err(error)),
         Begun::Before(prior) => return end_before(cx, attempt, prior).await,
     };
+
     let Some((tx, mut effects)) = prepare_commit(cx, options, &slot, &mut ran) else {
-        let error = tables::Error::Panicked("the handler retained its Tx".into());
-        return Run::Over(Ended::Ran(Err(error.into())));
+        return Run::Failed(tables::Error::Panicked("the handler retained its Tx".into()).into());
     };
     let succeeded = matches!(ran, Ok(Ok(_)));
     let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(tx, succeeded))).await;
     drop(turn);
+
     match (ended, ran) {
         (None, _) => Run::Again,
         (Some(End::Failed(error)), _) => given_up(cx, attempt, error),
@@ -129,15 +148,16 @@ where
             options.wait_in_order(cx, None).await;
             resume_unwind(panic)
         }
-        (Some(End::Over(_)), Ok(Err(error))) => Run::Over(Ended::Ran(Err(error))),
-        (Some(End::Over(committed)), Ok(Ok(reply))) => {
+        (Some(End::Over(_)), Ok(Err(error))) => Run::Failed(error),
+        (Some(End::Over(committed)), Ok(Ok(mut reply))) => {
             if let Some(order) = options.order
-                && park_encoded(cx, order, committed, &mut effects, &|| (options.encode)(&reply))
+                && park_encoded(cx, order, committed, &mut effects, &mut reply)
             {
-                return Run::Encoded(reply);
+                return Run::Parked;
             }
+
             match acknowledge(cx, options, attempt, committed, effects).await {
-                Ok(()) => Run::Over(Ended::Ran(Ok(reply))),
+                Ok(()) => Run::Acknowledged(reply),
                 Err(error) => given_up(cx, attempt, error),
             }
         }
@@ -148,38 +168,40 @@ where
 type Prior = Box<(tables::Tx, Result<Vec<u8>>)>;
 
 /// The start of an attempt.
-enum Begun<F> {
-    Running(Pin<Box<F>>),
+enum Begun {
+    Running(Running),
     Undecodable(Error),
     Before(Prior),
 }
 
-fn begin<A, F>(
+fn begin(
     cx: &Cx,
-    options: &RunOptions<'_, A>,
+    options: &RunOptions<'_>,
     attempt: &mut Attempt,
     slot: &Slot,
-    handler: &mut impl FnMut(Tx) -> Result<F>,
-) -> Begun<F> {
+    handler: &mut Handler<'_>,
+) -> Begun {
     let mut tx = attempt.begin();
     if let Some(before) = prior_result(cx, options.once.as_ref(), &mut tx).transpose() {
         return Begun::Before(Box::new((tx, before)));
     }
+
     match handler(Tx::new(tx, cx.clone(), slot.clone())) {
-        Ok(running) => Begun::Running(Box::pin(running)),
+        Ok(running) => Begun::Running(running),
         Err(error) => Begun::Undecodable(error),
     }
 }
 
 /// Takes the transaction back from the handler and completes it. `None` if the handler has retained it.
-fn prepare_commit<A>(
+fn prepare_commit(
     cx: &Cx,
-    options: &RunOptions<'_, A>,
+    options: &RunOptions<'_>,
     slot: &Slot,
-    ran: &mut Result<Result<A>, Panic>,
+    ran: &mut Result<Result<Vec<u8>>, Panic>,
 ) -> Option<(tables::Tx, Effects)> {
     let Inner { tx, effects, refusal } = slot.lock().take()?;
     let mut tx = tx?;
+
     if let (Some(error), Ok(Ok(_))) = (refusal, &*ran) {
         *ran = Ok(Err(error));
     }
@@ -191,11 +213,12 @@ fn prepare_commit<A>(
         *ran = Ok(Err(Error::framework(&code::PROVIDER_BROKEN, "the connection to the linkd has closed")));
     }
     if let (Some(once), Ok(Ok(reply))) = (&options.once, &*ran)
-        && let Err(error) = (options.encode)(reply).and_then(|reply| once.record(&mut tx, reply))
+        && let Err(error) = once.record(&mut tx, reply.clone())
     {
         // A result that cannot be stored is not committed.
         *ran = Ok(Err(error));
     }
+
     if effects.is_elsewhere() {
         tx.require(Durability::Sync);
     }
@@ -209,35 +232,43 @@ fn park_encoded(
     order: &ReplyOrder,
     committed: Committed,
     effects: &mut Effects,
-    encode: &dyn Fn() -> Result<Vec<u8>>,
+    reply: &mut Vec<u8>,
 ) -> bool {
     let has_effects = !effects.is_empty();
-    if !committed.waits || has_effects && effects.changes_provider() || !order.may_encode() {
+    if !committed.waits || reply.len() > EncodedReply::BYTES_MAX {
         return false;
     }
-    let Some(body) = encode().ok().filter(|body| body.len() <= EncodedReply::BYTES_MAX) else { return false };
+    if has_effects && effects.changes_provider() {
+        return false;
+    }
+    if !order.may_encode() {
+        return false;
+    }
+
     let pushes = has_effects.then(|| {
         let effects = std::mem::take(effects);
         let cx = cx.clone();
         Box::new(move || effects.dispatch(&cx)) as Box<dyn FnOnce() + Send>
     });
-    order.park_encoded(EncodedReply { committed, body, pushes });
+    order.park_encoded(EncodedReply { committed, body: std::mem::take(reply), pushes });
     true
 }
 
 /// Waits until a commit may be acknowledged, and sends its effects.
-async fn acknowledge<A>(
+async fn acknowledge(
     cx: &Cx,
-    options: &RunOptions<'_, A>,
+    options: &RunOptions<'_>,
     attempt: &Attempt,
     committed: Committed,
     effects: Effects,
 ) -> Result<(), tables::Error> {
     let parking = if effects.changes_provider() { Parking::Blocking } else { Parking::Pipelined };
     let pending = PendingEffects { cx, committed, effects: Some(effects) };
+
     let in_order = options.wait_in_order(cx, committed.waits.then_some(parking));
     let written =
         cx.common().storage_wait(Wait::Commit, pin!(attempt.durable_after(committed, in_order))).await;
+
     match written {
         Ok(()) => pending.dispatch(),
         Err(_) => pending.forget(),
@@ -258,6 +289,7 @@ fn prior_result(cx: &Cx, once: Option<&Once>, tx: &mut tables::Tx) -> Result<Opt
     if let Some((service, session)) = Service::find(cx.gateways()).zip(cx.session()) {
         service.fence(tx, &session.account, &session.link())?;
     }
+
     Ok(match once.map(|once| once.lookup(tx)).transpose()? {
         Some(once::PriorRun::Before(reply)) => Some(reply),
         Some(once::PriorRun::New) | None => None,
@@ -265,17 +297,18 @@ fn prior_result(cx: &Cx, once: Option<&Once>, tx: &mut tables::Tx) -> Result<Opt
 }
 
 /// Ends a duplicate, fenced or unverifiable request. It only read, and ending the attempt validates that read.
-async fn end_before<A>(cx: &Cx, attempt: &mut Attempt, prior: Prior) -> Run<A> {
+async fn end_before(cx: &Cx, attempt: &mut Attempt, prior: Prior) -> Run {
     let (tx, before) = *prior;
     let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(tx, before.is_ok()))).await;
+
     match (ended, before) {
         (None, _) => Run::Again,
         (Some(End::Failed(error)), _) => given_up(cx, attempt, error),
         (Some(End::Over(committed)), Ok(reply)) => match attempt.durable(committed).await {
-            Ok(()) => Run::Over(Ended::Before(reply)),
+            Ok(()) => Run::Duplicate(reply),
             Err(error) => given_up(cx, attempt, error),
         },
-        (Some(End::Over(_)), Err(error)) => Run::Over(Ended::Ran(Err(error))),
+        (Some(End::Over(_)), Err(error)) => Run::Failed(error),
     }
 }
 
@@ -302,9 +335,11 @@ impl PendingEffects<'_> {
 impl Drop for PendingEffects<'_> {
     fn drop(&mut self) {
         let Some(effects) = self.effects.take().filter(|effects| !effects.is_empty()) else { return };
-        let (cx, committed) = (self.cx.clone(), self.committed);
+        let cx = self.cx.clone();
+        let committed = self.committed;
         let common = cx.common().clone();
         let Some(db) = common.db.get().cloned() else { return };
+
         common.spawn_unboxed(async move {
             match db.durable(committed).await {
                 Ok(()) => effects.dispatch(&cx),
@@ -317,35 +352,31 @@ impl Drop for PendingEffects<'_> {
 }
 
 /// Fails the transaction and counts the cause.
-fn given_up<A>(cx: &Cx, attempt: &mut Attempt, error: tables::Error) -> Run<A> {
+fn given_up(cx: &Cx, attempt: &mut Attempt, error: tables::Error) -> Run {
     let metrics = &cx.common().metrics;
     match error {
         tables::Error::Conflict { .. } => metrics.conflicts.add(1),
         tables::Error::Timeout(_) => metrics.timeouts.add(1),
         _ => {}
     }
-    Run::Over(Ended::Ran(Err(attempt.explain(error))))
+
+    Run::Failed(attempt.explain(error))
 }
 
 type Panic = Box<dyn std::any::Any + Send>;
 
 /// Catches a panic. The attempt's future is dropped before this returns.
-fn caught<F: Future>(future: Pin<Box<F>>) -> impl Future<Output = Result<F::Output, Panic>> {
+fn caught(future: Running) -> impl Future<Output = Result<Result<Vec<u8>>, Panic>> {
     let mut future = Some(future);
-    std::future::poll_fn(move |cx| {
+    poll_fn(move |cx| {
         let Some(running) = future.as_mut() else { return Poll::Pending };
-        let running: Pin<&mut F> = running.as_mut();
-        let polled = catch_unwind(AssertUnwindSafe(|| running.poll(cx)));
-        match polled {
-            Ok(Poll::Pending) => Poll::Pending,
-            Ok(Poll::Ready(output)) => {
-                future = None;
-                Poll::Ready(Ok(output))
-            }
-            Err(panic) => {
-                future = None;
-                Poll::Ready(Err(panic))
-            }
-        }
+        let ran = match catch_unwind(AssertUnwindSafe(|| running.as_mut().poll(cx))) {
+            Ok(Poll::Pending) => return Poll::Pending,
+            Ok(Poll::Ready(output)) => Ok(output),
+            Err(panic) => Err(panic),
+        };
+
+        future = None;
+        Poll::Ready(ran)
     })
 }

@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 
-use base::{Role, TypeId};
+use base::Role;
 use bytes::BytesMut;
 use node::lock::Mutex;
 use wire::{Level, Push};
@@ -44,16 +44,12 @@ pub(super) type Mark = (Option<Option<Role>>, usize, usize);
 
 impl Effect {
     pub fn push<P: Push>(links: Vec<LinkRef>, push: &P) -> Self {
-        Self::Push { links, level: P::LEVEL, frame: frame(P::TYPE_ID, push) }
+        Self::Push { links, level: P::LEVEL, frame: send::whole(P::TYPE_ID, push) }
     }
 
     pub fn broadcast<P: Push>(audience: Audience, push: &P) -> Self {
-        Self::Broadcast { audience, level: P::LEVEL, frame: frame(P::TYPE_ID, push) }
+        Self::Broadcast { audience, level: P::LEVEL, frame: send::whole(P::TYPE_ID, push) }
     }
-}
-
-fn frame<P: Push>(type_id: TypeId, push: &P) -> BytesMut {
-    send::whole(type_id, push)
 }
 
 impl Effects {
@@ -117,14 +113,17 @@ impl Effects {
             gateways.common.metrics.dropped(Drop::RoleNotSet);
             tracing::debug!(%error, "failed to set a role after a commit");
         }
+
         for call in std::mem::take(self.calls.get_mut()) {
             call.dispatch(cx);
         }
+
         let mut shared = self.shared.into_iter().enumerate().peekable();
         for (shared_before, effect) in self.list {
             while let Some((_, earlier)) = shared.next_if(|(at, _)| *at < shared_before) {
                 earlier();
             }
+
             match effect {
                 Effect::Push { links, level, frame } => drop(cx.links().send_all(&links, level, &frame)),
                 Effect::Broadcast { audience, level, frame } => {
@@ -141,6 +140,7 @@ impl Effects {
                 Effect::Task(task) => drop(gateways.common.spawn(task(cx.clone()))),
             }
         }
+
         shared.for_each(|(_, effect)| effect());
     }
 }
@@ -176,7 +176,10 @@ impl Links {
 
     /// Like [`push_at_commit`](Self::push_at_commit), for many sessions.
     pub fn push_all_at_commit<P: Push>(&self, tx: &mut tables::Tx, links: &[LinkRef], push: &P) {
-        let (sender, links, level, frame) = (self.clone(), links.to_vec(), P::LEVEL, frame(P::TYPE_ID, push));
+        let sender = self.clone();
+        let links = links.to_vec();
+        let level = P::LEVEL;
+        let frame = send::whole(P::TYPE_ID, push);
         tx.add_effect(move || {
             sender.send_all(&links, level, &frame);
         });
@@ -184,7 +187,9 @@ impl Links {
 
     /// Like [`push_at_commit`](Self::push_at_commit), for every client of an audience.
     pub fn broadcast_at_commit<P: Push>(&self, tx: &mut tables::Tx, audience: Audience, push: &P) {
-        let (gateways, level, frame) = (self.0.clone(), P::LEVEL, frame(P::TYPE_ID, push));
+        let gateways = self.0.clone();
+        let level = P::LEVEL;
+        let frame = send::whole(P::TYPE_ID, push);
         tx.add_effect(move || {
             broadcast::cast(&gateways, audience, level, &frame);
         });

@@ -67,6 +67,7 @@ pub(crate) fn issue_range(cx: &Cx, tx: &mut tables::Tx, module: i32) -> Result<u
     if last.request >= u64::from(u32::MAX) {
         return Err(Error::framework(&code::LIMIT, "the account has used all ranges of request ids"));
     }
+
     last.request += 1;
     Ok(ISSUED | (last.request << POSITION_BITS))
 }
@@ -92,12 +93,14 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &Body) -> Result<Opt
     if field == 0 {
         return Ok(None);
     }
+
     let (Ok(Some(skim::Key::Number(request @ 1..))), Some(table)) =
         (skim::field(&body.bytes, field), cx.common().once.get())
     else {
         let text = format!("field {field} of {protocol} must hold a request id of 1 or more");
         return Err(Error::framework(&code::DECODE_ERROR, text));
     };
+
     let account = cx.account().as_str();
     let digest = base::hash::parts([protocol.as_bytes(), &body.bytes]);
     let slot = if body.issued {
@@ -106,6 +109,7 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &Body) -> Result<Opt
     } else {
         (format!("{account}\u{0}{protocol}"), request % RESULTS_MAX)
     };
+
     Ok(Some(Once { table: table.clone(), slot, epoch: 0, request, digest }))
 }
 
@@ -166,6 +170,7 @@ impl Once {
                 return Err(error.into());
             }
         };
+
         let there = (done.epoch, done.request, done.digest);
         match compare_stored(there, (self.epoch, self.request, self.digest)) {
             StoredMatch::Earlier => Ok(PriorRun::New),

@@ -54,7 +54,7 @@ impl Registry {
         let updates = Updates::new(session.clone(), view.clone(), number, receiver);
         let serve = Box::pin(serve(Arc::downgrade(&registry), number, subscription, updates));
         // A shutdown does not wait for the task.
-        let task = session.conn.gateways.common.pool().spawn(session.conn.scope(session.sid).around(serve));
+        let task = session.conn.pool().spawn(session.conn.scope(session.sid).around(serve));
         view.metrics.subscriptions.increment(1);
         entries.insert(number, Entry { view, acknowledged, task: task.abort_handle() });
         Ok(())

@@ -41,7 +41,7 @@ impl Subscription {
     }
 
     async fn evaluate(&self, updates: &mut Updates) -> Result<Infallible> {
-        let common = &self.session.conn.gateways.common;
+        let common = self.session.conn.provider();
         loop {
             updates.ready().await;
             let slot = self.reserve().await;
@@ -64,7 +64,7 @@ impl Subscription {
     /// a value is read and after it, and sees nothing from before joining or after leaving.
     async fn follow_feed(&self, updates: &mut Updates) -> Result<Infallible> {
         let mut authorized = self.authorize().await?;
-        let feed = self.feeds.join(&self.view, &self.session.conn.gateways.common, &self.arguments);
+        let feed = self.feeds.join(&self.view, self.session.conn.provider(), &self.arguments);
         let mut snapshots = feed.current().await;
         loop {
             updates.ready().await;
@@ -113,7 +113,7 @@ impl Subscription {
         let Some(authorize) = &self.view.authorize else { return Ok(None) };
         let subscriber = Subscriber::of(&self.session);
         let code = |tx: &mut tables::Tx| authorize(tx, &subscriber, &self.arguments);
-        let (result, reads) = Box::pin(view::run(&self.session.conn.gateways.common, &code)).await;
+        let (result, reads) = Box::pin(view::run(self.session.conn.provider(), &code)).await;
         result.map(|()| Some(Inputs { reads, role: subscriber.role() }))
     }
 
@@ -122,7 +122,7 @@ impl Subscription {
         let Some(Inputs { reads, role }) = inputs else { return pending().await };
         tokio::select! {
             biased;
-            () = reads.outdated(&self.session.conn.gateways.common) => {}
+            () = reads.outdated(self.session.conn.provider()) => {}
             () = self.session.role_differs(*role) => {}
         }
     }

@@ -120,7 +120,7 @@ impl Updates {
         let conn = &self.session.conn;
         let push = || push(&self.session, &self.view, view::UPDATE, &update);
         if backpressure::retry(&conn.link.outbox, push).await.is_err() {
-            conn.gateways.common.metrics.dropped(Drop::PushNoLink);
+            conn.metrics().dropped(Drop::PushNoLink);
         }
     }
 }
@@ -142,13 +142,13 @@ pub(super) async fn reserve<'a>(session: &'a Session, view: &View) -> Slot<'a> {
 
 /// Sends Ended. It never waits: if the send buffer is full, a pool task retries.
 pub(super) fn send_end(session: &Arc<Session>, view: &Arc<View>, subscription: u64, error: &Error) {
-    let (code, name) = session.conn.gateways.common.game.codes.resolve(view.module, view.codes, error);
+    let (code, name) = session.conn.error_codes().resolve(view.module, view.codes, error);
     let ended = Ended { subscription, code, name: name.unwrap_or_default().to_owned() };
     // If the connection is closed, the linkd reports that to the client.
     if let Err(NotQueued::Full { .. }) = push(session, view, view::ENDED, &ended) {
         let session = session.clone();
         let view = view.clone();
-        session.conn.gateways.common.clone().spawn(async move {
+        session.conn.clone().spawn(async move {
             backpressure::retry(&session.conn.link.outbox, || push(&session, &view, view::ENDED, &ended))
                 .await
         });
