@@ -141,6 +141,11 @@ impl<N: NetIo> Linkd<N> {
         if tokio::time::timeout(CONNECT_TIMEOUT, connected).await.is_err() {
             tracing::info!("not all registered providers have connected yet; accepting clients anyway");
         }
+        self.open_ports();
+    }
+
+    /// Begins to accept clients, after [`start_closed`](crate::start_closed).
+    pub fn open_ports(&self) {
         self.pool.drain.ports_open.send_replace(true);
     }
 

@@ -128,9 +128,14 @@ pub async fn start_with(config: &Config, extra: &Extra, env: Env) -> Result<Link
 /// Like [`start_with`], but serves no client until the registered providers have connected, for at most 2 s. Clients
 /// that arrive earlier wait instead of getting NO_PROVIDER.
 pub async fn start_connected(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
-    let linkd = start_over_tcp(config, extra, env, false).await?;
+    let linkd = start_closed(config, extra, env).await?;
     linkd.open_when_connected().await;
     Ok(linkd)
+}
+
+/// Like [`start_with`], but clients wait until [`Linkd::open_ports`].
+pub async fn start_closed(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
+    start_over_tcp(config, extra, env, false).await
 }
 
 /// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.

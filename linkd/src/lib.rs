@@ -40,7 +40,9 @@ mod status;
 pub mod worker;
 
 pub use config::Config;
-pub use gateway::{Env, Linkd, StartError, check, start, start_connected, start_over, start_with};
+pub use gateway::{
+    Env, Linkd, StartError, check, start, start_closed, start_connected, start_over, start_with,
+};
 pub use operator::Operator;
 
 #[deprecated(note = "renamed to `pool`")]

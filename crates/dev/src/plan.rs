@@ -33,6 +33,8 @@ pub struct Plan {
     pub listen: Option<SocketAddr>,
     /// The first gateway's WebSocket address, if it is not the one in `ports`.
     pub ws_listen: Option<Listen>,
+    /// Clients wait until `Services::open_ports`, and so meet no gateway without providers.
+    pub holds_clients: bool,
     pub ticket_keys: Vec<wire::ticket::Key>,
     /// How long the service manager lists a node that sends no heartbeats.
     pub node_ttl: Time,
@@ -57,6 +59,7 @@ impl Plan {
             linkd_extra: LinkdExtra::default(),
             listen: None,
             ws_listen: None,
+            holds_clients: false,
             ticket_keys: Vec::new(),
             node_ttl: Time::secs(3),
             metrics: true,

@@ -65,6 +65,7 @@ impl Cluster {
             ));
         }
 
+        services.open_ports();
         Ok(Self { services, providers })
     }
 

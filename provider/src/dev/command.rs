@@ -99,7 +99,9 @@ async fn start(
     config: ClusterConfig,
 ) -> Result<(Cluster, Option<Page>), Error> {
     let playground = games.first().map(|game| Playground::new(game.for_clients(), config.has_guests(game)));
-    let mut services = Services::start(config.services.clone()).await?;
+    let mut plan = config.services.clone();
+    plan.holds_clients = true;
+    let mut services = Services::start(plan).await?;
     let listener = PageListener::bind(args.web.unwrap_or(Web::At(config.services.ports.web())))?;
 
     // After the ports, so that a port in use creates no directory.

@@ -182,7 +182,7 @@ pub async fn run(options: Options) -> Result<(), Failed> {
 
 async fn start(
     options: &Options,
-    plan: Plan,
+    mut plan: Plan,
     storage: &GameStorage,
     issuer: Option<TicketIssuer>,
 ) -> Result<(Cluster, Option<Page>), dev::Error> {
@@ -190,6 +190,8 @@ async fn start(
     let files = options.game().map(web::files).unwrap_or_default();
     let games = (0..options.providers).filter_map(|_| Some(options.game()?.provider())).collect();
     let providers = ProviderPlan::new(storage.storage());
+
+    plan.holds_clients = true;
     let mut services = Services::start(plan).await?;
     services.start_controls(options.controls, options.data_dir.as_deref()).await?;
     let cluster = Cluster::start(services, games, &providers).await?;

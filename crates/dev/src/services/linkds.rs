@@ -44,11 +44,15 @@ impl Services {
             ticket_keys: plan.ticket_keys.clone(),
             ..linkd::Env::insecure(&plan.cluster, member.node.clone(), service_manager.clone())
         };
-        let started = within(&name, linkd::start_with(&config, &plan.linkd_extra, env)).await?;
+        let started = within(&name, linkd::start_closed(&config, &plan.linkd_extra, env)).await?;
         let linkd = Arc::new(started.map_err(|error| match error {
             StartError::Listen { .. } => Error::port_in_use(error),
             error => Error::usage(error),
         })?);
+        if !plan.holds_clients {
+            linkd.open_ports();
+        }
+
         linkd.show_drain_in(member.readiness.clone());
         let shutdown = Shutdown::new(BUDGETS, Clock::start()).map_err(Error::failed_to("set up a node"))?;
         let (stopping, requested, leaving) = (linkd.clone(), shutdown.clone(), service_manager.clone());

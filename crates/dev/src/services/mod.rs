@@ -174,6 +174,13 @@ impl Services {
         managers.collect::<tokio::task::JoinSet<()>>().join_next().await;
     }
 
+    /// Begins to accept the clients that [`Plan::holds_clients`] has kept waiting.
+    pub fn open_ports(&self) {
+        for (_, linkd) in &self.linkds {
+            linkd.open_ports();
+        }
+    }
+
     /// Stops accepting clients. Existing sessions continue.
     pub fn close_ports(&self) {
         for (_, linkd) in &self.linkds {

@@ -46,6 +46,17 @@ async fn records_persist_and_the_first_request_succeeds() {
     assert!(dir.path().join("data/JOURNAL-0").exists());
 }
 
+/// The gateway prints its address before the records are open and the provider has started.
+#[tokio::test]
+async fn early_client_waits_for_the_provider() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut dev = Process::spawn(game("bazaar", dir.path(), &DEV));
+    let addr = addr_after(&dev.wait_for("ready   clients"), "clients ");
+
+    let ann = Client::connect(Options::new(&addr, "ann")).await.unwrap();
+    assert!(ann.request(Bank::OPEN, Open {}).await.unwrap().fresh);
+}
+
 #[test]
 fn plain_redb_gains_a_journal_only_on_request() {
     let dir = tempfile::tempdir().unwrap();
