@@ -8,7 +8,7 @@ usage="usage: ./test.sh [all | static | quick | release | long] [STAGE...]
        ./test.sh PACKAGE [FILTER...]
 
   all        the default: the static checks and, if they pass, Clippy, the tests, doctests, the project template, the
-             commands of the docs, the browser test, the manual and the API reference
+             code size, the commands of the docs, the browser test, the manual and the API reference
   static     only the static checks, which need no build of the framework: format, script lints, repository rules
   quick      the default without the script lints, the docs, the site and the browser
   PACKAGE    the tests of one package, such as linkd or provider, whose names contain a FILTER
@@ -176,6 +176,7 @@ build_and_test() {
     stage tests run_tests
     stage doctests cargo_linted test "${selection[@]}" --doc
     stage template tests/scripts/new_game.sh "$target/debug/linkstead" prebuilt
+    stage size python3 -B tests/scripts/prebuilt/code_size.py
 }
 
 quick_lane() {
@@ -367,7 +368,7 @@ release_lane() {
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
         "${deploy_packages[@]}" "${browser_packages[@]}"
     stage build cargo build --release -p linkstead-cli -p linkstead-bench --features linkstead-bench/quic
-    stage up cargo run --release -- up --base-port 0 --bots 200 --seconds 10 --json
+    stage up "$target/release/linkstead" up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
     stage callgrind "$target/release/linkstead" bench txn --callgrind --json
     stage benchtests bench_tests
