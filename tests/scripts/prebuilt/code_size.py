@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Fails if the code that a game compiles in its own crate has grown by a fifth.
 
-It counts lines of LLVM IR before optimisation, as `cargo llvm-lines` does, in small games that it compiles against the
-libraries of the test build. With `--functions` it also lists the largest functions.
+It counts lines of LLVM IR before optimisation, as `cargo llvm-lines` does, in small games that it compiles
+against the libraries of the test build. With `--functions` it also lists the largest functions.
 """
 
 import os
@@ -78,7 +78,8 @@ def lines_by_function(source: str, flags: list[str]) -> Counter[str]:
     command += ["-Cno-prepopulate-passes", "-Ccodegen-units=1", f"-Ldependency={TARGET / 'debug/deps'}"]
     with tempfile.TemporaryDirectory() as directory:
         output = Path(directory, "game.ll")
-        subprocess.run([*command, *flags, f"--emit=llvm-ir={output}", "-"], input=source, text=True, check=True)
+        command += [*flags, f"--emit=llvm-ir={output}", "-"]
+        subprocess.run(command, input=source, text=True, check=True)
         code = output.read_text()
 
     lines: Counter[str] = Counter()
@@ -108,7 +109,7 @@ def main() -> int:
             for name, count in functions.most_common(15):
                 print(f"{count // copies:8} {name}")
         if not is_in_range:
-            print("move added code behind a non-generic function, or record the new size here and in benchmarks.md")
+            print("move the new code behind a non-generic function, or record the new size")
             status = 1
     return status
 
