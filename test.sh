@@ -226,7 +226,7 @@ from_conda() {
     echo "$prefix/bin"
 }
 
-# A short run of every benchmark, started the way a user starts it.
+# A short run of every benchmark. Not through `linkstead bench`, which would build them again without QUIC.
 benchmarks() {
     local benchmark status=0 PATH="$PATH"
     # Colyseus needs a newer Node.js than Debian has, so it comes from conda-forge.
@@ -236,7 +236,7 @@ benchmarks() {
     for benchmark in "forward --baseline haproxy" txn "txn --backend postgres" "acquire --baseline redis" \
         "acquire --mode raft" "redirect --baseline nats" rank "flush --backend "{sled,redb,postgres,mysql} \
         "raft --baseline etcd" discovery; do
-        "$target/release/linkstead" bench $benchmark --seconds 0.2 --json || status=1
+        "$target/release/linkstead-bench" $benchmark --seconds 0.2 --json || status=1
     done
     for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2" \
         test-cluster "timers --count 20000 --seconds 1" "storm --sessions 500 --others 500 --seconds 1" \
@@ -248,7 +248,7 @@ benchmarks() {
         "scale --sessions 20000 --seconds 0.5" "fanout --baseline colyseus --seconds 0.5" \
         "query --count 10000 --seconds 0.5" "kit --count 1000 --seconds 0.5" \
         "match --workload network --seconds 1"; do
-        "$target/release/linkstead" bench $benchmark --json || status=1
+        "$target/release/linkstead-bench" $benchmark --json || status=1
     done
     return $status
 }
@@ -370,7 +370,7 @@ release_lane() {
     stage build cargo build --release -p linkstead-cli -p linkstead-bench --features linkstead-bench/quic
     stage up "$target/release/linkstead" up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
-    stage callgrind "$target/release/linkstead" bench txn --callgrind --json
+    stage callgrind "$target/release/linkstead-bench" txn --callgrind --json
     stage benchtests bench_tests
     stage mysql mysql_8
     stage pgbouncer through_pgbouncer
