@@ -15,7 +15,8 @@ from pathlib import Path
 
 from build_game import TARGET, built_libraries, externs
 
-RECORDED = {"game": 1, "handler": 1, "test": 1}
+# They are also in docs/benchmarks.md.
+RECORDED = {"game": 62_833, "handler": 1_267, "test": 22_227}
 GROWTH_MAX = 1.2
 EXTRA_HANDLERS = 10
 
