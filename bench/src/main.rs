@@ -158,7 +158,7 @@ fn main() -> ExitCode {
     let (program, first) = (arguments.next().unwrap_or_default(), arguments.next().unwrap_or_default());
     let provide = |game: linkstead::Builder| block_on(async { Ok(game.run().await?) });
     let ran = match (Path::new(&program).file_name().and_then(OsStr::to_str), first.to_str()) {
-        (Some(cluster::CONTROL), _) | (_, Some("service-manager" | "global-cache" | "linkd" | "record")) => {
+        (Some("control"), _) | (_, Some("service-manager" | "global-cache" | "linkd" | "record")) => {
             return cli::main();
         }
         _ if let Some(game) = sessions::game::provider(&program) => provide(game),

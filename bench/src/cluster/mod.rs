@@ -1,17 +1,21 @@
 //! The clusters of processes that run a game for a benchmark. [`Cluster`] has unreplicated services; a benchmark
-//! with another topology builds it from [`Node`]s.
+//! with another topology builds it from a [`Layout`].
 
 mod node;
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
-use servers::Server;
+use servers::cluster::Layout;
+pub use servers::cluster::Node;
+use servers::{Poll, Server};
 use tempfile::TempDir;
 
-pub use self::node::{CONTROL, GLOBAL_CACHE, LINKD, Node, POLL, SERVICE_MANAGER};
+pub use self::node::{admin, provider, restart_under, spawn, start};
 use crate::process::free_addr;
 use crate::records::Storage;
 
-const ANY: &str = "127.0.0.1:0";
+pub const POLL: Poll = Poll::every_ms(50).within(Duration::from_secs(90));
 
 /// The contents of a cluster. Settings are `key=value`, separated by spaces.
 pub struct Plan<'a> {
@@ -33,7 +37,7 @@ pub struct Cluster {
     pub services: Vec<Node>,
     pub database: Option<Server>,
     module: &'static str,
-    node_settings: String,
+    layout: Layout,
     _dir: TempDir,
 }
 
@@ -48,55 +52,45 @@ impl Cluster {
         ::node::descriptors::raise();
         let dir = tempfile::tempdir().context("failed to create a directory for the records")?;
         let database = if database.is_some() { database } else { plan.storage.server()? };
-        let manager = free_addr()?;
-        let common = format!("node.directory={manager} {}", plan.node_settings);
-        let settings = format!("service_manager.listen={manager} service_manager.warming=0s");
-        let mut services = vec![describe(SERVICE_MANAGER, SERVICE_MANAGER, [&common, &settings])?];
+        let layout = Layout::insecure(vec![free_addr()?])
+            .with_visible_logs()
+            .with(plan.node_settings.split_whitespace());
+
+        let mut services = vec![start(layout.service_manager("service-manager")).await?];
         let records = match &database {
             Some(database) => {
-                let settings = format!("global_cache.listen={} global_cache.grace=0s", free_addr()?);
-                services.push(describe(GLOBAL_CACHE, GLOBAL_CACHE, [&common, &settings])?);
+                let settings = [&format!("global_cache.listen={}", free_addr()?), "global_cache.grace=0s"];
+                services.push(start(layout.global_cache("global-cache").with(settings)).await?);
                 let url = database.create("game")?;
                 format!("provider.records.global_cache=service_manager provider.records.url={url}")
             }
             None => format!("provider.records.data_dir={}/records", dir.path().display()),
         };
-        for service in &mut services {
-            service.start().await?;
-        }
+
+        let settings = format!(
+            "provider.max_online_new=1000000 provider.mesh.listen=127.0.0.1:0 {} {records} {}",
+            plan.storage.settings(),
+            plan.provider_settings
+        );
         let mut providers = Vec::new();
-        for id in 1..=plan.providers {
-            let settings = format!(
-                "provider.server_id={id} provider.max_online_new=1000000 provider.mesh.listen={ANY} \
-                 {} {records} {}",
-                plan.storage.settings(),
-                plan.provider_settings
-            );
-            let mut provider = describe(plan.program, &format!("game-{id}"), [&common, &settings])?;
-            provider.environment = plan.provider_environment;
-            provider.spawn()?;
-            providers.push(provider);
+        for number in 1..=plan.providers as usize {
+            let mut command = provider(plan.program)?;
+            command.envs(plan.provider_environment.iter().copied());
+            providers.push(layout.provider(number).with(settings.split_whitespace()).try_spawn(command)?);
         }
-        Ok(Self { providers, services, database, module: plan.module, node_settings: common, _dir: dir })
+        Ok(Self { providers, services, database, module: plan.module, layout, _dir: dir })
     }
 
     /// Starts a linkd on `addr`, and returns once every provider serves it.
     pub async fn linkd(&mut self, name: &str, addr: &str, more: &str) -> Result<Node> {
         // All clients share one address.
-        let settings = format!(
-            "linkd.listen={addr} linkd.provider_listen={ANY} linkd.ws_listen=off linkd.per_address_max=50000 \
-             linkd.unauthed_max=50000 {more}"
-        );
-        let mut linkd = describe(LINKD, name, [&self.node_settings, &settings])?;
-        linkd.start().await?;
+        let limits = ["linkd.per_address_max=50000", "linkd.unauthed_max=50000"];
+        let linkd = start(self.layout.linkd(name, addr).with(limits).with(more.split_whitespace())).await?;
+
         for provider in &mut self.providers {
-            provider.ready().await?;
+            provider.wait_ready().await?;
         }
         linkd.routes(self.module, self.providers.len()).await?;
         Ok(linkd)
     }
-}
-
-fn describe(role: &'static str, name: &str, settings: [&str; 2]) -> Result<Node> {
-    Node::new(role, name, settings.into_iter().flat_map(str::split_whitespace).map(String::from).collect())
 }

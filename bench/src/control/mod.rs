@@ -202,7 +202,7 @@ async fn inject(plane: &mut Plane, load: &mut Load, fault: Workload, victim: usi
     match fault {
         Workload::Freeze => instance.node.signal("CONT")?,
         Workload::Partition => instance.set_partitioned(false),
-        Workload::Kill | Workload::Rolling | Workload::Invoke => instance.node.start().await?,
+        Workload::Kill | Workload::Rolling | Workload::Invoke => instance.node.restart().await?,
     }
     Ok(outage)
 }

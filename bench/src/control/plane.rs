@@ -1,13 +1,14 @@
 //! Three control instances behind the haproxy configuration of `deploy/`, their store, and a game with one provider.
 
 use anyhow::{Context, Result};
+use servers::cluster::{Layout, Role};
 use servers::proxy::Way;
 use servers::{Kind, Proxy, Redis, Server};
 
 use super::Store;
 use super::client::Client;
 use super::game::{MODULE, PROVIDER};
-use crate::cluster::{CONTROL, Cluster, Node, POLL, Plan};
+use crate::cluster::{self, Cluster, Node, POLL, Plan};
 use crate::haproxy::{self, Haproxy};
 use crate::process::{free_addr, free_port};
 use crate::records::Storage;
@@ -84,6 +85,7 @@ impl Plane {
     pub async fn start(store: Store, partitionable: bool, log: &str) -> Result<Self> {
         let (server, agents, balancer) = (StoreServer::start(store)?, free_addr()?, free_addr()?);
         let mut config = BALANCER.replace("10.0.0.1:7752", &agents).replace("10.0.0.1:7751", &balancer);
+        let layout = Layout::insecure(Vec::new()).with_visible_logs();
         let mut instances = Vec::new();
         for number in 1..=3 {
             let (mut paths, ports) = (Vec::new(), [free_port()?, free_port()?, free_port()?, server.port()]);
@@ -101,13 +103,12 @@ impl Plane {
                 server.settings(to_store?),
                 to_mesh?
             );
-            let settings = settings.split_whitespace().map(String::from).collect();
-            let mut node = Node::new(CONTROL, &format!("control-{number}"), settings)?;
-            node.start().await?;
+            let spec = layout.node(Role::Control, &format!("control-{number}"));
+            let node = cluster::start(spec.with(settings.split_whitespace())).await?;
             instances.push(Instance { node, http: format!("127.0.0.1:{http}"), paths });
         }
         let haproxy = haproxy::start_with(&config, &balancer, false).await?;
-        let link = instances[2].node.banner.iter().find_map(|line| line.split_once("#setup="));
+        let link = instances[2].node.process.seen.iter().find_map(|line| line.split_once("#setup="));
         let token = Client::set_up(&balancer, link.context("no set-up link was printed")?.1.trim()).await?;
         let mut game = Cluster::start(&Plan {
             program: PROVIDER,

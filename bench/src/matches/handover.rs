@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::players::{SEATS, Watch};
 use super::trial::{Outcome, Setup, Trial, operate};
 use super::{BENCH, Options};
-use crate::cluster::POLL;
+use crate::cluster::{POLL, admin};
 use crate::load::Measured;
 use crate::report;
 
@@ -61,9 +61,9 @@ async fn move_each(trial: &Trial, time: Duration) -> Result<(Range<Instant>, usi
 async fn drain(trial: &Trial) -> Result<(Range<Instant>, usize)> {
     let (host, matches) = trial.busiest_host().await?;
     let (host, began) = (&trial.cluster.providers[host], Instant::now());
-    host.admin().await?.evacuate(DRAIN_DEADLINE).await?;
+    admin(host).await?.evacuate(DRAIN_DEADLINE).await?;
     POLL.try_until(&format!("{} has no matches", host.name), async || {
-        (host.status().await?["drain"]["matches"] == 0).then_some(())
+        (host.try_status().await.ok()?["drain"]["matches"] == 0).then_some(())
     })
     .await?;
     sleep(2 * MARGIN).await;

@@ -41,7 +41,7 @@ async fn measure(options: &Options, subject: &str, setup: Setup) -> Result<(Meas
         times.extend(kill(&mut trial, host, &matches).await);
         orphaned.push(matches.len());
         // The host restarts only now, so that the others had to detect its death by its lease.
-        trial.cluster.providers[host].start().await?;
+        trial.cluster.providers[host].restart().await?;
         trial::all_available(&trial.cluster.providers).await?;
     }
     let (period, longest) = (began..Instant::now(), times.iter().max().copied().unwrap_or_default());

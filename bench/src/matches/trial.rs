@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::audit::{self, Losses};
 use super::players::{INPUT_PERIOD, Player, Players, Refused, SEATS, Watch, reply_times};
 use super::{BENCH, Options, PROVIDER};
-use crate::cluster::{Cluster, Node, POLL, Plan};
+use crate::cluster::{Cluster, Node, POLL, Plan, admin};
 use crate::load::Measured;
 use crate::process;
 use crate::records::Storage;
@@ -166,7 +166,7 @@ impl Outcome {
 pub async fn operate(host: &Node, method: &str, arguments: Value) -> Result<Value> {
     let (service, json) = ("_matches".to_owned(), arguments.to_string());
     let call = Call { service, method: method.to_owned(), json, timeout: CALL_TIMEOUT };
-    let reply = host.admin().await?.call(call).await.with_context(|| format!("failed to call {method}"))?;
+    let reply = admin(host).await?.call(call).await.with_context(|| format!("failed to call {method}"))?;
     let reply =
         reply.map_err(|failure| anyhow!("failed to call {method} at {}: {}", host.name, failure.text))?;
     Ok(serde_json::from_str(&reply)?)

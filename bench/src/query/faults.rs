@@ -82,14 +82,14 @@ pub async fn run(options: &Options, workload: &str, scenario: Scenario) -> Resul
 /// other one has finished the job. Returns the visited records at each kill.
 async fn kill_twice(deployment: &mut Deployment, count: u64) -> Result<Vec<u64>> {
     let (first, first_at) = kill_runner(deployment, count / 20).await?;
-    deployment.cluster.providers[first].start().await?;
+    deployment.cluster.providers[first].restart().await?;
     let jobs =
         jobs::until(deployment, "the provider has found the job", |jobs| jobs[first].records > 0).await?;
     ensure!(jobs[first].records >= first_at, "the job went back from {first_at} to {}", jobs[first].records);
 
     let (second, second_at) = kill_runner(deployment, jobs[first].records).await?;
     jobs::until(deployment, "the other provider has ended the job", |jobs| jobs[1 - second].is_done).await?;
-    deployment.cluster.providers[second].start().await?;
+    deployment.cluster.providers[second].restart().await?;
     ensure!(second_at < count, "the job ended before the second kill; raise --count");
     Ok(vec![first_at, second_at])
 }

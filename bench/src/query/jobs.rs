@@ -26,7 +26,7 @@ pub struct Job {
 pub async fn read(deployment: &Deployment) -> Vec<Job> {
     let mut jobs = Vec::new();
     for provider in &deployment.cluster.providers {
-        let status = if provider.pid().is_ok() { provider.status().await } else { None }.unwrap_or_default();
+        let status = provider.try_status().await.unwrap_or_default();
         let job = &status["records"]["jobs"][0];
         jobs.push(Job {
             records: job["records"].as_u64().unwrap_or_default(),
@@ -50,8 +50,8 @@ pub async fn upgrade(deployment: &mut Deployment, position: usize, program: &'st
     let provider = &mut deployment.cluster.providers[position];
     provider.terminate()?;
     provider.exited().await?;
-    provider.role = program;
-    provider.start().await?;
+    provider.replace(crate::cluster::provider(program)?, &[]);
+    provider.restart().await?;
     deployment.linkd.routes(MODULE, 2).await
 }
 

@@ -196,13 +196,12 @@ async fn moves(
 async fn round(group: &mut Group, asked: Asked, provider: &Provider) -> Result<f64> {
     let leader = group.leader().await?;
     let node = &mut group.nodes[leader];
-    // Dropped, it is killed with SIGKILL.
-    drop(node.process.take());
+    node.kill();
     let killed = Instant::now();
     let what = format!("a request succeeds after the kill of {}", node.name);
     Poll::every_ms(5).within(WAIT_MAX).try_until(&what, || asked.once(provider)).await?;
     let seconds = killed.elapsed().as_secs_f64();
-    node.start().await?;
+    node.restart().await?;
     Ok(seconds)
 }
 

@@ -7,6 +7,7 @@ use anyhow::Result;
 use base::NodeId;
 use node::Clock;
 use servers::Poll;
+use servers::cluster::Node;
 use tables::{Backend, Db, Settings, Table};
 use tokio::task::LocalSet;
 
@@ -75,14 +76,12 @@ pub async fn run(
 
 /// Kills all members for a while. Returns the seconds from the next election until a transaction commits.
 async fn outage(group: &mut Group, provider: &Provider, key: u64) -> Result<f64> {
-    group.nodes.iter_mut().for_each(|node| drop(node.process.take()));
+    group.nodes.iter_mut().for_each(Node::kill);
     tokio::time::sleep(OUTAGE).await;
-    for node in &mut group.nodes {
-        node.start().await?;
-    }
+    group.nodes.iter_mut().try_for_each(Node::respawn)?;
     let has_leader = async || {
         for node in &group.nodes {
-            if node.status().await.is_some_and(|raft| raft["part"] == "leader") {
+            if node.try_status().await.is_ok_and(|status| status["raft"]["part"] == "leader") {
                 return true;
             }
         }

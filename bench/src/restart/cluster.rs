@@ -4,11 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use serde_json::Value;
+use servers::cluster::{Layout, Member, Node, Role, free_addr};
 use tempfile::TempDir;
 
 use super::PROVIDER;
-use crate::cluster::{GLOBAL_CACHE, LINKD, Node, POLL, SERVICE_MANAGER};
-use crate::process;
+use crate::cluster::{self, POLL};
 
 /// The settings that differ from the defaults and bear on the result.
 pub const LIMITS: &str = "node.stop.propagation=1s, provider.max_online_new=10000";
@@ -22,66 +22,41 @@ pub struct Cluster {
     _dir: TempDir,
 }
 
-fn free_addrs(count: usize) -> Result<Vec<String>> {
-    (0..count).map(|_| process::free_addr()).collect()
-}
-
 impl Cluster {
     /// Starts every process, and waits until a request succeeds.
     pub async fn start(url: &str, log: &str) -> Result<Self> {
         let dir = tempfile::tempdir().context("failed to create a directory for the Raft members")?;
-        let (managers, clients) = (free_addrs(3)?, free_addrs(2)?);
+        let managers = Member::several("service-manager", 3);
+        let caches = Member::several("global-cache", 3);
+        let clients = [free_addr(), free_addr()];
+        let layout = Layout::insecure(Member::addrs(&managers))
+            .with_visible_logs()
+            .with([&format!("node.log.level={log}"), "node.stop.propagation=1s"]);
+
         let mut nodes = Vec::new();
-        let mut add = |role, index: usize, mut settings: Vec<String>| {
-            let name = format!("{}-{}", if role == PROVIDER { "game" } else { role }, index + 1);
-            settings.extend([
-                format!("node.log.level={log}"),
-                format!("node.directory={managers:?}"),
-                "node.stop.propagation=1s".to_owned(),
-            ]);
-            nodes.push(Node::new(role, &name, settings)?);
-            anyhow::Ok(())
-        };
-        for (role, section, mode, listen) in [
-            (SERVICE_MANAGER, "service_manager", "store", managers.clone()),
-            (GLOBAL_CACHE, "global_cache", "mode", free_addrs(3)?),
-        ] {
-            let raft = free_addrs(3)?;
-            let members: Vec<_> =
-                raft.iter().zip(1..).map(|(addr, n)| format!("{role}-{n}={addr}")).collect();
-            for index in 0..3 {
-                let settings = [
-                    format!("{mode}=raft"),
-                    format!("listen={}", listen[index]),
-                    format!("raft.listen={}", raft[index]),
-                    format!("raft.members={members:?}"),
-                    format!("raft.data_dir={}/{role}-{index}", dir.path().display()),
-                ];
-                add(role, index, settings.map(|setting| format!("{section}.{setting}")).into())?;
-            }
-        }
-        for (index, addr) in clients.iter().enumerate() {
-            let settings =
-                format!("listen={addr} ws_listen=off provider_listen=127.0.0.1:0 per_address_max=60000");
-            add(LINKD, index, settings.split(' ').map(|setting| format!("linkd.{setting}")).collect())?;
-        }
-        for index in 0..PROVIDERS {
-            let settings = format!(
-                "server_id={} max_online_new=10000 records.backend=postgres records.url={url} \
-                 records.global_cache=service_manager",
-                index + 1
-            );
-            add(PROVIDER, index, settings.split(' ').map(|setting| format!("provider.{setting}")).collect())?;
-        }
-        let mut cluster = Self { nodes, client_addrs: clients.join(","), _dir: dir };
-        for role in [SERVICE_MANAGER, GLOBAL_CACHE, LINKD, PROVIDER] {
+        for (role, members) in [(Role::ServiceManager, managers), (Role::GlobalCache, caches)] {
             // The members of a new Raft group wait for each other.
-            cluster.nodes.iter_mut().filter(|node| node.role == role).try_for_each(Node::spawn)?;
-            for node in &mut cluster.nodes {
-                node.ready().await?;
+            for spec in layout.raft_group(role, &members, dir.path()) {
+                nodes.push(cluster::spawn(spec)?);
             }
+            all_ready(&mut nodes).await?;
         }
-        Ok(cluster)
+        for (number, addr) in (1..).zip(&clients) {
+            let spec = layout.linkd(&format!("linkd-{number}"), addr).with(["linkd.per_address_max=60000"]);
+            nodes.push(cluster::start(spec).await?);
+        }
+        for number in 1..=PROVIDERS {
+            let spec = layout.provider(number).with([
+                "provider.max_online_new=10000",
+                "provider.records.backend=postgres",
+                &format!("provider.records.url={url}"),
+                "provider.records.global_cache=service_manager",
+            ]);
+            nodes.push(spec.try_spawn(cluster::provider(PROVIDER)?)?);
+        }
+
+        all_ready(&mut nodes).await?;
+        Ok(Self { nodes, client_addrs: clients.join(","), _dir: dir })
     }
 
     pub fn len(&self) -> usize {
@@ -91,8 +66,8 @@ impl Cluster {
     /// Returns the names of all nodes: the Raft groups with their leaders last, the providers, the linkds.
     pub async fn restart_order(&self) -> Result<Vec<String>> {
         let mut order = Vec::new();
-        for role in [SERVICE_MANAGER, GLOBAL_CACHE, PROVIDER, LINKD] {
-            let is_replicated = [SERVICE_MANAGER, GLOBAL_CACHE].contains(&role);
+        for role in [Role::ServiceManager, Role::GlobalCache, Role::Provider, Role::Linkd] {
+            let is_replicated = [Role::ServiceManager, Role::GlobalCache].contains(&role);
             let leader = if is_replicated { Some(self.leader(role).await?) } else { None };
             let mut names: Vec<_> = self.of(role).map(|node| node.name.clone()).collect();
             names.sort_by_key(|name| Some(name) == leader.as_ref());
@@ -107,9 +82,9 @@ impl Cluster {
         let node = self.nodes.iter_mut().find(|node| node.name == name).context("no such node")?;
         node.terminate()?;
         node.exited().await?;
-        node.start().await?;
+        node.restart().await?;
         match node.role {
-            role @ (SERVICE_MANAGER | GLOBAL_CACHE) => drop(self.leader(role).await?),
+            role @ (Role::ServiceManager | Role::GlobalCache) => drop(self.leader(role).await?),
             _ => self.connected().await?,
         }
         Ok(began.elapsed())
@@ -117,24 +92,24 @@ impl Cluster {
 
     /// Stops the providers, so that the database has every commit.
     pub async fn stop_providers(&mut self) -> Result<()> {
-        self.of(PROVIDER).try_for_each(Node::terminate)?;
-        for node in self.nodes.iter_mut().filter(|node| node.role == PROVIDER) {
+        self.of(Role::Provider).try_for_each(Node::terminate)?;
+        for node in self.nodes.iter_mut().filter(|node| node.role == Role::Provider) {
             node.exited().await?;
         }
         Ok(())
     }
 
-    fn of(&self, role: &str) -> impl Iterator<Item = &Node> {
+    fn of(&self, role: Role) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(move |node| node.role == role)
     }
 
     /// Waits until every member follows one leader and has applied the entries that it had, and returns its name.
-    async fn leader(&self, role: &str) -> Result<String> {
+    async fn leader(&self, role: Role) -> Result<String> {
         let mut wanted = None;
-        POLL.try_until(&format!("the {role} group has a leader and no member lags"), async || {
+        POLL.try_until(&format!("the {} group has a leader and no member lags", role.command()), async || {
             let mut members = Vec::new();
             for node in self.of(role) {
-                members.push((&node.name, node.status().await?["raft"].take()));
+                members.push((&node.name, node.try_status().await.ok()?["raft"].take()));
             }
             let (leader, raft) = members.iter().find(|(_, raft)| raft["part"] == "leader")?;
             let wanted = *wanted.get_or_insert(raft["applied"].as_u64()?);
@@ -147,9 +122,16 @@ impl Cluster {
 
     /// Waits until every linkd can route to every provider.
     async fn connected(&self) -> Result<()> {
-        for linkd in self.of(LINKD) {
+        for linkd in self.of(Role::Linkd) {
             linkd.routes("Bank", PROVIDERS).await?;
         }
         Ok(())
     }
+}
+
+async fn all_ready(nodes: &mut [Node]) -> Result<()> {
+    for node in nodes {
+        node.wait_ready().await?;
+    }
+    Ok(())
 }

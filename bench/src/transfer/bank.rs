@@ -72,7 +72,11 @@ impl Bank {
     pub async fn wait_for_log(&self) -> Result<()> {
         let has_log = async || {
             for provider in &self.cluster.providers {
-                if !provider.lacks_commit_log().await {
+                if provider
+                    .try_status()
+                    .await
+                    .is_ok_and(|status| status["records"]["commit_log"]["active"] != false)
+                {
                     return Some(());
                 }
             }

@@ -5,7 +5,8 @@ use anyhow::Result;
 use prost::Message;
 
 use super::bank::{Bank, Layout};
-use super::game::{Ledger, Transfer};
+use super::game::{Ledger, PROVIDER, Transfer};
+use crate::cluster::restart_under;
 use crate::load::{connect, round_trip};
 use crate::records::Storage;
 
@@ -16,7 +17,7 @@ const WINDOW: u64 = 32;
 pub async fn transfer(wrapper: Vec<String>, count: u64) -> Result<()> {
     let mut bank = start().await?;
     let provider = &mut bank.cluster.providers[0];
-    provider.restart_under(wrapper).await?;
+    restart_under(provider, PROVIDER, wrapper).await?;
     let mut stream = connect(&bank.addrs[0], None, Some(0)).await?;
     let body = Transfer { from: 0, to: 1, request: 0 }.encode_to_vec();
     for _ in 0..count {
@@ -31,7 +32,7 @@ pub async fn transfer(wrapper: Vec<String>, count: u64) -> Result<()> {
 pub async fn forward(wrapper: Vec<String>, count: u64) -> Result<()> {
     let mut bank = start().await?;
     let linkd = &mut bank.linkds[0];
-    linkd.restart_under(wrapper).await?;
+    restart_under(linkd, "linkd", wrapper).await?;
     linkd.routes(super::game::MODULE, 1).await?;
     let mut stream = connect(&bank.addrs[0], None, Some(0)).await?;
     for _ in 0..count / (2 * WINDOW) {

@@ -4,6 +4,7 @@
 //! | module | contents |
 //! |---|---|
 //! | [`process`] | a child process |
+//! | [`cluster`] | the processes of a Linkstead cluster |
 //! | [`logs`] | the log files of child processes |
 //! | [`poll`] | waiting for a condition |
 //! | [`rng`] | seeded random numbers |
@@ -19,6 +20,7 @@
 //! | [`udp`] | a fault-injecting UDP relay |
 //! | [`ours`] | programs of this workspace |
 
+pub mod cluster;
 mod disk;
 pub mod install;
 mod kind;

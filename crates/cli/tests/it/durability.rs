@@ -7,6 +7,7 @@ use std::time::Duration;
 use base::{Epoch, NodeId};
 use node::config::NodeConfig;
 use node::discovery::{Claim, ClaimError, Directory, IdsError};
+use servers::cluster::{self, Layout, Role};
 use tokio_util::sync::CancellationToken;
 
 use crate::process::{Process, free_addr, linkstead};
@@ -14,19 +15,13 @@ use crate::process::{Process, free_addr, linkstead};
 const PATIENCE: Duration = Duration::from_secs(20);
 const ROUNDS: u64 = 3;
 
-fn start(addr: &str, store: &str, dir: &Path) -> Process {
-    let sets = [
+fn start(addr: &str, store: &str, dir: &Path) -> cluster::Node {
+    let spec = Layout::insecure(Vec::new()).node(Role::ServiceManager, "service-manager-1").with([
         format!("service_manager.listen={addr}"),
         format!("service_manager.store={store}"),
         format!("service_manager.data_dir={}", dir.display()),
-        "node.ops=127.0.0.1:0".to_owned(),
-        "node.insecure=true".to_owned(),
-    ];
-    let mut args = vec!["service-manager", "--profile", "dev"];
-    sets.iter().for_each(|set| args.extend(["--set", set]));
-    let mut process = Process::spawn(linkstead(&args));
-    process.wait_for("service-manager ready");
-    process
+    ]);
+    spec.spawn(linkstead(&["service-manager", "--profile", "dev"])).ready()
 }
 
 struct Node {
@@ -112,10 +107,10 @@ async fn remembers(store: &str) {
     for round in 0..ROUNDS {
         let mut service_manager = start(&addr, store, &data);
         let node = Node::join(&addr, &format!("asker-{round}"));
-        ask(&node, round, &mut service_manager, &mut answered).await;
+        ask(&node, round, &mut service_manager.process, &mut answered).await;
         // A node that survived the restart would replay its claims.
         drop(node);
-        service_manager.end();
+        service_manager.process.end();
     }
     assert!(answered.claims.len() as u64 >= ROUNDS * 20);
     let mut service_manager = start(&addr, store, &data);
@@ -129,8 +124,7 @@ async fn remembers(store: &str) {
     check_ids(&answered.ids);
     let busy = linkstead(&["store", "verify", data.to_str().unwrap()]).output().unwrap();
     assert_eq!(busy.status.code(), Some(2), "{busy:?}");
-    service_manager.signal("TERM");
-    assert!(service_manager.end().success());
+    service_manager.stop();
 }
 
 /// Holds: H-09, Z-24.
@@ -155,8 +149,7 @@ async fn service_manager_migrates_between_stores() {
     node.service_manager.epoch().await.unwrap();
     node.claim("ticket/1".to_owned()).await.unwrap();
     let first = node.ids().await.unwrap();
-    service_manager.signal("TERM");
-    assert!(service_manager.end().success());
+    service_manager.stop();
     drop(node);
     let run = |args: &[&str]| {
         let output = linkstead(args).output().unwrap();
@@ -173,8 +166,7 @@ async fn service_manager_migrates_between_stores() {
     other.service_manager.epoch().await.unwrap();
     assert_eq!(other.claim("ticket/1".to_owned()).await, Err(ClaimError::Taken));
     check_ids(&[first, other.ids().await.unwrap()]);
-    service_manager.signal("TERM");
-    assert!(service_manager.end().success());
+    service_manager.stop();
 }
 
 /// Holds: BI-111.

@@ -2,17 +2,13 @@
 
 use std::process::Command;
 
+pub use servers::cluster::free_addr;
 pub use servers::{PATIENCE, Process};
 
 pub fn linkstead(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead"));
     command.args(args);
     command
-}
-
-/// An address that stays free for a process that comes later, or must come back to it.
-pub fn free_addr() -> String {
-    net::port::reserve().unwrap().to_string()
 }
 
 /// A word of the form `127.0.0.1:PORT` after `label` in a line.

@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use servers::Server;
+use servers::cluster::{Layout, Member, Role};
 
 use crate::nets::net::{Host, Net};
 use crate::nets::process::{POLL, Process, WAIT_MAX};
-use crate::nets::world::{A, B, certificates, common, flags, linkstead, server};
+use crate::nets::world::{A, B, certificates, layout, linkstead, mesh_settings, provider};
 
 const MACHINES: [Host; 3] = [
     Host { name: "one", address: "10.77.0.1" },
@@ -30,17 +31,17 @@ const CLOCK_FOLLOWS: Duration = Duration::from_millis(2_500);
 
 /// The replicated services on each of the three machines.
 const SERVICES: [Service; 2] = [
-    Service { verb: "service-manager", section: "service_manager", several: "store=raft", port: 7720 },
-    Service { verb: "global-cache", section: "global_cache", several: "mode=raft", port: 7730 },
+    Service { role: Role::ServiceManager, port: 7720, at_once: "service_manager.warming=0s" },
+    Service { role: Role::GlobalCache, port: 7730, at_once: "global_cache.grace=0s" },
 ];
 
 #[derive(Clone, Copy)]
 struct Service {
-    verb: &'static str,
-    section: &'static str,
-    several: &'static str,
+    role: Role,
     /// The client port. Raft uses the next one.
     port: u16,
+    /// A fresh cluster needs no warm-up or grace period.
+    at_once: &'static str,
 }
 
 /// The processes end before their network does.
@@ -51,8 +52,9 @@ struct ReplicatedCluster {
     counted: Vec<Counted>,
     /// Number of increments with an unknown outcome.
     unknown: u64,
-    _database: Server,
-    certs: tempfile::TempDir,
+    database: Server,
+    layout: Layout,
+    _certs: tempfile::TempDir,
     data: tempfile::TempDir,
     net: Net,
 }
@@ -71,15 +73,15 @@ impl ReplicatedCluster {
         let net = Net::new(&[&MACHINES[..], &[A, B, STORE]].concat());
         let (certs, data) = (certificates(MACHINES.len(), &[A, B]), tempfile::tempdir().unwrap());
         let database = Server::start_in(&net.space(STORE.name), STORE.address).unwrap();
-        let url = database.url("postgres");
         let centres = MACHINES.iter().map(|_| [None, None]).collect();
         let mut world = Self {
             providers: Vec::new(),
             centres,
             counted: Vec::new(),
             unknown: 0,
-            _database: database,
-            certs,
+            database,
+            layout: layout(certs.path(), &SERVICE_MANAGERS),
+            _certs: certs,
             data,
             net,
         };
@@ -90,16 +92,9 @@ impl ReplicatedCluster {
             }
         }
         for host in [A, B] {
-            let mut command = world.net.command(host.name, &servers::ours::test_game("game_calls").unwrap());
-            command.args(flags(&common(world.certs.path(), &SERVICE_MANAGERS))).args(flags(&[
-                format!("node.host={}", host.address),
-                format!("provider.server_id={}", server(&host)),
-                format!("provider.mesh.listen={}:7740", host.address),
-                "provider.records.backend=postgres".to_owned(),
-                format!("provider.records.url={url}"),
-                "provider.records.arbiter=directory".to_owned(),
-            ]));
-            world.providers.push(Process::start(command));
+            let command = world.net.command(host.name, &servers::ours::test_game("game_calls").unwrap());
+            let spec = provider(&world.layout, &host, &world.database).with(mesh_settings(&host));
+            world.providers.push(Process::start(spec.configure(command)));
         }
         world
     }
@@ -107,31 +102,29 @@ impl ReplicatedCluster {
     /// Starts or restarts a service on a machine. A member that is not a founder must be added by an
     /// operator.
     fn serve(&mut self, machine: usize, service: usize, founder: bool) {
-        let (host, Service { verb, section, several, port }) = (MACHINES[machine], SERVICES[service]);
-        let name = |machine: usize| format!("{verb}-{}", machine + 1);
-        let member = |machine: usize| format!("{}={}:{}", name(machine), MACHINES[machine].address, port + 1);
-        let members: Vec<String> = (0..MACHINES.len()).filter(|_| founder).map(member).collect();
+        let host = MACHINES[machine];
+        let Service { role, port, at_once } = SERVICES[service];
+        let member = |(number, host): (usize, Host)| {
+            let addr = |port| format!("{}:{port}", host.address);
+            Member::new(&format!("{}-{number}", role.command()), addr(port), addr(port + 1))
+        };
+        let members: Vec<Member> = (1..).zip(MACHINES).map(member).collect();
+        let founders = if founder { &members[..] } else { &[] };
+        let spec = self.layout.raft_member(role, &members[machine], founders, self.data.path()).with([
+            &format!("node.host={}", host.address),
+            &format!("node.ops=127.0.0.1:{}", 7700 + service),
+            at_once,
+        ]);
+
         let mut command = self.net.command(host.name, &linkstead());
-        command.arg(verb).args(flags(&common(self.certs.path(), &SERVICE_MANAGERS))).args(flags(&[
-            format!("node.id={}", name(machine)),
-            format!("node.host={}", host.address),
-            format!("{section}.listen={}:{port}", host.address),
-            format!("{section}.{several}"),
-            format!("{section}.raft.listen={}:{}", host.address, port + 1),
-            format!("{section}.raft.data_dir={}", self.data.path().join(name(machine)).display()),
-            format!("{section}.raft.members={members:?}"),
-        ]));
+        command.arg(role.command());
         command.env("LD_PRELOAD", FAKETIME).env("FAKETIME_TIMESTAMP_FILE", self.data.path().join("clock"));
         command.envs(
             ["FAKETIME_DONT_FAKE_MONOTONIC", "FAKETIME_CACHE_DURATION", "NO_FAKE_STAT"]
                 .map(|name| (name, "1")),
         );
-        // A fresh cluster needs no warm-up or grace period.
-        command.args(flags(&[match service {
-            0 => "service_manager.warming=0s".to_owned(),
-            _ => "global_cache.grace=0s".to_owned(),
-        }]));
-        let mut process = Process::start(command);
+
+        let mut process = Process::start(spec.configure(command));
         if service == 0 {
             process.wait_for("service-manager ready");
         }
@@ -143,7 +136,7 @@ impl ReplicatedCluster {
         let leads = |&machine: &usize| {
             self.centres[machine][service].is_some() && self.raft(machine, service)["part"] == "leader"
         };
-        let what = format!("{} has a leader", SERVICES[service].verb);
+        let what = format!("{} has a leader", SERVICES[service].role.command());
         POLL.blocking_until(&what, || (0..MACHINES.len()).find(leads))
     }
 

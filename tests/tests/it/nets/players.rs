@@ -4,11 +4,12 @@ use std::path::Path;
 
 use serde_json::Value;
 use servers::Server;
+use servers::cluster::{Layout, Role, Spec};
 
 use crate::nets::net::{Host, Net};
 use crate::nets::process::{POLL, Process};
 use crate::nets::world::{
-    A, B, CENTRE, OPS_PORT, SERVICE_MANAGER, certificates, common, flags, linkstead, node, server,
+    A, B, CENTRE, OPS_PORT, SERVICE_MANAGER, certificates, layout, linkstead, provider,
 };
 
 const GLOBAL_CACHE_PORT: u16 = 7730;
@@ -21,7 +22,8 @@ const NONE: &str = "meta length 0";
 struct Bazaar {
     services: Vec<Process>,
     database: Server,
-    certs: tempfile::TempDir,
+    layout: Layout,
+    _certs: tempfile::TempDir,
     net: Net,
 }
 
@@ -29,14 +31,21 @@ impl Bazaar {
     fn start() -> Self {
         let (net, certs) = (Net::new(&[A, B, CENTRE]), certificates(1, &[A, B]));
         let database = Server::start_in(&net.space(CENTRE.name), CENTRE.address).unwrap();
-        let mut bazaar = Self { services: Vec::new(), database, certs, net };
-        for (role, listen) in [
-            ("service-manager", format!("service_manager.listen={SERVICE_MANAGER}")),
-            ("global-cache", format!("global_cache.listen={}:{GLOBAL_CACHE_PORT}", CENTRE.address)),
-            ("linkd", format!("linkd.provider_listen={}:{LINKD_PORT}", CENTRE.address)),
-        ] {
-            let mut process = bazaar.spawn(&CENTRE, &linkstead(), role, &[listen]);
-            process.wait_for(&format!("{role} ready"));
+        let layout = layout(certs.path(), &[SERVICE_MANAGER]);
+        let specs = [
+            layout.service_manager("service-manager-1"),
+            layout
+                .global_cache("global-cache-1")
+                .with([format!("global_cache.listen={}:{GLOBAL_CACHE_PORT}", CENTRE.address)]),
+            layout
+                .node(Role::Linkd, "linkd-1")
+                .with([format!("linkd.provider_listen={}:{LINKD_PORT}", CENTRE.address)]),
+        ];
+
+        let mut bazaar = Self { services: Vec::new(), database, layout, _certs: certs, net };
+        for spec in specs {
+            let mut process = bazaar.spawn(&CENTRE, &linkstead(), &spec);
+            process.wait_for(&format!("{} ready", spec.role.command()));
             bazaar.services.push(process);
         }
         let healthy = bazaar.provider(&A);
@@ -45,22 +54,15 @@ impl Bazaar {
         bazaar
     }
 
-    fn spawn(&self, host: &Host, program: &Path, subcommand: &str, sets: &[String]) -> Process {
+    fn spawn(&self, host: &Host, program: &Path, spec: &Spec) -> Process {
         let mut command = self.net.command(host.name, program);
-        command.args([subcommand, "--profile", "dev"]);
-        command.args(flags(&common(self.certs.path(), &[SERVICE_MANAGER]))).args(flags(sets));
-        Process::start(command)
+        command.args([spec.role.command(), "--profile", "dev"]);
+        Process::start(spec.configure(command))
     }
 
     fn provider(&self, host: &Host) -> Process {
-        let sets = [
-            format!("node.id={}", node(host)),
-            format!("provider.server_id={}", server(host)),
-            "provider.records.backend=postgres".to_owned(),
-            format!("provider.records.url={}", self.database.url("postgres")),
-            "provider.records.arbiter=directory".to_owned(),
-        ];
-        self.spawn(host, &servers::ours::program("bazaar").unwrap(), "run", &sets)
+        let spec = provider(&self.layout, host, &self.database);
+        self.spawn(host, &servers::ours::program("bazaar").unwrap(), &spec)
     }
 
     fn until_ready(&self, host: &Host, ready: bool) {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use servers::Server;
+use servers::cluster::{Layout, Spec};
 
 use crate::nets::net::{Host, Net};
 use crate::nets::process::{POLL, Process};
@@ -41,7 +42,8 @@ pub struct World {
     _service_manager: Process,
     database: Server,
     programs: Vec<PathBuf>,
-    certs: tempfile::TempDir,
+    layout: Layout,
+    _certs: tempfile::TempDir,
     pub net: Net,
 }
 
@@ -56,17 +58,18 @@ impl World {
         let hosts: Vec<Host> = PROVIDERS.into_iter().take(games.len()).collect();
         let net = Net::new(&[&hosts[..], &[CENTRE]].concat());
         let certs = certificates(1, &hosts);
-        let central = |verb: &str, sets: &[String]| {
+        let layout = layout(certs.path(), &[SERVICE_MANAGER]);
+        let central = |spec: Spec| {
             let mut command = net.command(CENTRE.name, &linkstead());
-            command.arg(verb).args(flags(&common(certs.path(), &[SERVICE_MANAGER]))).args(flags(sets));
-            let mut process = Process::start(command);
-            process.wait_for(&format!("{verb} ready"));
+            command.arg(spec.role.command());
+            let mut process = Process::start(spec.configure(command));
+            process.wait_for(&format!("{} ready", spec.role.command()));
             process
         };
-        let listen = format!("service_manager.listen={SERVICE_MANAGER}");
-        let service_manager = central("service-manager", &[listen, "service_manager.warming=0s".to_owned()]);
+        let service_manager = central(layout.service_manager("service-manager-1"));
         let listen = format!("global_cache.listen={}:7730", CENTRE.address);
-        let global_cache = central("global-cache", &[listen, "global_cache.grace=0s".to_owned()]);
+        let global_cache =
+            central(layout.global_cache("global-cache-1").with([&listen, "global_cache.grace=0s"]));
         let database = Server::start_in(&net.space(CENTRE.name), CENTRE.address).unwrap();
         let programs = games.iter().map(|game| servers::ours::test_game(game).unwrap()).collect();
         let mut world = Self {
@@ -75,7 +78,8 @@ impl World {
             _service_manager: service_manager,
             database,
             programs,
-            certs,
+            layout,
+            _certs: certs,
             net,
         };
         for host in &hosts {
@@ -99,16 +103,8 @@ impl World {
     }
 
     fn process(&self, host: &Host) -> Process {
-        let mut command = self.net.command(host.name, &self.programs[index(host)]);
-        command.args(flags(&common(self.certs.path(), &[SERVICE_MANAGER]))).args(flags(&[
-            format!("node.host={}", host.address),
-            format!("provider.server_id={}", server(host)),
-            format!("provider.mesh.listen={}:7740", host.address),
-            "provider.records.backend=postgres".to_owned(),
-            format!("provider.records.url={}", self.database.url("postgres")),
-            "provider.records.arbiter=directory".to_owned(),
-        ]));
-        Process::start(command)
+        let spec = provider(&self.layout, host, &self.database).with(mesh_settings(host));
+        Process::start(spec.configure(self.net.command(host.name, &self.programs[index(host)])))
     }
 
     /// Fetches a provider's mesh status from its ops port.
@@ -188,18 +184,24 @@ pub fn node(host: &Host) -> String {
     format!("game-{}", server(host))
 }
 
-/// Returns the settings that all nodes share.
-pub fn common(certs: &Path, service_managers: &[&str]) -> [String; 4] {
-    [
-        format!("node.cluster={CLUSTER}"),
-        format!("node.directory={service_managers:?}"),
-        format!("node.tls.dir={}", certs.display()),
-        "node.log.level=warn".to_owned(),
-    ]
+pub fn layout(certs: &Path, service_managers: &[&str]) -> Layout {
+    let managers = service_managers.iter().map(|addr| addr.to_string()).collect();
+    Layout::secure(managers, certs).with([&format!("node.cluster={CLUSTER}"), "node.log.level=warn"])
 }
 
-pub fn flags(sets: &[String]) -> impl Iterator<Item = &str> {
-    sets.iter().flat_map(|set| ["--set", set])
+/// Describes a machine's provider, with its records in `database`.
+pub fn provider(layout: &Layout, host: &Host, database: &Server) -> Spec {
+    layout.provider(server(host)).with([
+        format!("node.ops=127.0.0.1:{OPS_PORT}"),
+        "provider.records.backend=postgres".to_owned(),
+        format!("provider.records.url={}", database.url("postgres")),
+        "provider.records.arbiter=directory".to_owned(),
+    ])
+}
+
+/// Returns the settings with which other providers reach a machine's provider.
+pub fn mesh_settings(host: &Host) -> [String; 2] {
+    [format!("node.host={}", host.address), format!("provider.mesh.listen={}:7740", host.address)]
 }
 
 /// Creates certificates with the CLI for `centres` service managers and global caches, a linkd, and these

@@ -10,6 +10,7 @@ use wire::Rpc;
 
 use super::deployment::{Deployment, Node, open_with_retry};
 use crate::process::free_addr;
+use servers::cluster::Member;
 
 const READY: &str = "200 ok";
 /// The lease ends soon, but waiting for an eviction would outlast any test.
@@ -156,7 +157,7 @@ async fn grace_period_applies_only_to_a_used_database() {
 /// The new leader restores the sessions that the providers have dropped, and must not wait for their eviction.
 async fn recovers_from_a_total_outage(grants: &str) {
     let ((_server, url), cluster) = (database(), Deployment::new());
-    let (dir, members) = (tempfile::tempdir().unwrap(), [free_addr(), free_addr(), free_addr()]);
+    let (dir, members) = (tempfile::tempdir().unwrap(), Member::several("gc", 3));
     let grants = format!("global_cache.grants={grants}");
     let start = || cluster.global_caches(dir.path(), &members, &[&NO_EVICTION[..], &[&grants]].concat());
     let (_manager, mut caches, _linkd) = (cluster.service_manager(), start(), cluster.linkd());
@@ -210,7 +211,7 @@ async fn low_latency_frees_records_within_one_request() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deposed_leader_counts_no_evictions() {
     let ((_server, url), cluster) = (database(), Deployment::new());
-    let (dir, members) = (tempfile::tempdir().unwrap(), [free_addr(), free_addr(), free_addr()]);
+    let (dir, members) = (tempfile::tempdir().unwrap(), Member::several("gc", 3));
     let lease = ["global_cache.self_release=3s", "global_cache.flush=100ms", "global_cache.eviction=5s"];
     let (_manager, _linkd) = (cluster.service_manager(), cluster.linkd());
     let mut caches = cluster.global_caches(dir.path(), &members, &lease);

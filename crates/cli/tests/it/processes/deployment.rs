@@ -2,74 +2,17 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use base::Retry;
 use bazaar::Bank;
 use bazaar::messages::Open;
 use client::{Client, Error, Options};
-use serde_json::Value;
 use servers::Poll;
+pub use servers::cluster::Node;
+use servers::cluster::{Layout, Member, Role, Spec};
 
 use super::world::game;
-use crate::process::{PATIENCE, Process, free_addr, linkstead};
-use crate::up::get;
-
-/// A process and its ops port.
-pub struct Node {
-    pub process: Process,
-    pub ops: String,
-}
-
-impl Node {
-    /// Waits for its ready line.
-    pub fn ready(mut self) -> Self {
-        while !is_ready_line(&self.process.wait_for(" ready")) {}
-        self
-    }
-
-    pub fn kill(&mut self) {
-        self.process.signal("KILL");
-        self.process.end();
-    }
-
-    /// Stops it gracefully.
-    pub fn stop(&mut self) {
-        self.process.signal("TERM");
-        assert!(self.process.end().success(), "{:#?}", self.process.seen);
-    }
-
-    pub async fn status(&self) -> Value {
-        serde_json::from_str(&get(&self.ops, "/status").await.1).unwrap()
-    }
-
-    /// Polls a path of the ops port until the response contains `text`.
-    pub async fn shows(&self, path: &str, text: &str) {
-        let check = async || {
-            let (head, body) = get(&self.ops, path).await;
-            let response = head + &body;
-            if response.contains(text) { Ok(()) } else { Err(response) }
-        };
-        // Sleep: gives a signal that the caller has just sent the time to take effect.
-        tokio::time::sleep(Duration::from_millis(20)).await;
-        Poll::every_ms(20).until(&format!("{path} shows {text:?}"), check).await;
-    }
-
-    /// Returns a counter's value; 0 if it has none yet.
-    pub async fn counter(&self, name: &str) -> u64 {
-        let metrics = get(&self.ops, "/metrics").await.1;
-        metrics.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
-    }
-
-    pub async fn has_metric(&self, line: &str) -> bool {
-        get(&self.ops, "/metrics").await.1.lines().any(|shown| shown == line)
-    }
-}
-
-/// Whether this is a node's own ready line and not a log line.
-fn is_ready_line(line: &str) -> bool {
-    line.split(' ').nth(1).is_some_and(|word| word.starts_with("ready"))
-}
+use crate::process::{PATIENCE, free_addr, linkstead};
 
 pub struct Deployment {
     pub profile: &'static str,
@@ -93,57 +36,44 @@ impl Deployment {
         }
     }
 
-    pub fn spawn(&self, mut command: Command, own: &[String], more: &[&str]) -> Node {
-        let ops = free_addr();
-        let always = [
-            format!("node.directory=[{:?}]", self.service_manager),
-            format!("node.ops={ops}"),
-            "node.insecure=true".to_owned(),
-            "node.stop.propagation=0s".to_owned(),
-        ];
+    pub fn layout(&self) -> Layout {
+        Layout::insecure(vec![self.service_manager.clone()]).with(["node.stop.propagation=0s"])
+    }
+
+    /// Starts a node with the profile, without waiting for it.
+    pub fn spawn(&self, spec: Spec, mut command: Command) -> Node {
         command.args(["--profile", self.profile]);
-        for set in always.iter().chain(own).map(String::as_str).chain(more.iter().copied()) {
-            command.args(["--set", set]);
-        }
-        Node { process: Process::spawn_with_log(command), ops }
+        spec.spawn(command)
+    }
+
+    /// Starts any node but a provider, and waits for it.
+    pub fn service(&self, spec: Spec) -> Node {
+        let command = linkstead(&[spec.role.command()]);
+        self.spawn(spec, command).ready()
     }
 
     pub fn service_manager(&self) -> Node {
-        self.service_manager_from(linkstead(&["service-manager"]))
+        self.service_manager_with(&[])
     }
 
     pub fn service_manager_from(&self, command: Command) -> Node {
-        let listen = format!("service_manager.listen={}", self.service_manager);
-        self.spawn(command, &[listen], &["service_manager.warming=0s"]).ready()
+        self.spawn(self.layout().service_manager("service-manager-1"), command).ready()
     }
 
     pub fn service_manager_with(&self, sets: &[&str]) -> Node {
-        let own =
-            [format!("service_manager.listen={}", self.service_manager), "service_manager.warming=0s".into()];
-        self.spawn(linkstead(&["service-manager"]), &own, sets).ready()
+        self.service(self.layout().service_manager("service-manager-1").with(sets))
     }
 
     pub fn global_cache(&self, sets: &[&str]) -> Node {
-        let listen = "global_cache.listen=127.0.0.1:0".to_owned();
-        self.spawn(linkstead(&["global-cache"]), &[listen], sets).ready()
+        self.service(self.layout().global_cache("global-cache-1").with(sets))
     }
 
-    /// Starts a Raft group of global caches with a member at each address, and data in `dir`.
-    pub fn global_caches(&self, dir: &Path, addresses: &[String], sets: &[&str]) -> Vec<Node> {
-        let member = |(index, address)| format!("gc-{index}={address}");
-        let members: Vec<String> = addresses.iter().enumerate().map(member).collect();
-        let start = |(index, address)| {
-            let own = [
-                format!("node.id=gc-{index}"),
-                "global_cache.listen=127.0.0.1:0".to_owned(),
-                "global_cache.mode=raft".to_owned(),
-                format!("global_cache.raft.listen={address}"),
-                format!("global_cache.raft.data_dir={}/gc-{index}", dir.display()),
-                format!("global_cache.raft.members={members:?}"),
-            ];
-            self.spawn(linkstead(&["global-cache"]), &own, sets)
-        };
-        let started: Vec<Node> = addresses.iter().enumerate().map(start).collect();
+    /// Starts a Raft group of global caches, with data in `dir`.
+    pub fn global_caches(&self, dir: &Path, members: &[Member], sets: &[&str]) -> Vec<Node> {
+        let start = |spec: Spec| self.spawn(spec.with(sets), linkstead(&["global-cache"]));
+        let specs = self.layout().raft_group(Role::GlobalCache, members, dir);
+
+        let started: Vec<Node> = specs.into_iter().map(start).collect();
         started.into_iter().map(Node::ready).collect()
     }
 
@@ -156,9 +86,8 @@ impl Deployment {
     }
 
     pub fn linkd_with(&self, number: usize, players: &str, sets: &[&str]) -> Node {
-        let own = [format!("node.id=linkd-{number}"), format!("linkd.listen={players}")];
-        let ports = ["linkd.ws_listen=127.0.0.1:0", "linkd.provider_listen=127.0.0.1:0"];
-        self.spawn(linkstead(&["linkd"]), &own, &[&ports, sets].concat()).ready()
+        let spec = self.layout().linkd(&format!("linkd-{number}"), players);
+        self.service(spec.with(["linkd.ws_listen=127.0.0.1:0"]).with(sets))
     }
 
     /// Starts a provider on a database, without waiting for it.
@@ -169,14 +98,10 @@ impl Deployment {
     }
 
     pub fn provider_with(&self, number: usize, sets: &[&str]) -> Node {
-        let own = [
-            format!("node.id=game-{number}"),
-            format!("provider.server_id={number}"),
-            "provider.max_online_new=10000".to_owned(),
-        ];
+        let spec = self.layout().provider(number).with(["provider.max_online_new=10000"]).with(sets);
         let mut command = Command::new(game(self.game));
         command.envs(self.game_environment.iter().copied());
-        self.spawn(command, &own, sets)
+        self.spawn(spec, command)
     }
 
     pub async fn login(&self, account: &str) -> Client {

@@ -35,9 +35,9 @@ impl Supervised {
         let mut command = Command::new("sh");
         command.args(["-c", r#"WATCHDOG_PID=$$ exec "$0" "$@""#]).arg(game("game_turns"));
         command.env("NOTIFY_SOCKET", path).env("WATCHDOG_USEC", "30000000");
-        let own =
-            [TIMEOUT_SETTING, "provider.records.backend=memory", "provider.workers=2"].map(str::to_owned);
-        Self { node: cluster.spawn(command, &own, settings).ready(), socket, _dir: dir }
+        let own = [TIMEOUT_SETTING, "provider.records.backend=memory", "provider.workers=2"];
+        let spec = cluster.layout().provider(1).with(own).with(settings);
+        Self { node: cluster.spawn(spec, command).ready(), socket, _dir: dir }
     }
 
     /// Discards the earlier messages, and returns whether another comes within `limit`.

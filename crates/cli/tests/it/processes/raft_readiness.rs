@@ -1,31 +1,27 @@
 //! `/readyz` of Raft members, whose peers reach them through proxies.
 
+use servers::cluster::{Member, Role};
 use servers::proxy::{Proxy, Way};
 
 use super::deployment::Deployment;
-use crate::process::{free_addr, linkstead};
 use crate::up::get;
 
 const READY: &str = r#""ready":true"#;
 const BEHIND: &str = "has not caught up";
 
-async fn ready_only_when_caught_up(cluster: &Deployment, role: &str, mode: &str) {
+async fn ready_only_when_caught_up(cluster: &Deployment, role: Role) {
     let dir = tempfile::tempdir().unwrap();
-    let section = role.replace('-', "_");
-    let addresses = [free_addr(), free_addr(), free_addr()];
-    let proxies = addresses
-        .each_ref()
-        .map(|address| Proxy::start(address.rsplit_once(':').unwrap().1.parse().unwrap()).unwrap());
-    let members = [0, 1, 2].map(|index| format!("member-{index}=127.0.0.1:{}", proxies[index].port));
+    let members = Member::several("member", 3);
+    let mut founders = members.clone();
+    let mut proxies = Vec::new();
+    for founder in &mut founders {
+        let proxy = Proxy::start(founder.raft_addr.rsplit_once(':').unwrap().1.parse().unwrap()).unwrap();
+        founder.raft_addr = format!("127.0.0.1:{}", proxy.port);
+        proxies.push(proxy);
+    }
+
     let start = |index: usize| {
-        let own = [
-            format!("node.id=member-{index}"),
-            format!("{section}.listen={}", free_addr()),
-            format!("{section}.raft.listen={}", addresses[index]),
-            format!("{section}.raft.data_dir={}/{index}", dir.path().display()),
-            format!("{section}.raft.members={members:?}"),
-        ];
-        cluster.spawn(linkstead(&[role]), &own, &[mode]).ready()
+        cluster.service(cluster.layout().raft_member(role, &members[index], &founders, dir.path()))
     };
     let first = start(0);
     first.shows("/readyz", "all other members must confirm").await;
@@ -52,12 +48,12 @@ async fn ready_only_when_caught_up(cluster: &Deployment, role: &str, mode: &str)
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn service_manager_is_ready_only_when_caught_up() {
-    ready_only_when_caught_up(&Deployment::new(), "service-manager", "service_manager.store=raft").await;
+    ready_only_when_caught_up(&Deployment::new(), Role::ServiceManager).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn global_cache_is_ready_only_when_caught_up() {
     let cluster = Deployment::new();
     let _manager = cluster.service_manager();
-    ready_only_when_caught_up(&cluster, "global-cache", "global_cache.mode=raft").await;
+    ready_only_when_caught_up(&cluster, Role::GlobalCache).await;
 }

@@ -10,6 +10,7 @@ use tables::backend::{BackendError, Database, DatabaseSettings};
 use super::deployment::{Deployment, Node, open_with_retry};
 use crate::clock::with_clock_offset;
 use crate::process::{free_addr, linkstead};
+use servers::cluster::Member;
 
 /// Copies a database with its storage ID, as a backup and restore would, and returns the copy's URL.
 async fn copy(from: &str, server: &Server, name: &str) -> String {
@@ -163,7 +164,7 @@ async fn new_raft_group_raises_an_epoch_below_the_fence() {
     let url = server.create("bazaar").unwrap();
     survives_lower_epochs(|cluster| {
         let empty = tempfile::tempdir_in(&dir).unwrap().keep();
-        let mut nodes = cluster.global_caches(&empty, &[free_addr()], &[]);
+        let mut nodes = cluster.global_caches(&empty, &Member::several("gc", 1), &[]);
         nodes.push(cluster.provider(1, &url).ready());
         nodes
     })

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use client::{Client, Options};
 use serde_json::Value;
+use servers::cluster::{Layout, Member, Node, Role, Spec};
 use wire::Rpc;
 
 use super::world::game;
@@ -23,17 +24,10 @@ const SURGE: [&str; 8] = [
     "provider",
 ];
 
-struct Node {
-    command: &'static str,
-    ops: String,
-    settings: Vec<String>,
-    process: Option<Process>,
-}
-
 struct Cluster {
     dir: tempfile::TempDir,
+    layout: Layout,
     nodes: BTreeMap<String, Node>,
-    managers: Vec<String>,
     gateways: Vec<String>,
     /// The settings with which providers start.
     release: Vec<&'static str>,
@@ -41,22 +35,28 @@ struct Cluster {
 
 impl Cluster {
     /// Starts Raft groups of `members`, or single instances, with two linkds and `providers`.
-    fn start(members: usize, providers: u32) -> Self {
-        let addrs = |count| (0..count).map(|_| free_addr()).collect::<Vec<_>>();
-        let (dir, managers, gateways) = (tempfile::tempdir().unwrap(), addrs(members), addrs(2));
-        let release = vec!["game.name=old"];
-        let mut cluster = Self { dir, nodes: BTreeMap::new(), managers, gateways, release };
-        cluster.group("sm", "service-manager", "store", &cluster.managers.clone());
-        cluster.group("gc", "global-cache", "mode", &addrs(members));
-        for (number, addr) in (1..).zip(cluster.gateways.clone()) {
-            let settings =
-                format!("linkd.listen={addr} linkd.ws_listen=off linkd.provider_listen=127.0.0.1:0");
-            cluster.add(&format!("linkd-{number}"), "linkd", &settings);
+    fn start(members: usize, providers: usize) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let managers = Member::several("sm", members);
+        let gateways = vec![free_addr(), free_addr()];
+        let settings = ["node.stop.propagation=0s", "node.stop.drain=1s", "node.reconnect.max=500ms"];
+        let layout = Layout::insecure(Member::addrs(&managers)).with(settings);
+
+        let mut specs = vec![layout.service_manager("sm-1"), layout.global_cache("gc-1")];
+        if members > 1 {
+            specs = layout.raft_group(Role::ServiceManager, &managers, dir.path());
+            specs.extend(layout.raft_group(Role::GlobalCache, &Member::several("gc", members), dir.path()));
         }
-        (1..=providers).for_each(|number| cluster.add_provider(number));
-        for node in cluster.nodes.values_mut() {
-            node.process.as_mut().unwrap().wait_for(" ready");
-        }
+        specs.extend(
+            (1..).zip(&gateways).map(|(number, addr)| layout.linkd(&format!("linkd-{number}"), addr)),
+        );
+        specs.extend((1..=providers).map(|number| layout.provider(number)));
+
+        let mut cluster =
+            Self { dir, layout, nodes: BTreeMap::new(), gateways, release: vec!["game.name=old"] };
+        specs.into_iter().for_each(|spec| cluster.launch(spec));
+        cluster.nodes = cluster.nodes.into_iter().map(|(name, node)| (name, node.ready())).collect();
+
         let (began, ops) = (std::time::Instant::now(), cluster.ops());
         while let (1.., out, err) = output(&["rollout", "plan", "--ops", &ops, "--failures=0"]) {
             assert!(began.elapsed() < crate::process::PATIENCE, "{out}{err}");
@@ -64,40 +64,20 @@ impl Cluster {
         cluster
     }
 
-    fn group(&mut self, prefix: &str, command: &'static str, mode: &str, addrs: &[String]) {
-        let section = command.replace('-', "_");
-        let peers: Vec<_> =
-            (1..=addrs.len()).map(|number| (format!("{prefix}-{number}"), free_addr())).collect();
-        let members = peers.iter().map(|(name, addr)| format!("{name}={addr}")).collect::<Vec<_>>().join(",");
-        for ((name, peer), addr) in peers.iter().zip(addrs) {
-            let mut settings = format!("{section}.listen={addr}");
-            if addrs.len() > 1 {
-                settings += &format!(
-                    " {section}.{mode}=raft {section}.raft.listen={peer} {section}.raft.data_dir={name} \
-                     {section}.raft.members={members}"
-                );
-            }
-            self.add(name, command, &settings);
+    fn launch(&mut self, spec: Spec) {
+        let mut command = linkstead(&[spec.role.command()]);
+        if spec.role == Role::Provider {
+            command = Command::new(game("game_releases"));
+            command.arg("run").args(self.release.iter().flat_map(|setting| ["--set", setting]));
         }
-    }
 
-    fn add_provider(&mut self, number: u32) {
-        self.add(&format!("game-{number}"), "run", &format!("provider.server_id={number}"));
-    }
-
-    fn add(&mut self, name: &str, command: &'static str, settings: &str) {
-        let (ops, managers) = (free_addr(), self.managers.join(","));
-        let all = format!(
-            "node.id={name} node.ops={ops} node.directory={managers} node.insecure=true node.stop.propagation=0s \
-             node.stop.drain=1s node.reconnect.max=500ms {settings}"
-        );
-        let settings = all.split(' ').map(str::to_owned).collect();
-        self.nodes.insert(name.to_owned(), Node { command, ops, settings, process: None });
-        self.restart(name);
+        command.current_dir(self.dir.path());
+        self.nodes.insert(spec.name.clone(), spec.spawn(command));
     }
 
     fn stop(&mut self, name: &str) {
-        if let Some(mut process) = self.nodes.get_mut(name).unwrap().process.take() {
+        let process = &mut self.nodes.get_mut(name).unwrap().process;
+        if process.status().is_none() {
             process.signal("TERM");
             process.end();
         }
@@ -105,19 +85,11 @@ impl Cluster {
 
     fn restart(&mut self, name: &str) {
         self.stop(name);
-        let node = self.nodes.get_mut(name).unwrap();
-        let is_provider = node.command == "run";
-        let mut command = if is_provider { Command::new(game("game_releases")) } else { linkstead(&[]) };
-        command.arg(node.command).current_dir(self.dir.path());
-        let release = self.release.iter().copied().filter(|_| is_provider);
-        for setting in node.settings.iter().map(String::as_str).chain(release) {
-            command.args(["--set", setting]);
-        }
-        node.process = Some(Process::spawn_with_log(command));
+        self.launch(Spec::clone(&self.nodes[name]));
     }
 
     fn ops(&self) -> String {
-        let managers = self.nodes.values().filter(|node| node.command == "service-manager");
+        let managers = self.nodes.values().filter(|node| node.role == Role::ServiceManager);
         managers.map(|node| node.ops.as_str()).collect::<Vec<_>>().join(",")
     }
 
@@ -150,7 +122,7 @@ impl Cluster {
             match order.split_once(' ').unwrap() {
                 ("restart", name) => self.restart(name),
                 ("remove", name) => self.stop(name),
-                _ => self.add_provider(9),
+                _ => self.launch(self.layout.provider(9)),
             }
             orders.push(order.to_owned());
         }
@@ -256,8 +228,8 @@ async fn versions_serve_together_until_the_old_one_is_retired() {
 #[test]
 fn cluster_survives_sighup_and_an_impossible_stop() {
     let mut cluster = Cluster::start(1, 2);
-    cluster.nodes.values().for_each(|node| node.process.as_ref().unwrap().signal("HUP"));
-    drop(cluster.nodes.get_mut("game-2").unwrap().process.take());
+    cluster.nodes.values().for_each(|node| node.process.signal("HUP"));
+    cluster.nodes.get_mut("game-2").unwrap().kill();
     let (code, _, err) = output(&["stop", "--all", "--timeout=1m", "--ops", &cluster.ops()]);
     assert!(code == 3 && err.starts_with("nothing was stopped, because game-2 "), "{code}: {err}");
     let (_, out, _) = output(&["status", "--json", "--ops", &cluster.ops()]);

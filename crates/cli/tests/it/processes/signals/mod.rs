@@ -57,7 +57,7 @@ async fn provider_stops_without_an_error_for_players() {
     while !bazaar.operate(&["topology", "--json"]).1.contains("records_unavailable") {
         assert!(began.elapsed() < PATIENCE, "the provider keeps its redirect groups");
     }
-    assert!(get(&bazaar.ops["game-2"], "/metrics").await.1.contains("\nlinkstead_stop_forced 0"));
+    assert!(get(&bazaar.nodes["game-2"].ops, "/metrics").await.1.contains("\nlinkstead_stop_forced 0"));
     bazaar.process("game-2").signal("TERM");
     bazaar.process("game-2").end();
     assert!(bazaar.process("game-2").seen.iter().any(|line| line.contains("stop: finished")));
@@ -82,7 +82,7 @@ async fn linkd_responds_to_every_request_that_it_forwards() {
         if is_forced {
             bazaar.process(linkd).signal("TERM");
             wait_for_stage(bazaar.process(linkd), "propagation");
-            assert!(get(&bazaar.ops[linkd], "/readyz").await.0.contains("503"));
+            assert!(get(&bazaar.nodes[linkd].ops, "/readyz").await.0.contains("503"));
         }
         let late = Client::connect(options(&bazaar, index)).await.unwrap();
         // Frozen providers keep the request in flight.
@@ -182,13 +182,13 @@ async fn operator_drains_both_roles_and_stops_all_in_order() {
     let (code, text) = bazaar.operate(&["drain", "linkd-1", "--deadline", "30s", "--json"]);
     let drained: Value = serde_json::from_str(&text).unwrap();
     assert!(code == 0 && drained["closed"] != 0 && drained["aborted"] == 0, "{text}");
-    assert!(get(&bazaar.ops["linkd-1"], "/readyz").await.0.contains("503"));
+    assert!(get(&bazaar.nodes["linkd-1"].ops, "/readyz").await.0.contains("503"));
     let options = Options::new(&bazaar.clients[0], "ann");
     assert!(matches!(Client::connect(options.clone()).await, Err(Error::Unreachable { .. })));
     traffic.flows().await;
     traffic.end().await;
     assert_eq!(bazaar.operate(&["undrain", "linkd-1"]).0, 0);
-    assert!(get(&bazaar.ops["linkd-1"], "/readyz").await.0.contains("200"));
+    assert!(get(&bazaar.nodes["linkd-1"].ops, "/readyz").await.0.contains("200"));
     let ann = Client::connect(options).await.unwrap();
     ann.request(Bank::OPEN, Open {}).await.unwrap();
 

@@ -12,24 +12,21 @@ use bazaar::rules::START_COINS;
 use client::{Client, Error, Event, Options};
 use parking_lot::Mutex;
 use serde_json::Value;
-use servers::Poll;
-use servers::{Kind, Server};
+use servers::cluster::{Layout, Node, Role, Spec};
+use servers::{Kind, Poll, Server};
 use tables::backend::{Database, DatabaseSettings};
 use tokio::task::JoinHandle;
 
 use super::super::world::game;
 use crate::process::{PATIENCE, Process, free_addr, linkstead, output};
-use crate::up::get;
 
 pub const MANAGER: &str = "service-manager";
-const NODES: [&str; 6] = [MANAGER, "global-cache", "linkd-1", "linkd-2", "game-1", "game-2"];
 const PAIRS: usize = 6;
 
 pub struct Bazaar {
-    processes: BTreeMap<&'static str, Process>,
-    pub ops: BTreeMap<&'static str, String>,
+    pub nodes: BTreeMap<String, Node>,
+    specs: BTreeMap<String, Spec>,
     pub clients: [String; 2],
-    manager: String,
     url: String,
     _server: Server,
 }
@@ -38,67 +35,51 @@ impl Bazaar {
     /// Each of `settings` names the node that it applies to.
     pub async fn start(settings: &[(&str, &str)]) -> Self {
         let server = Server::start(Kind::Postgres).unwrap();
-        let mut bazaar = Self {
-            processes: BTreeMap::new(),
-            ops: NODES.into_iter().map(|node| (node, free_addr())).collect(),
-            clients: [free_addr(), free_addr()],
-            manager: free_addr(),
-            url: server.create("bazaar").unwrap(),
-            _server: server,
-        };
-        for node in NODES {
+        let url = server.create("bazaar").unwrap();
+        let clients = [free_addr(), free_addr()];
+
+        let layout =
+            Layout::insecure(vec![free_addr()]).with(["node.grace=200s", "node.stop.propagation=0s"]);
+        let records = ["backend=postgres", &format!("url={url}"), "arbiter=directory"]
+            .map(|setting| format!("provider.records.{setting}"));
+        let order = [
+            layout.service_manager(MANAGER),
+            layout.global_cache("global-cache").with(["global_cache.grace=0s"]),
+            layout.linkd("linkd-1", &clients[0]),
+            layout.linkd("linkd-2", &clients[1]),
+            layout.provider(1).with(&records),
+            layout.provider(2).with(&records),
+        ];
+
+        let specs = order.iter().map(|spec| (spec.name.clone(), spec.clone())).collect();
+        let mut bazaar = Self { nodes: BTreeMap::new(), specs, clients, url, _server: server };
+        for Spec { name, .. } in &order {
             let own: Vec<_> =
-                settings.iter().filter(|(of, _)| *of == node).map(|(_, setting)| *setting).collect();
-            bazaar.launch(node, &own);
+                settings.iter().filter(|(of, _)| of == name).map(|(_, setting)| *setting).collect();
+            bazaar.launch(name, &own);
         }
         bazaar.connected().await;
         bazaar
     }
 
     /// Starts a node and waits for its ready line.
-    pub fn launch(&mut self, node: &'static str, settings: &[&str]) {
-        let (role, number) = node.rsplit_once('-').unwrap();
-        let (mut command, own) = match role {
-            "service" => (
-                linkstead(&[node]),
-                format!("service_manager.listen={} service_manager.warming=0s", self.manager),
-            ),
-            "global" => {
-                (linkstead(&[node]), "global_cache.listen=127.0.0.1:0 global_cache.grace=0s".to_owned())
-            }
-            "linkd" => {
-                let listen = &self.clients[usize::from(number == "2")];
-                (
-                    linkstead(&[role]),
-                    format!("linkd.listen={listen} linkd.ws_listen=off linkd.provider_listen=127.0.0.1:0"),
-                )
-            }
-            _ => {
-                let records = format!("backend=postgres url={} arbiter=directory", self.url);
-                let records: Vec<_> =
-                    records.split(' ').map(|key| format!("provider.records.{key}")).collect();
-                (Command::new(game("bazaar")), format!("provider.server_id={number} {}", records.join(" ")))
-            }
+    pub fn launch(&mut self, node: &str, settings: &[&str]) {
+        let spec = self.specs[node].clone().with(settings);
+        let command = match spec.role {
+            Role::Provider => Command::new(game("bazaar")),
+            role => linkstead(&[role.command()]),
         };
-        let common = format!(
-            "node.id={node} node.ops={} node.directory={} node.insecure=true node.grace=200s node.stop.propagation=0s",
-            self.ops[node], self.manager
-        );
-        let all = common.split(' ').chain(own.split(' ')).chain(settings.iter().copied());
-        command.args(all.flat_map(|setting| ["--set", setting]));
-        let mut process = Process::spawn_with_log(command);
-        while !process.wait_for(" ready").split(' ').nth(1).is_some_and(|word| word.starts_with("ready")) {}
-        self.processes.insert(node, process);
+        self.nodes.insert(node.to_owned(), spec.spawn(command).ready());
     }
 
     pub fn process(&mut self, node: &str) -> &mut Process {
-        self.processes.get_mut(node).unwrap()
+        &mut self.nodes.get_mut(node).unwrap().process
     }
 
     /// Polls a node's status until it matches.
     pub async fn until(&self, node: &str, matches: impl Fn(&Value) -> bool) {
         let check = async || {
-            let status: Value = serde_json::from_str(&get(&self.ops[node], "/status").await.1).unwrap();
+            let status = self.nodes[node].status().await;
             if matches(&status) { Ok(()) } else { Err(status) }
         };
         Poll::every_ms(20).until(&format!("the status of {node} matches"), check).await;
@@ -107,16 +88,13 @@ impl Bazaar {
     /// Waits until both linkds route to both providers.
     pub async fn connected(&self) {
         for linkd in ["linkd-1", "linkd-2"] {
-            self.until(linkd, |status| {
-                status["modules"]["Bank"].as_array().is_some_and(|all| all.len() == 2)
-            })
-            .await;
+            self.nodes[linkd].routes("Bank", 2).await.unwrap();
         }
     }
 
     /// Runs an operator command, and returns its exit code and output.
     pub fn operate(&self, args: &[&str]) -> (i32, String) {
-        let (code, out, err) = output(&[args, &["--ops", &self.ops[MANAGER]]].concat());
+        let (code, out, err) = output(&[args, &["--ops", &self.nodes[MANAGER].ops]].concat());
         (code, out + &err)
     }
 
