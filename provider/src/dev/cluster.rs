@@ -65,7 +65,9 @@ impl Cluster {
             ));
         }
 
-        services.open_ports();
+        if services.plan().holds_clients {
+            services.open_ports();
+        }
         Ok(Self { services, providers })
     }
 

@@ -114,7 +114,7 @@ impl Answer {
     /// Replies with an error code. Never waits: if the send buffer is full, a pool task retries.
     pub fn fail(self, conn: &Arc<Conn>, sid: LinkSid, code: &Code) {
         let mut retry = Vec::new();
-        let body = if code == &code::BUSY {
+        let body = if code == &code::BUSY && self.request.is_some() {
             wire::busy::encode_retry(conn.gauge().retry_after(), &mut retry);
             Body::Encoded(&retry)
         } else {

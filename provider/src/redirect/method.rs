@@ -1,11 +1,10 @@
 //! The table of redirect methods, and their defaults.
 
-use std::future::Future;
-use std::pin::Pin;
 use std::time::Duration;
 
 use base::{ServerId, TypeId};
 use bytes::Bytes;
+use node::task::Boxed;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -39,7 +38,7 @@ pub trait Argument: Serialize + DeserializeOwned + Send + 'static {}
 impl<T: Serialize + DeserializeOwned + Send + 'static> Argument for T {}
 
 /// A running method, which yields the encoded result.
-pub(crate) type Running = Pin<Box<dyn Future<Output = Result<Bytes>> + Send>>;
+pub(crate) type Running = Boxed<'static, Result<Bytes>>;
 /// Decodes a call's arguments and builds its future. Fails if they cannot be decoded.
 pub(crate) type Start = Box<dyn Fn(Cx, &Bytes, codec::CallInfo) -> Result<Running> + Send + Sync>;
 

@@ -1,10 +1,10 @@
 //! Transmit: runs an action on the provider where another player is, and pushes its result to the sender.
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Account, Epoch, LinkSid, NodeId, Role};
+use node::task::Boxed;
 use serde::{Deserialize, Serialize};
 use wire::redirect::{ClientSession, DEPTH_MAX};
 use wire::{Push, code};
@@ -23,7 +23,7 @@ use crate::shared::error::{Error, Result};
 const TIMEOUT: Duration = Duration::from_secs(10);
 const NAME_BYTES_MAX: usize = 48;
 
-type Running = Pin<Box<dyn Future<Output = Result<()>> + Send>>;
+type Running = Boxed<'static, Result<()>>;
 type Run<A> = Arc<dyn Fn(Cx, SessionInfo, A) -> Running + Send + Sync>;
 
 /// An action with an argument of type `A`, which runs where its target player is. Cheap to clone; create it with

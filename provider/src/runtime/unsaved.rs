@@ -1,8 +1,10 @@
 //! Reports the commits that a stop has left unsaved.
 
 use node::shutdown::{EXIT_COMMITS_IN_LOG, EXIT_COMMITS_UNWRITTEN};
+use wire::code;
 
 use super::parts::Parts;
+use crate::shared::error::Error;
 
 /// The state of the commits after a stop that has not saved them all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -21,6 +23,13 @@ pub enum UnsavedCommits {
          in this log, or raise node.stop.save"
     )]
     Unwritten(u64),
+}
+
+/// The code is that of the stop's own error.
+impl From<UnsavedCommits> for Error {
+    fn from(unsaved: UnsavedCommits) -> Self {
+        Self::framework(&code::TIMEOUT, unsaved.to_string())
+    }
 }
 
 impl UnsavedCommits {

@@ -20,13 +20,13 @@ pub(crate) mod schedule;
 mod session;
 
 use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use base::backoff::Exponential;
 use node::lock::Mutex;
+use node::task::Boxed;
 use node::trace::{Scope, Span};
 use tables::Durability;
 use wire::code;
@@ -45,7 +45,7 @@ use recurring::Recurring;
 /// The longest sleep between two reads of the wall clock, which may jump.
 const SLEEP_MAX: Duration = Duration::from_secs(2);
 
-pub(crate) type Running<T = ()> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
+pub(crate) type Running<T = ()> = Boxed<'static, Result<T>>;
 
 /// The durable timers of one provider.
 #[derive(Default)]

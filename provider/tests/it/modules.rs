@@ -147,6 +147,10 @@ fn errors_of_the_api_convert_with_their_codes() {
     assert_eq!(code(<u32 as prost::Message>::decode(&b"\x08"[..])), code::DECODE_ERROR.result());
     assert_eq!(code(serde_json::from_str::<u32>("{")), code::EXCEPTION.result());
     assert_eq!(code(linkstead::scheduling::Calendar::new("never", "UTC")), code::EXCEPTION.result());
+    assert_eq!(
+        Error::from(linkstead::embedding::UnsavedCommits::Unwritten(1)).result(7),
+        code::TIMEOUT.result()
+    );
     let cursor = linkstead::DbError::Cursor { table: "items", index: "owner" };
     assert_eq!(Error::from(cursor).result(7), code::INVALID_VALUE.result());
 }
