@@ -33,7 +33,9 @@ impl Bazaar {
         let database = Server::start_in(&net.space(CENTRE.name), CENTRE.address).unwrap();
         let layout = layout(certs.path(), &[SERVICE_MANAGER]);
         let specs = [
-            layout.service_manager("service-manager-1"),
+            layout
+                .node(Role::ServiceManager, "service-manager-1")
+                .with([format!("service_manager.listen={SERVICE_MANAGER}")]),
             layout
                 .global_cache("global-cache-1")
                 .with([format!("global_cache.listen={}:{GLOBAL_CACHE_PORT}", CENTRE.address)]),

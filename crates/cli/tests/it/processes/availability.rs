@@ -9,7 +9,6 @@ use servers::{Kind, Server};
 use wire::Rpc;
 
 use super::deployment::{Deployment, Node, open_with_retry};
-use crate::process::free_addr;
 use servers::cluster::Member;
 
 const READY: &str = "200 ok";

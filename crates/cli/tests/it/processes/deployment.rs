@@ -70,7 +70,13 @@ impl Deployment {
 
     /// Starts a Raft group of global caches, with data in `dir`.
     pub fn global_caches(&self, dir: &Path, members: &[Member], sets: &[&str]) -> Vec<Node> {
-        let start = |spec: Spec| self.spawn(spec.with(sets), linkstead(&["global-cache"]));
+        // After a restart, providers must discover the new addresses.
+        let start = |spec: Spec| {
+            self.spawn(
+                spec.with(["global_cache.listen=127.0.0.1:0"]).with(sets),
+                linkstead(&["global-cache"]),
+            )
+        };
         let specs = self.layout().raft_group(Role::GlobalCache, members, dir);
 
         let started: Vec<Node> = specs.into_iter().map(start).collect();

@@ -9,7 +9,7 @@ use tables::backend::{BackendError, Database, DatabaseSettings};
 
 use super::deployment::{Deployment, Node, open_with_retry};
 use crate::clock::with_clock_offset;
-use crate::process::{free_addr, linkstead};
+use crate::process::linkstead;
 use servers::cluster::Member;
 
 /// Copies a database with its storage ID, as a backup and restore would, and returns the copy's URL.

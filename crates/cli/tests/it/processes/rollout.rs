@@ -42,7 +42,10 @@ impl Cluster {
         let settings = ["node.stop.propagation=0s", "node.stop.drain=1s", "node.reconnect.max=500ms"];
         let layout = Layout::insecure(Member::addrs(&managers)).with(settings);
 
-        let mut specs = vec![layout.service_manager("sm-1"), layout.global_cache("gc-1")];
+        // Unlike `Layout::service_manager`, it keeps the warm-up that a rollout must wait for.
+        let listen = format!("service_manager.listen={}", managers[0].addr);
+        let mut specs =
+            vec![layout.node(Role::ServiceManager, "sm-1").with([listen]), layout.global_cache("gc-1")];
         if members > 1 {
             specs = layout.raft_group(Role::ServiceManager, &managers, dir.path());
             specs.extend(layout.raft_group(Role::GlobalCache, &Member::several("gc", members), dir.path()));
