@@ -117,7 +117,7 @@ enum Run {
     Failed(Error),
 }
 
-/// Runs one attempt. Every request in flight holds this future, so only plain functions handle the large `Tx`.
+/// Runs one attempt. Every request in flight holds this future, so the large `Tx` stays in its box.
 async fn run(cx: &Cx, options: &RunOptions<'_>, attempt: &mut Attempt, handler: &mut Handler<'_>) -> Run {
     let turn = cx.common().storage_wait(Wait::Records, pin!(attempt.turn())).await;
     let turn = match turn {
@@ -137,7 +137,7 @@ async fn run(cx: &Cx, options: &RunOptions<'_>, attempt: &mut Attempt, handler: 
         return Run::Failed(tables::Error::Panicked("the handler retained its Tx".into()).into());
     };
     let succeeded = matches!(ran, Ok(Ok(_)));
-    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(tx, succeeded))).await;
+    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(*tx, succeeded))).await;
     drop(turn);
 
     match (ended, ran) {
@@ -181,9 +181,9 @@ fn begin(
     slot: &Slot,
     handler: &mut Handler<'_>,
 ) -> Begun {
-    let mut tx = attempt.begin();
+    let mut tx = Box::new(attempt.begin());
     if let Some(before) = prior_result(cx, options.once.as_ref(), &mut tx).transpose() {
-        return Begun::Before(Box::new((tx, before)));
+        return Begun::Before(Box::new((*tx, before)));
     }
 
     match handler(Tx::new(tx, cx.clone(), slot.clone())) {
@@ -198,7 +198,7 @@ fn prepare_commit(
     options: &RunOptions<'_>,
     slot: &Slot,
     ran: &mut Result<Result<Vec<u8>>, Panic>,
-) -> Option<(tables::Tx, Effects)> {
+) -> Option<(Box<tables::Tx>, Effects)> {
     let Inner { tx, effects, refusal } = slot.lock().take()?;
     let mut tx = tx?;
 

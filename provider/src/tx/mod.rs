@@ -70,8 +70,8 @@ pub struct Tx {
 
 /// An attempt's transaction and effects.
 pub(crate) struct Inner {
-    /// `None` only during `drop`.
-    tx: Option<tables::Tx>,
+    /// `None` only during `drop`. Boxed, because a request moves it a dozen times.
+    tx: Option<Box<tables::Tx>>,
     effects: Effects,
     /// Why a role was refused. It becomes the handler's result.
     refusal: Option<Error>,
@@ -81,7 +81,7 @@ pub(crate) struct Inner {
 pub(crate) type Slot = Arc<Mutex<Option<Inner>>>;
 
 impl Tx {
-    pub(crate) fn new(tx: tables::Tx, cx: Cx, slot: Slot) -> Self {
+    pub(crate) fn new(tx: Box<tables::Tx>, cx: Cx, slot: Slot) -> Self {
         Self { inner: Inner { tx: Some(tx), effects: Effects::default(), refusal: None }, cx, slot }
     }
 
