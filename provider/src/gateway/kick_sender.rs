@@ -59,7 +59,7 @@ impl Notice {
     }
 
     pub fn of_ban(ban: &Ban) -> Self {
-        let fields = message::Ban::new(&ban.reason, ban.until_ms.map(|until_ms| until_ms / 1_000));
+        let fields = message::Ban::new(&ban.reason, ban.until_s());
         Self { code: code::KICKED.number, text: ban.notice(), ban: Some(fields) }
     }
 

@@ -30,12 +30,29 @@ impl Ban {
         Ok(ban.until_ms.is_none_or(|until| unix_millis(tx.now()) < until).then(|| Self::clone(&ban)))
     }
 
+    /// Returns the end that clients see. It is rounded up, so that a login at that time succeeds.
+    pub fn until_s(&self) -> Option<u64> {
+        self.until_ms.map(|until_ms| until_ms.div_ceil(1_000))
+    }
+
+    /// Returns the text of an operator's kick. It gets a prefix if the SDKs would read it as a [notice](Self::notice).
+    pub fn kick_text(reason: String) -> String {
+        let is_time = |time: &str| humantime::parse_rfc3339_weak(time).is_ok();
+        let is_notice =
+            |head: &str| head == "banned" || head.strip_prefix("banned until ").is_some_and(is_time);
+
+        match reason.split_once(": ") {
+            Some((head, _)) if is_notice(head) => format!("kicked: {reason}"),
+            _ => reason,
+        }
+    }
+
     /// Returns the text for the client. It does not name the operator. Its form is fixed, because older SDKs
     /// parse it, and so do all SDKs behind a linkd that does not pass on the ban's fields.
     pub fn notice(&self) -> String {
-        match self.until_ms {
+        match self.until_s() {
             Some(until) => {
-                let until = SystemTime::UNIX_EPOCH + Duration::from_millis(until);
+                let until = SystemTime::UNIX_EPOCH + Duration::from_secs(until);
                 format!("banned until {}: {}", humantime::format_rfc3339_seconds(until), self.reason)
             }
             None => format!("banned: {}", self.reason),

@@ -82,7 +82,8 @@ async fn temporary_ban(sdk: &Sdk, rewrite: fn(&Frame) -> Bytes) -> Result<()> {
 
     let earliest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS;
     call(&setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON, "seconds": SECONDS })).await?;
-    let latest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS;
+    // The end is rounded up.
+    let latest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS + 1;
 
     setup.driver.expect_event("closed", "code KICKED").await?;
     let id = setup.driver.begin("ban", "")?;

@@ -125,13 +125,14 @@ async fn records_of(status: &Status, account: &str) -> Result<(Vec<Value>, bool)
 
 pub(super) async fn kick(status: Status, kick: Kick, _: GmCall) -> Outcome {
     let account = account(&kick.account)?;
+    let text = Ban::kick_text(kick.reason);
+
     match presence(&status) {
         Some((db, presence)) => {
-            let count =
-                transact(db, |tx| presence.log_out(tx, &account, code::KICKED.number, &kick.reason)).await?;
+            let count = transact(db, |tx| presence.log_out(tx, &account, code::KICKED.number, &text)).await?;
             Ok(json!({ "sessions": count, "unreached": [] }))
         }
-        None => Ok(kick_everywhere(&status, &account, kick.reason, None).await),
+        None => Ok(kick_everywhere(&status, &account, text, None).await),
     }
 }
 

@@ -90,6 +90,31 @@ async fn ban_survives_restarts_until_it_is_lifted() -> testing::Result {
 }
 
 #[tokio::test]
+async fn kick_is_no_ban_whatever_its_reason() -> testing::Result {
+    for (game, reason) in GAMES.into_iter().zip(["banned: words", "banned until 2030-01-02T03:04:05Z: words"])
+    {
+        let (cluster, ann) = start(game).await?;
+        call(&cluster, "player.kick", json!({ "account": "ann", "reason": reason })).await?;
+
+        let cause = ann.expect_closed().await?;
+        assert!(cause.ban().is_none() && cause.to_string().contains(reason), "{cause}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn reported_end_of_a_ban_is_never_early() -> testing::Result {
+    let (cluster, ann) = start(GAMES[0]).await?;
+    call(&cluster, "player.ban", json!({ "account": "ann", "reason": "spam", "seconds": 60 })).await?;
+
+    let reported = ann.expect_closed().await?.ban().unwrap().until.unwrap();
+    let stored =
+        call(&cluster, "player.lookup", json!({ "account": "ann" })).await?["ban"]["until_ms"].take();
+    assert!(reported >= std::time::UNIX_EPOCH + Duration::from_millis(stored.as_u64().unwrap()));
+    Ok(())
+}
+
+#[tokio::test]
 async fn temporary_ban_ends_on_the_game_clock() -> testing::Result {
     for game in GAMES {
         let (cluster, _) = start(game).await?;
