@@ -80,10 +80,14 @@ async fn temporary_ban(sdk: &Sdk, rewrite: fn(&Frame) -> Bytes) -> Result<()> {
     let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
     setup.proxy.state().rewrite = Some(rewrite);
 
-    let earliest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS;
+    // The end is stored in milliseconds, and reported rounded up.
+    let end = || -> Result<u64> {
+        let now_ms = u64::try_from(setup.cluster.now().duration_since(UNIX_EPOCH)?.as_millis())?;
+        Ok(now_ms.div_ceil(1_000) + SECONDS)
+    };
+    let earliest = end()?;
     call(&setup, "player.ban", json!({ "account": ACCOUNT, "reason": REASON, "seconds": SECONDS })).await?;
-    // The end is rounded up.
-    let latest = setup.cluster.now().duration_since(UNIX_EPOCH)?.as_secs() + SECONDS + 1;
+    let latest = end()?;
 
     setup.driver.expect_event("closed", "code KICKED").await?;
     let id = setup.driver.begin("ban", "")?;
