@@ -200,13 +200,7 @@ fn bots_that_are_interrupted_are_no_success() {
 }
 
 pub async fn get(addr: &str, path: &str) -> (String, String) {
-    let mut stream = net::Tcp::dial(addr).await.unwrap();
-    let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.unwrap();
-    let mut text = String::new();
-    stream.read_to_string(&mut text).await.unwrap();
-    let (head, body) = text.split_once("\r\n\r\n").unwrap();
-    (head.to_lowercase(), body.to_owned())
+    servers::cluster::get(addr, path).await.unwrap()
 }
 
 /// Sends `POST /ticket` and returns the status and body.

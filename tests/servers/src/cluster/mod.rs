@@ -6,7 +6,7 @@ mod node;
 use std::path::Path;
 use std::process::Command;
 
-pub use self::node::Node;
+pub use self::node::{Node, get};
 use crate::{Capture, Launcher, or_panic};
 
 /// Lets the kernel choose the port.

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::Spec;
-use crate::{Poll, Process, or_panic};
+use crate::{PATIENCE, Poll, Process, or_panic};
 
 /// Long enough for a node under a profiler.
 const WAIT_MAX: Duration = Duration::from_secs(90);
@@ -141,21 +141,8 @@ impl Node {
         self.has_ended = true;
     }
 
-    /// Returns the head, in lower case, and the body of a response of the ops port.
-    pub async fn get(&self, path: &str) -> Result<(String, String)> {
-        let mut stream = net::Tcp::dial(&self.ops).await?;
-        stream
-            .write_all(format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").as_bytes())
-            .await?;
-
-        let mut text = String::new();
-        stream.read_to_string(&mut text).await?;
-        let (head, body) = text.split_once("\r\n\r\n").context("the response is incomplete")?;
-        Ok((head.to_lowercase(), body.to_owned()))
-    }
-
     pub async fn try_status(&self) -> Result<Value> {
-        Ok(serde_json::from_str(&self.get("/status").await?.1)?)
+        Ok(serde_json::from_str(&get(&self.ops, "/status").await?.1)?)
     }
 
     pub async fn status(&self) -> Value {
@@ -175,25 +162,37 @@ impl Node {
     /// Polls a path of the ops port until the response contains `text`.
     pub async fn shows(&self, path: &str, text: &str) {
         let check = async || {
-            let (head, body) = or_panic(self.get(path).await);
+            let (head, body) = or_panic(get(&self.ops, path).await);
             let response = head + &body;
             if response.contains(text) { Ok(()) } else { Err(response) }
         };
 
         // Sleep: gives a signal that the caller has just sent the time to take effect.
         tokio::time::sleep(Duration::from_millis(20)).await;
-        POLL.until(&format!("{path} of {} shows {text:?}", self.name), check).await;
+        POLL.within(PATIENCE).until(&format!("{path} of {} shows {text:?}", self.name), check).await;
     }
 
     /// Returns a counter's value; 0 if it has none yet.
     pub async fn counter(&self, name: &str) -> u64 {
-        let metrics = or_panic(self.get("/metrics").await).1;
+        let metrics = or_panic(get(&self.ops, "/metrics").await).1;
         metrics.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
     }
 
     pub async fn has_metric(&self, line: &str) -> bool {
-        or_panic(self.get("/metrics").await).1.lines().any(|shown| shown == line)
+        or_panic(get(&self.ops, "/metrics").await).1.lines().any(|shown| shown == line)
     }
+}
+
+/// Returns the head, in lower case, and the body of an HTTP response.
+pub async fn get(addr: &str, path: &str) -> Result<(String, String)> {
+    let mut stream = net::Tcp::dial(addr).await?;
+    let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).await?;
+
+    let mut text = String::new();
+    stream.read_to_string(&mut text).await?;
+    let (head, body) = text.split_once("\r\n\r\n").context("the response is incomplete")?;
+    Ok((head.to_lowercase(), body.to_owned()))
 }
 
 /// Whether this is a node's own ready line and not a log line.

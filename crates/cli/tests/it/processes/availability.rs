@@ -4,12 +4,12 @@ use bazaar::Bank;
 use bazaar::messages::{Enter, Look, Open};
 use client::Client;
 use prost::Message;
+use servers::cluster::Member;
 use servers::proxy::{Proxy, Way};
 use servers::{Kind, Server};
 use wire::Rpc;
 
 use super::deployment::{Deployment, Node, open_with_retry};
-use servers::cluster::Member;
 
 const READY: &str = "200 ok";
 /// The lease ends soon, but waiting for an eviction would outlast any test.

@@ -2,6 +2,7 @@
 
 use bazaar::Bank;
 use bazaar::messages::Open;
+use servers::cluster::Member;
 use servers::proxy::Proxy;
 use servers::{Kind, Server};
 use tables::Backend;
@@ -10,7 +11,6 @@ use tables::backend::{BackendError, Database, DatabaseSettings};
 use super::deployment::{Deployment, Node, open_with_retry};
 use crate::clock::with_clock_offset;
 use crate::process::linkstead;
-use servers::cluster::Member;
 
 /// Copies a database with its storage ID, as a backup and restore would, and returns the copy's URL.
 async fn copy(from: &str, server: &Server, name: &str) -> String {

@@ -88,7 +88,7 @@ impl Bazaar {
     /// Waits until both linkds route to both providers.
     pub async fn connected(&self) {
         for linkd in ["linkd-1", "linkd-2"] {
-            self.nodes[linkd].routes("Bank", 2).await.unwrap();
+            tokio::time::timeout(PATIENCE, self.nodes[linkd].routes("Bank", 2)).await.unwrap().unwrap();
         }
     }
 
