@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use bytes::BytesMut;
+use net::InOrder;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{LocalIdentity, Role};
 use net::{NetIo, Security, preface};
@@ -126,7 +127,7 @@ pub(crate) async fn while_open<N: NetIo, F: Future<Output = ()>>(
     serve: impl Fn(N::Listener) -> F,
 ) {
     let mut first = Some(listener);
-    while open.wait_for(|open| *open).await.is_ok() {
+    while open.wait_for(|open| *open).in_order().await.is_ok() {
         let listener = match first.take() {
             Some(listener) => Ok(listener),
             None => io.bind(addr).await,
@@ -136,7 +137,7 @@ pub(crate) async fn while_open<N: NetIo, F: Future<Output = ()>>(
             Ok(listener) => tokio::select! {
                 biased;
                 () = serve(listener) => {}
-                _ = open.wait_for(|open| !*open) => {}
+                _ = open.wait_for(|open| !*open).in_order() => {}
             },
             Err(error) => {
                 tracing::error!(%addr, %error, "failed to reopen a client port; retrying");

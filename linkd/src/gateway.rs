@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use net::admission::HandshakeLimit;
-use net::{NetIo, Security, ServerTls, Tcp};
+use net::{NetIo, Network, Security, ServerTls, Tcp};
 use node::config::BadSetting;
 use node::discovery::JoinError;
 use node::{Directory, Placement, Service};
@@ -21,10 +22,10 @@ use wire::code::Code;
 use crate::admission::AdmissionControl;
 use crate::config::{Config, Extra};
 use crate::counters::Totals;
-use crate::pool::{Ends, WorkerPool, start_workers_with};
+use crate::pool::{Ends, Workers, start_workers_with};
 use crate::ports::Ports;
 use crate::router::{Found, SessionSelector};
-use crate::worker::{Command, Shared};
+use crate::worker::Shared;
 use crate::{acceptor, auth, export, groups};
 
 /// The service name that every linkd registers.
@@ -74,7 +75,7 @@ pub struct Linkd<N: NetIo = Tcp> {
     pub ws_addr: Option<SocketAddr>,
     pub provider_addr: SocketAddr,
     certificate_hash: Option<String>,
-    pub(crate) pool: Arc<WorkerPool<N>>,
+    pub(crate) pool: Arc<dyn Workers>,
     pub(crate) limits: AdmissionControl,
     pub(crate) directory: Directory,
     pub(crate) node: NodeId,
@@ -82,6 +83,7 @@ pub struct Linkd<N: NetIo = Tcp> {
     watching: Vec<JoinHandle<()>>,
     ends: Mutex<Ends>,
     pub(crate) shared: Shared,
+    net: PhantomData<N>,
 }
 
 /// Validates the settings and reads their files as a start does, but opens no connection. Returns the warnings
@@ -122,7 +124,7 @@ pub async fn start(config: &Config, env: Env) -> Result<Linkd, StartError> {
 
 /// Like [`start`], with the further keys of the `[linkd]` section.
 pub async fn start_with(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
-    start_over_tcp(config, extra, env, true).await
+    start_boxed(config, extra, env, true).await
 }
 
 /// Like [`start_with`], but serves no client until the registered providers have connected, for at most 2 s. Clients
@@ -135,18 +137,18 @@ pub async fn start_connected(config: &Config, extra: &Extra, env: Env) -> Result
 
 /// Like [`start_with`], but clients wait until [`Linkd::open_ports`].
 pub async fn start_closed(config: &Config, extra: &Extra, env: Env) -> Result<Linkd, StartError> {
-    start_over_tcp(config, extra, env, false).await
+    start_boxed(config, extra, env, false).await
 }
 
 /// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
 #[inline(never)]
-fn start_over_tcp<'a>(
+fn start_boxed<'a>(
     config: &'a Config,
     extra: &'a Extra,
     env: Env,
     is_open: bool,
 ) -> Pin<Box<dyn Future<Output = Result<Linkd, StartError>> + Send + 'a>> {
-    Box::pin(begin(Tcp, Placement::Threads, config, extra, env, is_open))
+    Box::pin(begin(Network, Placement::current(), config, extra, env, is_open))
 }
 
 /// Starts a linkd without threads, in the caller's `LocalSet` on a current-thread runtime. With a simulated
@@ -155,14 +157,14 @@ pub async fn start_over<N: NetIo>(net: N, config: &Config, env: Env) -> Result<L
     begin(net, Placement::Here, config, &Extra::default(), env, true).await
 }
 
-async fn begin<N: NetIo>(
+async fn begin<N: NetIo, M: NetIo>(
     net: N,
     home: Placement,
     config: &Config,
     extra: &Extra,
     mut env: Env,
     is_open: bool,
-) -> Result<Linkd<N>, StartError> {
+) -> Result<Linkd<M>, StartError> {
     validate(config, extra, &env.security)?;
     env.tls = env.tls.map(|tls| if extra.tls.require_tls13 { tls.tls13_only() } else { tls });
     let gate = config.gate_with(extra, &env)?;
@@ -219,6 +221,7 @@ async fn begin<N: NetIo>(
         watching,
         ends,
         shared,
+        net: PhantomData,
     })
 }
 
@@ -260,10 +263,9 @@ impl<N: NetIo> Linkd<N> {
     /// Ends one session, or all sessions of an account. Returns how many were ended.
     pub async fn kick(&self, who: SessionSelector, code: &'static Code, text: &str) -> usize {
         let mut sum = 0;
-        for worker in &self.pool.workers {
+        for worker in 0..self.pool.count() {
             let (kicked, answer) = oneshot::channel();
-            let message = Command::Kick { who: who.clone(), code, text: text.into(), kicked };
-            if worker.mailbox.post(message).is_ok() {
+            if self.pool.kick(worker, who.clone(), code, text, kicked) {
                 sum +=
                     tokio::time::timeout(REPLY_TIMEOUT, answer).await.ok().and_then(Result::ok).unwrap_or(0);
             }
@@ -274,9 +276,9 @@ impl<N: NetIo> Linkd<N> {
     /// Returns the matching sessions from all workers.
     pub async fn lookup(&self, who: SessionSelector) -> Vec<Found> {
         let mut all = Vec::new();
-        for worker in &self.pool.workers {
+        for worker in 0..self.pool.count() {
             let (found, answer) = oneshot::channel();
-            if worker.mailbox.post(Command::Lookup { who: who.clone(), found }).is_ok() {
+            if self.pool.lookup(worker, who.clone(), found) {
                 all.extend(
                     tokio::time::timeout(REPLY_TIMEOUT, answer)
                         .await
@@ -305,9 +307,9 @@ impl<N: NetIo> Linkd<N> {
         self.close_port();
         self.watching.iter().for_each(JoinHandle::abort);
         let mut stopped = Vec::new();
-        for worker in &self.pool.workers {
+        for worker in 0..self.pool.count() {
             let (done, wait) = oneshot::channel();
-            if worker.mailbox.post(Command::Stop(done)).is_ok() {
+            if self.pool.stop(worker, done) {
                 stopped.push(wait);
             }
         }

@@ -8,6 +8,7 @@ use base::{Generation, hash};
 use net::NetIo;
 use node::Placement;
 use tokio::sync::oneshot;
+use wire::code::Code;
 
 use crate::config::{Config, Extra, Handshake, ProxyProtocol};
 use crate::counters::{Counters, Share, Totals};
@@ -15,6 +16,7 @@ use crate::drain::SharedDrain;
 use crate::gateway::{Env, StartError};
 use crate::login_queue::SharedLoginQueue;
 use crate::mailbox::Mailbox;
+use crate::router::{Found, SessionSelector};
 use crate::router::{Rate, Refusals, Rules, Verifier};
 use crate::worker::{self, AnyTransport, Command, Layers, Options, Settings, Shared};
 
@@ -71,6 +73,66 @@ impl<N: NetIo> WorkerPool<N> {
             worker.counters.add_share_to(by, &mut share);
         }
         share
+    }
+}
+
+/// A [`WorkerPool`] on any network. A method that names a worker returns whether its mailbox has taken the command.
+pub(crate) trait Workers: Send + Sync {
+    fn count(&self) -> usize;
+    fn drain(&self) -> &Arc<SharedDrain>;
+    fn login_queue(&self) -> Option<&SharedLoginQueue>;
+    fn refusals(&self) -> Refusals;
+    fn totals(&self) -> Totals;
+    fn kick(
+        &self,
+        worker: usize,
+        who: SessionSelector,
+        code: &'static Code,
+        text: &str,
+        kicked: oneshot::Sender<usize>,
+    ) -> bool;
+    fn lookup(&self, worker: usize, who: SessionSelector, found: oneshot::Sender<Vec<Found>>) -> bool;
+    fn stop(&self, worker: usize, done: oneshot::Sender<()>) -> bool;
+}
+
+impl<N: NetIo> Workers for WorkerPool<N> {
+    fn count(&self) -> usize {
+        self.workers.len()
+    }
+
+    fn drain(&self) -> &Arc<SharedDrain> {
+        &self.drain
+    }
+
+    fn login_queue(&self) -> Option<&SharedLoginQueue> {
+        self.login_queue.as_deref()
+    }
+
+    fn refusals(&self) -> Refusals {
+        self.refusals()
+    }
+
+    fn totals(&self) -> Totals {
+        self.totals()
+    }
+
+    fn kick(
+        &self,
+        worker: usize,
+        who: SessionSelector,
+        code: &'static Code,
+        text: &str,
+        kicked: oneshot::Sender<usize>,
+    ) -> bool {
+        self.workers[worker].mailbox.post(Command::Kick { who, code, text: text.into(), kicked }).is_ok()
+    }
+
+    fn lookup(&self, worker: usize, who: SessionSelector, found: oneshot::Sender<Vec<Found>>) -> bool {
+        self.workers[worker].mailbox.post(Command::Lookup { who, found }).is_ok()
+    }
+
+    fn stop(&self, worker: usize, done: oneshot::Sender<()>) -> bool {
+        self.workers[worker].mailbox.post(Command::Stop(done)).is_ok()
     }
 }
 

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use net::InOrder;
 use net::quic::{CertificateHash, Incoming, Listener};
 use net::ws::Origins;
 use net::{NetIo, ServerTls};
@@ -47,7 +48,7 @@ impl Port {
     pub async fn serve<N: NetIo>(self, limits: AdmissionControl, pool: Arc<WorkerPool<N>>) {
         let mut is_open = pool.drain.ports_open.subscribe();
         // At a start, clients wait as on the other ports. A refusal would leave them on their fallback.
-        let _ = is_open.wait_for(|is_open| *is_open).await;
+        let _ = is_open.wait_for(|is_open| *is_open).in_order().await;
         while let Some(incoming) = self.listener.accept().await {
             let is_stopping =
                 !*is_open.borrow() || matches!(*pool.drain.orders.borrow(), Order::DrainQuic(_));

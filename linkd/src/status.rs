@@ -53,7 +53,7 @@ impl<N: NetIo> Linkd<N> {
             "client_addr": self.client_addr.to_string(),
             "ws_addr": self.ws_addr.map(|addr| addr.to_string()),
             "provider_addr": self.provider_addr.to_string(),
-            "workers": self.pool.workers.len(),
+            "workers": self.pool.count(),
             "sessions": summary.sessions,
             "connections_max": self.limits.connections_max(),
             "authed": summary.authed,
@@ -67,7 +67,7 @@ impl<N: NetIo> Linkd<N> {
             "turned_away": self.limits.rejections(),
             "drain": self.drain_status(),
         });
-        if let Some(queue) = &self.pool.login_queue {
+        if let Some(queue) = self.pool.login_queue() {
             status["login_queue"] = queue.status();
         }
         status

@@ -27,11 +27,12 @@ pub mod transactions {
     pub use tables::index::{IndexPage, IndexPrefix, Query};
     pub use tables::jobs::{Duplicate, JobKind, JobState, JobStatus};
     pub use tables::scan::Prefix;
-    pub use tables::tx::{Attempt, Committed, Invalidation, Savepoint, Watch};
+    pub use tables::tx::{Attempt, Committed, Invalidation, Random, Savepoint, Watch};
     pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
     pub use tables::{Error as DbError, Level as Isolation, Options as TxOptions, Tx as DbTx};
 
     pub use crate::api::db::DbExt;
+    pub use crate::runtime::invariants::Records;
 }
 
 /// Large maps and queues. See [`Setup::ordered_map`](crate::Setup::ordered_map).

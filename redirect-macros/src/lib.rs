@@ -18,6 +18,7 @@
 //! | `record` | `#[derive(Record)]` and `impl_record!` |
 //! | `row` | `#[derive(Row)]` and `#[derive(Choice)]` |
 //! | `shape` | field descriptions for `#[derive(Record)]` and `#[derive(Shape)]` |
+//! | `simulated` | `#[simulated]` |
 //! | `prost` | parses `#[prost(…)]` |
 //! | `was` | former names of tables and fields |
 //! | `errors` | collects errors to report them together |
@@ -44,6 +45,7 @@ mod record;
 mod redirect;
 mod row;
 mod shape;
+mod simulated;
 mod view;
 
 /// Turns a type's `impl` block into a module: a numbered set of protocols that gateways route to a provider.
@@ -302,6 +304,15 @@ pub fn redirect_all(_args: TokenStream, item: TokenStream) -> TokenStream {
 #[proc_macro_attribute]
 pub fn redirect_to_server(_args: TokenStream, item: TokenStream) -> TokenStream {
     misplaced("redirect_to_server", item.into()).into()
+}
+
+/// Runs an `async` test in a simulation, in place of `#[tokio::test]`. Every test cluster that it starts is simulated,
+/// and all its waits take virtual time.
+///
+/// `#[simulated(seed = 7)]` selects a seed. Otherwise it is the value of the variable `LINKSTEAD_SEED`, or 0.
+#[proc_macro_attribute]
+pub fn simulated(args: TokenStream, item: TokenStream) -> TokenStream {
+    simulated::expand(args.into(), item.into()).unwrap_or_else(|error| error.to_compile_error()).into()
 }
 
 /// `#[module]` removes the attributes in its block, so one that is still expanded is outside such a block.

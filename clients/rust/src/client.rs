@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base::{Retry, TypeId};
 use bytes::Bytes;
-use net::{NetIo, Tcp};
+use net::{NetIo, Network};
 use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::mpsc;
@@ -67,7 +67,7 @@ impl Client {
     /// ```
     pub fn connect(options: Options) -> impl Future<Output = Result<Self, Error>> + Send {
         // Boxed, so that the connection is compiled once, in this crate.
-        Box::pin(Self::connect_over(Tcp, options)) as Connecting
+        Box::pin(Self::connect_over(Network, options)) as Connecting
     }
 
     /// As [`connect`](Self::connect), over another network: a simulated one, or a test's double.

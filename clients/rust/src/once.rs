@@ -231,7 +231,7 @@ impl Bot {
 
 /// Adds up to a half, so that clients that were rejected together do not return together.
 fn with_jitter(wait: Duration) -> Duration {
-    wait + wait.mul_f64(f64::from(getrandom::u32().unwrap_or(0)) / f64::from(u32::MAX)) / 2
+    wait + wait.mul_f64(f64::from(net::machine::random_number() as u32) / f64::from(u32::MAX)) / 2
 }
 
 /// Returns whether the handler produced this outcome, so that a resend would produce it again.

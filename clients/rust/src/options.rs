@@ -151,7 +151,7 @@ impl Options {
     /// Returns a number that differs between players, to spread them over addresses and delays.
     pub(crate) fn seed(&self) -> u64 {
         if self.uses_credentials() {
-            getrandom::u64().unwrap_or(0)
+            net::machine::random_number()
         } else {
             hash::bytes(self.account.as_bytes())
         }

@@ -42,7 +42,7 @@ use wire::session::message::{LoginOptions, LoginResult, Reliable, Resume, Resync
 use wire::session::{SECRET_BYTES, SECRETS_MAX};
 
 use crate::accounts::{FirstLogin, LoginStorage};
-use crate::{Cause, Error, Event, Options, Push};
+use crate::{Event, Options, Push};
 
 /// Acknowledgements are batched for this long, and a gap may last this long before a replay is requested.
 const SYNC_DELAY: Duration = Duration::from_secs(1);
@@ -206,17 +206,12 @@ impl Session {
 
     /// Returns the ticket of one resume attempt. Later attempts also offer its new secret, since the attempt
     /// may succeed without a reply. With a full list, the newest secret is reused: any of them may be current.
-    pub fn ticket(&mut self) -> Result<Resume, Error> {
+    pub fn ticket(&mut self) -> Resume {
         let secrets = self.secrets.clone();
         (self.pending, self.is_resuming) = (None, true);
         self.has_reused = secrets.len() == SECRETS_MAX;
-        self.add_secret()?;
-        Ok(Resume {
-            session: self.id,
-            secrets,
-            next_secret: self.secrets[0].clone(),
-            received: self.received,
-        })
+        self.add_secret();
+        Resume { session: self.id, secrets, next_secret: self.secrets[0].clone(), received: self.received }
     }
 
     /// Handles a refused resume, and returns whether another ticket may succeed. A reused secret is refused as
@@ -226,15 +221,10 @@ impl Session {
         std::mem::take(&mut self.has_reused)
     }
 
-    fn add_secret(&mut self) -> Result<(), Error> {
+    fn add_secret(&mut self) {
         if self.secrets.len() < SECRETS_MAX {
-            let mut secret = vec![0; SECRET_BYTES];
-            getrandom::fill(&mut secret).map_err(|error| {
-                Error::Closed(Cause::Broken(format!("failed to get random bytes: {error}")))
-            })?;
-            self.secrets.insert(0, secret.into());
+            self.secrets.insert(0, net::machine::random::<SECRET_BYTES>().to_vec().into());
         }
-        Ok(())
     }
 
     /// Handles a successful login or resume, which made the newest secret current.
@@ -325,7 +315,10 @@ impl Session {
     /// Returns the Sync to send as request number `request`. A repeated rotation sends the same secret.
     pub fn sync(&mut self, request: i64, now: Instant) -> SyncRequest {
         let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= now);
-        let rotates = is_due(self.rotate_at) && (self.secrets.len() > 1 || self.add_secret().is_ok());
+        let rotates = is_due(self.rotate_at);
+        if rotates && self.secrets.len() <= 1 {
+            self.add_secret();
+        }
         let replay = is_due(self.replay_at);
         if replay {
             self.replay_at = Some(now + SYNC_DELAY);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use net::InOrder;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -79,7 +80,8 @@ impl Executor {
         match lookup {
             Lookup::Finished(outcome) => outcome,
             Lookup::Running(mut first) => {
-                let outcome = first.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
+                let outcome =
+                    first.wait_for(Option::is_some).in_order().await.ok().and_then(|outcome| outcome.clone());
                 outcome
                     .unwrap_or_else(|| Err(Failure::new(Cause::OutcomeUnknown, "the provider has stopped")))
             }

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
+use net::InOrder;
 use net::Security;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -107,7 +108,7 @@ impl Agent {
     /// Waits until the agent is registered or has stopped.
     pub async fn registered(&self) {
         // An error means that the agent has stopped.
-        let _ = self.session.clone().wait_for(Option::is_some).await;
+        let _ = self.session.clone().wait_for(Option::is_some).in_order().await;
     }
 
     /// Rejects new calls, interrupts tasks, waits up to `grace` for running calls and unreported events, and
@@ -120,6 +121,6 @@ impl Agent {
             );
         }
         self.stop.cancel();
-        while session.changed().await.is_ok() {}
+        while session.changed().in_order().await.is_ok() {}
     }
 }

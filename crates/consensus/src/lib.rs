@@ -23,7 +23,7 @@ pub use disk_space::DiskSpace;
 pub use group::{
     Config, Env, Error, Group, Health, MemberStatus, RaftRole, Service, StartError, Status, Storage,
 };
-pub use group::{JoinFn, Joining, join_over, join_over_tcp};
+pub use group::{JoinFn, Joining, join_over, join_over_network, join_over_tcp};
 pub use lead::{Applied, KvState, Leadership, LeadershipLost, RestoreError, restore};
 pub use log::{Log, LogError, Owner};
 pub use machine::{Machine, Replica, SnapshotError, SnapshotFile, SnapshotStore, View};

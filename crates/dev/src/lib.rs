@@ -11,6 +11,7 @@
 //! | [`web`] | serves a page on loopback |
 //! | [`DevArgs`], [`playground`] | the flags and the page of a game's `dev` subcommand |
 //! | [`Foreground`] | runs a cluster as the whole process |
+//! | [`simulation`] | simulated machines, on one thread and in virtual time |
 //! | [`faults`] | the connections that a test can pause or cut |
 
 mod args;
@@ -21,6 +22,7 @@ mod plan;
 pub mod playground;
 mod ports;
 mod services;
+pub mod simulation;
 pub mod web;
 
 use std::fmt::Display;

@@ -24,6 +24,8 @@ pub struct Member {
     pub(crate) metrics: Option<Metrics>,
     /// Fires when an operator has stopped the node.
     pub(crate) stopped: CancellationToken,
+    /// `None` until the node has started.
+    pub(crate) shutdown: Option<Shutdown>,
     /// `None` once it is served.
     pub(crate) ops_listener: Option<TcpListener>,
 }
@@ -31,6 +33,7 @@ pub struct Member {
 impl Member {
     /// Serves the ops port until the node leaves.
     pub fn serve_ops<O: Operate>(&mut self, shutdown: Shutdown, operator: O) {
+        self.shutdown = Some(shutdown.clone());
         let Some(listener) = self.ops_listener.take() else { return };
         self.stopped = shutdown.closed();
         let ops = Ops { shutdown, readiness: self.readiness.clone(), metrics: self.metrics.clone() };

@@ -8,6 +8,7 @@ use net::hello::Role;
 use node::config::{NodeConfig, Time};
 use node::tls::NodeSecurity;
 
+use crate::simulation::Simulation;
 use crate::{Error, LinkdConfig, LinkdExtra, Listen, Ports};
 
 /// Returns the TLS credentials of a node.
@@ -41,6 +42,8 @@ pub struct Plan {
     /// Whether to install the process's metrics recorder, for `/metrics` on the ops ports.
     pub metrics: bool,
     pub progress: Progress,
+    /// Gives each node a simulated machine, the default leases, and no ops port.
+    pub simulation: Option<Simulation>,
 }
 
 impl Plan {
@@ -64,6 +67,7 @@ impl Plan {
             node_ttl: Time::secs(3),
             metrics: true,
             progress,
+            simulation: None,
         }
     }
 }

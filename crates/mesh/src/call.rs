@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use bytes::Bytes;
+use net::InOrder;
 use net::calls::CallError;
 use net::link::Link;
 use serde::Serialize;
@@ -163,7 +164,7 @@ impl Mesh {
                 let now = self.resolve(target, method, form);
                 // Its dial has neither succeeded nor failed so far.
                 let open = matches!(now, Err(Error::Unreachable(_))) && self.to_be_dialled(target).is_some();
-                if !open || changes.changed().await.is_err() {
+                if !open || changes.changed().in_order().await.is_err() {
                     return now;
                 }
             }

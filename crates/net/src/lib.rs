@@ -4,6 +4,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`io`] | the network abstraction: bind, accept, connect |
+//! | [`machine`] | the network, clocks and random numbers of a real or a simulated machine |
 //! | [`port`] | reserving a port for a later listener |
 //! | [`outbox`] | the send buffer: batches frames, bounded in bytes |
 //! | [`inbox`] | the receive buffer, from which frames are decoded in place |
@@ -26,6 +27,7 @@ pub mod hello;
 pub mod inbox;
 pub mod io;
 pub mod link;
+pub mod machine;
 pub mod outbox;
 pub mod pem;
 pub mod port;
@@ -39,6 +41,7 @@ pub mod ws;
 
 pub use hello::Peer;
 pub use io::{NetIo, Tcp};
+pub use machine::{InOrder, Network};
 pub use outbox::Outbox;
 pub use tls::{Secured, Security, ServerTls};
 

@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
+use crate::InOrder;
+
 /// How long a dial waits for a name without known addresses. The C library takes 5 s per dead name server.
 pub const RESOLVE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a dial waits for a lookup before it uses the previous addresses.
@@ -60,7 +62,7 @@ impl Resolver {
         self.refresh(name, &entry);
         let wait = if entry.borrow().is_younger(AGE_MAX) { REFRESH_WAIT } else { RESOLVE_TIMEOUT };
         // After a timeout, the entry still holds the previous result.
-        let _ = timeout(wait, entry.subscribe().wait_for(|entry| !entry.pending)).await;
+        let _ = timeout(wait, entry.subscribe().wait_for(|entry| !entry.pending).in_order()).await;
         let entry = entry.borrow();
         match &entry.failure {
             _ if entry.is_younger(AGE_MAX) => Ok(entry.addresses.clone()),

@@ -19,6 +19,11 @@ pub enum Placement {
 }
 
 impl Placement {
+    /// Returns `Here` on a [simulated machine](net::machine), and otherwise `Threads`.
+    pub fn current() -> Self {
+        if net::machine::simulator().is_some() { Self::Here } else { Self::Threads }
+    }
+
     /// Runs `work` to completion in a `LocalSet`, then calls `after`, outside the runtime if that was a
     /// dedicated one. A panic in `work` drops `after`. `name` names the thread.
     ///

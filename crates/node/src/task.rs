@@ -5,7 +5,7 @@ use std::pin::Pin;
 
 use tokio::task::JoinHandle;
 
-use crate::watchdog;
+use crate::{Placement, watchdog};
 
 /// A boxed future. A function that returns one is compiled once, whereas an `async fn` is compiled in the crates that
 /// await it.
@@ -37,4 +37,12 @@ pub fn spawn_essential<T: Send + 'static>(
 /// Like [`tokio::task::spawn_local`].
 pub fn spawn_local<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandle<T> {
     tokio::task::spawn_local(boxed_local(future))
+}
+
+/// Like [`tokio::task::spawn_blocking`], but without a thread on a simulated machine.
+pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    match Placement::current() {
+        Placement::Threads => tokio::task::spawn_blocking(work),
+        Placement::Here => spawn(async { work() }),
+    }
 }

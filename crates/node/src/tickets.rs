@@ -45,7 +45,7 @@ pub fn read_signer(path: &Path) -> Result<Signer, String> {
 ///
 /// # Errors
 ///
-/// Fails if a field is too long, or the system has no random source.
+/// Fails if a field is too long.
 pub fn issue(
     signer: &Signer,
     account: Account,
@@ -53,8 +53,7 @@ pub fn issue(
     seconds: u64,
     app_main: u16,
 ) -> Result<(Ticket, String), String> {
-    let mut id = [0; 16];
-    getrandom::fill(&mut id).map_err(|error| format!("failed to get random bytes: {error}"))?;
+    let id = net::machine::random();
     let now = crate::clock::unix_seconds();
     let ticket = Ticket {
         kid: signer.kid(),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use client::bots::{self, Plan, Scenario, Summary, Tokens};
+use client::bots::{self, Faults, Plan, Scenario, Summary, Tokens};
 use node::task::Boxed;
 use node::tickets::{self, TicketIssuer};
 use node::{descriptors, output};
@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::output::{exit, usable};
 
 /// Runs the bots of one scenario to their end.
-pub type Play = Arc<dyn Fn(Plan) -> Boxed<'static, Summary> + Send + Sync>;
+pub type Play = Arc<dyn Fn(Plan, Option<Faults>) -> Boxed<'static, Summary> + Send + Sync>;
 
 /// The scenarios of a game, by name.
 #[derive(Clone, Default)]
@@ -23,7 +23,7 @@ pub struct Scenarios(Vec<(&'static str, Play)>);
 impl Scenarios {
     /// Adds a scenario under the name of its type.
     pub fn add<S: Scenario>(&mut self, make: impl Fn() -> S + Send + Sync + 'static) {
-        self.insert(type_name::<S>(), Arc::new(move |plan| Box::pin(bots::run(make(), plan))));
+        self.insert(type_name::<S>(), Arc::new(move |plan, faults| bots::run_with(make(), plan, faults)));
     }
 
     fn insert(&mut self, type_name: &'static str, play: Play) {
@@ -71,7 +71,7 @@ impl BotsCommand {
         let as_guests = has_guests && !self.no_guests && plan.tokens.is_none();
 
         Box::pin(async move {
-            let summary = play(if as_guests { plan.guests() } else { plan }).await;
+            let summary = play(if as_guests { plan.guests() } else { plan }, None).await;
             report(&summary, self.args.json.then_some(&summary)).unwrap_or_else(|error| exit(1, &error));
             output::flush();
         })

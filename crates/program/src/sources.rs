@@ -1,5 +1,6 @@
 //! The flags that select a provider's configuration.
 
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -35,6 +36,17 @@ impl SourceArgs {
         self.config.extend(later.config);
         self.set.extend(later.set);
         self.profile = later.profile.or(self.profile.take());
+    }
+
+    /// Returns these flags, for another process.
+    pub fn to_flags(&self) -> Vec<OsString> {
+        let flag = |name: &str, value: &OsStr| [name.as_ref(), value].join(OsStr::new("="));
+        let files = self.config.iter().map(|file| flag("--config", file.as_ref()));
+        let settings = self.set.iter().map(|setting| flag("--set", setting.as_ref()));
+        files
+            .chain(settings)
+            .chain(self.profile.iter().map(|name| flag("--profile", name.as_ref())))
+            .collect()
     }
 
     /// Reads the file of `dev` if there is no `--config`.

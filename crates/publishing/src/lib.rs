@@ -58,7 +58,7 @@ const TABLES: &str = "tables";
 
 /// Parses or compares bundles away from the threads that serve requests.
 async fn in_background<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| match error.is_panic() {
+    node::task::spawn_blocking(work).await.unwrap_or_else(|error| match error.is_panic() {
         true => Err(refused(error)),
         false => Err(Error::framework(&code::SHUTTING_DOWN, "the provider is stopping")),
     })

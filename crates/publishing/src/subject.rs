@@ -170,7 +170,7 @@ impl Subject {
         self.checked.store(Arc::new([added].into_iter().chain(kept.map(|(_, it)| it.clone())).collect()));
 
         // Freeing a large bundle takes long too.
-        tokio::task::spawn_blocking(move || drop(before));
+        node::task::spawn_blocking(move || drop(before));
         result
     }
 

@@ -10,6 +10,8 @@ use std::thread::JoinHandle;
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use crossbeam::channel::{Sender, TrySendError, bounded};
+use node::Placement;
+use node::lock::Mutex;
 use store::backup::{Source, Tracked};
 use store::{Kind, Memory, Opened, Store, StoreError, StoreId};
 use tokio::sync::oneshot;
@@ -32,9 +34,19 @@ pub struct Local {
     store: Arc<dyn Store>,
     /// The same store, as the writer thread uses it.
     tracked: Arc<Tracked>,
-    readers: Readers,
-    jobs: Option<Sender<Job>>,
-    thread: Option<JoinHandle<()>>,
+    access: Access,
+}
+
+/// Where reads and writes run.
+enum Access {
+    Threads {
+        readers: Readers,
+        /// `None` only during `drop`.
+        jobs: Option<Sender<Job>>,
+        thread: Option<JoinHandle<()>>,
+    },
+    /// In the caller, on a simulated machine.
+    Here(Mutex<Writer>),
 }
 
 impl std::fmt::Debug for Local {
@@ -72,23 +84,20 @@ impl Local {
     ///
     /// Fails if a thread cannot be spawned.
     pub fn over(name: &'static str, id: StoreId, store: Arc<dyn Store>) -> std::io::Result<Self> {
-        let (jobs, receiver) = bounded(WAITING_MAX);
         let tracked = Tracked::new(store.clone());
         let writer = Writer::new(tracked.clone());
+        if Placement::current() == Placement::Here {
+            return Ok(Self { name, id, store, tracked, access: Access::Here(Mutex::new(writer)) });
+        }
+
+        let (jobs, receiver) = bounded(WAITING_MAX);
         let work = move || {
             let _watched = node::watchdog::watch_panic("thread backend-writer");
             writer.run(&receiver);
         };
         let thread = std::thread::Builder::new().name("backend-writer".into()).spawn(work)?;
-        Ok(Self {
-            name,
-            id,
-            store,
-            tracked,
-            readers: Readers::start()?,
-            jobs: Some(jobs),
-            thread: Some(thread),
-        })
+        let access = Access::Threads { readers: Readers::start()?, jobs: Some(jobs), thread: Some(thread) };
+        Ok(Self { name, id, store, tracked, access })
     }
 
     fn ask<T: Send + 'static>(
@@ -97,7 +106,14 @@ impl Local {
     ) -> Answer<'_, T> {
         let over = || BackendError::Storage(StoreError::Failed("its writer thread has stopped".to_owned()));
         let (sender, answer) = oneshot::channel();
-        let sent = match self.jobs.as_ref().map(|jobs| jobs.try_send(job(sender))) {
+        let sent = match &self.access {
+            Access::Threads { jobs, .. } => jobs.as_ref().map(|jobs| jobs.try_send(job(sender))),
+            Access::Here(writer) => {
+                writer.lock().write_group(job(sender), std::iter::empty());
+                Some(Ok(()))
+            }
+        };
+        let sent = match sent {
             Some(Ok(())) => Ok(()),
             Some(Err(TrySendError::Full(_))) => Err(BackendError::Busy { waiting: WAITING_MAX }),
             Some(Err(TrySendError::Disconnected(_))) | None => Err(over()),
@@ -114,7 +130,11 @@ impl Local {
         work: impl FnOnce(&dyn Store) -> Result<T, BackendError> + Send + 'static,
     ) -> Answer<'a, T> {
         let store = self.store.clone();
-        let reading = self.readers.clone().run(move || work(&*store));
+        let Access::Threads { readers, .. } = &self.access else {
+            return Box::pin(async move { work(&*store) });
+        };
+
+        let reading = readers.clone().run(move || work(&*store));
         let panicked = || Err(BackendError::Storage(StoreError::Failed("a read panicked".to_owned())));
         Box::pin(async move { reading.await.unwrap_or_else(panicked) })
     }
@@ -155,8 +175,9 @@ impl Local {
 impl Drop for Local {
     /// Waits until all accepted batches are written.
     fn drop(&mut self) {
-        self.jobs = None;
-        if let Some(thread) = self.thread.take()
+        let Access::Threads { jobs, thread, .. } = &mut self.access else { return };
+        *jobs = None;
+        if let Some(thread) = thread.take()
             && thread.join().is_err()
         {
             tracing::error!(target: LOG_TARGET, "backend writer thread panicked");

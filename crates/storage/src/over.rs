@@ -71,6 +71,15 @@ pub trait Over: Send + Sync + Debug {
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         self.over().scan(table, from, count)
     }
+
+    fn scan_reverse<'a>(
+        &'a self,
+        table: TableId,
+        from: Bound<&'a [u8]>,
+        count: usize,
+    ) -> Answer<'a, Vec<(Bytes, Stored)>> {
+        self.over().scan_reverse(table, from, count)
+    }
 }
 
 /// [`Backend::load_then`] is not forwarded, so every load goes through [`Over::load`].
@@ -154,6 +163,6 @@ impl<T: Over> Backend for T {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
-        self.over().scan_reverse(table, from, count)
+        Over::scan_reverse(self, table, from, count)
     }
 }

@@ -6,6 +6,7 @@ mod jobs;
 mod operator;
 mod outboxes;
 mod outcome;
+mod probe;
 mod release;
 mod status;
 mod unsaved;
@@ -17,11 +18,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, Mono, NodeId};
-use node::Clock;
 use node::lock::Mutex;
-use node::watchdog::{self, Runs};
+use node::watchdog::Runs;
+use node::{Clock, Placement, task};
 use storage::{Backend, TableId};
 use tokio::sync::{Notify, oneshot};
+use tokio_util::task::AbortOnDropHandle;
 
 use self::groups::Partitionings;
 pub use self::status::Status;
@@ -217,8 +219,6 @@ impl Db {
         let shared = work.shared.clone();
         let stop = Arc::new(Notify::new());
         let (done, ended) = oneshot::channel();
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(OpenError::Thread)?;
         let registrar = Registrar::new(cache.clone(), shared.clone());
         let given = registrar.table();
         let cache_handle = CacheHandle::new(cache.clone());
@@ -229,18 +229,16 @@ impl Db {
         let stop_there = stop.clone();
         let sweeping = delayed.clone().run();
         let following = delayed.clone().follow_game_clock();
-        let run = move || {
-            // Both end with the runtime.
-            runtime.spawn(watchdog::essential("the sweeper of delayed removals", sweeping));
-            runtime.spawn(following);
-            let work = work.run(cache_there, backend, flush_interval, stop_there);
-            runtime.block_on(watchdog::watch_thread("tables", Runs::Framework, work));
-            // Cancels pending reads, which releases the storage so that it can be reopened.
-            drop(runtime);
-            // The receiver is gone if the database was dropped without `stop`.
-            let _ = done.send(());
+        let run = move || async move {
+            let _sweeping =
+                AbortOnDropHandle::new(task::spawn_essential("the sweeper of delayed removals", sweeping));
+            let _following = AbortOnDropHandle::new(task::spawn(following));
+            work.run(cache_there, backend, flush_interval, stop_there).await;
         };
-        std::thread::Builder::new().name("tables".into()).spawn(run).map_err(OpenError::Thread)?;
+        // The end of the runtime has cancelled pending reads, which releases the storage so that it can be reopened.
+        // The receiver is gone if the database was dropped without `stop`.
+        let after = |()| _ = done.send(());
+        Placement::current().run_watched("tables", Runs::Framework, run, after).map_err(OpenError::Thread)?;
         let tables = Mutex::default();
         let ended = Mutex::new(Some(ended));
         let cache_handles = (0..PLACES).map(|_| CacheHandle::new(cache.clone())).collect();

@@ -48,6 +48,11 @@ pub fn provider() -> linkstead::Builder {
         .module(|setup| Store::open(setup).map(Market))
         .module(|setup| Post::open(setup, Store::open(setup)?))
         .bots(bots)
+        .invariant("coins and items are conserved", async |records| {
+            let audit = audit::audit(records.storage()).await.map_err(|error| error.to_string())?;
+            records.check(audit.holds(), audit.wrong.join("; "))?;
+            records.check(audit.parcels == 0, format!("{} parcels have not arrived", audit.parcels))
+        })
 }
 
 #[deprecated(note = "renamed to `bots`")]

@@ -77,7 +77,7 @@ impl Cards {
         pay(&self.ledger, tx, &player, "packs", price)?;
 
         let data = self.data.current(tx)?;
-        let names: Vec<String> = (0..PACK_SIZE).map(|_| draw(data.rows())).collect::<Result<_>>()?;
+        let names: Vec<String> = (0..PACK_SIZE).map(|_| draw(tx, data.rows())).collect::<Result<_>>()?;
         let cards = names.iter().map(|name| Goods::new(name, 1));
         let entry =
             Entry::new("packs", "").transfer(&Holder::source("packs"), &Holder::player(&player), cards);
@@ -87,8 +87,8 @@ impl Cards {
     }
 }
 
-fn draw(cards: &[CardRow]) -> Result<String> {
-    let random = getrandom::u32().map_err(|error| std::io::Error::other(error.to_string()))? as usize;
+fn draw(tx: &mut Tx, cards: &[CardRow]) -> Result<String> {
+    let random = tx.random().number() as usize;
     let mut draws = cards.iter().flat_map(|card| std::iter::repeat_n(&card.name, card.weight.into()));
     let name = random.checked_rem(draws.clone().count()).and_then(|at| draws.nth(at));
     Ok(name.ok_or_else(|| std::io::Error::other("the table of cards is empty"))?.clone())

@@ -1,7 +1,6 @@
 //! Load-test bots. Each queues, plays, and checks every reply and its purse against its own count.
 
 use std::fmt::Display;
-use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -97,7 +96,7 @@ async fn find_match(bot: &mut Bot) -> Result<Option<MatchClient>, Failure> {
         && bot.request_with_retry(Lobby::CANCEL, Cancel {}, RETRIES_MAX).await?.match_id == 0
     {
         // The bot's random numbers repeat in every run, and a request number must not.
-        let request = RandomState::new().hash_one(bot.round);
+        let request = linkstead::random_number();
         let practice = Create { request, computers: 3, ..Create::default() };
         bot.request_with_retry(Lobby::CREATE, practice, RETRIES_MAX).await?;
     }

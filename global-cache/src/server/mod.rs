@@ -21,7 +21,7 @@ use base::{Epoch, Mono, NodeId, Span};
 use consensus::{Group, KvState};
 use net::admission::HandshakeLimit;
 use net::hello::{LocalIdentity, Role};
-use net::{NetIo, Security, Tcp};
+use net::{NetIo, Network, Security};
 use node::config::BadSetting;
 use node::ops::Readiness;
 use node::{Clock, Directory, Placement, Service};
@@ -97,16 +97,16 @@ pub struct Server {
 
 /// Starts the global cache on its own thread.
 pub async fn start(config: &Config, env: Env) -> Result<Server, StartError> {
-    start_over_tcp(config, env).await
+    start_boxed(config, env).await
 }
 
 /// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
 #[inline(never)]
-fn start_over_tcp(
+fn start_boxed(
     config: &Config,
     env: Env,
 ) -> Pin<Box<dyn Future<Output = Result<Server, StartError>> + Send + '_>> {
-    Box::pin(begin(Tcp, consensus::join_over_tcp, Placement::Threads, config, env))
+    Box::pin(begin(Network, consensus::join_over_network, Placement::current(), config, env))
 }
 
 /// Starts on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the caller's.

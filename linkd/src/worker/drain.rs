@@ -8,6 +8,8 @@ use super::state::Worker;
 use crate::drain::Order;
 use crate::router::attach::SessionEvent;
 
+use net::InOrder;
+
 const TICK: Duration = Duration::from_millis(50);
 
 /// Runs until the task is aborted.
@@ -19,7 +21,7 @@ pub(super) async fn follow(worker: Rc<Worker>) {
         tokio::select! {
             biased;
             // The worker holds the sender.
-            _ = orders.changed() => {
+            _ = orders.changed().in_order() => {
                 order = *orders.borrow_and_update();
                 let now = worker.now();
                 worker.with(|state| match order {

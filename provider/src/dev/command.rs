@@ -60,7 +60,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
     let play = |addrs: String| async move {
         let Some((play, count)) = scenario.zip(args.bots) else { return std::future::pending().await };
         let plan = bots::plan(&addrs, count, args.seconds, args.seed, None);
-        play(if has_guests { plan.guests() } else { plan }).await
+        play(if has_guests { plan.guests() } else { plan }, None).await
     };
     match run_in_foreground(log, &warnings, Box::pin(start(games, &args, config)), play).await? {
         Some(summary) => bots::report(&summary, args.json.then_some(&summary)).map_err(Error::Failed),

@@ -49,11 +49,15 @@ impl ProviderPlan {
         }
     }
 
+    pub(crate) fn name(instance: u16) -> String {
+        format!("game-{}", instance + 1)
+    }
+
     /// Joins provider number `instance` to the service manager, and returns the inputs of its start.
     pub(crate) fn join(&self, services: &Services, instance: u16) -> Result<(Member, Config, Env), Error> {
         let plan = services.plan();
-        let name = format!("game-{}", instance + 1);
-        let member = services.join(&name, Role::Provider, plan.ports.provider_ops(instance))?;
+        let member =
+            services.join(&Self::name(instance), Role::Provider, plan.ports.provider_ops(instance))?;
         let env = Env {
             budgets: DRAIN,
             security: member.security.clone(),
@@ -86,8 +90,11 @@ impl ProviderPlan {
 
         let listen = self.http_listen.filter(|_| instance == 0);
         let listen = listen.unwrap_or(services.plan().ports.provider_http(instance));
-        let http = http::serve(&running, &HttpConfig { listen, ..self.http.clone() });
-        let http = http.map_err(Error::port_in_use)?;
+        let http = match services.plan().simulation {
+            None => http::serve(&running, &HttpConfig { listen, ..self.http.clone() })
+                .map_err(Error::port_in_use)?,
+            Some(_) => None,
+        };
 
         let operator = Operator { status: running.reader(), directory: member.directory.clone() };
         member.serve_ops(running.shutdown().clone(), operator);

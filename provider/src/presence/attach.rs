@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering;
 use base::{Account, LinkSid};
 use node::trace::{Context, Kind, Span, fail_current};
 use prost::Message;
-use ring::rand::{SecureRandom, SystemRandom};
 use wire::code::{self, Code};
 use wire::hello::Refusal;
 use wire::node::Frame;
@@ -130,7 +129,7 @@ impl Service {
                 Request::Resume { id: resume.session, offered, next, received: resume.received }
             }
             None if device.len() <= DEVICE_BYTES_MAX => {
-                Request::Login { device, follows, secret: resumable.then(new_secret).transpose()? }
+                Request::Login { device, follows, secret: resumable.then(net::machine::random) }
             }
             _ => return Err(&code::DECODE_ERROR),
         };
@@ -320,12 +319,6 @@ fn refusal(to: &Attachment, request: &Request, error: &Error) -> Refusal {
     let game =
         if let (Error::Game { code, .. }, Request::Login { .. }) = (error, request) { *code } else { 0 };
     Refusal { game, ..net::link::refusal(code, "") }
-}
-
-fn new_secret() -> Result<[u8; SECRET_BYTES], &'static Code> {
-    let mut secret = [0; SECRET_BYTES];
-    SystemRandom::new().fill(&mut secret).map_err(|_| &code::EXCEPTION)?;
-    Ok(secret)
 }
 
 fn digest(secret: &[u8]) -> Digest {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use base::Account;
 use metrics::gauge;
+use net::InOrder;
 use tables::Table;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -170,7 +171,7 @@ impl Service {
             }
             tokio::select! {
                 biased;
-                Ok(()) = homes.changed() => {}
+                Ok(()) = homes.changed().in_order() => {}
                 () = sleep(wait) => is_due = true,
             }
         }

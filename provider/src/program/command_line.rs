@@ -56,6 +56,15 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
         _ignored: Vec<String>,
     },
+    /// Run the game's bots and invariants in a simulated cluster with faults.
+    #[cfg(feature = "dev")]
+    Simulate(dev::simulation::search::SimulateArgs),
+    /// Run the game's bots and invariants in a simulated cluster with faults. Needs the feature `dev`.
+    #[cfg(not(feature = "dev"))]
+    Simulate {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
+        _ignored: Vec<String>,
+    },
     /// Run the game's bots against a running cluster.
     Bots(BotsCommand),
     /// Validate the configuration, report any problems and exit.
@@ -87,8 +96,8 @@ enum Command {
 }
 
 /// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
-/// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `bots`, `check-config`,
-/// `print-config`, `protocols`, `types`, `data`, `match`, `version`.
+/// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `simulate`, `bots`,
+/// `check-config`, `print-config`, `protocols`, `types`, `data`, `match`, `version`.
 ///
 /// `game` is called once for each provider in the process. Tests start their cluster from the same function.
 ///
@@ -142,12 +151,12 @@ impl Builder {
             Command::Run => return self.run_provider(&sources).await,
             #[cfg(feature = "dev")]
             Command::Dev(args) => self.run_dev(args, sources).await,
+            #[cfg(feature = "dev")]
+            Command::Simulate(args) => self.run_simulate(args, sources).await,
             #[cfg(not(feature = "dev"))]
-            Command::Dev { .. } => exit(
-                2,
-                &"this program was built without `dev`; enable that feature of linkstead: \
-                  `cargo run --features linkstead/dev -- dev`",
-            ),
+            Command::Dev { .. } => exit_without_dev("dev"),
+            #[cfg(not(feature = "dev"))]
+            Command::Simulate { .. } => exit_without_dev("simulate"),
             Command::Bots(command) => {
                 let running = command.run(&self.program.bots, self.program.has_guests);
                 running.await;
@@ -202,4 +211,11 @@ impl Builder {
             served => served.map(drop),
         }
     }
+}
+
+#[cfg(not(feature = "dev"))]
+fn exit_without_dev(command: &str) -> ! {
+    let remedy =
+        format!("enable that feature of linkstead: `cargo run --features linkstead/dev -- {command}`");
+    exit(2, &format!("this program was built without `dev`; {remedy}"))
 }

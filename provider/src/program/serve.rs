@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::NodeId;
+use net::InOrder;
 use net::hello::Role;
 use node::config::BadSetting;
 use node::startup::{self, Prepared};
@@ -83,7 +84,7 @@ impl Builder {
                 return Ok(unsaved);
             }
             () = show_admission(&service_manager, &readiness) => return Ok(None),
-            running = self.begin_over_tcp(provider, env, shutdown.clone(), cancel.clone()) => running?,
+            running = self.begin_boxed(provider, env, shutdown.clone(), cancel.clone()) => running?,
         };
 
         super::http::serve(&running, &http).map_err(StartError::from)?;
@@ -159,7 +160,7 @@ async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
 
         tokio::select! {
             biased;
-            changed = changes.changed() => if changed.is_err() { return std::future::pending().await },
+            changed = changes.changed().in_order() => if changed.is_err() { return std::future::pending().await },
             () = &mut patience, if !printed && logged < 2 => {
                 logged += 1;
                 log_wait(node, running, logged == 2);

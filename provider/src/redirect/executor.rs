@@ -8,6 +8,7 @@ use std::task::{Context, Poll, Waker};
 use arc_swap::ArcSwap;
 use base::{Generation, Mono, NodeId, RequestId, Span, TypeId};
 use bytes::Bytes;
+use net::InOrder;
 use net::calls::{CallError, Calls as Waiting};
 use net::link::Link;
 use net::outbox::NotQueued;
@@ -165,7 +166,7 @@ impl Executor {
     pub(super) async fn changed(&self) {
         let mut changes = self.changes.subscribe();
         // The sender lives as long as this.
-        let _ = changes.changed().await;
+        let _ = changes.changed().in_order().await;
     }
 
     /// Installs the connections to other nodes.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::{NodeId, ServerId};
+use net::InOrder;
 use node::{Directory, Instance, Service, Services};
 use tokio::sync::watch;
 
@@ -61,7 +62,7 @@ pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descri
     let (redirects, mut last) = (Arc::downgrade(redirects), first);
     let Some(pool) = redirects.upgrade().map(|redirects| redirects.common.pool().clone()) else { return };
     pool.spawn(async move {
-        while services.changed().await.is_ok() {
+        while services.changed().in_order().await.is_ok() {
             let now = read(&services.borrow_and_update());
             let Some(redirects) = redirects.upgrade() else { return };
             if now != last {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use net::InOrder;
 use node::Shutdown;
 use node::admin::{Call, CallFailure, RecordFailure, RecordRequest};
 use node::shutdown::StopError;
@@ -71,7 +72,7 @@ impl Running {
         let mut changed = self.parts.gateways.changed.subscribe();
         while !self.is_ready() {
             // The sender lives as long as this handle.
-            let _ = changed.changed().await;
+            let _ = changed.changed().in_order().await;
         }
     }
 
@@ -84,7 +85,8 @@ impl Running {
     /// and the storage responds and is the cluster's. Returns at once for a game without records.
     pub async fn records_available(&self) {
         // The sender lives as long as this handle.
-        let _ = self.parts.gateways.records_unavailable.subscribe().wait_for(Option::is_none).await;
+        let _ =
+            self.parts.gateways.records_unavailable.subscribe().wait_for(Option::is_none).in_order().await;
     }
 
     /// Waits until the linkds have read this provider's current report. Before that, a linkd may still take its
@@ -174,7 +176,7 @@ impl Running {
     /// Waits for a shutdown that is started elsewhere.
     pub async fn stopped(&self) -> Result<()> {
         let mut stopped = self.stopped.clone();
-        let outcome = match stopped.wait_for(Option::is_some).await {
+        let outcome = match stopped.wait_for(Option::is_some).in_order().await {
             Ok(outcome) => outcome.clone(),
             Err(_) => return Err(Error::framework(&wire::code::EXCEPTION, "the supervisor thread panicked")),
         };

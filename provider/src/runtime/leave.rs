@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use net::InOrder;
 use node::lifecycle::Budgets;
 use node::shutdown::RequestCounts;
 use node::{Pass, Service, Shutdown};
@@ -56,7 +57,7 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
         };
         tokio::select! {
             biased;
-            _ = scopes.changed() => {}
+            _ = scopes.changed().in_order() => {}
             () = stopping.cancelled(), if !is_stopping => {}
             () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}
         }

@@ -10,6 +10,7 @@ pub(crate) mod discovery;
 pub(crate) mod functions;
 pub(crate) mod handle;
 pub(crate) mod health;
+pub(crate) mod invariants;
 mod jobs;
 pub(crate) mod leaderboard;
 mod leave;

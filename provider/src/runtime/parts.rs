@@ -36,6 +36,8 @@ pub(crate) struct Parts {
     pub commands: Commands,
     /// The game's own HTTP routes.
     pub routes: Mutex<Option<axum::Router>>,
+    /// Those that modules have added. Only a simulation has any.
+    pub invariants: Mutex<Vec<super::invariants::Invariant>>,
     /// The setting that stopped the provider after it had started.
     pub fatal: OnceLock<BadSetting>,
     /// Set if the stop has not saved all commits.
@@ -62,6 +64,7 @@ impl Parts {
             agent: watch::Sender::new(None),
             commands: Commands::default(),
             routes: Mutex::new(None),
+            invariants: Mutex::default(),
             fatal: OnceLock::new(),
             unsaved: OnceLock::new(),
             #[cfg(feature = "cluster")]

@@ -8,6 +8,7 @@ use node::config::{Loaded, NodeConfig, Problem};
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
+use super::invariants::Invariant;
 use super::parts::Parts;
 use super::start::Builder;
 use crate::shared::config::Config;
@@ -32,6 +33,7 @@ pub(crate) struct ProgramParts {
     pub sections: Vec<Section>,
     pub production_checks: Vec<Check>,
     pub bots: Scenarios,
+    pub invariants: Vec<Invariant>,
     #[cfg(feature = "data")]
     pub data: publishing::Declarations,
     pub has_routes: bool,

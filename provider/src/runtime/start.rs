@@ -187,7 +187,7 @@ impl Builder {
     /// ```
     pub async fn start(self, config: Config, env: Env, cancel: CancellationToken) -> Result<Running> {
         let shutdown = Shutdown::new(env.budgets, Clock::start()).map_err(StartError::from)?;
-        self.begin_over_tcp(config, env, shutdown, cancel).await.map_err(Error::from)
+        self.begin_boxed(config, env, shutdown, cancel).await.map_err(Error::from)
     }
 
     /// Starts the provider on the caller's current-thread runtime, inside its `LocalSet`, over the given
@@ -205,14 +205,14 @@ impl Builder {
 
     /// Boxed and never inlined, so that the provider is compiled once, in this crate, and not in every game.
     #[inline(never)]
-    pub(crate) fn begin_over_tcp(
+    pub(crate) fn begin_boxed(
         self,
         config: Config,
         env: Env,
         shutdown: Shutdown,
         cancel: CancellationToken,
     ) -> Pin<Box<dyn Future<Output = Result<Running, StartError>> + Send>> {
-        Box::pin(self.begin(net::Tcp, Placement::Threads, config, env, shutdown, cancel))
+        Box::pin(self.begin(net::Network, Placement::current(), config, env, shutdown, cancel))
     }
 
     /// Applies the declarations that depend on all calls of the builder.

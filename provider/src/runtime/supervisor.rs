@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use net::InOrder;
 use node::watchdog::essential;
 use node::{Directory, Pass, Service, Shutdown};
 use tokio::sync::{mpsc, watch};
@@ -229,7 +230,7 @@ async fn follow(
         event = tokio::select! {
             biased;
             () = stop.cancelled() => None,
-            changed = linkds.changed(), if listing => match changed {
+            changed = linkds.changed().in_order(), if listing => match changed {
                 Ok(()) => Some(dial_plan::Event::Listed(linkds.borrow_and_update().to_vec())),
                 Err(_) => {
                     // The list's sender is gone: keep the last list.

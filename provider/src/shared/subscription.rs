@@ -1,5 +1,6 @@
 //! Values derived from a service list of the service manager.
 
+use net::InOrder;
 use node::{Directory, Services};
 use tokio::sync::watch;
 
@@ -15,7 +16,7 @@ pub(crate) fn follow<T: PartialEq + Send + Sync + 'static>(
         loop {
             tokio::select! {
                 biased;
-                changed = services.changed() => if changed.is_err() { return },
+                changed = services.changed().in_order() => if changed.is_err() { return },
                 () = sender.closed() => return,
             }
             let now = read(&services.borrow_and_update());

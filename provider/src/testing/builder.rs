@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use dev::simulation::Simulation;
 use dev::{Ports, Progress};
 use game_program::sources::SourceArgs;
 use node::config::Time;
@@ -28,11 +29,21 @@ pub struct ClusterBuilder {
     providers: usize,
     linkds: u16,
     sources: SourceArgs,
+    has_game_logins: bool,
 }
 
 impl ClusterBuilder {
     pub(super) fn new(game: impl Fn() -> Builder + Send + Sync + 'static) -> Self {
-        Self { game: Arc::new(game), providers: 1, linkds: 1, sources: SourceArgs::default() }
+        Self::with_sources(Arc::new(game), SourceArgs::default())
+    }
+
+    pub(super) fn with_sources(game: Factory, sources: SourceArgs) -> Self {
+        Self { game, providers: 1, linkds: 1, sources, has_game_logins: false }
+    }
+
+    /// Makes a game with guests verify logins unless `linkd.auth` is set, as `dev` does.
+    pub(super) fn with_game_logins(self) -> Self {
+        Self { has_game_logins: true, ..self }
     }
 
     /// Sets the number of providers, from 1 (the default) to 64.
@@ -64,7 +75,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Starts the cluster, and waits until a request succeeds at once.
+    /// Starts the cluster, and waits until a request succeeds at once. In a [`#[simulated]`](macro@super::simulated) test it
+    /// is simulated.
     ///
     /// # Errors
     ///
@@ -92,24 +104,32 @@ impl ClusterBuilder {
             (services.listen, services.ws_listen, config.providers.http_listen) = (None, None, None);
             // The recorder is global, and a test program may have its own.
             services.metrics = false;
-            // Many clusters share the machine, and a busy node must not expire.
-            services.node_ttl = Time::secs(30);
-
-            let matches = &mut first.game.matches;
-            for (key, period) in
-                [("lease", &mut matches.lease), ("tick_delay_max", &mut matches.tick_delay_max)]
-            {
-                if !config.loaded.is_set(&format!("provider.matches.{key}")) {
-                    *period = Time::secs(30);
-                }
+            services.simulation = Simulation::for_new_cluster();
+            if self.has_game_logins && first.program.has_guests && !config.loaded.is_set("linkd.auth") {
+                services.linkd.auth = dev::Auth::Module;
             }
-
             services.linkds = self.linkds;
             if !config.loaded.is_set("linkd.workers") {
                 services.linkd.workers = 1;
             }
 
-            Cluster::launch(self.game, first, config, self.providers).await
+            if services.simulation.is_none() {
+                lengthen_leases(&mut config, &mut first);
+            }
+
+            boxed_local(Cluster::launch(self.game, first, config, self.providers)).await
         })
+    }
+}
+
+/// Many clusters share the machine, and a busy node must not expire.
+fn lengthen_leases(config: &mut ClusterConfig, game: &mut Builder) {
+    config.services.node_ttl = Time::secs(30);
+
+    let matches = &mut game.game.matches;
+    for (key, period) in [("lease", &mut matches.lease), ("tick_delay_max", &mut matches.tick_delay_max)] {
+        if !config.loaded.is_set(&format!("provider.matches.{key}")) {
+            *period = Time::secs(30);
+        }
     }
 }

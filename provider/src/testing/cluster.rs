@@ -8,9 +8,10 @@ use base::Account;
 use client::Options;
 use client::bots::{Plan, Summary};
 use dev::Services;
+use dev::faults::storage_link::StorageLink;
 use game_program::bots::{self, Scenarios};
 use node::task::{boxed, boxed_local};
-use tables::backend::{self, LocalKind};
+use tables::backend::{Local, StoreId};
 use tables::{Backend, Db, Durability, Record, Table};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
@@ -34,13 +35,26 @@ pub struct Cluster {
     pub(super) storage: Arc<dyn Backend>,
     paused: watch::Sender<bool>,
     /// `None` for a provider that is not running.
-    providers: Vec<Option<Host>>,
+    pub(super) providers: Vec<Option<Host>>,
     services: Arc<Services>,
     background: Background,
 }
 
-/// The runtime of the services.
+/// The runtime of the services. A simulation has none of its own.
 struct Background(Option<Runtime>, tokio::runtime::Handle);
+
+impl Background {
+    fn start(is_simulated: bool) -> Result<Self> {
+        if is_simulated {
+            return Ok(Self(None, tokio::runtime::Handle::current()));
+        }
+
+        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        let runtime = runtime.worker_threads(1).thread_name("test-services").enable_all().build()?;
+        let handle = runtime.handle().clone();
+        Ok(Self(Some(runtime), handle))
+    }
+}
 
 impl Drop for Background {
     /// A runtime cannot be dropped inside another one.
@@ -73,17 +87,14 @@ impl Cluster {
         config: ClusterConfig,
         count: usize,
     ) -> Result<Self> {
-        let mut runtime = tokio::runtime::Builder::new_multi_thread();
-        let runtime = runtime.worker_threads(1).thread_name("test-services").enable_all().build()?;
-        let handle = runtime.handle().clone();
-        let background = Background(Some(runtime), handle);
+        let background = Background::start(config.services.simulation.is_some())?;
         let services = background.1.spawn(Services::start(config.services)).await??;
         let mut cluster = Self {
             game,
             inputs: first.game.clone(),
             bots: first.program.bots.clone(),
             plan: config.providers,
-            storage: backend::open(LocalKind::Memory, "".as_ref())?,
+            storage: Arc::new(Local::memory(StoreId(u128::from_le_bytes(net::machine::random())))?),
             paused: watch::Sender::new(false),
             providers: Vec::new(),
             services: Arc::new(services),
@@ -98,14 +109,37 @@ impl Cluster {
         Ok(cluster)
     }
 
-    async fn host(&self, index: usize, game: Option<Builder>) -> Result<Host> {
-        let mut game = game.unwrap_or_else(|| (self.game)());
+    /// Returns the start of a provider, which does not borrow the cluster.
+    pub(super) fn host(
+        &self,
+        index: usize,
+        game: Option<Builder>,
+    ) -> impl Future<Output = Result<Host>> + use<> {
+        let mut game = game.unwrap_or_else(|| self.game());
         // A restart may bring a version of the game with further settings.
         let own = std::mem::replace(&mut game.game, self.inputs.clone());
         game.game.settings.fill_from(own.settings);
-        let database = Connection::new(self.storage.clone(), self.paused.subscribe());
-        Host::start(game, u16::try_from(index)?, &self.plan, database, (&self.services, &self.background.1))
-            .await
+
+        let storage = self.storage.clone();
+        let paused = self.paused.subscribe();
+        let plan = self.plan.clone();
+        let services = self.shared_services();
+        let background = self.background.1.clone();
+        async move {
+            let instance = u16::try_from(index)?;
+            let Some(simulation) = services.plan().simulation.clone() else {
+                let database = Connection::new(storage, paused, None);
+                return Host::start(game, instance, &plan, database, (&services, &background)).await;
+            };
+
+            let link = StorageLink::new(simulation.clone(), &ProviderPlan::name(instance));
+            let database = Connection::new(storage, paused, Some(link));
+            Host::simulate(game, instance, plan, database, services, simulation).await
+        }
+    }
+
+    pub(super) fn game(&self) -> Builder {
+        (self.game)()
     }
 
     /// Waits until every running provider serves and is connected to all others.
@@ -114,13 +148,16 @@ impl Cluster {
             host.provider.ready().await?;
         }
 
-        let others = self.running().count().saturating_sub(1);
-        let is_connected = |host: &Host| {
-            let nodes = host.provider.running.nodes().list();
-            nodes.iter().filter(|node| node.state == mesh::State::Online).count() == others
-        };
+        let is_connected = |host: &Host| self.missing_peers(&host.provider.running).is_none();
         eventually("the providers are connected", async || Ok(self.running().all(is_connected))).await?;
         self.settle_matches().await
+    }
+
+    /// Describes the other providers that one is not connected to, if there are any.
+    pub(super) fn missing_peers(&self, provider: &Running) -> Option<String> {
+        let others = self.running().count().saturating_sub(1);
+        let online = provider.nodes().list().iter().filter(|node| node.state == mesh::State::Online).count();
+        (online != others).then(|| format!("it is connected to {online} providers, and {others} others run"))
     }
 
     pub(super) fn running(&self) -> impl Iterator<Item = &Host> {
@@ -172,16 +209,20 @@ impl Cluster {
     /// Fails if the game has no bots or a bot fails.
     pub fn run_bots(&self, count: u32, seconds: u64) -> impl Future<Output = Result<Summary>> + Send {
         boxed(async move {
-            let plan = bots::plan(&self.addrs(), count, seconds, 1, None);
-            let has_guests =
-                (self.game)().program.has_guests && self.services.plan().linkd.auth == dev::Auth::Module;
-            let plan = if has_guests { plan.guests() } else { plan };
-            let summary = self.bots.find(None).map_err(Failure)?(Plan { progress: false, ..plan }).await;
+            let play = self.bots.find(None).map_err(Failure)?;
+            let summary = play(self.bot_plan(count, seconds, 1), None).await;
             match summary.passed() {
                 true => Ok(summary),
                 false => Err(Failure(format!("bots failed: {}", summary.failures.join("; ")))),
             }
         })
+    }
+
+    pub(super) fn bot_plan(&self, count: u32, seconds: u64, seed: u64) -> Plan {
+        let plan = Plan { progress: false, ..bots::plan(&self.addrs(), count, seconds, seed, None) };
+        let has_guests =
+            self.game().program.has_guests && self.services.plan().linkd.auth == dev::Auth::Module;
+        if has_guests { plan.guests() } else { plan }
     }
 
     /// Returns a running provider, for its status, links and named services.
@@ -195,6 +236,10 @@ impl Cluster {
 
     pub(super) fn services(&self) -> &Services {
         &self.services
+    }
+
+    pub(super) fn shared_services(&self) -> Arc<Services> {
+        self.services.clone()
     }
 
     fn running_host(&self, index: usize) -> Result<&Host> {
@@ -298,7 +343,8 @@ impl Cluster {
     }
 
     /// Kills a provider, as `kill -9` does: no hook runs, requests in flight get no reply from it, and commits that
-    /// it has not written are lost. The other nodes notice at once, without waiting for its leases to expire.
+    /// it has not written are lost. The other nodes notice at once, without waiting for its leases to expire,
+    /// except in a simulation.
     ///
     /// # Errors
     ///
@@ -384,6 +430,10 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        if let Some(simulation) = &self.services.plan().simulation {
+            simulation.crash_all();
+        }
+
         let (hosts, services) = (std::mem::take(&mut self.providers), self.services.clone());
         let Some(runtime) = self.background.0.take() else { return };
         let background = Background(Some(runtime), self.background.1.clone());

@@ -1,7 +1,5 @@
 //! Calls game-master functions in a test cluster, without a control instance.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
 use agent::protocol::Caller;
 use serde_json::Value;
 
@@ -16,9 +14,8 @@ impl Cluster {
     ///
     /// Fails if no provider is running.
     pub fn call_function(&self, id: &str, arguments: Value) -> Result<FunctionCall> {
-        static CALLS: AtomicU64 = AtomicU64::new(0);
         let host = self.running().next().ok_or_else(|| Failure::new("no provider is running"))?;
-        let key = format!("test-{}", CALLS.fetch_add(1, Ordering::Relaxed));
+        let key = format!("test-{}", net::machine::random_number());
         Ok(host.provider.running.call_function(id, arguments, Caller::new("test"), &key))
     }
 }

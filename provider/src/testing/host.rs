@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arena::host::Storage;
+use dev::simulation::Simulation;
 use dev::{Services, within};
 use node::task::boxed;
 use tokio::runtime::Handle;
@@ -23,13 +24,40 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A provider and its thread.
 pub(super) struct Host {
     // Dropped first, so that dropping the provider starts no graceful stop.
-    thread: DropGuard,
-    ended: CancellationToken,
+    place: Place,
     pub provider: Provider,
     database: Arc<Connection>,
 }
 
+/// Where a provider runs.
+enum Place {
+    Thread { thread: DropGuard, ended: CancellationToken },
+    Machine(Simulation),
+}
+
 impl Host {
+    /// Starts provider number `instance` on a simulated machine of its own.
+    pub async fn simulate(
+        game: Builder,
+        instance: u16,
+        plan: ProviderPlan,
+        database: Arc<Connection>,
+        services: Arc<Services>,
+        simulation: Simulation,
+    ) -> Result<Self> {
+        let storage = database.clone();
+        let start = async move {
+            let (member, config, mut env) = plan.join(&services, instance)?;
+            env.storage = Some(storage);
+            let started =
+                within(member.node.as_str(), game.start(config, env, CancellationToken::new())).await?;
+            plan.serve(&services, instance, member, started)
+        };
+
+        let provider = simulation.on(&ProviderPlan::name(instance), || Box::pin(start)).await??;
+        Ok(Self { place: Place::Machine(simulation), provider, database })
+    }
+
     /// Starts provider number `instance`. Its membership and its ops port run on `background`.
     pub async fn start(
         game: Builder,
@@ -48,7 +76,8 @@ impl Host {
             let tasks = LocalSet::new();
             let serve = async {
                 // The receiver is gone if the test has ended.
-                let _ = sender.send(game.start_over(net::Tcp, config, env, CancellationToken::new()).await);
+                let _ =
+                    sender.send(game.start_over(net::Network, config, env, CancellationToken::new()).await);
                 std::future::pending::<()>().await;
             };
             tasks.block_on(&runtime, kill.run_until_cancelled(Box::pin(serve)));
@@ -59,13 +88,23 @@ impl Host {
         let panicked = |_| Failure::new(format_args!("{} panicked while building its modules", member.node));
         let started = within(member.node.as_str(), started).await?.map_err(panicked)?;
         let provider = entered(background, || plan.serve(services, instance, member, started))?;
-        Ok(Self { thread, ended, provider, database })
+        Ok(Self { place: Place::Thread { thread, ended }, provider, database })
     }
 
     /// Stops the provider gracefully.
     pub async fn stop(self) -> Result {
-        let stopped = self.provider.running.stop().await;
+        let stopped = match self.place {
+            Place::Machine(_) => self.stop_and_leave().await,
+            Place::Thread { .. } => self.provider.running.stop().await.map_err(Failure::from),
+        };
         self.kill().await?;
+        stopped
+    }
+
+    /// Does what a provider's process does before it exits.
+    pub async fn stop_and_leave(&self) -> Result {
+        let stopped = self.provider.running.stop().await;
+        self.provider.member.leave().await;
         Ok(stopped?)
     }
 
@@ -73,7 +112,15 @@ impl Host {
     /// its matches, records and registration are then released for it.
     pub fn kill(self) -> impl Future<Output = Result> + Send {
         boxed(async move {
-            let Self { thread, ended, provider, database } = self;
+            let Self { place, provider, database } = self;
+            let (thread, ended) = match place {
+                Place::Thread { thread, ended } => (thread, ended),
+                Place::Machine(simulation) => {
+                    simulation.crash(provider.member.node.as_str()).await;
+                    return Ok(());
+                }
+            };
+
             drop(thread);
             let node = &provider.member.node;
             let blocked =

@@ -46,10 +46,14 @@
 //!
 //! Each wait of this module fails after [`PATIENCE`]. The cluster runs on threads of its own, so a test may use
 //! any runtime, but not paused time; [`Cluster::advance`] moves the game's clock instead.
+//!
+//! In a test that is marked [`#[simulated]`](macro@simulated), the cluster runs on the test's thread, and all waits
+//! take virtual time. See also [`SimulatedCluster`].
 
 mod addresses;
 mod builder;
 mod cluster;
+mod command;
 mod drain;
 mod functions;
 mod guests;
@@ -57,6 +61,8 @@ mod host;
 mod matches;
 mod player;
 mod search;
+mod simulated;
+mod trial;
 mod views;
 
 use std::fmt;
@@ -66,7 +72,12 @@ pub use arena::MatchTester;
 pub use builder::ClusterBuilder;
 pub use cluster::Cluster;
 use dev::faults::{database, network};
+pub use dev::simulation::{Simulation, StorageFault};
 pub use player::Player;
+pub use redirect_macros::simulated;
+pub use simulated::SimulatedCluster;
+#[doc(hidden)]
+pub use simulated::simulate;
 pub use views::{expect_ended, expect_value};
 
 /// How long a test waits for something that should happen.

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use net::InOrder;
 use node::lock::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
@@ -87,7 +88,7 @@ impl Feed {
                 }
             }
             // The sender is a part of this feed, so it is still there.
-            let _ = snapshots.changed().await;
+            let _ = snapshots.changed().in_order().await;
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use base::Role;
 use bytes::Bytes;
+use net::InOrder;
 
 use super::feed::Feeds;
 use super::subscriber::Subscriber;
@@ -83,7 +84,7 @@ impl Subscription {
                 biased;
                 () = self.outdated(authorized.as_ref()) => authorized = self.authorize().await?,
                 // The sender is a part of the feed, so it is still there.
-                _ = snapshots.changed() => {}
+                _ = snapshots.changed().in_order() => {}
             }
         }
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base::{ProtocolId, TypeId};
 use bytes::Bytes;
+use net::InOrder;
 use net::outbox::NotQueued;
 use prost::Message;
 use tokio::sync::watch;
@@ -80,7 +81,7 @@ impl Updates {
         if *self.acknowledged.borrow() < required {
             self.view.metrics.stalls.increment(1);
             // The sender is gone only while the subscription's task is being aborted.
-            let _ = self.acknowledged.wait_for(|acknowledged| *acknowledged >= required).await;
+            let _ = self.acknowledged.wait_for(|acknowledged| *acknowledged >= required).in_order().await;
         }
     }
 

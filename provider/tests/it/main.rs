@@ -17,6 +17,7 @@ mod overload;
 mod ranges;
 mod requests;
 mod schema;
+mod simulated;
 mod starting;
 mod stopping;
 mod transactions;

@@ -18,6 +18,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use base::NodeId;
+use net::machine::Listener;
 use net::{NetIo, Security};
 use node::config::{BadSetting, NodeConfig};
 use node::lifecycle::BadBudgets;
@@ -81,7 +82,7 @@ impl Parts {
         let readiness = Readiness::new(&[STORE]);
         let (cluster, security) = (config.cluster.clone(), Security::Insecure);
         let epoch_start = node::clock::unix_micros();
-        let home = Placement::Threads;
+        let home = Placement::current();
         Ok(Self { node, cluster, clock, epoch_start, shutdown, readiness, metrics, ops, security, home })
     }
 }
@@ -120,18 +121,19 @@ pub async fn run(
     parts: Parts,
     cancel: CancellationToken,
 ) -> Result<(), ServeError> {
-    run_over_tcp(config, listener, parts, cancel).await
+    run_on(config, Listener::Real(listener), parts, cancel).await
 }
 
-/// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
+/// [`run`] on a real or a simulated machine.
+// Boxed and never inlined, so that the server is compiled once, in this crate and with its optimisation level.
 #[inline(never)]
-fn run_over_tcp(
+pub fn run_on(
     config: &ServiceManagerConfig,
-    listener: TcpListener,
+    listener: Listener,
     parts: Parts,
     cancel: CancellationToken,
 ) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
-    Box::pin(run_with(net::Tcp, consensus::join_over_tcp, config, listener, parts, cancel))
+    Box::pin(run_with(net::Network, consensus::join_over_network, config, listener, parts, cancel))
 }
 
 /// [`run`] over another network, such as a simulated one. The ops port still uses TCP.

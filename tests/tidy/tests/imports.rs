@@ -104,7 +104,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
         Some(&["base", "wire", "node", "tables", "arena", "agent", "client-types", "program"]),
     ),
     // Only its tests use `client`.
-    ("arena", Some(&["base", "wire", "node", "tables", "client"])),
+    ("arena", Some(&["base", "wire", "net", "node", "tables", "client"])),
     ("data", Some(&["base", "redirect-macros"])),
     ("client", Some(&["base", "wire", "net"])),
     ("c", Some(&["base", "net", "client"])),

@@ -1,6 +1,5 @@
 //! The handle of a joined match, and the requests that need no join.
 
-use std::hash::{BuildHasher, RandomState};
 use std::marker::PhantomData;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -215,7 +214,7 @@ impl MatchClient {
         options: MatchOptions,
     ) -> Result<Self, MatchError> {
         let Ticket { match_id, token } = ticket;
-        let join = Join { match_id, token, client: random_seed(client).max(1) };
+        let join = Join { match_id, token, client: net::machine::random_number().max(1) };
         let signals = Arc::new(Signals::default());
         let session = Mutex::new(Session::new(client.clone(), module, join, options, signals.clone()));
         let shared = Arc::new(Shared { session, signals });
@@ -364,7 +363,7 @@ where
     Q: Message,
     A: Message + Default,
 {
-    let (mut random, mut healthy_at) = (Random::new(random_seed(client), 0), Instant::now());
+    let (mut random, mut healthy_at) = (Random::new(net::machine::random_number(), 0), Instant::now());
     let mut has_waited = false;
     loop {
         let error = match client.request(rpc, request(has_waited)).await {
@@ -381,9 +380,4 @@ where
         }
         sleep(random.duration(&POLL_DELAY)).await;
     }
-}
-
-/// The number is not a secret: it only distinguishes the clients that hold one ticket.
-fn random_seed(client: &Client) -> u64 {
-    RandomState::new().hash_one(client.account())
 }

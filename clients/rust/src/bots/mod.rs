@@ -41,11 +41,13 @@
 //! | [`bot`] | one player, as its scenario sees it |
 //! | [`random`] | per-bot random numbers |
 //! | `run` | starts, ramps and ends a run |
+//! | `faults` | a run during which requests may fail, for simulations |
 //! | [`summary`] | the results |
 //! | `tally` | counters and histograms during the run |
 //! | `progress` | the progress bar |
 
 pub mod bot;
+mod faults;
 pub mod plan;
 mod progress;
 pub mod random;
@@ -54,8 +56,12 @@ pub mod summary;
 mod tally;
 
 pub use bot::{Bot, Failure};
+#[doc(hidden)]
+pub use faults::Faults;
 pub use plan::{Plan, Tokens};
 pub use random::Random;
+#[doc(hidden)]
+pub use run::run_with;
 pub use run::{run, run_over};
 pub use summary::{Step, Summary};
 

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use crate::bots::faults::{Faults, Recovery};
 use crate::bots::progress::Progress;
 use crate::bots::tally::Tally;
 use crate::bots::{Bot, Failure, Plan, Scenario, Summary};
@@ -37,7 +38,7 @@ struct Guest {
 type Dial = Box<dyn Fn(crate::Options) -> Connecting + Send + Sync>;
 
 /// [`Scenario`] as a trait object, so that a run is compiled once, in this crate.
-trait Rounds: Send + Sync {
+pub(super) trait Rounds: Send + Sync {
     fn play<'a>(&'a self, bot: &'a mut Bot) -> Boxed<'a, Result<(), Failure>>;
 }
 
@@ -47,7 +48,7 @@ impl<S: Scenario> Rounds for S {
     }
 }
 
-type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub(super) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 impl Run {
     /// Returns a bot's account, or `None` for a guest that has not logged in yet.
@@ -83,24 +84,34 @@ impl Run {
 /// Runs bots over TCP on the current runtime. Ends by itself: at the latest the plan's `seconds` and `grace` after
 /// it began.
 pub async fn run(scenario: impl Scenario, plan: Plan) -> Summary {
-    run_erased(dial_tcp(), Arc::new(scenario), plan).await
+    run_with(scenario, plan, None).await
+}
+
+/// As [`run`], under `faults` if there are any.
+pub fn run_with(scenario: impl Scenario, plan: Plan, faults: Option<Faults>) -> Boxed<'static, Summary> {
+    run_erased(dial_tcp(), Arc::new(scenario), plan, faults)
 }
 
 /// As [`run`], over another network.
 pub async fn run_over<N: NetIo>(io: N, scenario: impl Scenario, plan: Plan) -> Summary {
     let dial: Dial = Box::new(move |options| Box::pin(Client::connect_over(io.clone(), options)));
-    run_erased(dial, Arc::new(scenario), plan).await
+    run_erased(dial, Arc::new(scenario), plan, None).await
 }
 
 fn dial_tcp() -> Dial {
     Box::new(|options| Box::pin(Client::connect(options)))
 }
 
-fn run_erased(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan) -> Boxed<'static, Summary> {
-    Box::pin(play_all(dial, scenario, plan))
+fn run_erased(
+    dial: Dial,
+    scenario: Arc<dyn Rounds>,
+    plan: Plan,
+    faults: Option<Faults>,
+) -> Boxed<'static, Summary> {
+    Box::pin(play_all(dial, scenario, plan, faults))
 }
 
-async fn play_all(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan) -> Summary {
+async fn play_all(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan, faults: Option<Faults>) -> Summary {
     let started = Instant::now();
     let ends = started + std::time::Duration::from_secs(plan.seconds);
     let run =
@@ -108,9 +119,13 @@ async fn play_all(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan) -> Summary 
     let progress = Progress::start(&run);
 
     let mut bots = JoinSet::new();
+    let faults = faults.map(|faults| Arc::new(Recovery::new(faults, run.clone())));
     for index in 0..run.plan.bots {
         let starts = started + run.plan.start(index);
-        bots.spawn(play(index, starts, run.clone(), scenario.clone()));
+        bots.spawn(match &faults {
+            None => Box::pin(play(index, starts, run.clone(), scenario.clone())) as Boxed<'static, ()>,
+            Some(faults) => Box::pin(faults.clone().play(index, starts, scenario.clone())),
+        });
     }
 
     while let Some(played) = bots.join_next().await {
@@ -119,7 +134,6 @@ async fn play_all(dial: Dial, scenario: Arc<dyn Rounds>, plan: Plan) -> Summary 
             run.tally.failed("a bot", &Failure::Check(error.to_string()));
         }
     }
-
     drop(progress);
     Summary::new(run.plan.bots, started.elapsed(), &run.tally)
 }

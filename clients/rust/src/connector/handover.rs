@@ -103,12 +103,12 @@ impl<N: NetIo> Connector<N> {
             return Ok(Err(Error::Timeout(REPLIES_WAIT_MAX)));
         }
         old.link.ticket_used.store(self.session.is_some(), Ordering::Relaxed);
-        let ticket = self.session.as_mut().map(Session::ticket).transpose();
+        let ticket = self.session.as_mut().map(Session::ticket);
         let account = self.session.as_ref().map(|session| session.account.clone());
         // The login queue must not extend the wait, because requests are held.
         let within = within.min(LOGIN_WAIT_MAX);
         let login = async {
-            let session = account.as_deref().zip(ticket?);
+            let session = account.as_deref().zip(ticket);
             let login = timeout(within, next.log_in(name, &shared, Instant::now() + within, session, 0));
             login.await.unwrap_or_else(|_| Err(Error::ConnectTimeout { addr: name.clone(), within }))
         };

@@ -210,7 +210,7 @@ impl<N: NetIo> Connector<N> {
         let addr = &options.addrs[self.addr];
         let give_up = Instant::now() + options.connect_timeout;
         let mut connection = greet(&self.io, &self.shared, addr, give_up).await?;
-        let ticket = self.session.as_mut().map(Session::ticket).transpose()?;
+        let ticket = self.session.as_mut().map(Session::ticket);
         let account = self.session.as_ref().map(|session| session.account.as_str());
         let result =
             connection.log_in(addr, &self.shared, give_up, account.zip(ticket), self.follows).await?;

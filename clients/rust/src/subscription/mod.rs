@@ -10,7 +10,9 @@ mod task;
 
 use std::marker::PhantomData;
 
+use base::TypeId;
 use bytes::Bytes;
+use net::InOrder;
 use prost::Message;
 use tokio::sync::watch;
 use wire::Rpc;
@@ -55,8 +57,8 @@ impl Client {
         Q: Message,
         A: Message + Default,
     {
-        let latest = Task::spawn(self.clone(), view.type_id, arguments.encode_to_vec().into());
-        let mut subscription = Subscription { name: view.name, latest, value: PhantomData };
+        let arguments = arguments.encode_to_vec().into();
+        let mut subscription = Subscription::start(self.clone(), view.type_id, view.name, arguments);
         let within = self.options().deadline;
         tokio::time::timeout(within, subscription.changed()).await.map_err(|_| Error::Timeout(within))??;
         Ok(subscription)
@@ -64,14 +66,28 @@ impl Client {
 }
 
 impl<A: Message + Default> Subscription<A> {
+    pub(crate) fn start(client: Client, view: TypeId, name: &'static str, arguments: Bytes) -> Self {
+        Self { name, latest: Task::spawn(client, view, arguments), value: PhantomData }
+    }
+
+    pub(crate) fn encoded(&self) -> Latest {
+        self.latest.borrow().clone()
+    }
+
+    /// `Closed` means that the task has ended with its runtime.
+    pub(crate) async fn next_encoded(&mut self) -> Result<Bytes, Error> {
+        let is_running = self.latest.changed().in_order().await.is_ok();
+        let latest = self.latest.borrow_and_update().clone();
+        latest.filter(|latest| is_running || latest.is_err()).unwrap_or(Err(Error::Closed(Cause::ByUs)))
+    }
+
     /// Returns the latest value.
     ///
     /// # Errors
     ///
     /// The error that has ended the subscription, or [`Error::BadReply`].
     pub fn current(&self) -> Result<A, Error> {
-        let latest = self.latest.borrow().clone();
-        self.decode(latest)
+        self.decode(self.encoded().unwrap_or(Err(Error::Closed(Cause::ByUs)))?)
     }
 
     /// Waits for a value that is newer than the last one that this handle has waited for. A slow caller skips to the
@@ -81,9 +97,8 @@ impl<A: Message + Default> Subscription<A> {
     ///
     /// As [`current`](Self::current).
     pub async fn changed(&mut self) -> Result<A, Error> {
-        let is_running = self.latest.changed().await.is_ok();
-        let latest = self.latest.borrow_and_update().clone();
-        self.decode(latest.filter(|latest| is_running || latest.is_err()))
+        let bytes = self.next_encoded().await?;
+        self.decode(bytes)
     }
 
     /// Returns the latest value once it `matches`. Cancel-safe.
@@ -101,9 +116,7 @@ impl<A: Message + Default> Subscription<A> {
         }
     }
 
-    /// `None` means that the task has ended with its runtime.
-    fn decode(&self, latest: Latest) -> Result<A, Error> {
-        let bytes = latest.unwrap_or(Err(Error::Closed(Cause::ByUs)))?;
+    fn decode(&self, bytes: Bytes) -> Result<A, Error> {
         A::decode(bytes).map_err(|error| Error::BadReply { name: self.name, reason: error.to_string() })
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use base::{ProtocolId, Retry, TypeId, hash};
 use bytes::Bytes;
+use net::InOrder;
 use net::dial::Backoff;
 use prost::Message;
 use tokio::sync::watch;
@@ -47,7 +48,7 @@ impl Task {
                 biased;
                 () = self.latest.closed() => None,
                 Err(error) = self.attempt(number, &mut progress) => Some(error),
-                _ = connection.changed() => None,
+                _ = connection.changed().in_order() => None,
             };
             routes.remove(number);
             let end = self.client.closed().map(Error::Closed).or_else(|| failure.clone().filter(is_final));
@@ -67,7 +68,7 @@ impl Task {
             tokio::select! {
                 biased;
                 () = self.latest.closed() => {}
-                _ = connection.changed() => {}
+                _ = connection.changed().in_order() => {}
                 () = tokio::time::sleep(backoff.wait()) => {}
             }
         }
@@ -93,7 +94,7 @@ impl Task {
                 return Err(error);
             }
             if acknowledge == acknowledged {
-                progress.changed().await.map_err(|_| Error::Reconnecting)?;
+                progress.changed().in_order().await.map_err(|_| Error::Reconnecting)?;
                 continue;
             }
             acknowledged = acknowledge;

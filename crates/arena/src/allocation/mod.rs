@@ -18,8 +18,8 @@ pub(crate) mod seats;
 use std::sync::Arc;
 use std::time::Duration;
 
+use net::machine::{random, random_number};
 use node::lock::Mutex;
-use ring::rand::{SystemRandom, generate};
 use tables::{AutoKey, Db, OpenError, Table, Tx};
 use wire::arena::Refusal;
 
@@ -130,8 +130,8 @@ impl Allocator {
             request.commit.unwrap_or(config.commit)
         };
         let spec = Spec {
-            seed: request.seed.unwrap_or(u64::from_le_bytes(random()?)),
-            secret: random::<32>()?.to_vec(),
+            seed: request.seed.unwrap_or_else(random_number),
+            secret: random::<32>().to_vec(),
             ticks_per_commit: config.ticks_per_commit(mode),
             ..request.spec.clone()
         };
@@ -195,7 +195,7 @@ impl Allocator {
         }
         (record.host, record.incarnation) = (host.node.clone(), host.incarnation);
         (record.build, record.content) = (host.build.clone(), host.content);
-        (record.generation, record.instance) = (record.generation + 1, u64::from_le_bytes(random()?));
+        (record.generation, record.instance) = (record.generation + 1, random_number());
         (record.epoch, record.failure) = (1, String::new());
         self.update_players(tx, &accounts, |player| player.enter(id))?;
         self.transition(tx, id, record, AllocationState::Allocated)
@@ -371,12 +371,4 @@ impl Allocator {
         let Some(record) = self.get(tx, id)?.filter(is_live) else { return Ok(()) };
         self.transition(tx, id, Arc::unwrap_or_clone(record), AllocationState::Ended).map(drop)
     }
-}
-
-pub(crate) fn random<const N: usize>() -> Result<[u8; N], Error>
-where
-    [u8; N]: ring::rand::RandomlyConstructable,
-{
-    let failed = |_| Error::Unavailable("failed to read the system's random numbers".to_owned());
-    Ok(generate::<[u8; N]>(&SystemRandom::new()).map_err(failed)?.expose())
 }

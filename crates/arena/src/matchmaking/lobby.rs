@@ -6,8 +6,8 @@ use tables::Tx;
 use wire::arena::Refusal;
 
 use super::{QueueRules, teams};
+use crate::allocation::Allocator;
 use crate::allocation::records::{LobbyRecord, PartyRecord};
-use crate::allocation::{Allocator, random};
 use crate::error::Error;
 
 /// Crockford's base 32, which has no characters that look alike.
@@ -41,25 +41,18 @@ impl Allocator {
             .filter(|it| it.players.first() == party.accounts.first());
         let code = match known.and_then(|status| status.lobby) {
             Some(code) => code,
-            None => self.free_code(tx, &party.accounts[0])?,
+            None => self.free_code(tx)?,
         };
         self.join_lobby(tx, rules, PartyRecord { lobby: code.clone(), ..party.clone() }).map(|()| code)
     }
 
-    /// A retried transaction must draw the same code, or each attempt would miss the cache. The code is therefore
-    /// a keyed hash of the account and the transaction's time.
-    fn free_code(&self, tx: &mut Tx, account: &str) -> Result<String, Error> {
-        static SECRET: std::sync::OnceLock<Result<[u8; 32], Error>> = std::sync::OnceLock::new();
-        let secret = SECRET.get_or_init(random).clone()?;
-        let key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &secret);
-        let mut tag = ring::hmac::sign(&key, format!("{:?} {account}", tx.now()).as_bytes());
+    fn free_code(&self, tx: &mut Tx) -> Result<String, Error> {
         loop {
-            let character = |byte: &u8| char::from(ALPHABET[usize::from(*byte) % ALPHABET.len()]);
-            let code: String = tag.as_ref()[..CODE_CHARACTERS].iter().map(character).collect();
+            let character = |_| tx.random().pick(ALPHABET).copied().map(char::from);
+            let code: String = (0..CODE_CHARACTERS).filter_map(character).collect();
             if self.lobby(tx, &code)?.is_empty() {
                 return Ok(code);
             }
-            tag = ring::hmac::sign(&key, tag.as_ref());
         }
     }
 

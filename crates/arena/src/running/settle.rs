@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use net::InOrder;
 use tables::Tx;
 use tokio::sync::watch;
 use wire::arena::message::{MatchResult, Participant};
@@ -51,7 +52,7 @@ pub(crate) async fn follow_events(shared: &Shared, id: u64, mut committed: watch
         if count > 0 {
             shared.persist(id, "deliver an event of a match", || deliver(shared, id, count)).await;
         }
-        if committed.changed().await.is_err() {
+        if committed.changed().in_order().await.is_err() {
             return;
         }
     }

@@ -1,7 +1,6 @@
 //! Calls the methods of a [`Match`], catches their panics and enforces the limits on their output.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::time::Instant;
 
 use prost::Message;
 use wire::arena::Refusal;
@@ -82,7 +81,7 @@ impl<M: Match> Engine<M> {
             }
             tick(game, cx, &mut output, self.checks_rejections)?;
         }
-        let began = Instant::now();
+        let began = tokio::time::Instant::now();
         let extends_history = call.tick && Self::REWIND_TICKS > 0;
         if call.view || extends_history {
             output.frame = Some(view(game, self.seats)?);

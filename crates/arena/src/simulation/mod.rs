@@ -40,6 +40,11 @@ pub struct MatchType {
 }
 
 impl MatchType {
+    /// Returns [`Match::EVENT_DRIVEN`].
+    pub fn is_event_driven(&self) -> bool {
+        self.is_event_driven
+    }
+
     /// Describes `M`.
     pub fn of<M: Match>() -> Self {
         const { assert!(M::TICK_RATE >= 1 && M::TICK_RATE <= 240, "`Match::TICK_RATE` must be 1 to 240") };

@@ -37,4 +37,5 @@ pub fn provider() -> linkstead::Builder {
         // For wallets and a shop, add `.economy(catalog).without_trades()`.
         .with(Kit::new().accounts().hooks(hooks::GameHooks::new))
         .bots(|| bot::Miner)
+        .invariant("every coin was dug", mine::every_coin_was_dug)
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use linkstead::prelude::*;
+use linkstead::transactions::Records;
 
 use crate::Settings;
 use crate::messages::{Balance, Dig, Gift, Give, Purse};
@@ -31,6 +32,14 @@ impl Mine {
     }
 }
 
+/// An invariant, which `cargo run -- simulate` checks after crashes and other faults.
+pub async fn every_coin_was_dug(records: Records) -> Result<()> {
+    let purses = records.all::<Purse>().await?;
+    let coins: u64 = purses.iter().map(|(_, purse)| purse.coins).sum();
+    let dug: u64 = purses.iter().map(|(_, purse)| purse.dug).sum();
+    records.check(coins == dug, format!("{coins} coins, but {dug} were dug"))
+}
+
 // `movable`: all its state is in records, so its players can move when their provider restarts.
 #[module(
     id = 1,
@@ -45,7 +54,9 @@ impl Mine {
     async fn dig(&self, tx: &mut Tx, _request: Dig) -> Result<Balance> {
         let account = tx.account().to_string();
         let purse = self.purses.get_or_default(tx, &account)?;
-        purse.coins += u64::from(self.settings.coins_per_dig);
+        let found = u64::from(self.settings.coins_per_dig);
+        purse.coins += found;
+        purse.dug += found;
         Ok(Balance { coins: purse.coins })
     }
 

@@ -77,3 +77,10 @@ async fn returning_guest_has_the_same_purse() -> Result {
     }
     Ok(())
 }
+
+/// Bots play in virtual time while nodes crash. `cargo run -- simulate` runs more seeds.
+#[test]
+fn invariants_hold_under_faults() -> Result {
+    let builder = Cluster::builder(my_game::provider).providers(3);
+    builder.simulated(1).run_bots(8, 10)
+}

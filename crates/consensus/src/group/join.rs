@@ -4,7 +4,7 @@ use std::pin::Pin;
 
 use base::NodeId;
 use net::hello::Role;
-use net::{NetIo, Security, Tcp};
+use net::{NetIo, Network, Security, Tcp};
 use node::Placement;
 use node::config::RaftConfig;
 use store::{Kind, Options};
@@ -58,7 +58,7 @@ impl<M: Machine> Group<M> {
 /// A member of a service's Raft group that is starting.
 pub type Joining = Pin<Box<dyn Future<Output = Result<Group<KvState>, StartError>> + Send>>;
 
-/// [`join_over`] or [`join_over_tcp`].
+/// [`join_over`] or [`join_over_network`].
 pub type JoinFn<N> = fn(N, Placement, RaftConfig, Service) -> Joining;
 
 /// Starts a member of a service's Raft group: [`Group::join`] with an empty state.
@@ -71,8 +71,14 @@ pub fn join_over<N: NetIo + std::fmt::Debug>(
     Box::pin(async move { Group::join(net, home, &raft, service, KvState::default()).await })
 }
 
-/// [`join_over`] for TCP. It is not generic, so openraft is compiled once, here, and not in every service.
+/// [`join_over`] for the machine's network. It is not generic, so openraft is compiled once, here, and not in every
+/// service.
 #[inline(never)]
-pub fn join_over_tcp(net: Tcp, home: Placement, raft: RaftConfig, service: Service) -> Joining {
+pub fn join_over_network(net: Network, home: Placement, raft: RaftConfig, service: Service) -> Joining {
     join_over(net, home, raft, service)
+}
+
+/// [`join_over`] for TCP.
+pub fn join_over_tcp(_: Tcp, home: Placement, raft: RaftConfig, service: Service) -> Joining {
+    join_over_network(Network, home, raft, service)
 }

@@ -34,7 +34,7 @@ use proposer::Proposal;
 pub use config::{Config, Env, Storage};
 pub use error::{Error, StartError};
 pub use health::Health;
-pub use join::{JoinFn, Joining, Service, join_over, join_over_tcp};
+pub use join::{JoinFn, Joining, Service, join_over, join_over_network, join_over_tcp};
 pub use status::{MemberStatus, RaftRole, Status};
 
 /// A cloneable handle to a running member. [`stop`](Self::stop) ends it.

@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use base::{Fence, NodeId};
 use bytes::Bytes;
+use net::InOrder;
 use tables::backend::{Answer, Applied, Batch, ConditionalWrite, Csn, Over, Stored};
 use tables::{Backend, BackendError, TableId};
 use tokio::sync::{RwLock, watch};
 use tokio_util::sync::CancellationToken;
+
+use super::storage_link::StorageLink;
 
 #[derive(Debug)]
 pub struct Connection {
@@ -19,16 +22,23 @@ pub struct Connection {
     rejecting: CancellationToken,
     /// Read-locked during each write.
     writes: RwLock<()>,
+    /// Only in a simulation.
+    link: Option<StorageLink>,
 }
 
 impl Connection {
-    pub fn new(storage: Arc<dyn Backend>, paused: watch::Receiver<bool>) -> Arc<Self> {
+    pub fn new(
+        storage: Arc<dyn Backend>,
+        paused: watch::Receiver<bool>,
+        link: Option<StorageLink>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             storage,
             paused,
             disconnected: CancellationToken::new(),
             rejecting: CancellationToken::new(),
             writes: RwLock::new(()),
+            link,
         })
     }
 
@@ -46,14 +56,35 @@ impl Connection {
     }
 
     /// Delays a call while the database is paused.
-    fn delayed<'a, T: 'a>(&'a self, call: impl FnOnce() -> Answer<'a, T> + Send + 'a) -> Answer<'a, T> {
+    fn delayed<'a, T: Send + 'a>(
+        &'a self,
+        call: impl FnOnce() -> Answer<'a, T> + Send + 'a,
+    ) -> Answer<'a, T> {
         Box::pin(async move {
-            let mut paused = self.paused.clone();
-            // The sender is gone only after the cluster has stopped.
-            self.disconnected
-                .run_until_cancelled(async { drop(paused.wait_for(|paused| !paused).await) })
-                .await;
-            call().await
+            self.resumed().await;
+            match &self.link {
+                Some(link) => link.call(call).await,
+                None => call().await,
+            }
+        })
+    }
+
+    async fn resumed(&self) {
+        let mut paused = self.paused.clone();
+        // The sender is gone only after the cluster has stopped.
+        let resumed = async { drop(paused.wait_for(|paused| !paused).in_order().await) };
+        self.disconnected.run_until_cancelled(resumed).await;
+    }
+
+    /// Sends a simulated write, which continues if its provider crashes.
+    fn send<'a, T: Send + 'static>(
+        &'a self,
+        link: &'a StorageLink,
+        write: impl for<'b> FnOnce(&'b dyn Backend) -> Answer<'b, T> + Send + 'static,
+    ) -> Answer<'a, T> {
+        Box::pin(async move {
+            self.resumed().await;
+            link.write(self.storage.clone(), write).await
         })
     }
 }
@@ -68,6 +99,10 @@ impl Over for Connection {
     }
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
+        if let Some(link) = &self.link {
+            return self.send(link, |storage| storage.apply(batch));
+        }
+
         self.delayed(move || {
             Box::pin(async move {
                 let writing = self.writes.read().await;
@@ -86,7 +121,20 @@ impl Over for Connection {
         })
     }
 
+    /// A simulated storage stands for a database server.
+    fn supports_write_back(&self) -> bool {
+        self.link.is_some()
+    }
+
+    fn apply_in_background(&self, batch: Batch) -> Answer<'_, Applied> {
+        Over::apply(self, batch)
+    }
+
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        if let Some(link) = &self.link {
+            return self.send(link, |storage| storage.apply_conditional(writes));
+        }
+
         self.delayed(move || {
             Box::pin(async move {
                 let _writing = self.writes.read().await;
@@ -121,5 +169,14 @@ impl Over for Connection {
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         self.delayed(move || self.storage.scan(table, from, count))
+    }
+
+    fn scan_reverse<'a>(
+        &'a self,
+        table: TableId,
+        from: Bound<&'a [u8]>,
+        count: usize,
+    ) -> Answer<'a, Vec<(Bytes, Stored)>> {
+        self.delayed(move || self.storage.scan_reverse(table, from, count))
     }
 }

@@ -2,3 +2,4 @@
 
 pub mod database;
 pub mod network;
+pub mod storage_link;

@@ -3,7 +3,8 @@
 use std::io;
 use std::net::SocketAddr;
 
-use net::{NetIo, Tcp};
+use net::InOrder;
+use net::NetIo;
 use tokio::io::DuplexStream;
 use tokio::sync::watch;
 
@@ -37,11 +38,12 @@ impl NetIo for Network {
             return Err(io::ErrorKind::NetworkUnreachable.into());
         }
 
-        let mut socket = Tcp::dial(addr).await?;
+        let mut socket = net::Network.connect(addr).await?;
         let (stream, mut pipe) = tokio::io::duplex(PIPE_BYTES);
         node::task::spawn(async move {
-            let outage =
-                async { Some(state.wait_for(|state| state.outages > outages).await.ok()?.is_silent) };
+            let outage = async {
+                Some(state.wait_for(|state| state.outages > outages).in_order().await.ok()?.is_silent)
+            };
             let is_silent = tokio::select! {
                 biased;
                 Some(is_silent) = outage => is_silent,
@@ -49,7 +51,7 @@ impl NetIo for Network {
             };
             drop(pipe);
             // The socket stays open until the player is dropped.
-            while is_silent && state.changed().await.is_ok() {}
+            while is_silent && state.changed().in_order().await.is_ok() {}
         });
 
         Ok(stream)

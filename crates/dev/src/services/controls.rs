@@ -52,17 +52,17 @@ impl Services {
     }
 
     async fn start_control(&mut self, number: u16, has_peers: bool, store: Store) -> Result<(), Error> {
-        let (ports, name) = (self.plan.ports, format!("control-{}", number + 1));
+        let (ports, name) = (self.setup.plan.ports, format!("control-{}", number + 1));
         let (listener, ops_addr) = listen(ports.control_ops(number))?;
         let mut config = Config::default();
         (config.http.listen, config.agents) = (ports.control_http(number), ports.control_agents(number));
         (config.cluster.enabled, config.cluster.listen) = (has_peers, ports.control_mesh(number));
         config.cluster.advertise = config.cluster.listen.to_string();
         config.http.service_manager_ops =
-            self.service_managers.iter().map(|one| one.ops_addr.to_string()).collect();
+            self.service_managers.all().map(|one| one.ops_addr.to_string()).collect();
         let (node, readiness) = (NodeId::new(&name).map_err(Error::usage)?, Readiness::new(&[]));
-        let security = self.security(&self.config, Role::Control, &node, &readiness)?;
-        let env = Env { cluster: self.plan.cluster.clone(), node: Some(node), security };
+        let security = self.setup.security(&self.setup.config, Role::Control, &node, &readiness)?;
+        let env = Env { cluster: self.setup.plan.cluster.clone(), node: Some(node), security };
         let started = within(&name, Instance::start_on(&config, env, store)).await?;
         let instance = Arc::new(started.map_err(|error| match error.is_misconfiguration() {
             true => Error::port_in_use(error),
@@ -76,9 +76,9 @@ impl Services {
             stopping.stop().await;
         })));
         let operator = Arc::new(Operator::new(instance.clone(), shutdown.clone()));
-        let page = Ops { shutdown, readiness, metrics: self.metrics.clone() };
+        let page = Ops { shutdown, readiness, metrics: self.setup.metrics.clone() };
         node::task::spawn(ops::serve(listener, page, operator, cancel.clone()));
-        self.plan.progress.line(&format!(
+        self.setup.plan.progress.line(&format!(
             "{name:<17} ready   http {}  agents {}{}  ops {ops_addr}",
             instance.http_addr(),
             instance.agent_addr(),
@@ -105,7 +105,7 @@ impl Services {
     pub(super) async fn stop_controls(&self) {
         for Control { instance, .. } in &self.controls {
             instance.stop().await;
-            self.plan.progress.line(&format!("{:<17} stopped", instance.cluster().instance()));
+            self.setup.plan.progress.line(&format!("{:<17} stopped", instance.cluster().instance()));
         }
     }
 }

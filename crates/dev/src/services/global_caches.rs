@@ -7,28 +7,41 @@ use global_cache::{Config, Env, Operator, StartError};
 use net::hello::Role;
 use node::config::{RaftConfig, Time};
 
-use super::{Services, stop_on_request};
-use crate::{Error, within};
+use super::{Services, Setup, stop_on_request};
+use crate::{Error, Member, within};
+
+pub(super) struct GlobalCache {
+    pub member: Member,
+    pub server: Arc<global_cache::Server>,
+}
 
 impl Services {
     pub(super) async fn start_global_caches(&mut self) -> Result<(), Error> {
-        let (count, ports) = (self.plan.global_caches, self.plan.ports);
+        let (count, ports) = (self.setup.plan.global_caches, self.setup.plan.ports);
         let group = self.raft_group((0..count).map(|at| (name(at), ports.arbiter_raft(at))).collect())?;
         for instance in 0..count {
-            self.start_global_cache(instance, group.get(usize::from(instance))).await?;
+            let start =
+                self.setup.clone().start_global_cache(instance, group.get(usize::from(instance)).cloned());
+            self.global_caches.set(instance, self.setup.on(&name(instance), start).await?);
         }
         Ok(())
     }
+}
 
-    async fn start_global_cache(&mut self, instance: u16, raft: Option<&RaftConfig>) -> Result<(), Error> {
+impl Setup {
+    pub(super) async fn start_global_cache(
+        self,
+        instance: u16,
+        raft: Option<RaftConfig>,
+    ) -> Result<GlobalCache, Error> {
         let (plan, name) = (&self.plan, name(instance));
         let mut member = self.join(&name, Role::Arbiter, plan.ports.arbiter_ops(instance))?;
         let config = Config {
             listen: plan.ports.arbiter(instance),
             // A new cluster has no earlier grants, so it needs no grace period.
-            grace: Some(Time::millis(0)),
-            mode: raft.map_or(Mode::Memory, |_| Mode::Raft),
-            raft: raft.cloned().unwrap_or_default(),
+            grace: (!self.is_restart).then_some(Time::millis(0)),
+            mode: raft.as_ref().map_or(Mode::Memory, |_| Mode::Raft),
+            raft: raft.unwrap_or_default(),
             ..Config::default()
         };
         let (node, service_manager) = (member.node.clone(), member.directory.clone());
@@ -50,11 +63,10 @@ impl Services {
             Operator { node, server: server.clone(), directory: service_manager, shutdown },
         );
         plan.progress.line(&format!("{name:<17} ready   providers {}  ops {}", server.addr, member.ops_addr));
-        self.global_caches.push((member, server));
-        Ok(())
+        Ok(GlobalCache { member, server })
     }
 }
 
-fn name(instance: u16) -> String {
+pub(super) fn name(instance: u16) -> String {
     format!("global-cache-{}", instance + 1)
 }

@@ -8,8 +8,8 @@ use net::hello::Role;
 use node::lifecycle::Budgets;
 use node::{Clock, Shutdown};
 
-use super::Services;
-use crate::{Error, LinkdConfig, Listen, within};
+use super::{Services, Setup};
+use crate::{Error, LinkdConfig, Listen, Member, within};
 
 /// No load balancer has to notice the stop of a gateway here.
 const BUDGETS: Budgets = Budgets {
@@ -20,16 +20,33 @@ const BUDGETS: Budgets = Budgets {
     grace: Span::secs(13),
 };
 
+pub(super) struct Gateway {
+    pub member: Member,
+    pub linkd: Arc<linkd::Linkd>,
+}
+
 impl Services {
-    /// Begins to drain the gateway with this TCP address, and returns it.
-    pub fn drain_linkd(&self, addr: &str, budget: std::time::Duration) -> Option<Arc<linkd::Linkd>> {
-        let (_, linkd) = self.linkds.iter().find(|(_, linkd)| linkd.client_addr.to_string() == addr)?;
-        linkd.drain(std::time::Duration::ZERO, budget);
-        Some(linkd.clone())
+    pub(super) async fn start_linkd(&self, instance: u16) -> Result<(), Error> {
+        let start = self.setup.clone().start_linkd(instance);
+        self.linkds.set(instance, self.setup.on(&name(instance), start).await?);
+        Ok(())
     }
 
-    pub(super) async fn start_linkd(&mut self, instance: u16) -> Result<(), Error> {
-        let (plan, name) = (&self.plan, format!("linkd-{}", instance + 1));
+    pub(super) fn gateway_at(&self, addr: &str) -> Option<Arc<Gateway>> {
+        self.linkds.all().find(|gateway| gateway.linkd.client_addr.to_string() == addr)
+    }
+
+    /// Begins to drain the gateway with this TCP address, and returns it.
+    pub fn drain_linkd(&self, addr: &str, budget: std::time::Duration) -> Option<Arc<linkd::Linkd>> {
+        let linkd = self.gateway_at(addr)?.linkd.clone();
+        linkd.drain(std::time::Duration::ZERO, budget);
+        Some(linkd)
+    }
+}
+
+impl Setup {
+    async fn start_linkd(self, instance: u16) -> Result<Gateway, Error> {
+        let (plan, name) = (&self.plan, name(instance));
         let mut member = self.join(&name, Role::Linkd, plan.ports.linkd_ops(instance))?;
         let (listen, ws_listen) = if instance == 0 { (plan.listen, plan.ws_listen) } else { (None, None) };
         let config = LinkdConfig {
@@ -73,7 +90,10 @@ impl Services {
             linkd.provider_addr,
             member.ops_addr
         ));
-        self.linkds.push((member, linkd));
-        Ok(())
+        Ok(Gateway { member, linkd })
     }
+}
+
+pub(super) fn name(instance: u16) -> String {
+    format!("linkd-{}", instance + 1)
 }

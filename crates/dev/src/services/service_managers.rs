@@ -4,14 +4,15 @@ use std::net::SocketAddr;
 
 use base::NodeId;
 use net::hello::Role;
+use net::machine::Listener;
+use net::{NetIo, Network};
 use node::config::{NodeConfig, RaftConfig, Time};
 use service_manager::ServiceManagerConfig;
 use service_manager::config::StoreKind;
 use service_manager::server::Parts;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use super::{Services, listen};
+use super::{Services, Setup};
 use crate::Error;
 
 /// A running service manager.
@@ -37,44 +38,60 @@ impl Drop for ServiceManager {
 
 impl Services {
     /// Starts the service managers and gives all their addresses to the other nodes.
-    pub(super) fn start_service_managers(&mut self) -> Result<(), Error> {
-        let (count, ports) = (self.plan.service_managers, self.plan.ports);
+    pub(super) async fn start_service_managers(&mut self) -> Result<(), Error> {
+        let (count, ports) = (self.setup.plan.service_managers, self.setup.plan.ports);
         let group = self.raft_group((0..count).map(|at| (name(at), ports.directory_raft(at))).collect())?;
-        let listeners = (0..count).map(|at| listen(ports.directory(at))).collect::<Result<Vec<_>, _>>()?;
-        self.config.directory = listeners.iter().map(|(_, addr)| addr.to_string()).collect();
-        for (instance, listening) in (0..count).zip(listeners) {
-            let started =
-                self.start_service_manager(instance, group.get(usize::from(instance)), listening)?;
-            self.service_managers.push(started);
+
+        let mut listeners = Vec::new();
+        for instance in 0..count {
+            let listen =
+                async move { Network::listen(ports.directory(instance)).map_err(Error::port_in_use) };
+            let listener = self.setup.on(&name(instance), listen).await?;
+            let addr =
+                Network.local_addr(&listener).map_err(Error::failed_to("read a listener's address"))?;
+            self.setup.config.directory.push(addr.to_string());
+            listeners.push(listener);
+        }
+
+        for (instance, listener) in (0..count).zip(listeners) {
+            let raft = group.get(usize::from(instance)).cloned();
+            let setup = self.setup.clone();
+            let start = async move { setup.start_service_manager(instance, raft.as_ref(), listener) };
+            self.service_managers.set(instance, self.setup.on(&name(instance), start).await?);
         }
         Ok(())
     }
+}
 
-    fn start_service_manager(
+impl Setup {
+    pub(super) fn start_service_manager(
         &self,
         instance: u16,
         raft: Option<&RaftConfig>,
-        (listener, addr): (TcpListener, SocketAddr),
+        listener: Listener,
     ) -> Result<ServiceManager, Error> {
+        let addr = &self.config.directory[usize::from(instance)];
         let config = NodeConfig { id: name(instance), ..self.config.clone() };
-        let (ops_listener, ops_addr) = listen(self.plan.ports.directory_ops(instance))?;
-        let parts = Parts::new(&config, Some(ops_listener), self.metrics.clone());
+        let (ops_listener, ops_addr) = self.listen_for_ops(self.plan.ports.directory_ops(instance))?;
+        let parts = Parts::new(&config, ops_listener, self.metrics.clone());
         let mut parts = parts.map_err(Error::failed_to("start the service manager"))?;
         let node = parts.node.clone();
         parts.security = self.security(&config, Role::Directory, &node, &parts.readiness)?;
+        let defaults = ServiceManagerConfig::default();
+        let is_simulated = self.plan.simulation.is_some();
         let settings = ServiceManagerConfig {
-            heartbeat: Time::secs(1),
-            ttl: self.plan.node_ttl,
-            warming: Some(Time::millis(0)),
+            heartbeat: if is_simulated { defaults.heartbeat } else { Time::secs(1) },
+            ttl: if is_simulated { defaults.ttl } else { self.plan.node_ttl },
+            warming: (!self.is_restart).then_some(Time::millis(0)),
             store: raft.map_or(StoreKind::Memory, |_| StoreKind::Raft),
             raft: raft.cloned().unwrap_or_default(),
-            ..ServiceManagerConfig::default()
+            ..defaults
         };
         let (cancel, ended) = (CancellationToken::new(), CancellationToken::new());
         let (stop, ends) = (cancel.clone(), ended.clone().drop_guard());
         node::task::spawn(async move {
             let _ends = ends;
-            if let Err(error) = service_manager::run(&settings, listener, parts, stop).await {
+            if let Err(error) = service_manager::server::run_on(&settings, listener, parts, stop).await {
                 tracing::error!(%error, "the service manager failed; restart the cluster");
             }
         });
@@ -83,6 +100,6 @@ impl Services {
     }
 }
 
-fn name(instance: u16) -> String {
+pub(super) fn name(instance: u16) -> String {
     format!("service-manager-{}", instance + 1)
 }

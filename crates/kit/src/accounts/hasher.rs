@@ -8,6 +8,7 @@ use std::time::Duration;
 use argon2::password_hash::phc::{Output, ParamsString, PasswordHash, Salt};
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use crossbeam::channel::{Receiver, Sender, bounded};
+use linkstead::crates::node::Placement;
 use linkstead::{Error, Result, code};
 use tokio::sync::oneshot;
 use unicode_normalization::UnicodeNormalization;
@@ -18,8 +19,8 @@ use crate::settings::AccountSettings;
 /// The time that an idle thread gets for one hash: several times what it needs on a free core.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The threads end when this is dropped.
-pub(super) struct Hasher(Sender<Job>);
+/// The threads end when this is dropped. A simulated machine has none.
+pub(super) struct Hasher(Option<Sender<Job>>);
 
 struct Job {
     input: Input,
@@ -44,6 +45,10 @@ struct Worker {
 impl Hasher {
     pub fn start(settings: &AccountSettings) -> Result<Self> {
         let (sender, jobs) = bounded(settings.hash_queue_max);
+        if Placement::current() == Placement::Here {
+            return Ok(Self(None));
+        }
+
         for _ in 0..settings.hash_threads {
             let jobs = jobs.clone();
             let (to_idle, inputs) = bounded(1);
@@ -53,7 +58,7 @@ impl Hasher {
             thread("kit-idle-hash").spawn(move || hash_when_idle(&inputs, &outputs))?;
             thread("kit-passwords").spawn(move || worker.run(&jobs))?;
         }
-        Ok(Self(sender))
+        Ok(Self(Some(sender)))
     }
 
     /// Returns the hash in the PHC string format.
@@ -74,11 +79,13 @@ impl Hasher {
 
     async fn run(&self, password: &str, recipe: PasswordHash) -> Result<Option<Output>> {
         let input = Input { password: password.to_owned(), recipe };
+        let Some(jobs) = &self.0 else { return Ok(input.hash(&mut Vec::new())) };
+
         let (reply, result) = oneshot::channel();
         let busy = || {
             Error::framework(&code::BUSY, "the queue of game.kit.accounts.hash_queue_max passwords is full")
         };
-        self.0.try_send(Job { input, reply }).map_err(|_| busy())?;
+        jobs.try_send(Job { input, reply }).map_err(|_| busy())?;
         result.await.map_err(|_| busy())
     }
 }
@@ -167,7 +174,7 @@ mod tests {
     #[tokio::test]
     async fn full_queue_refuses_at_once() {
         let (sender, _jobs) = bounded(1);
-        let hasher = Hasher(sender);
+        let hasher = Hasher(Some(sender));
         tokio::select! {
             biased;
             _ = hasher.hash("first") => panic!("no thread takes it"),

@@ -1,7 +1,7 @@
 //! Account IDs, device secrets and refresh tokens. A new secret is the account ID, a dot and 256 random bits.
 
 use linkstead::prelude::Account;
-use ring::{digest, hmac, rand};
+use ring::{digest, hmac};
 
 /// Without the letters that are mistaken for digits.
 const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
@@ -35,5 +35,5 @@ pub(super) fn hash(secret: &str) -> String {
 }
 
 pub(super) fn random<const N: usize>() -> [u8; N] {
-    rand::generate(&rand::SystemRandom::new()).expect("the operating system has random numbers").expose()
+    linkstead::crates::net::machine::random()
 }

@@ -1,7 +1,9 @@
 //! Rate limits per key, in one provider's memory. Their refusals are counted and logged.
 
 use std::hash::Hash;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use linkstead::Result;
 use linkstead::crates::base::rate::Rate;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::time::Instant;
+use tokio::time::Instant;
 
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use linkstead::Result;

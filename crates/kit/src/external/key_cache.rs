@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use linkstead::crates::net::InOrder;
 use linkstead::crates::node::jwks::{self, Key};
 use linkstead::{Error, Result};
 use tokio::sync::watch;
@@ -52,7 +53,7 @@ impl KeyCache {
         let is_settled =
             |state: &State| !state.is_loading || state.has_failed && state.find(kid, AGE_MAX).is_some();
         let mut states = self.state.subscribe();
-        let state = states.wait_for(is_settled).await.expect("the cache owns the sender");
+        let state = states.wait_for(is_settled).in_order().await.expect("the cache owns the sender");
         state.find(kid, AGE_MAX).ok_or_else(|| match state.has_failed {
             true => Error::detailed(&AccountError::VerifierUnavailable, "failed to load the issuer's keys"),
             false => wrong_credential("the issuer does not list the token's key"),

@@ -1,7 +1,7 @@
 //! Verifies OpenID Connect ID tokens. The client runs the authorisation flow; this only checks its result.
 
 use std::sync::Arc;
-use std::time::Instant;
+use tokio::time::Instant;
 
 use jsonwebtoken::{DecodingKey, Validation};
 use linkstead::Result;

@@ -12,6 +12,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use base::NodeId;
+use net::InOrder;
 use net::NetIo;
 use net::admission::HandshakeLimit;
 use net::link::{Closed, Handler, Link};
@@ -155,12 +156,12 @@ async fn work<N: NetIo, I: Inbound>(
                     tracing::error!(%error, "a mesh connection task panicked; its connection is closed");
                 }
             }
-            Ok(()) = offered.changed() => {
+            Ok(()) = offered.changed().in_order() => {
                 offered.mark_unchanged();
                 shell.publish();
             }
             Some(now) = changed(&mut listed) => shell.step(Event::Listed(now)),
-            Ok(()) = assigned.changed() => {
+            Ok(()) = assigned.changed().in_order() => {
                 let peers = assigned.borrow_and_update().clone();
                 shell.step(Event::Listed(peers));
             }
@@ -181,7 +182,7 @@ async fn work<N: NetIo, I: Inbound>(
 /// Waits for a change of the node list and returns it.
 async fn changed(listed: &mut Option<watch::Receiver<Arc<Services>>>) -> Option<Vec<Listed>> {
     let Some(services) = listed else { return std::future::pending().await };
-    if services.changed().await.is_err() {
+    if services.changed().in_order().await.is_err() {
         return std::future::pending().await;
     }
     Some(list(&services.borrow_and_update()))

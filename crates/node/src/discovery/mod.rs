@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
+use net::InOrder;
 use net::NetIo;
 use net::Security;
 use net::dial::Backoff;
@@ -154,7 +155,7 @@ struct State {
 /// Spawns the session task, which runs until `cancel` or [`Directory::leave`]. Cancelling sends no Bye, so
 /// the node stays listed until its lease expires, as after a crash.
 pub fn join(join: Join, cancel: CancellationToken) -> Directory {
-    join_over(net::Tcp, join, cancel)
+    join_over(net::Network, join, cancel)
 }
 
 /// The same over another network than TCP: a simulated one.
@@ -199,7 +200,7 @@ impl Directory {
             }
             tokio::select! {
                 biased;
-                changed = state.changed() => if changed.is_err() { return Err(JoinError::Ended) },
+                changed = state.changed().in_order() => if changed.is_err() { return Err(JoinError::Ended) },
                 () = self.shared.ended.cancelled() => {
                     return Err(state.borrow().refused.clone().unwrap_or(JoinError::Ended));
                 }
@@ -228,10 +229,10 @@ impl Directory {
     /// epoch. The process must then exit and be restarted.
     pub async fn outlived(&self) {
         let mut epochs = self.epoch_changes();
-        let Ok(first) = epochs.wait_for(|epoch| epoch.is_given()).await.map(|epoch| *epoch) else {
+        let Ok(first) = epochs.wait_for(|epoch| epoch.is_given()).in_order().await.map(|epoch| *epoch) else {
             return std::future::pending().await;
         };
-        if epochs.wait_for(|epoch| *epoch != first).await.is_err() {
+        if epochs.wait_for(|epoch| *epoch != first).in_order().await.is_err() {
             std::future::pending().await
         }
     }
@@ -297,7 +298,9 @@ impl Directory {
     pub async fn nodes(&self) -> Vec<NodeInfo> {
         let mut everything = self.subscribe("/");
         let listed = async {
-            while !self.shared.known.lock().view.listed("/") && everything.changed().await.is_ok() {}
+            while !self.shared.known.lock().view.listed("/") && everything.changed().in_order().await.is_ok()
+            {
+            }
         };
         let _ = tokio::time::timeout(PATIENCE, listed).await;
         let services = everything.borrow().clone();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use net::InOrder;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -54,13 +55,13 @@ impl Readiness {
     /// Waits until every condition is met.
     pub async fn ready(&self) {
         // Ends only with the sender, which lives in self.
-        let _ = self.ready.subscribe().wait_for(|ready| *ready).await;
+        let _ = self.ready.subscribe().wait_for(|ready| *ready).in_order().await;
     }
 
     /// Waits until one condition is met.
     pub async fn until_met(&self, name: &str) {
         let mut changes = self.ready.subscribe();
-        while self.reasons().contains_key(name) && changes.changed().await.is_ok() {}
+        while self.reasons().contains_key(name) && changes.changed().in_order().await.is_ok() {}
     }
 
     fn change(&self, change: impl FnOnce(&mut BTreeMap<&'static str, String>) -> bool) {

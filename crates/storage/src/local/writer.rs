@@ -50,32 +50,36 @@ impl Writer {
 
     pub fn run(mut self, jobs: &Receiver<Job>) {
         while let Ok(first) = jobs.recv() {
-            let mut done: Vec<Done> = Vec::new();
-            let mut all = store::Batch::default();
-            // Grants written in this group, which the store does not show yet.
-            let mut records = BTreeMap::new();
-            let mut group =
-                std::iter::once(first).chain(jobs.try_iter().take(GROUP_MAX - 1)).fuse().peekable();
-            while let Some(mut job) = group.next() {
-                if let Job::Apply(batch, _) = &mut job {
-                    // The stores are trees, so neighbouring keys share their pages.
-                    batch.changes.sort_by(|a, b| (a.table, &a.key).cmp(&(b.table, &b.key)));
-                }
-                self.take(job, &mut all, &mut records, group.peek().is_none(), &mut done);
-            }
-            let written = match all.is_empty() {
-                true => Ok(()),
-                false => self.store.write(&all, Durability::Durable).map_err(BackendError::from),
-            };
-            self.versions.clear();
-            if written.is_err() {
-                // The store's state is now unknown, so drop the cached values.
-                self.fences.clear();
-                self.watermarks.clear();
-                self.revision = None;
-            }
-            done.into_iter().for_each(|done| done(written.clone()));
+            self.write_group(first, jobs.try_iter());
         }
+    }
+
+    /// Writes `first` together with some of the `waiting` jobs.
+    pub fn write_group(&mut self, first: Job, waiting: impl Iterator<Item = Job>) {
+        let mut done: Vec<Done> = Vec::new();
+        let mut all = store::Batch::default();
+        // Grants written in this group, which the store does not show yet.
+        let mut records = BTreeMap::new();
+        let mut group = std::iter::once(first).chain(waiting.take(GROUP_MAX - 1)).fuse().peekable();
+        while let Some(mut job) = group.next() {
+            if let Job::Apply(batch, _) = &mut job {
+                // The stores are trees, so neighbouring keys share their pages.
+                batch.changes.sort_by(|a, b| (a.table, &a.key).cmp(&(b.table, &b.key)));
+            }
+            self.take(job, &mut all, &mut records, group.peek().is_none(), &mut done);
+        }
+        let written = match all.is_empty() {
+            true => Ok(()),
+            false => self.store.write(&all, Durability::Durable).map_err(BackendError::from),
+        };
+        self.versions.clear();
+        if written.is_err() {
+            // The store's state is now unknown, so drop the cached values.
+            self.fences.clear();
+            self.watermarks.clear();
+            self.revision = None;
+        }
+        done.into_iter().for_each(|done| done(written.clone()));
     }
 
     fn take(

@@ -188,6 +188,11 @@ impl Cache {
         cell
     }
 
+    /// Returns the cells of all shared records.
+    pub(crate) fn all_cells(&self) -> Vec<CellRef> {
+        self.index.all()
+    }
+
     fn enter(&self, cell: &CellRef) {
         let bytes = cell.locked().bytes;
         self.evictor.lock().enter(cell.clone(), bytes);

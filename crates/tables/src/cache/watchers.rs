@@ -4,7 +4,7 @@
 //! notified under its cell's lock, so it misses no change.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use node::lock::Mutex;
@@ -28,39 +28,51 @@ pub enum Invalidation {
 }
 
 /// One watcher of any number of records.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Watcher {
+    /// Orders the notifications of a record's watchers. An address would differ between runs of a simulation.
+    number: u64,
     pub cause: OnceLock<Invalidation>,
     pub notify: Notify,
 }
 
-/// Watchers by the addresses of their cell and of themselves.
-type Shard = Mutex<BTreeMap<(usize, usize), Arc<Watcher>>>;
+/// Watchers by the address of their cell, and their number.
+type Shard = Mutex<BTreeMap<(usize, u64), Arc<Watcher>>>;
 
 /// The watchers of one cache.
 pub(crate) struct Watchers {
     /// Whether a record was ever watched. Otherwise commits take no lock here. The cells' locks order its accesses.
     is_used: AtomicBool,
+    next_number: AtomicU64,
     shards: Box<[Shard]>,
 }
 
 impl Default for Watchers {
     fn default() -> Self {
-        Self { is_used: AtomicBool::new(false), shards: (0..SHARDS).map(|_| Shard::default()).collect() }
+        Self {
+            is_used: AtomicBool::new(false),
+            next_number: AtomicU64::new(0),
+            shards: (0..SHARDS).map(|_| Shard::default()).collect(),
+        }
     }
 }
 
 impl Watchers {
+    pub fn new_watcher(&self) -> Arc<Watcher> {
+        let number = self.next_number.fetch_add(1, Ordering::Relaxed);
+        Arc::new(Watcher { number, cause: OnceLock::new(), notify: Notify::new() })
+    }
+
     /// The caller holds the cell's lock, and keeps the cell until [`remove`](Self::remove).
     pub fn add(&self, cell: &CellRef, watcher: &Arc<Watcher>) {
         if !self.is_used.load(Ordering::Relaxed) {
             self.is_used.store(true, Ordering::Relaxed);
         }
-        self.shard(cell).lock().insert((address(cell), Arc::as_ptr(watcher).addr()), watcher.clone());
+        self.shard(cell).lock().insert((address(cell), watcher.number), watcher.clone());
     }
 
     pub fn remove(&self, cell: &CellRef, watcher: &Arc<Watcher>) {
-        self.shard(cell).lock().remove(&(address(cell), Arc::as_ptr(watcher).addr()));
+        self.shard(cell).lock().remove(&(address(cell), watcher.number));
     }
 
     pub fn contains(&self, cell: &CellRef) -> bool {
@@ -93,6 +105,6 @@ impl Watchers {
     }
 }
 
-fn keys_of(cell: &CellRef) -> std::ops::RangeInclusive<(usize, usize)> {
-    (address(cell), 0)..=(address(cell), usize::MAX)
+fn keys_of(cell: &CellRef) -> std::ops::RangeInclusive<(usize, u64)> {
+    (address(cell), 0)..=(address(cell), u64::MAX)
 }

@@ -108,7 +108,7 @@ pub(crate) struct Collection {
     pub(super) entries: Arc<dyn ErasedTable>,
     pub(super) detached: OnceLock<Outbox<Detached>>,
     pub(super) cache: Arc<Cache>,
-    pages: Arc<dyn ErasedTable>,
+    pub pages: Arc<dyn ErasedTable>,
     entry_type: TypeId,
     registration: Arc<Registration>,
 }

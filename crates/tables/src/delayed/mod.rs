@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::{NodeId, Span};
+use net::InOrder;
 use node::lock::Mutex;
 use redirect_macros::Record;
 use storage::TableId;
@@ -154,7 +155,7 @@ impl Delayed {
         let there = self.clone();
         Err(tx.wait_for(Box::pin(async move {
             let mut known = there.known.subscribe();
-            known.wait_for(Option::is_some).await.map(drop).map_err(|_| Error::Stopping)
+            known.wait_for(Option::is_some).in_order().await.map(drop).map_err(|_| Error::Stopping)
         })))
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Epoch, Fence, NodeId};
+use net::InOrder;
 use node::lock::Mutex;
 use storage::{Batch, Change, Csn, Granted, TableId};
 use tokio::sync::watch;
@@ -249,7 +250,8 @@ impl Pipeline {
     /// [`Error::Unknown`] if its session was lost first.
     pub async fn wait(&self, batch: u64, losses: u64) -> Result<(), Error> {
         let mut durable = self.durable.subscribe();
-        let known = durable.wait_for(|now| now.losses != losses || now.cut >= batch).await.map(|now| *now);
+        let known =
+            durable.wait_for(|now| now.losses != losses || now.cut >= batch).in_order().await.map(|now| *now);
         let Ok(now) = known else { return Err(Error::Unknown) };
         if now.losses == losses {
             return Ok(());

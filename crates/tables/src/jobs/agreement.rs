@@ -1,5 +1,6 @@
 //! Changes the schema's lists of indexes and migrations, and waits until all running providers have read them.
 
+use net::InOrder;
 use storage::TableId;
 use wire::cache::message::LogSupport;
 
@@ -80,7 +81,7 @@ impl Job {
                 return Ok(false);
             }
             // Only another reply ends the wait early, or two jobs on an embedded global cache would wake each other.
-            let changed = replies.wait_for(|reply| *reply != last);
+            let changed = replies.wait_for(|reply| *reply != last).in_order();
             let _ = tokio::time::timeout(self.poll_interval(), changed).await;
         }
     }

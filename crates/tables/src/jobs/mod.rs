@@ -17,6 +17,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use net::InOrder;
 use node::lock::Mutex;
 use storage::{Backend, BackendError};
 use tokio::runtime::Handle;
@@ -87,6 +88,26 @@ impl JobThread {
     }
 }
 
+/// Starts a runtime that ends when `stopped` does, and then drops `running`.
+fn start_thread(
+    stopped: oneshot::Receiver<()>,
+    running: oneshot::Sender<()>,
+) -> std::io::Result<tokio::runtime::Handle> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let handle = runtime.handle().clone();
+
+    std::thread::Builder::new().name("table-jobs".into()).spawn(move || {
+        let _ = runtime.block_on(node::watchdog::watch_thread(
+            "table-jobs",
+            node::watchdog::Runs::GameCode,
+            stopped,
+        ));
+        drop(runtime);
+        drop(running);
+    })?;
+    Ok(handle)
+}
+
 impl Jobs {
     pub fn start(
         cache: CacheHandle,
@@ -94,19 +115,12 @@ impl Jobs {
         registrar: &Registrar,
         interval: Duration,
     ) -> std::io::Result<(Arc<Self>, JobThread)> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel::<()>();
         let (running, ended) = oneshot::channel::<()>();
-        std::thread::Builder::new().name("table-jobs".into()).spawn(move || {
-            let _ = runtime.block_on(node::watchdog::watch_thread(
-                "table-jobs",
-                node::watchdog::Runs::GameCode,
-                stopped,
-            ));
-            drop(runtime);
-            drop(running);
-        })?;
+        let handle = match node::Placement::current() {
+            node::Placement::Threads => start_thread(stopped, running)?,
+            node::Placement::Here => tokio::runtime::Handle::current(),
+        };
         let jobs = Self {
             cache,
             backend,
@@ -164,7 +178,7 @@ impl Job {
                 }
             };
             // A timeout and a wake-up are handled alike.
-            let _ = tokio::time::timeout(pause, wakeups.changed()).await;
+            let _ = tokio::time::timeout(pause, wakeups.changed().in_order()).await;
         }
     }
 

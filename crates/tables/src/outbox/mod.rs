@@ -22,6 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use base::NodeId;
+use net::InOrder;
 use node::lock::Mutex;
 use redirect_macros::Record;
 use tokio::runtime::Handle;
@@ -153,7 +154,7 @@ impl<T: prost::Message> Outbox<T> {
     pub async fn idle(&self) {
         let mut status = self.named.status.subscribe();
         // The sender lives as long as the outbox.
-        let _ = status.wait_for(|status| status.idle).await;
+        let _ = status.wait_for(|status| status.idle).in_order().await;
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use net::InOrder;
 use tokio::sync::watch;
 
 use crate::error::Error;
@@ -51,7 +52,7 @@ impl Registration {
     /// Waits for the result.
     pub async fn wait(&self) -> Result<(), Error> {
         let mut result = self.result.subscribe();
-        let known = result.wait_for(Option::is_some).await.map(|known| known.clone());
+        let known = result.wait_for(Option::is_some).in_order().await.map(|known| known.clone());
         // `self` owns the sender, so the channel cannot close.
         known.ok().flatten().unwrap_or(Err(Error::Stopping))
     }

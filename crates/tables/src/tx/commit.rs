@@ -164,13 +164,17 @@ impl Tx {
         if let [entry] = self.set.entries.as_mut_slice() {
             let cell = entry.cell.clone();
             let mut locked = cell.locked();
-            return self.commit(&mut [&mut *locked], &[0]);
+            return self.commit(&mut [&mut *locked]);
         }
         if let [one, other] = self.set.entries.as_slice() {
             // Nearly as common as one record, so it allocates nothing either.
-            let order = if address(&one.cell) < address(&other.cell) { [0, 1] } else { [1, 0] };
-            let [mut first, mut second] = order.map(|at| self.set.entries[at].cell.locked_owned());
-            return self.commit(&mut [&mut *first, &mut *second], &order);
+            let (mut first, mut second) = if address(&one.cell) < address(&other.cell) {
+                (one.cell.locked_owned(), other.cell.locked_owned())
+            } else {
+                let second = other.cell.locked_owned();
+                (one.cell.locked_owned(), second)
+            };
+            return self.commit(&mut [&mut *first, &mut *second]);
         }
         self.commit_many()
     }
@@ -180,18 +184,24 @@ impl Tx {
         order.clear();
         order.extend(0..self.set.entries.len());
         order.sort_unstable_by_key(|at| address(&self.set.entries[*at].cell));
-        let mut guards: Vec<OwnedMutexGuard<Cell>> =
-            order.iter().map(|at| self.set.entries[*at].cell.locked_owned()).collect();
-        let mut locked: Vec<&mut Cell> = guards.iter_mut().map(|guard| &mut **guard).collect();
-        let finish = self.commit(&mut locked, &order);
+
+        let mut guards: Vec<Option<OwnedMutexGuard<Cell>>> = order.iter().map(|_| None).collect();
+        for at in &order {
+            guards[*at] = Some(self.set.entries[*at].cell.locked_owned());
+        }
+
+        let mut locked: Vec<&mut Cell> = Vec::with_capacity(guards.len());
+        locked.extend(guards.iter_mut().filter_map(|guard| guard.as_deref_mut()));
+        let finish = self.commit(&mut locked);
         drop(locked);
         drop(guards);
         self.set.order = order;
         finish
     }
 
-    /// With the locks of all records: `locked[i]` is the cell of entry `order[i]`.
-    fn commit(&mut self, locked: &mut [&mut Cell], order: &[usize]) -> Finish {
+    /// With the locks of all records, in the order of the entries. The lock order differs between processes, so it must
+    /// not decide the order of any effect.
+    fn commit(&mut self, locked: &mut [&mut Cell]) -> Finish {
         // Read before the lease, so that the commit counts as part of a session that ends after this.
         let losses = self.cache.pipeline.losses();
         let shared = locked.iter().any(|cell| !cell.own);
@@ -201,33 +211,30 @@ impl Tx {
         };
         let Some(term) = term else { return Finish::NoLease };
         let mut wanted: Vec<usize> = Vec::new();
-        for (cell, at) in locked.iter().zip(order) {
-            match self.set.entries[*at].validate(cell, self.level, term) {
+        for (at, (cell, entry)) in locked.iter().zip(&self.set.entries).enumerate() {
+            match entry.validate(cell, self.level, term) {
                 Ok(()) => {}
                 Err(Stop::Conflict) => return Finish::Conflict,
-                Err(Stop::Want(_)) => wanted.push(*at),
+                Err(Stop::Want(_)) => wanted.push(at),
             }
         }
         if !wanted.is_empty() {
-            // Request all at once, in transaction order; the lock order differs between processes.
-            wanted.sort_unstable();
             let want = |at: usize| (self.set.entries[at].cell.clone(), self.set.entries[at].mode());
             self.wants.extend(wanted.into_iter().map(want));
             return Finish::NotYet;
         }
-        if let Err(refused) = self.keep_unknown(locked, order) {
+        if let Err(refused) = self.keep_unknown(locked) {
             return Finish::Refused(refused);
         }
-        let batch = self.install(locked, order, shared);
+        let batch = self.install(locked, shared);
         self.call();
         let waits = shared && self.durability >= Durability::Sync;
         Finish::Committed(Committed { cut: batch, losses, waits })
     }
 
     /// Preserves the records' unknown fields from newer game versions. Usually there are none.
-    fn keep_unknown(&mut self, locked: &mut [&mut Cell], order: &[usize]) -> Result<(), Error> {
-        for (cell, at) in locked.iter().zip(order) {
-            let entry = &mut self.set.entries[*at];
+    fn keep_unknown(&mut self, locked: &mut [&mut Cell]) -> Result<(), Error> {
+        for (cell, entry) in locked.iter().zip(&mut self.set.entries) {
             let (Some(kept), Some(value)) = (&cell.kept, &entry.value) else { continue };
             if !entry.written || entry.fresh {
                 continue;
@@ -243,12 +250,11 @@ impl Tx {
     }
 
     /// Installs all writes and adds the persistent ones to the open batch.
-    fn install(&mut self, locked: &mut [&mut Cell], order: &[usize], shared: bool) -> u64 {
+    fn install(&mut self, locked: &mut [&mut Cell], shared: bool) -> u64 {
         let Self { cache, set, durability, recorded, history_forced, by, .. } = self;
         let mut joined = shared.then(|| cache.pipeline.open.join());
         let mut first = false;
-        for (cell, at) in locked.iter_mut().zip(order) {
-            let entry = &mut set.entries[*at];
+        for (cell, entry) in locked.iter_mut().zip(&mut set.entries) {
             if !entry.written {
                 continue;
             }
@@ -269,7 +275,6 @@ impl Tx {
         if *recorded {
             add_history(
                 locked,
-                order,
                 set,
                 by.take().map_or_else(By::default, |by| *by),
                 *history_forced,
@@ -291,17 +296,9 @@ impl Tx {
 }
 
 /// Records the writes to tables that have a history, or to all stored tables if `forced`.
-fn add_history(
-    locked: &[&mut Cell],
-    order: &[usize],
-    set: &Set,
-    by: By,
-    forced: bool,
-    joined: &mut Joined<'_>,
-) {
+fn add_history(locked: &[&mut Cell], set: &Set, by: By, forced: bool, joined: &mut Joined<'_>) {
     let (mut changes, mut bytes) = (Vec::new(), 0);
-    for (cell, at) in locked.iter().zip(order) {
-        let entry = &set.entries[*at];
+    for (cell, entry) in locked.iter().zip(&set.entries) {
         if entry.written && !cell.own && (forced || cell.shelf.meta().history) {
             bytes += cell.kept.as_ref().map_or(entry.bytes, |kept| kept.len()) + cell.key.len();
             changes.push(PendingChange::of(cell));

@@ -14,6 +14,8 @@ pub(crate) struct Inputs {
     pub now: OnceCell<u64>,
     /// The time of delayed removals, read on first use.
     pub removal_clock_ms: Option<u64>,
+    /// Seeded on first use. Boxed, because most transactions with inputs only read the time.
+    pub random: Option<Box<super::Random>>,
     /// The IDs of this attempt, in order.
     pub drawn: Vec<Arc<Taken>>,
     /// The IDs of earlier attempts that this one has not drawn yet, in order.
@@ -22,7 +24,11 @@ pub(crate) struct Inputs {
 
 impl Inputs {
     /// Returns the inputs of the next attempt.
-    pub fn for_retry(self) -> Self {
+    pub fn for_retry(mut self) -> Self {
+        if let Some(random) = &mut self.random {
+            random.rewind();
+        }
+
         let carried = self.drawn.into_iter().chain(self.carried).collect();
         Self { drawn: Vec::new(), carried, ..self }
     }

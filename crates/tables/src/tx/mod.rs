@@ -21,6 +21,7 @@ mod hooks;
 mod inputs;
 mod options;
 mod pins;
+mod random;
 mod run;
 mod savepoint;
 mod set;
@@ -53,6 +54,7 @@ pub(crate) use hooks::{Write, WriteHook};
 use inputs::Inputs;
 pub(crate) use inputs::{SpareIds, Taken};
 pub use options::{Options, RUN_TIMEOUT};
+pub use random::Random;
 pub use run::{Attempt, End, OVERTAKEN_MAX};
 pub use savepoint::Savepoint;
 use set::Set;
@@ -169,6 +171,12 @@ impl Tx {
         SystemTime::UNIX_EPOCH + Duration::from_micros(self.now_unix_micros())
     }
 
+    /// Returns the transaction's random numbers. They cannot be predicted, a retry draws the same ones, and in a
+    /// simulation they follow from its seed.
+    pub fn random(&mut self) -> &mut Random {
+        self.inputs().random.get_or_insert_with(|| Box::new(Random::new()))
+    }
+
     pub(crate) fn now_unix_micros(&self) -> u64 {
         *self.inputs.get_or_init(Box::default).now.get_or_init(|| self.cache.game_unix_micros())
     }
@@ -241,6 +249,16 @@ impl Tx {
     /// Reads a record that will be changed.
     pub(crate) fn read_to_write(&mut self, cell: CellRef) -> Result<usize, Error> {
         self.look(cell, Mode::Modify)
+    }
+
+    /// Reads a record once this provider has it in `mode`.
+    pub(crate) fn read_in_mode(&mut self, cell: CellRef, mode: Mode) -> Result<usize, Error> {
+        let usable = cell.locked().usable();
+        if usable < mode {
+            self.wants.push((cell, mode));
+            return Err(Error::NotYet);
+        }
+        self.look(cell, mode)
     }
 
     /// `want` is the mode to acquire on a cache miss. Write permission is checked at commit.

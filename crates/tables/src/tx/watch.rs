@@ -69,7 +69,7 @@ impl Tx {
         let cache = self.cache.cache().clone();
         let losses = cache.pipeline.losses();
         let term = cache.lease.current();
-        let watcher = Arc::default();
+        let watcher = cache.watchers.new_watcher();
         let cells: Vec<CellRef> = self.set.entries.iter().map(|entry| entry.cell.clone()).collect();
         let mut batch = 0;
         for cell in &cells {

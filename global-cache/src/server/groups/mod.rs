@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::rc::Rc;
 
+use net::InOrder;
 use net::hello::LocalIdentity;
 use net::{NetIo, Security};
 use node::{Directory, Service, Services};
@@ -81,8 +82,8 @@ pub(super) async fn meet(
         );
         tokio::select! {
             biased;
-            changed = slots.changed() => if changed.is_err() { return },
-            changed = members.changed() => if changed.is_err() { return },
+            changed = slots.changed().in_order() => if changed.is_err() { return },
+            changed = members.changed().in_order() => if changed.is_err() { return },
         }
     }
 }

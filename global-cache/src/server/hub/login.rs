@@ -1,6 +1,7 @@
 //! The hub's part in a login: the epoch check, abandoned sessions, the grace period and the welcome.
 
 use base::{Epoch, Fence, Generation, NodeId, Span};
+use net::InOrder;
 use prost::Message;
 use wire::cache::message;
 
@@ -36,7 +37,7 @@ impl Hub {
     pub async fn retired(&self) -> Epoch {
         let mut restart = self.restart.subscribe();
         // The sender lives in this hub.
-        restart.wait_for(Option::is_some).await.ok().and_then(|epoch| *epoch).unwrap_or_default()
+        restart.wait_for(Option::is_some).in_order().await.ok().and_then(|epoch| *epoch).unwrap_or_default()
     }
 
     /// See [`Arbiter::abandon`](crate::Arbiter::abandon).

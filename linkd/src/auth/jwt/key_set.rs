@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use net::InOrder;
 use net::NetIo;
 use node::config::BadSetting;
 use node::signal::ReloadTrigger;
@@ -65,7 +66,8 @@ impl KeySet {
     pub async fn reloaded(&self) {
         let Ok(_permit) = self.waiting.try_acquire() else { return };
         // After a timeout, `is_current` is false.
-        let _ = timeout(WAIT_TIMEOUT, self.status.subscribe().wait_for(|status| !status.pending)).await;
+        let _ = timeout(WAIT_TIMEOUT, self.status.subscribe().wait_for(|status| !status.pending).in_order())
+            .await;
     }
 
     /// Returns whether the last reload has finished and succeeded.
@@ -81,7 +83,7 @@ impl KeySet {
             // A request during a periodic reload gets its own, because its key may be newer than that one.
             let requested = tokio::select! {
                 biased;
-                _ = status.wait_for(|status| status.pending) => true,
+                _ = status.wait_for(|status| status.pending).in_order() => true,
                 _ = trigger.next() => false,
             };
             let keys = self.source.fetch(&net).await.and_then(|bytes| parse_set(&bytes));

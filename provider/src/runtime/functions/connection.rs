@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use agent::protocol::{Function, Sample, Scope};
 use agent::{Agent, Call, Host, Settings};
+use net::InOrder;
 use serde_json::{Value, json};
 
 use crate::functions::call::{GmCall, Task};
@@ -88,8 +89,15 @@ impl Running {
         if self.parts.common.game.control.address.is_empty() {
             return;
         }
-        let started =
-            self.parts.agent.subscribe().wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+        let started = self
+            .parts
+            .agent
+            .subscribe()
+            .wait_for(Option::is_some)
+            .in_order()
+            .await
+            .ok()
+            .and_then(|it| it.clone());
         if let Some((agent, _)) = started {
             agent.registered().await;
         }

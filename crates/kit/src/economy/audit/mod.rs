@@ -136,7 +136,14 @@ impl Auditor {
                 let checker = checker.clone();
                 move |step| checker.clone().remove_expired(step)
             })?;
-            Ok(Self { checker, audits, removals })
+
+            let auditor = Self { checker, audits, removals };
+            let checked = auditor.clone();
+            setup.invariant("the ledger passes its audit", async move |records| {
+                let mismatches = checked.verify_all().await?.mismatches;
+                records.check(mismatches.is_empty(), format!("{mismatches:?}"))
+            });
+            Ok(auditor)
         })
     }
 

@@ -8,6 +8,7 @@ use base::Generation;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use global_cache::slots::FIRST;
+use net::InOrder;
 use net::dial::Backoff;
 use net::hello::{self, HelloError, Role};
 use net::inbox::SCRATCH_BYTES;
@@ -194,7 +195,7 @@ async fn address(endpoints: &mut Addresses, turn: usize) -> (String, usize) {
     match endpoints {
         Addresses::Listed(list) if !list.is_empty() => one(list),
         Addresses::Listed(_) => std::future::pending().await,
-        Addresses::Watched(watched) => match watched.wait_for(|list| !list.is_empty()).await {
+        Addresses::Watched(watched) => match watched.wait_for(|list| !list.is_empty()).in_order().await {
             Ok(list) => one(&list),
             // No address will ever arrive.
             Err(_) => std::future::pending().await,

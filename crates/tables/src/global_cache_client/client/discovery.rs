@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use global_cache::slots::{self, EXTRA_GROUP};
+use net::InOrder;
 use node::{Directory, Services};
 use tokio::sync::watch;
 
@@ -23,8 +24,8 @@ pub fn groups(service_manager: &Directory) -> watch::Receiver<Arc<Groups>> {
         loop {
             tokio::select! {
                 biased;
-                changed = members.changed() => if changed.is_err() { return },
-                changed = shards.changed() => if changed.is_err() { return },
+                changed = members.changed().in_order() => if changed.is_err() { return },
+                changed = shards.changed().in_order() => if changed.is_err() { return },
                 () = sender.closed() => return,
             }
             learn(&mut groups, &members.borrow_and_update(), &shards.borrow_and_update());

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use base::{Fence, Generation};
 use global_cache::slots::{FIRST, Routes};
+use net::InOrder;
 use net::NetIo;
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
@@ -125,7 +126,7 @@ impl SessionTask {
                 let line = self.clone().line(net.clone(), group.clone(), known.clone());
                 lines.insert(group.clone(), ConnectionTask(spawn_local(line).abort_handle()));
             }
-            if known.changed().await.is_err() {
+            if known.changed().in_order().await.is_err() {
                 // No more updates will come; keep the current shard list.
                 std::future::pending::<()>().await;
             }
@@ -135,13 +136,16 @@ impl SessionTask {
     async fn line<N: NetIo>(self: Rc<Self>, net: N, group: String, known: watch::Receiver<Arc<Groups>>) {
         let (mut session, mut redirect) = (self.session_changes(), None);
         for turn in 0.. {
-            let Ok(Some(fence)) = session.wait_for(Option::is_some).await.map(|fence| *fence) else { return };
+            let Ok(Some(fence)) = session.wait_for(Option::is_some).in_order().await.map(|fence| *fence)
+            else {
+                return;
+            };
             let listed = || {
                 let places = known.borrow().places.get(&group).cloned().unwrap_or_default();
                 (!places.is_empty()).then(|| places[turn % places.len()].clone())
             };
             if let Some(address) = redirect.take().or_else(listed) {
-                let over = session.wait_for(|now| *now != Some(fence));
+                let over = session.wait_for(|now| *now != Some(fence)).in_order();
                 redirect = tokio::select! {
                     biased;
                     _ = over => None,

@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
+use net::InOrder;
 use node::Directory;
 use node::lock::Mutex;
 use storage::{
@@ -109,7 +110,7 @@ impl GuardedBackend {
             }
             self.guard.wanted.notify_one();
             // The sender lives in the guard.
-            let _ = states.changed().await;
+            let _ = states.changed().in_order().await;
         }
     }
 }

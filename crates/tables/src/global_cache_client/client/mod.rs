@@ -18,10 +18,11 @@ use std::sync::{Arc, OnceLock};
 
 use base::{Epoch, Fence, Mono, NodeId, Span};
 use bytes::Bytes;
+use net::InOrder;
 use net::hello::{LocalIdentity, Role};
 use net::link::Link;
 use net::outbox::Outbox;
-use net::{NetIo, Security, Tcp};
+use net::{NetIo, Network, Security};
 use node::lock::{Mutex, RwLock};
 use node::{Clock, Directory, Placement};
 use storage::{Backend, StoreId};
@@ -151,7 +152,8 @@ impl Client {
     /// Waits until the storage is found to be a diverged copy, and returns the evidence.
     pub async fn diverged(&self) -> String {
         if let Some(guard) = self.shared.guard.get()
-            && let Ok(state) = guard.state.subscribe().wait_for(|state| state.diverged.is_some()).await
+            && let Ok(state) =
+                guard.state.subscribe().wait_for(|state| state.diverged.is_some()).in_order().await
         {
             return state.diverged.clone().unwrap_or_default();
         }
@@ -177,7 +179,7 @@ impl Client {
     ///
     /// Fails if the thread cannot be spawned or the client is already started.
     pub fn start(&self, listener: Arc<dyn ArbiterListener>) -> io::Result<()> {
-        self.begin(Tcp, Placement::Threads, listener)
+        self.begin(Network, Placement::current(), listener)
     }
 
     /// As [`start`](Self::start), on the caller's current-thread runtime, inside its `LocalSet`, and over a network of the

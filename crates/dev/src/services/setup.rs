@@ -1,0 +1,85 @@
+//! The inputs from which every node of the cluster starts.
+
+use std::net::SocketAddr;
+
+use base::NodeId;
+use net::Security;
+use net::hello::Role;
+use node::Join;
+use node::config::NodeConfig;
+use node::ops::Readiness;
+use node::telemetry::Metrics;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+use crate::{Error, Member, Plan};
+
+#[derive(Clone)]
+pub(super) struct Setup {
+    pub plan: Plan,
+    pub config: NodeConfig,
+    pub metrics: Option<Metrics>,
+    /// Whether other nodes may have state from an earlier process of this one.
+    pub is_restart: bool,
+}
+
+impl Setup {
+    /// Runs the start of the node `name`: in a simulation on its own machine, and otherwise in the caller.
+    pub async fn on<T: Send + 'static>(
+        &self,
+        name: &str,
+        start: impl Future<Output = Result<T, Error>> + Send + 'static,
+    ) -> Result<T, Error> {
+        let start = node::task::boxed(start);
+        match &self.plan.simulation {
+            Some(simulation) => simulation.on(name, || start).await?,
+            None => start.await,
+        }
+    }
+
+    pub fn listen_for_ops(&self, addr: SocketAddr) -> Result<(Option<TcpListener>, SocketAddr), Error> {
+        if self.plan.simulation.is_some() {
+            return Ok((None, addr));
+        }
+        super::listen(addr).map(|(listener, addr)| (Some(listener), addr))
+    }
+
+    pub fn join(&self, name: &str, role: Role, ops: SocketAddr) -> Result<Member, Error> {
+        let node = NodeId::new(name).map_err(Error::usage)?;
+        let (ops_listener, ops_addr) = self.listen_for_ops(ops)?;
+        let (cancel, readiness) = (CancellationToken::new(), Readiness::new(&[]));
+        let security = self.security(&self.config, role, &node, &readiness)?;
+        let join =
+            Join::new(&self.config, node.clone(), role.as_str(), ops_addr.to_string(), security.clone());
+        let service_manager = node::discovery::join(join, cancel.clone());
+        let metrics = self.metrics.clone();
+        let stopped = CancellationToken::new();
+        Ok(Member {
+            node,
+            directory: service_manager,
+            ops_addr,
+            security,
+            cancel,
+            readiness,
+            metrics,
+            stopped,
+            shutdown: None,
+            ops_listener,
+        })
+    }
+
+    pub fn security(
+        &self,
+        config: &NodeConfig,
+        role: Role,
+        node: &NodeId,
+        readiness: &Readiness,
+    ) -> Result<Security, Error> {
+        let Some(credentials) = &self.plan.credentials else { return Ok(Security::Insecure) };
+        let credentials = credentials(config, role, node)?;
+        let security = credentials.security.clone();
+        // The reload task runs until the process exits.
+        drop(credentials.keep(readiness.clone()));
+        Ok(security)
+    }
+}

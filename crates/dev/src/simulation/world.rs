@@ -1,0 +1,235 @@
+//! The state that the machines of a simulation share. Nodes see one loopback interface, as in a real test cluster,
+//! and a port's number identifies its machine.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Arc, OnceLock};
+use std::task::Waker;
+use std::time::Duration;
+
+use base::hash;
+use net::machine::{Arrivals, Simulator};
+use parking_lot::Mutex;
+use tokio::io::DuplexStream;
+use tokio::runtime;
+use tokio::sync::{mpsc, oneshot};
+
+use super::machine::{Handle, Job, Machine};
+use super::wakers::Wakers;
+use super::{PACKETS_MAX, START, StorageFault};
+use crate::Error;
+
+/// The ports that are assigned for port 0. turmoil's own, for outgoing connections, follow them.
+const ASSIGNED_PORTS: std::ops::Range<u16> = 20_000..49_152;
+
+/// A change to the simulation that is possible only between two of its steps.
+pub type Order = Box<dyn FnOnce(&mut turmoil::Sim<'static>) + Send>;
+
+pub struct World {
+    pub tick: Duration,
+    /// Outside the state, because a panic may happen under its lock.
+    pub first_panic: OnceLock<String>,
+    wakers: Arc<Wakers>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    hosts: BTreeMap<String, Host>,
+    /// Every name that turmoil knows, with the machine that is about to start under it.
+    prepared: BTreeMap<String, Option<Machine>>,
+    /// The host that last listened on each port.
+    ports: BTreeMap<u16, String>,
+    orders: Vec<Order>,
+    clusters: u32,
+    /// As of the last step.
+    elapsed: Duration,
+    random: u64,
+    digest: u64,
+}
+
+/// The state of a machine's name, which outlasts its crashes.
+#[derive(Default)]
+pub struct Host {
+    pub skew_seconds: i32,
+    pub storage_fault: Option<StorageFault>,
+    /// The ports that it has got for port 0. It gets the same ones after a restart.
+    assigned_ports: Vec<u16>,
+    running: Option<Running>,
+}
+
+struct Running {
+    handle: Handle,
+    /// `None` until its first turn.
+    runtime: Option<runtime::Id>,
+    assigned_ports_used: usize,
+}
+
+impl World {
+    pub fn new(seed: u64, tick: Duration) -> Self {
+        let state = Mutex::new(State { random: hash::mix(seed), ..State::default() });
+        Self { tick, first_panic: OnceLock::new(), wakers: Arc::default(), state }
+    }
+
+    pub fn next_cluster(&self) -> u32 {
+        let mut state = self.state.lock();
+        state.clusters += 1;
+        state.clusters - 1
+    }
+
+    pub fn add(self: &Arc<Self>, name: &str) -> Machine {
+        let machine = Machine::new(name, self.clone());
+        let running = Running { handle: machine.handle(), runtime: None, assigned_ports_used: 0 };
+        self.state.lock().hosts.entry(name.to_owned()).or_default().running = Some(running);
+        machine
+    }
+
+    /// Returns whether this is the first machine of that name.
+    pub fn prepare(&self, name: &str, machine: Machine) -> bool {
+        let replaced = self.state.lock().prepared.insert(name.to_owned(), Some(machine));
+        replaced.is_none()
+    }
+
+    pub fn take_prepared(&self, name: &str) -> Option<Machine> {
+        self.state.lock().prepared.get_mut(name)?.take()
+    }
+
+    /// Assigns the tasks of the current runtime to a machine.
+    pub fn claim_runtime(&self, name: &str) {
+        if let Some(running) = self.state.lock().hosts.get_mut(name).and_then(|host| host.running.as_mut()) {
+            running.runtime = Some(runtime::Handle::current().id());
+        }
+    }
+
+    pub fn change<T>(&self, name: &str, change: impl FnOnce(&mut Host) -> T) -> Result<T, Error> {
+        let mut state = self.state.lock();
+        let changed = state.hosts.get_mut(name).map(change);
+
+        changed.ok_or_else(|| {
+            let names: Vec<_> = state.hosts.keys().cloned().collect();
+            Error::Usage(format!("there is no machine {name}; there are {}", names.join(", ")))
+        })
+    }
+
+    pub fn check_exists(&self, name: &str) -> Result<(), Error> {
+        self.change(name, |_| ())
+    }
+
+    pub fn find(&self, name: &str) -> Result<Handle, Error> {
+        let handle = self.change(name, |host| Some(host.running.as_ref()?.handle.clone()))?;
+        handle.ok_or_else(|| Error::Usage(format!("{name} is not running")))
+    }
+
+    pub fn running(&self) -> Vec<String> {
+        let state = self.state.lock();
+        state.hosts.iter().filter(|(_, host)| host.running.is_some()).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Returns whether the machine was running.
+    pub fn remove(&self, name: &str) -> bool {
+        self.change(name, |host| host.running.take()).is_ok_and(|running| running.is_some())
+    }
+
+    pub fn order(&self, order: Order) {
+        self.state.lock().orders.push(order);
+    }
+
+    /// Does the work between two steps.
+    pub fn end_step(&self, sim: &mut turmoil::Sim<'static>) {
+        let orders = {
+            let mut state = self.state.lock();
+            state.elapsed = sim.elapsed();
+            std::mem::take(&mut state.orders)
+        };
+        orders.into_iter().for_each(|order| order(sim));
+        self.wakers.wake_all();
+    }
+
+    /// Frees the machines and orders that refer to this world.
+    pub fn clear(&self) {
+        let state = std::mem::take(&mut *self.state.lock());
+        drop(state);
+        self.wakers.wake_all();
+    }
+
+    /// Adds a packet to the digest.
+    pub fn record(&self, bytes: &[u8]) {
+        let mut state = self.state.lock();
+        state.digest =
+            hash::parts([&state.digest.to_le_bytes()[..], &state.elapsed.as_millis().to_le_bytes(), bytes]);
+    }
+
+    pub fn digest(&self) -> u64 {
+        self.state.lock().digest
+    }
+}
+
+/// Returns the machine whose task is running. There is none while a crash drops the tasks.
+fn current(hosts: &mut BTreeMap<String, Host>) -> Option<(&String, &mut Host)> {
+    let id = runtime::Handle::try_current().ok()?.id();
+    hosts
+        .iter_mut()
+        .find(|(_, host)| host.running.as_ref().is_some_and(|running| running.runtime == Some(id)))
+}
+
+impl Simulator for World {
+    fn listen(&self, addr: SocketAddr) -> io::Result<(SocketAddr, Arrivals)> {
+        let State { hosts, ports, .. } = &mut *self.state.lock();
+        let Some((name, Host { assigned_ports, running: Some(running), .. })) = current(hosts) else {
+            return Err(io::ErrorKind::NetworkDown.into());
+        };
+
+        let mut port = addr.port();
+        if port == 0 {
+            if running.assigned_ports_used == assigned_ports.len() {
+                let free = ASSIGNED_PORTS.into_iter().find(|port| !ports.contains_key(port));
+                assigned_ports.push(free.ok_or(io::ErrorKind::AddrInUse)?);
+            }
+            port = assigned_ports[running.assigned_ports_used];
+            running.assigned_ports_used += 1;
+        }
+
+        let (sender, arrivals) = mpsc::channel(PACKETS_MAX);
+        running.handle.send(Job::Listen { port, arrivals: sender });
+        ports.insert(port, name.clone());
+        Ok(((Ipv4Addr::LOCALHOST, port).into(), arrivals))
+    }
+
+    fn connect(&self, addr: &str) -> oneshot::Receiver<io::Result<DuplexStream>> {
+        let (reply, dialled) = oneshot::channel();
+        let State { hosts, ports, .. } = &mut *self.state.lock();
+        let port =
+            addr.parse::<SocketAddr>().ok().filter(|addr| addr.ip().is_loopback()).map(|addr| addr.port());
+
+        let from = current(hosts).and_then(|(_, host)| host.running.as_ref());
+        match (from, port.and_then(|port| ports.get_key_value(&port))) {
+            (Some(from), Some((&port, to))) => from.handle.send(Job::Connect { to: to.clone(), port, reply }),
+            _ => drop(reply.send(Err(io::ErrorKind::ConnectionRefused.into()))),
+        }
+        dialled
+    }
+
+    fn elapsed(&self) -> Duration {
+        let mut state = self.state.lock();
+        current(&mut state.hosts).and_then(|_| turmoil::sim_elapsed()).unwrap_or(state.elapsed)
+    }
+
+    fn unix_time(&self) -> Duration {
+        let skew = current(&mut self.state.lock().hosts).map_or(0, |(_, host)| host.skew_seconds);
+        Duration::from_secs(START.as_secs().saturating_add_signed(skew.into())) + self.elapsed()
+    }
+
+    fn in_order(&self, waker: &Waker) -> Waker {
+        self.wakers.wrap(waker)
+    }
+
+    /// SplitMix64.
+    fn fill_random(&self, bytes: &mut [u8]) {
+        let mut state = self.state.lock();
+        for chunk in bytes.chunks_mut(8) {
+            state.random = state.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
+            chunk.copy_from_slice(&hash::mix(state.random).to_le_bytes()[..chunk.len()]);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Reads records without their types, for the checks of a simulation. It changes none.
+
+use bytes::Bytes;
+use storage::TableId;
+
+use super::Db;
+use crate::cell::LockCell;
+use crate::error::Error;
+use crate::global_cache_client::Mode;
+
+impl Db {
+    /// Returns the table and the encoded key of each shared record in the cache, whether it exists or not.
+    #[doc(hidden)]
+    pub fn cached_keys(&self) -> Vec<(TableId, Bytes)> {
+        let cells = self.shared.cache.all_cells();
+        let keys = cells.iter().map(|cell| {
+            let cell = cell.locked();
+            (cell.shelf.meta().id, Bytes::copy_from_slice(&cell.key))
+        });
+        keys.collect()
+    }
+
+    /// Returns a record's table and key, for a message.
+    #[doc(hidden)]
+    pub fn describe_record(&self, table: TableId, key: &[u8]) -> String {
+        let is_collection = self.shared.collections.open.lock().contains_key(&table);
+        match self.shared.registrar.catalog().get(table) {
+            Some(entry) if is_collection => format!("a page of {}", entry.info.name),
+            Some(entry) => format!("{} {}", entry.info.name, (entry.describe_key)(key)),
+            None => format!("a record of table {}", table.0),
+        }
+    }
+
+    /// Acquires a record or a collection's page in `mode`, and returns its encoding.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the table is not open, and as a transaction does.
+    #[doc(hidden)]
+    pub async fn probe(&self, table: TableId, key: &[u8], mode: Mode) -> Result<Option<Bytes>, Error> {
+        let pages =
+            self.shared.collections.open.lock().get(&table).map(|collection| collection.pages.clone());
+        let erased = pages.or_else(|| Some(self.shared.registrar.catalog().get(table)?.erased.clone()));
+        let erased =
+            erased.ok_or(Error::Unfit { table: "a table", what: "this provider has not opened it" })?;
+
+        self.run(|tx| {
+            let at = tx.read_in_mode(self.shared.cache.cell(&erased, key), mode)?;
+            Ok(tx.value(at).as_ref().map(|value| value.encode()))
+        })
+        .await
+    }
+}

@@ -1,0 +1,169 @@
+//! One seed of a simulation: a game's bots under the seed's faults, and then the checks.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `supervisor` | stops nodes as planned, and restarts every node that has ended |
+//! | `progress` | checks that records, matches and sessions work again |
+//! | `invariants` | checks the game's own conditions |
+
+mod invariants;
+mod progress;
+mod supervisor;
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use base::{ModuleId, ProtocolId, TypeId};
+use client::bots::{Faults, Summary};
+use dev::simulation::Simulation;
+use dev::simulation::plan::{self, Nodes, Planned};
+use dev::simulation::search::{Report, Violation};
+use futures_util::future::join_all;
+use node::task::boxed_local;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::simulated::run_to_end;
+use super::{Cluster, ClusterBuilder, Failure, Result};
+use crate::runtime::start::Builder;
+use supervisor::Supervisor;
+
+/// The virtual time that each check allows for the recovery. A client notices a silent gateway after 60 s.
+const RECOVERY: Duration = Duration::from_secs(90);
+/// Longer than a test's tick, because idle machines cost as much per tick as busy ones.
+const TICK: Duration = Duration::from_millis(4);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The result of a check.
+type Checked = std::result::Result<(), Violation>;
+
+pub(super) struct Trial {
+    pub seed: u64,
+    pub bots: u32,
+    pub seconds: u64,
+    pub scenario: Option<String>,
+    /// The numbers of the faults to inject, or `None` for all.
+    pub faults: Option<Vec<u32>>,
+}
+
+impl Trial {
+    /// # Errors
+    ///
+    /// Fails if the game cannot be simulated. A failed check is in the report.
+    pub fn run(self, builder: ClusterBuilder) -> Result<Report> {
+        run_to_end(self.seed, TICK, async move {
+            let cluster = builder.with_game_logins().start().await?;
+            boxed_local(self.play(cluster)).await
+        })?
+    }
+
+    async fn play(self, cluster: Cluster) -> Result<Report> {
+        let simulation = cluster.simulation()?;
+        let nodes = cluster.nodes();
+        let plan = self.plan(&nodes)?;
+        let mut report = Report::new(self.seed, &plan);
+
+        let game = cluster.game();
+        let play = game.program.bots.find(self.scenario.as_deref()).map_err(Failure)?;
+        let mut bots = cluster.bot_plan(self.bots, self.seconds, self.seed).resumable();
+        bots.grace = RECOVERY;
+        let playing = play(bots, Some(conditions(&game)));
+
+        let cluster = RefCell::new(cluster);
+        let (summary, recovered) = under_faults(&cluster, &simulation, &plan, playing).await?;
+        let mut cluster = cluster.into_inner();
+        let checks = async {
+            recovered?;
+            check_bots(&summary)?;
+            progress::check(&cluster).await?;
+            invariants::check(&mut cluster, &game.program.invariants).await
+        };
+        let checked = boxed_local(checks).await;
+
+        // A panic is the cause of whatever else has failed.
+        let panic = simulation.first_panic().map(|text| Violation::new("nothing panics", text));
+        report.failure = panic.or(checked.err());
+        report.requests = summary.requests;
+        report.milliseconds = u64::try_from(simulation.elapsed().as_millis())?;
+        report.digest = format!("{:016x}", simulation.digest());
+        Ok(report)
+    }
+
+    fn plan(&self, nodes: &Nodes) -> Result<Vec<Planned>> {
+        let mut plan = plan::draw(self.seed, nodes, Duration::from_secs(self.seconds));
+        let Some(numbers) = &self.faults else { return Ok(plan) };
+
+        if let Some(unknown) = numbers.iter().find(|number| !plan.iter().any(|it| it.number == **number)) {
+            let count = plan.len();
+            return Err(Failure(format!("this run has no fault {unknown}; they are numbered 1 to {count}")));
+        }
+        plan.retain(|planned| numbers.contains(&planned.number));
+        Ok(plan)
+    }
+}
+
+fn conditions(game: &Builder) -> Faults {
+    let mut faults = Faults::default();
+    for (module, details) in game
+        .modules
+        .iter()
+        .filter_map(|module| Some((module, game.details.iter().find(|details| details.id == module.id)?)))
+    {
+        let views = module.protocols.iter().filter(|protocol| details.views.contains(&protocol.id));
+        faults
+            .views
+            .extend(views.map(|view| (TypeId::new(ModuleId(module.id), ProtocolId(view.id)), view.name)));
+    }
+    faults
+}
+
+/// Returns when the bots have ended, with the check that every node runs again.
+async fn under_faults(
+    cluster: &RefCell<Cluster>,
+    simulation: &Simulation,
+    plan: &[Planned],
+    playing: impl Future<Output = Summary>,
+) -> Result<(Summary, Checked)> {
+    let nodes = cluster.borrow().nodes();
+    let start = Instant::now();
+    let supervisors: Vec<_> = nodes.all().map(|name| Supervisor::new(cluster, simulation, name)).collect();
+
+    let supervising =
+        join_all(supervisors.iter().map(|it| boxed_local(it.run(plan::outages(plan, it.name), start))));
+    let recovering = async {
+        let (injected, summary) = tokio::join!(simulation.inject(plan, &nodes, start), playing);
+        injected?;
+
+        let serving = async || supervisors.iter().try_for_each(Supervisor::check_serves);
+        Ok((summary, until_it_holds("every node serves", RECOVERY, serving).await))
+    };
+    tokio::select! {
+        biased;
+        recovered = recovering => recovered,
+        _ = supervising => Err(Failure::new("the cluster has no nodes")),
+    }
+}
+
+fn check_bots(summary: &Summary) -> Checked {
+    if summary.passed() {
+        return Ok(());
+    }
+
+    let check = if summary.failed_assertions > 0 { "the bots' checks hold" } else { "every bot is served" };
+    Err(Violation::new(check, summary.failures.join("; ")))
+}
+
+/// Repeats a check until it passes. After `within` it fails with the last cause.
+async fn until_it_holds(name: &str, within: Duration, mut check: impl AsyncFnMut() -> Result) -> Checked {
+    let mut cause = Failure::new("the check has not ended");
+    let mut pause = POLL_INTERVAL;
+    let holds = async {
+        while let Err(failure) = check().await {
+            cause = failure;
+            sleep(pause).await;
+            pause = (pause * 2).min(within / 16);
+        }
+    };
+
+    let held = timeout(within, holds).await;
+    held.map_err(|_| Violation::new(name, format_args!("{cause} (after {} s)", within.as_secs())))
+}

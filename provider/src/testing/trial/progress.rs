@@ -1,0 +1,193 @@
+//! The checks of every game after its faults: records, matches and sessions work again.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use arena::host::Host;
+use bytes::Bytes;
+use dev::simulation::search::Violation;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde_json::Value;
+use tables::{Db, Mode, TableId};
+use tokio::time::sleep;
+
+use super::{Checked, POLL_INTERVAL, RECOVERY, until_it_holds};
+use crate::runtime::parts::Parts;
+use crate::testing::{Cluster, Failure, Result};
+
+/// The records that are checked at once.
+const RECORDS_AT_ONCE: usize = 256;
+const PAGE_RECORDS: usize = 1_000;
+const MATCHES_LISTED_MAX: usize = 10_000;
+
+pub(super) async fn check(cluster: &Cluster) -> Checked {
+    check_records(cluster).await?;
+
+    let advancing = async || cluster.on_provider(0, check_matches_advance).await;
+    until_it_holds("every match advances", RECOVERY, advancing).await?;
+    until_it_holds("every match replays", RECOVERY, async || {
+        cluster.on_provider(0, check_matches_replay).await
+    })
+    .await?;
+
+    until_it_holds("every session ends", RECOVERY, async || check_no_sessions(cluster)).await
+}
+
+async fn check_records(cluster: &Cluster) -> Checked {
+    const USABLE: &str = "every record is usable";
+    let Ok(db) = cluster.db() else { return Ok(()) };
+    let keys = all_keys(cluster, &db).await.map_err(|cause| Violation::new(USABLE, cause))?;
+
+    let check = |(table, key): (TableId, Bytes)| {
+        let record = Probe { cluster, name: db.describe_record(table, &key), table, key };
+        async move {
+            record.check_copies().await?;
+            until_it_holds(USABLE, RECOVERY, async || record.read_everywhere(Mode::Modify).await.map(drop))
+                .await
+        }
+    };
+    stream::iter(keys).map(check).buffered(RECORDS_AT_ONCE).try_collect().await
+}
+
+/// Returns the records that are stored, or in any provider's cache.
+async fn all_keys(cluster: &Cluster, db: &Db) -> Result<BTreeSet<(TableId, Bytes)>> {
+    let caches = cluster.running().filter_map(|host| host.provider.running.parts.common.db.get());
+    let mut keys: BTreeSet<_> = caches.flat_map(Db::cached_keys).collect();
+
+    for table in db.tables() {
+        let mut last = None::<Bytes>;
+        loop {
+            let from = last.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+            let page = cluster.storage.scan(table.id, from, PAGE_RECORDS).await?;
+            let Some((key, _)) = page.last() else { break };
+            last = Some(key.clone());
+            keys.extend(page.into_iter().map(|(key, _)| (table.id, key)));
+        }
+    }
+
+    // A provider opens some of the framework's tables only when it needs them.
+    for db in cluster.running().filter_map(|host| host.provider.running.parts.common.db.get()) {
+        let open: BTreeSet<_> = db.tables().iter().map(|table| table.id).collect();
+        keys.retain(|(table, _)| open.contains(table));
+    }
+    Ok(keys)
+}
+
+/// One record to check.
+struct Probe<'a> {
+    cluster: &'a Cluster,
+    name: String,
+    table: TableId,
+    key: Bytes,
+}
+
+impl Probe<'_> {
+    /// Checks that no provider has a stale copy. Background work may change the record between two reads.
+    async fn check_copies(&self) -> Checked {
+        let mut is_readable = false;
+        let agree = async || {
+            let values = self.read_everywhere(Mode::Share).await?;
+            is_readable = true;
+            let again = self.read(0, Mode::Share).await?;
+            match values.iter().position(|value| *value != again) {
+                Some(index) if values[0] == again => {
+                    Err(Failure(format!("providers 0 and {index} have different values of {}", self.name)))
+                }
+                _ => Ok(()),
+            }
+        };
+
+        let agreed = until_it_holds("all copies of a record agree", RECOVERY, agree).await;
+        agreed.map_err(|failed| {
+            if is_readable { failed } else { Violation::new("every record is usable", failed.cause) }
+        })
+    }
+
+    async fn read_everywhere(&self, mode: Mode) -> Result<Vec<Option<Bytes>>> {
+        let mut values = Vec::new();
+        for index in 0..self.cluster.providers.len() {
+            values.push(self.read(index, mode).await?);
+        }
+        Ok(values)
+    }
+
+    async fn read(&self, index: usize, mode: Mode) -> Result<Option<Bytes>> {
+        let table = self.table;
+        let key = self.key.clone();
+        let read = self.cluster.on_provider(index, async move |parts: Arc<Parts>| {
+            let db = parts.common.db.get().ok_or_else(|| Failure::new("it has no records"))?;
+            Ok(db.probe(table, &key, mode).await?)
+        });
+        read.await.map_err(|cause| Failure(format!("provider {index} cannot use {}: {cause}", self.name)))
+    }
+}
+
+async fn check_matches_advance(parts: Arc<Parts>) -> Result {
+    for host in parts.matches.hosts() {
+        let before = open_matches(host).await?;
+        if before.is_empty() {
+            continue;
+        }
+
+        // Longer than the slowest tick, and than the interval of its commits.
+        sleep(POLL_INTERVAL * 30).await;
+        for head in open_matches(host).await? {
+            let id = head["id"].as_u64().unwrap_or_default();
+            let Some(earlier) = before.iter().find(|earlier| earlier["id"] == id) else { continue };
+            let advances = match head["state"].as_str() {
+                Some("unloaded") => true,
+                Some("running") if host.game().is_event_driven() => host.entities(id, None).await.is_ok(),
+                Some("running") => head["tick"] != earlier["tick"] || has_ticked(host, id).await,
+                state => state != earlier["state"].as_str() && state != Some("damaged"),
+            };
+            if !advances {
+                return Err(Failure(format!("match {id} of {} does not advance: {head}", host.game().name)));
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn open_matches(host: &Host) -> Result<Vec<Value>> {
+    Ok(host.list(MATCHES_LISTED_MAX).await?["matches"].as_array().cloned().unwrap_or_default())
+}
+
+/// Asks the owner, because a match without a log does not store its tick.
+async fn has_ticked(host: &Host, id: u64) -> bool {
+    let tick = async || host.entities(id, None).await.ok()?["tick"].as_u64();
+    let before = tick().await;
+    sleep(POLL_INTERVAL * 20).await;
+    before.is_some() && tick().await > before
+}
+
+async fn check_matches_replay(parts: Arc<Parts>) -> Result {
+    for host in parts.matches.hosts() {
+        let archive = host.archive();
+        let mut last = 0;
+        while let Some(id) = archive.next_id(last).await? {
+            if let Some(problem) = Box::pin(host.replay(id)).await?["problem"].as_str() {
+                return Err(Failure(format!(
+                    "match {id} of {} does not replay: {problem}",
+                    host.game().name
+                )));
+            }
+            last = id;
+        }
+    }
+    Ok(())
+}
+
+fn check_no_sessions(cluster: &Cluster) -> Result {
+    let connections = cluster.services().client_count();
+    if connections > 0 {
+        return Err(Failure(format!("all bots have left, but the gateways have {connections} clients")));
+    }
+
+    for (index, host) in cluster.running().enumerate() {
+        if let Some(link) = host.provider.running.parts.gateways.online.links().first() {
+            return Err(Failure(format!("all bots have left, but provider {index} has the session {link}")));
+        }
+    }
+    Ok(())
+}
