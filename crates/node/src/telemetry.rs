@@ -14,6 +14,8 @@ use std::time::Duration;
 
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 use tracing_subscriber::Layer;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -81,6 +83,18 @@ impl Metrics {
     }
 }
 
+/// The time of a log line: the wall clock, or the seconds since a simulation's start.
+struct LogTime;
+
+impl FormatTime for LogTime {
+    fn format_time(&self, line: &mut Writer<'_>) -> std::fmt::Result {
+        match net::machine::simulator() {
+            Some(simulator) => write!(line, "{:7.3}", simulator.elapsed().as_secs_f64()),
+            None => tracing_subscriber::fmt::time::SystemTime.format_time(line),
+        }
+    }
+}
+
 /// The rate limit of the installed subscriber.
 static REPEATS: OnceLock<RepeatLimit> = OnceLock::new();
 
@@ -89,8 +103,10 @@ static REPEATS: OnceLock<RepeatLimit> = OnceLock::new();
 pub fn logs(log: &Log) -> Result<(), TelemetryError> {
     let filter = filter::parse(&log.level)?.filter;
     let format = log.format;
-    let lines =
-        tracing_subscriber::fmt::layer().with_writer(move || LogWriter(format)).log_internal_errors(false);
+    let lines = tracing_subscriber::fmt::layer()
+        .with_timer(LogTime)
+        .with_writer(move || LogWriter(format))
+        .log_internal_errors(false);
     // By default it uses colours unless NO_COLOR is set, even in a file.
     let lines = if io::stderr().is_terminal() { lines } else { lines.with_ansi(false) };
     let lines = match log.format {

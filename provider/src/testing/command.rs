@@ -52,7 +52,10 @@ fn run_on_thread(work: impl FnOnce() -> Result<(), Error> + Send + 'static) -> R
 }
 
 fn run_seed(game: Factory, seed: u64, args: &SimulateArgs, mut sources: SourceArgs) -> Result<(), Error> {
-    sources.set.extend(args.log.iter().map(|filter| format!("node.log.level={filter}")));
+    // turmoil's spans name the machine of a line.
+    let level = |filter| format!("node.log.level={filter},turmoil=off,turmoil::sim=info");
+    sources.set.extend(args.log.iter().map(level));
+
     let builder =
         ClusterBuilder::with_sources(game, sources).providers(args.providers.into()).linkds(args.linkds);
     let trial = Trial {

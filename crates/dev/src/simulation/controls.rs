@@ -100,7 +100,7 @@ impl Simulation {
                 async move {
                     // It is gone if it has crashed again before its first turn.
                     if let Some(machine) = machine {
-                        machine.run().await;
+                        machine.run(Box::pin(std::future::pending())).await;
                     }
                     Ok(())
                 }

@@ -67,11 +67,11 @@ impl Machine {
         self.handle.clone()
     }
 
-    /// Never returns. The sockets belong to this future and not to tasks, so a crash closes them in a fixed order.
-    pub async fn run(mut self) {
-        self.world.claim_runtime(&self.name);
+    /// Never returns, except when `test` ends. The sockets belong to this future and not to tasks, so a crash closes them in a fixed order.
+    pub async fn run(mut self, test: Local<'static, ()>) {
+        self.world.claim_runtime(&self.name).await;
         let tasks = LocalSet::new();
-        let mut running = pin!(tasks.run_until(std::future::pending::<()>()));
+        let mut running = pin!(tasks.run_until(test));
         let mut listeners = FuturesUnordered::new();
         let mut connections = FuturesUnordered::<Local<'static, ()>>::new();
 

@@ -95,11 +95,7 @@ fn step_until_done(seed: u64, world: &Arc<World>, test: Local<'static, ()>) -> R
 
     let players = world.add(PLAYERS);
     sim.client(PLAYERS, async move {
-        tokio::select! {
-            biased;
-            () = players.run() => {}
-            () = test => {}
-        }
+        players.run(test).await;
         Ok(())
     });
 

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::io::DuplexStream;
 use tokio::runtime;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 
 use super::machine::{Handle, Job, Machine};
 use super::wakers::Wakers;
@@ -22,6 +23,8 @@ use crate::Error;
 
 /// The ports that are assigned for port 0. turmoil's own, for outgoing connections, follow them.
 const ASSIGNED_PORTS: std::ops::Range<u16> = 20_000..49_152;
+/// The lead of the virtual clocks over the real one.
+const REAL_DURATION_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// A change to the simulation that is possible only between two of its steps.
 pub type Order = Box<dyn FnOnce(&mut turmoil::Sim<'static>) + Send>;
@@ -30,6 +33,8 @@ pub struct World {
     pub tick: Duration,
     /// Outside the state, because a panic may happen under its lock.
     pub first_panic: OnceLock<String>,
+    /// The time of tokio's clocks at the start.
+    origin: OnceLock<Instant>,
     wakers: Arc<Wakers>,
     state: Mutex<State>,
 }
@@ -69,7 +74,7 @@ struct Running {
 impl World {
     pub fn new(seed: u64, tick: Duration) -> Self {
         let state = Mutex::new(State { random: hash::mix(seed), ..State::default() });
-        Self { tick, first_panic: OnceLock::new(), wakers: Arc::default(), state }
+        Self { tick, first_panic: OnceLock::new(), origin: OnceLock::new(), wakers: Arc::default(), state }
     }
 
     pub fn next_cluster(&self) -> u32 {
@@ -95,8 +100,18 @@ impl World {
         self.state.lock().prepared.get_mut(name)?.take()
     }
 
-    /// Assigns the tasks of the current runtime to a machine.
-    pub fn claim_runtime(&self, name: &str) {
+    /// Sets the clock of the current runtime to that of the other machines, and assigns its tasks to a machine. A test
+    /// calls the code of nodes, which compares the test's `Instant`s with its own.
+    ///
+    /// A new clock starts at the real time, and can only advance. A fraction of a millisecond would make its timers
+    /// depend on that time.
+    pub async fn claim_runtime(&self, name: &str) {
+        let origin = *self.origin.get_or_init(|| Instant::now() + REAL_DURATION_MAX);
+        let next_step = origin + self.state.lock().elapsed + self.tick;
+        tokio::time::advance(whole_millis(next_step.duration_since(Instant::now()))).await;
+        // Sleep: ends this step, in virtual time.
+        tokio::time::sleep(Duration::from_millis(1)).await;
+
         if let Some(running) = self.state.lock().hosts.get_mut(name).and_then(|host| host.running.as_mut()) {
             running.runtime = Some(runtime::Handle::current().id());
         }
@@ -165,6 +180,10 @@ impl World {
     }
 }
 
+fn whole_millis(duration: Duration) -> Duration {
+    Duration::new(duration.as_secs(), duration.subsec_millis() * 1_000_000)
+}
+
 /// Returns the machine whose task is running. There is none while a crash drops the tasks.
 fn current(hosts: &mut BTreeMap<String, Host>) -> Option<(&String, &mut Host)> {
     let id = runtime::Handle::try_current().ok()?.id();
@@ -212,7 +231,12 @@ impl Simulator for World {
 
     fn elapsed(&self) -> Duration {
         let mut state = self.state.lock();
-        current(&mut state.hosts).and_then(|_| turmoil::sim_elapsed()).unwrap_or(state.elapsed)
+        let is_on_machine = current(&mut state.hosts).is_some();
+        match self.origin.get().filter(|_| is_on_machine) {
+            // A machine's clock is behind by less than a millisecond.
+            Some(origin) => whole_millis(origin.elapsed() + Duration::from_nanos(999_999)),
+            None => state.elapsed,
+        }
     }
 
     fn unix_time(&self) -> Duration {
