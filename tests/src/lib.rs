@@ -49,6 +49,8 @@ mod pages {
     struct Services;
     #[doc = include_str!("../../docs/guides/testing-a-game.md")]
     struct TestingAGame;
+    #[doc = include_str!("../../docs/guides/simulation.md")]
+    struct Simulation;
     #[doc = include_str!("../../docs/guides/settings.md")]
     struct Settings;
     #[doc = include_str!("../../docs/guides/http.md")]

@@ -72,6 +72,8 @@ pub struct Bot {
     pub round: u64,
     /// This bot's own random numbers.
     pub random: Random,
+    /// The last request that the cluster has not served, even if the scenario has ignored that.
+    pub(super) unserved: Option<Failure>,
     client: Client,
     events: Events,
     kept: HashMap<TypeId, VecDeque<Bytes>>,
@@ -87,7 +89,16 @@ impl fmt::Debug for Bot {
 impl Bot {
     pub(crate) fn new(index: u32, client: Client, run: Arc<Run>) -> Self {
         let random = Random::new(run.plan.seed, index.into());
-        Self { index, round: 0, random, events: client.events(), client, kept: HashMap::new(), run }
+        Self {
+            index,
+            round: 0,
+            random,
+            unserved: None,
+            events: client.events(),
+            client,
+            kept: HashMap::new(),
+            run,
+        }
     }
 
     /// Returns the bot's client, for operations that this type lacks. Do not take events from it, or the bot
@@ -125,7 +136,16 @@ impl Bot {
     {
         let client = self.client.clone();
         let answer = self.timed(rpc.name, client.request(rpc, message)).await;
-        answer.map_err(|error| Failure::Request { step: rpc.name, error })
+        answer.map_err(|error| self.failed(rpc.name, error))
+    }
+
+    fn failed(&mut self, step: &'static str, error: Error) -> Failure {
+        let is_temporary = error.game_code().is_none() && error.retry() != Retry::Never;
+        let failure = Failure::Request { step, error };
+        if is_temporary {
+            self.unserved = Some(failure.clone());
+        }
+        failure
     }
 
     /// Sends all requests at once, in order, and waits for every reply. Each is timed under the protocol's

@@ -101,12 +101,13 @@ impl Recovery {
         let began = Instant::now();
         let played = scenario.play(&mut player.bot).await;
         player.bot.round += 1;
+        let unserved = player.bot.unserved.take().filter(|_| began >= self.run.ends);
         played?;
 
         self.run.tally.rounds.fetch_add(1, Ordering::Relaxed);
         // Virtual time passes only while every task waits.
         sleep_until(began + Duration::from_millis(1)).await;
-        Ok(())
+        unserved.map_or(Ok(()), Err)
     }
 
     fn subscribe(&self, bot: &Bot) -> Vec<Subscription<()>> {
