@@ -1,29 +1,50 @@
 //! The clocks of a process. Cores receive [`Mono`] from here. The wall clock is read only in this file, and
 //! decides only the validity of certificates and tickets.
 
+use std::time::Duration;
+
 use base::Mono;
+use net::machine::simulator;
 use tokio::time::Instant;
 
 /// Monotonic time since a fixed origin, which copies share. It pauses with tokio's clock.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     zero: Instant,
+    /// A simulation's time at `zero`. tokio's clock differs between its machines, and a test calls across them.
+    simulated_zero: Option<Duration>,
 }
 
 impl Clock {
     /// A clock whose zero is now. One per process: points of two clocks are not comparable.
     pub fn start() -> Self {
-        Self { zero: Instant::now() }
+        Self { zero: Instant::now(), simulated_zero: simulator().map(|simulator| simulator.elapsed()) }
     }
 
     pub fn now(&self) -> Mono {
-        Mono::ZERO + self.zero.elapsed().into()
+        match self.simulated_zero {
+            None => Mono::ZERO + self.zero.elapsed().into(),
+            Some(zero) => simulated_now(zero),
+        }
+    }
+
+    /// Returns tokio's time on the machine that started this clock. A simulated test may call from another one.
+    pub fn own_now(&self) -> Instant {
+        self.zero + self.now().since(Mono::ZERO).into()
     }
 
     /// The point of tokio's clock at which this clock shows `at`, for `sleep_until`.
     pub fn instant(&self, at: Mono) -> Instant {
-        self.zero + at.since(Mono::ZERO).into()
+        match self.simulated_zero {
+            None => self.zero + at.since(Mono::ZERO).into(),
+            Some(zero) => Instant::now() + at.since(simulated_now(zero)).into(),
+        }
     }
+}
+
+#[cold]
+fn simulated_now(zero: Duration) -> Mono {
+    Mono::ZERO + simulator().map_or(zero, |simulator| simulator.elapsed()).saturating_sub(zero).into()
 }
 
 /// Returns the wall-clock time in microseconds since 1970, or 0 before that.
@@ -33,7 +54,7 @@ impl Clock {
 /// else may use it.
 #[allow(clippy::disallowed_methods, reason = "the one reader of the wall clock")]
 pub fn unix_micros() -> u64 {
-    let since = match net::machine::simulator() {
+    let since = match simulator() {
         Some(simulator) => Ok(simulator.unix_time()),
         None => std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH),
     };

@@ -1,10 +1,13 @@
 //! The matches of a test cluster: finding, crashing, moving and replaying them.
 
+use std::sync::Arc;
+
 use arena::host::Host;
 use arena::{Arena, Match};
 
 use super::{Cluster, Failure, Result, eventually};
 use crate::runtime::matches::Matches;
+use crate::runtime::parts::Parts;
 
 impl Cluster {
     /// Returns the operations on the matches of type `M`, for transactions of [`db`](Self::db). Get both again after
@@ -47,7 +50,10 @@ impl Cluster {
     ///
     /// Fails if the match is not running or no other provider can take it.
     pub async fn hand_over_match(&self, id: u64) -> Result<usize> {
-        Box::pin(self.matches()?.host_of(id).await?.hand_over(id, "")).await?;
+        let hand_over = async move |parts: Arc<Parts>| {
+            Ok(Box::pin(parts.matches.host_of(id).await?.hand_over(id, "")).await?)
+        };
+        self.on_provider(self.first_running_index()?, hand_over).await?;
         self.match_host(id).await
     }
 
@@ -70,11 +76,31 @@ impl Cluster {
 
     /// Waits until every provider knows each other that takes new matches.
     pub(super) async fn settle_matches(&self) -> Result {
-        let hosts = || self.running().flat_map(|host| host.provider.running.parts.matches.hosts());
-        let knows_all = |host: &Host| {
-            let peers = hosts().filter(|other| other.game().module == host.game().module);
-            host.placeable() >= peers.filter(|other| other.is_placeable_for(host)).count()
+        let know_each_other = async || {
+            let hosts: Vec<_> =
+                self.running().flat_map(|it| it.provider.running.parts.matches.hosts()).cloned().collect();
+            let mut expected = vec![0; hosts.len()];
+            for index in self.running_indexes() {
+                let hosts = hosts.clone();
+                let counts = self.on_provider(index, async move |parts: Arc<Parts>| {
+                    let count = |host: &Host| {
+                        let peer = parts.matches.host(host.game().module);
+                        usize::from(peer.is_some_and(|peer| peer.is_placeable_for(host)))
+                    };
+                    Ok(hosts.iter().map(count).collect::<Vec<_>>())
+                });
+                expected.iter_mut().zip(counts.await?).for_each(|(sum, count)| *sum += count);
+            }
+            Ok(hosts.iter().zip(expected).all(|(host, expected)| host.placeable() >= expected))
         };
-        eventually("the match hosts know each other", async || Ok(hosts().all(knows_all))).await
+        eventually("the match hosts know each other", know_each_other).await
+    }
+
+    fn running_indexes(&self) -> impl Iterator<Item = usize> {
+        (0..self.providers.len()).filter(|index| self.providers[*index].is_some())
+    }
+
+    fn first_running_index(&self) -> Result<usize> {
+        self.running_indexes().next().ok_or_else(|| Failure::new("no provider is running"))
     }
 }

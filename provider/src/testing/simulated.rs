@@ -155,14 +155,16 @@ impl Cluster {
         self.services().nodes((0..).take(self.providers.len()).map(ProviderPlan::name).collect())
     }
 
-    /// Runs `work` on a provider's machine, whose clock its code expects.
-    pub(super) async fn on_provider<T: Send + 'static>(
+    /// Runs `work` with a provider's clock: in a simulation on its machine, and otherwise in the caller.
+    pub(super) async fn on_provider<T: Send + 'static, F: Future<Output = Result<T>> + 'static>(
         &self,
         index: usize,
-        work: impl AsyncFnOnce(Arc<Parts>) -> Result<T> + Send + 'static,
+        work: impl FnOnce(Arc<Parts>) -> F + Send + 'static,
     ) -> Result<T> {
         let parts = self.provider(index)?.parts.clone();
+        let Ok(simulation) = self.simulation() else { return work(parts).await };
+
         let name = ProviderPlan::name(u16::try_from(index)?);
-        self.simulation()?.on(&name, || Box::pin(async move { work(parts).await })).await?
+        simulation.on(&name, || Box::pin(work(parts))).await?
     }
 }

@@ -100,6 +100,7 @@ pub(crate) struct Shared {
     pub suspended: AtomicBool,
     /// The start of the first tick slot.
     origin: Instant,
+    monotonic: node::Clock,
     pub runtime: Handle,
     pub clock: GameClock,
     pub cancel: CancellationToken,
@@ -130,6 +131,7 @@ impl Shared {
             hooks: Mutex::default(),
             suspended: AtomicBool::new(false),
             origin: Instant::now(),
+            monotonic: node::Clock::start(),
             runtime,
             clock,
             cancel: CancellationToken::new(),
@@ -237,7 +239,11 @@ impl Shared {
     /// Returns the hosts of this build that take new matches.
     pub fn placeable_hosts(&self) -> Vec<HostRecord> {
         let membership = self.membership.lock();
-        membership.responsive(Instant::now()).filter(|host| self.can_allocate_on(host)).cloned().collect()
+        membership
+            .responsive(self.monotonic.own_now())
+            .filter(|host| self.can_allocate_on(host))
+            .cloned()
+            .collect()
     }
 
     pub fn can_allocate_on(&self, host: &HostRecord) -> bool {

@@ -18,13 +18,13 @@ use tokio::time::Instant;
 
 use super::machine::{Handle, Job, Machine};
 use super::wakers::Wakers;
-use super::{PACKETS_MAX, START, StorageFault};
+use super::{PACKETS_MAX, PLAYERS, START, StorageFault};
 use crate::Error;
 
 /// The ports that are assigned for port 0. turmoil's own, for outgoing connections, follow them.
 const ASSIGNED_PORTS: std::ops::Range<u16> = 20_000..49_152;
-/// The lead of the virtual clocks over the real one.
-const REAL_DURATION_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+/// How far the test's `Instant`s are ahead of those of the nodes.
+const PLAYERS_LEAD: Duration = Duration::from_secs(24 * 3_600);
 
 /// A change to the simulation that is possible only between two of its steps.
 pub type Order = Box<dyn FnOnce(&mut turmoil::Sim<'static>) + Send>;
@@ -33,8 +33,6 @@ pub struct World {
     pub tick: Duration,
     /// Outside the state, because a panic may happen under its lock.
     pub first_panic: OnceLock<String>,
-    /// The time of tokio's clocks at the start.
-    origin: OnceLock<Instant>,
     wakers: Arc<Wakers>,
     state: Mutex<State>,
 }
@@ -67,14 +65,21 @@ pub struct Host {
 struct Running {
     handle: Handle,
     /// `None` until its first turn.
-    runtime: Option<runtime::Id>,
+    started: Option<Started>,
     assigned_ports_used: usize,
+}
+
+/// A machine's runtime, and one moment on its clock and on the simulation's.
+struct Started {
+    runtime: runtime::Id,
+    at: Instant,
+    elapsed: Duration,
 }
 
 impl World {
     pub fn new(seed: u64, tick: Duration) -> Self {
         let state = Mutex::new(State { random: hash::mix(seed), ..State::default() });
-        Self { tick, first_panic: OnceLock::new(), origin: OnceLock::new(), wakers: Arc::default(), state }
+        Self { tick, first_panic: OnceLock::new(), wakers: Arc::default(), state }
     }
 
     pub fn next_cluster(&self) -> u32 {
@@ -85,7 +90,7 @@ impl World {
 
     pub fn add(self: &Arc<Self>, name: &str) -> Machine {
         let machine = Machine::new(name, self.clone());
-        let running = Running { handle: machine.handle(), runtime: None, assigned_ports_used: 0 };
+        let running = Running { handle: machine.handle(), started: None, assigned_ports_used: 0 };
         self.state.lock().hosts.entry(name.to_owned()).or_default().running = Some(running);
         machine
     }
@@ -100,20 +105,24 @@ impl World {
         self.state.lock().prepared.get_mut(name)?.take()
     }
 
-    /// Sets the clock of the current runtime to that of the other machines, and assigns its tasks to a machine. A test
-    /// calls the code of nodes, which compares the test's `Instant`s with its own.
+    /// Assigns the tasks of the current runtime to a machine. Call it at the start of the machine's first turn.
     ///
-    /// A new clock starts at the real time, and can only advance. A fraction of a millisecond would make its timers
-    /// depend on that time.
+    /// tokio's clocks start at the real time, so they differ by an amount that no seed decides. Setting them to one time
+    /// would make the order of timers depend on that amount. The test calls the code of nodes, which may then compare
+    /// `Instant`s of two machines; the test's clock is so far ahead that the result is the same in every run.
     pub async fn claim_runtime(&self, name: &str) {
-        let origin = *self.origin.get_or_init(|| Instant::now() + REAL_DURATION_MAX);
-        let next_step = origin + self.state.lock().elapsed + self.tick;
-        tokio::time::advance(whole_millis(next_step.duration_since(Instant::now()))).await;
-        // Sleep: ends this step, in virtual time.
-        tokio::time::sleep(Duration::from_millis(1)).await;
+        let mut elapsed = self.state.lock().elapsed;
+        let mut at = Instant::now();
+        if name == PLAYERS {
+            elapsed += self.tick;
+            at += PLAYERS_LEAD;
+            tokio::time::advance(PLAYERS_LEAD).await;
+            // Sleep: ends this turn, in virtual time.
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
 
         if let Some(running) = self.state.lock().hosts.get_mut(name).and_then(|host| host.running.as_mut()) {
-            running.runtime = Some(runtime::Handle::current().id());
+            running.started = Some(Started { runtime: runtime::Handle::current().id(), at, elapsed });
         }
     }
 
@@ -180,16 +189,11 @@ impl World {
     }
 }
 
-fn whole_millis(duration: Duration) -> Duration {
-    Duration::new(duration.as_secs(), duration.subsec_millis() * 1_000_000)
-}
-
 /// Returns the machine whose task is running. There is none while a crash drops the tasks.
 fn current(hosts: &mut BTreeMap<String, Host>) -> Option<(&String, &mut Host)> {
     let id = runtime::Handle::try_current().ok()?.id();
-    hosts
-        .iter_mut()
-        .find(|(_, host)| host.running.as_ref().is_some_and(|running| running.runtime == Some(id)))
+    let runtime_of = |host: &Host| Some(host.running.as_ref()?.started.as_ref()?.runtime);
+    hosts.iter_mut().find(|(_, host)| runtime_of(host) == Some(id))
 }
 
 impl Simulator for World {
@@ -231,12 +235,8 @@ impl Simulator for World {
 
     fn elapsed(&self) -> Duration {
         let mut state = self.state.lock();
-        let is_on_machine = current(&mut state.hosts).is_some();
-        match self.origin.get().filter(|_| is_on_machine) {
-            // A machine's clock is behind by less than a millisecond.
-            Some(origin) => whole_millis(origin.elapsed() + Duration::from_nanos(999_999)),
-            None => state.elapsed,
-        }
+        let started = current(&mut state.hosts).and_then(|(_, host)| host.running.as_ref()?.started.as_ref());
+        started.map(|started| started.elapsed + started.at.elapsed()).unwrap_or(state.elapsed)
     }
 
     fn unix_time(&self) -> Duration {

@@ -3,11 +3,12 @@
 use std::hash::Hash;
 use std::time::Duration;
 
+use linkstead::crates::node::Clock;
 use tokio::time::Instant;
 
 use linkstead::Result;
+use linkstead::crates::base::Span;
 use linkstead::crates::base::rate::Rate;
-use linkstead::crates::base::{Mono, Span};
 use linkstead::crates::node::rate_limiter::RateLimiter;
 use parking_lot::Mutex;
 
@@ -21,8 +22,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct Throttle {
     count: u32,
     limiter: RateLimiter,
-    /// The zero of the limiter's clock.
-    started: Instant,
+    clock: Clock,
     /// The limit's key below `game.kit`.
     setting: &'static str,
     refusals: metrics::Counter,
@@ -56,7 +56,7 @@ impl Throttle {
         Self {
             count,
             limiter: RateLimiter::new(Rate::per_period(count, period), KEYS_MAX),
-            started: Instant::now(),
+            clock: Clock::start(),
             setting: "rates",
             refusals: metrics::Counter::noop(),
             log: LogLimit::default(),
@@ -71,12 +71,11 @@ impl Throttle {
 
     /// Counts one use. Call it outside transactions, which may run several times.
     pub fn take(&self, key: impl Hash) -> Result<()> {
-        let now = Instant::now();
-        if self.limiter.take(Mono::ZERO + Span::from(now - self.started), key) {
+        if self.limiter.take(self.clock.now(), key) {
             return Ok(());
         }
 
-        self.report_refusal(now);
+        self.report_refusal(self.clock.own_now());
         Err(KitError::RateLimited.into())
     }
 
