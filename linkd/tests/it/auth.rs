@@ -86,7 +86,7 @@ async fn once(world: &World, account: &str, token: &[u8]) -> &'static str {
 /// Holds: BI-021, BI-023, BI-024.
 #[tokio::test]
 async fn ticket_authenticates_exactly_one_session() {
-    let world = World::guarded(settings(), gate(tickets(Vec::new(), vec![signer(1).public()])));
+    let world = World::guarded_threaded(settings(), gate(tickets(Vec::new(), vec![signer(1).public()])));
     let _provider = world.provider("game-1", true).await;
     let text = ticket(&signer(1), "ann", 1);
     let mut client = world.connect().await;
@@ -115,7 +115,7 @@ async fn ticket_authenticates_exactly_one_session() {
 /// Excess attempts are refused unverified, and logged-in sessions are unaffected.
 ///
 /// Holds: BI-026.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn failed_logins_are_rate_limited_per_address() {
     let gate = Arc::new(tickets(Vec::new(), vec![signer(1).public()]));
     let AuthMode::Ticket(tickets) = &*gate else { panic!() };
@@ -128,10 +128,7 @@ async fn failed_logins_are_rate_limited_per_address() {
     for _ in 0..200 {
         *refusals.entry(once(&world, "eve", b"guess").await).or_insert(0) += 1;
     }
-    // Five at once, and one for each second that the test took.
-    let looked_at = refusals["TICKET_INVALID"];
-    assert!((5..=30).contains(&looked_at), "{refusals:?}");
-    assert_eq!(looked_at + refusals["TOO_MANY_ATTEMPTS"], 200, "{refusals:?}");
+    assert_eq!(refusals, [("TICKET_INVALID", 5), ("TOO_MANY_ATTEMPTS", 195)].into());
     inside.send(&request(7, b"hi")).await;
     assert_eq!(inside.frame().await.unwrap().head, Head::response(7, 0));
 }
@@ -140,7 +137,7 @@ async fn failed_logins_are_rate_limited_per_address() {
 /// nothing.
 ///
 /// Holds: X-15, BI-025.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn keys_rotate_without_ending_a_session() {
     let dir = tempfile::tempdir().unwrap();
     let files = [dir.path().join("a.pub"), dir.path().join("b.pub")];
@@ -179,7 +176,7 @@ fn module(timeout: Duration, auths_max: usize) -> Authenticator {
 const LONG: Duration = Duration::from_secs(20);
 
 /// Only a provider that announced itself as an authenticator is called.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn provider_authenticates_logins() {
     let world = World::guarded(settings(), module(LONG, 4));
     let _game = world.provider("game-1", true).await;
@@ -208,7 +205,7 @@ async fn provider_authenticates_logins() {
 }
 
 /// The client gets one failure, no other provider is called, and the concurrency slot is released.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn lost_authenticator_fails_each_login_once() {
     let world = World::guarded(settings(), module(LONG, 1));
     let mut judge = world.authenticator("judge-1").await;
@@ -235,7 +232,7 @@ async fn lost_authenticator_fails_each_login_once() {
     assert_eq!(result, "in");
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn unresponsive_authenticator_times_out() {
     let world = World::guarded(settings(), module(Duration::from_millis(50), 4));
     let _judge = world.authenticator("judge-1").await;

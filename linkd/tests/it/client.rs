@@ -3,8 +3,8 @@
 use base::TypeId;
 use bytes::{Buf, BytesMut};
 use futures_util::{SinkExt, StreamExt};
+use net::machine::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use wire::auth::{AUTH, Auth};
@@ -24,8 +24,8 @@ pub struct Got {
 }
 
 pub enum Wire {
-    Tcp(TcpStream),
-    WebSocket(Box<WebSocketStream<TcpStream>>),
+    Tcp(Stream),
+    WebSocket(Box<WebSocketStream<Stream>>),
 }
 
 pub struct Client {
@@ -34,12 +34,12 @@ pub struct Client {
 }
 
 impl Client {
-    pub fn plain(stream: TcpStream) -> Self {
+    pub fn plain(stream: Stream) -> Self {
         Self { wire: Wire::Tcp(stream), buf: BytesMut::new() }
     }
 
     /// Asks for a WebSocket.
-    pub async fn upgrade(stream: TcpStream) -> Self {
+    pub async fn upgrade(stream: Stream) -> Self {
         let (ws, _) = within(tokio_tungstenite::client_async("ws://linkd/", stream)).await.unwrap();
         Self { wire: Wire::WebSocket(Box::new(ws)), buf: BytesMut::new() }
     }
@@ -58,7 +58,7 @@ impl Client {
     }
 
     /// The WebSocket itself, for messages that are not bytes.
-    pub fn ws(&mut self) -> &mut WebSocketStream<TcpStream> {
+    pub fn ws(&mut self) -> &mut WebSocketStream<Stream> {
         match &mut self.wire {
             Wire::WebSocket(ws) => ws,
             Wire::Tcp(_) => panic!("this client speaks plain TCP"),

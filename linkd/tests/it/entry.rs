@@ -22,7 +22,7 @@ fn layers(change: impl FnOnce(&mut Layers)) -> Settings {
 /// The same session on another transport: login, requests in one message and in many, a kick, and the stop.
 #[tokio::test]
 async fn a_websocket_carries_the_same_session() {
-    let world = World::start(settings());
+    let world = World::threaded(settings());
     let _provider = world.provider("game-1", true).await;
     let mut client = world.login_by(Transport::WebSocket, "ann").await;
     let all: Vec<u8> = (1..=50).flat_map(|n| request(n, &[n as u8; 100]).to_vec()).collect();
@@ -42,7 +42,7 @@ async fn a_websocket_carries_the_same_session() {
 }
 
 /// Pings are answered and keep a silent session alive; a silent one without them is closed, on either transport.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn ping_resets_the_idle_timeout() {
     let mut settings = settings();
     settings.rules.idle_timeout = Span::millis(900);
@@ -63,7 +63,7 @@ async fn ping_resets_the_idle_timeout() {
     assert_eq!(world.stop().await.sessions, 0);
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn websocket_violation_closes_with_its_code() {
     let world = World::start(settings());
     let mut text = world.login_by(Transport::WebSocket, "text").await;
@@ -84,7 +84,7 @@ async fn websocket_violation_closes_with_its_code() {
 /// Invalid and missing upgrade requests.
 ///
 /// Holds: BI-009.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn bad_upgrade_is_rejected_in_time() {
     let world = World::start(layers(|layers| {
         layers.handshake_timeout = Duration::from_millis(400);
@@ -113,7 +113,7 @@ async fn bad_upgrade_is_rejected_in_time() {
 }
 
 /// The address in the PROXY header is used for limits and hashing, and is sent to providers.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn behind_a_balancer_the_real_address_counts() {
     let world = World::start(layers(|layers| layers.proxy = true));
     let mut provider = world.provider("game-1", true).await;
@@ -135,7 +135,7 @@ async fn behind_a_balancer_the_real_address_counts() {
 
 /// Without a load balancer a PROXY header is an invalid frame; with one, a missing header closes the
 /// connection.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn client_cannot_spoof_its_address() {
     let world = World::start(settings());
     let mut client = world.connect().await;

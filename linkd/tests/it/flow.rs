@@ -7,7 +7,7 @@ use wire::payload::Head;
 use crate::world::{World, auth, request, settings};
 
 /// Holds: Z-11, BI-046, BI-047.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn pipelined_and_split_requests_come_back_in_order() {
     let world = World::start(settings());
     let mut provider = world.provider("game-1", true).await;
@@ -34,7 +34,7 @@ async fn pipelined_and_split_requests_come_back_in_order() {
 }
 
 /// Auth in the same segment as CHandshakeDone, and a request behind both.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn a_client_may_pipeline_everything_from_its_first_byte() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
@@ -47,7 +47,7 @@ async fn a_client_may_pipeline_everything_from_its_first_byte() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn kick_notifies_client_and_provider_once() {
     let world = World::start(settings());
     let mut provider = world.provider("game-1", false).await;
@@ -66,7 +66,7 @@ async fn kick_notifies_client_and_provider_once() {
 }
 
 /// Holds: Z-08, Z-66.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn the_end_of_a_provider_and_of_the_worker_reach_the_client() {
     let world = World::start(settings());
     let provider = world.provider("game-1", true).await;
@@ -91,7 +91,7 @@ async fn the_end_of_a_provider_and_of_the_worker_reach_the_client() {
 /// a neighbour is served all the while.
 #[tokio::test]
 async fn bind_storm_with_disconnects_blocks_no_client() {
-    let world = World::start(settings());
+    let world = World::threaded(settings());
     let mut steady = world.provider("steady-1", true).await;
     let mut clients = Vec::new();
     let mut sids = Vec::new();

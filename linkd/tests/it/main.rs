@@ -1,4 +1,4 @@
-//! Tests of one worker over real sockets.
+//! Tests of one worker over pipes on a paused clock, or on its own thread over real sockets.
 
 // A failed unwrap is a failed test.
 #![allow(clippy::unwrap_used)]

@@ -25,7 +25,7 @@ impl Write for Page {
 }
 
 /// Holds: X-10, BI-027.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn secrets_are_never_logged() {
     let page = Page::default();
     let writer = page.clone();

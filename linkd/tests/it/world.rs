@@ -1,5 +1,6 @@
-//! One worker on a thread, raw clients, and a provider that records and answers.
+//! One worker, raw clients, and a provider that records and answers.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,12 +15,13 @@ use linkd::worker::{self, Command, Layers, PendingProvider, Settings, Shared, Tr
 use net::admission::HandshakeLimit;
 use net::hello::{self, LocalIdentity, Proof, Role};
 use net::link::{Closed, Handler, Link};
-use net::{NetIo, Peer, Security, Tcp, outbox};
+use net::machine::Stream;
+use net::{NetIo, Network, Peer, Security, Tcp, outbox};
+use node::Placement;
 use node::config::NodeConfig;
 use node::discovery::{Directory, Join};
 use servers::Poll;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use wire::link;
 use wire::link::message;
@@ -31,14 +33,18 @@ pub use crate::client::{SEVEN, auth, request};
 
 /// Longer than anything here takes on a busy machine; a wait that reaches it is a failure, not a pace.
 pub const PATIENCE: Duration = Duration::from_secs(20);
+/// The capacity of a pipe in each direction.
+const PIPE_BYTES: usize = 256 * 1024;
 
 pub struct World {
-    mailbox: Mailbox<Command<Tcp>>,
+    mailbox: Mailbox<Command<Network>>,
     counters: Arc<Counters>,
     pub limits: AdmissionControl,
     /// Connections begin with a PROXY line.
     behind_balancer: bool,
-    thread: Option<std::thread::JoinHandle<()>>,
+    placement: Placement,
+    /// Receives a message when the worker has returned.
+    ended: oneshot::Receiver<()>,
 }
 
 pub fn settings() -> Settings {
@@ -81,43 +87,60 @@ pub fn settings() -> Settings {
 }
 
 impl World {
-    /// Starts a worker without authentication.
+    /// Starts a worker without authentication on the test's thread, which needs `flavor = "local"`.
     pub fn start(settings: Settings) -> Self {
         Self::guarded(settings, Authenticator::open())
     }
 
     /// Starts a worker with this authenticator.
-    pub fn guarded(mut settings: Settings, gate: Authenticator) -> Self {
+    pub fn guarded(settings: Settings, gate: Authenticator) -> Self {
+        Self::new(Placement::Here, settings, gate)
+    }
+
+    /// Like [`start`](Self::start), with a thread of its own and real sockets.
+    pub fn threaded(settings: Settings) -> Self {
+        Self::guarded_threaded(settings, Authenticator::open())
+    }
+
+    pub fn guarded_threaded(settings: Settings, gate: Authenticator) -> Self {
+        Self::new(Placement::Threads, settings, gate)
+    }
+
+    fn new(placement: Placement, mut settings: Settings, gate: Authenticator) -> Self {
         settings.rules.judge = gate.judge();
         let behind_balancer = settings.layers.proxy;
         let (mailbox, counters) = (Mailbox::new(1_024), Arc::new(Counters::default()));
         let (theirs, counts) = (mailbox.clone(), counters.clone());
-        let thread = std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-            let work = worker::run(Tcp, settings, Shared::new(1, gate), counts, theirs);
-            tokio::task::LocalSet::new().block_on(&runtime, work);
-        });
+        let (done, ended) = oneshot::channel();
+        let work = move || worker::run(Network, settings, Shared::new(1, gate), counts, theirs);
+        placement.run("worker", work, |()| _ = done.send(())).unwrap();
+
         let limits = AdmissionControl::new(Caps {
             connections_max: 10_000,
             per_address_max: 10_000,
             unauthed_max: 10_000,
         });
-        Self { mailbox, counters, limits, behind_balancer, thread: Some(thread) }
+        Self { mailbox, counters, limits, behind_balancer, placement, ended }
     }
 
-    /// Both ends of a loopback connection.
-    async fn pair() -> (TcpStream, TcpStream) {
+    /// Both ends of a connection, and the address of the first.
+    async fn pair(&self) -> (Stream, Stream, SocketAddr) {
+        if self.placement == Placement::Here {
+            let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
+            return (Stream::Simulated(ours), Stream::Simulated(theirs), ([127, 0, 0, 1], 50_000).into());
+        }
+
         let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let addr = listener.local_addr().unwrap().to_string();
         let (ours, theirs) = tokio::join!(Tcp::dial(&addr), Tcp.accept(&listener));
-        (ours.unwrap(), theirs.unwrap().0)
+        let (theirs, addr) = theirs.unwrap();
+        (Stream::Real(ours.unwrap()), Stream::Real(theirs), addr)
     }
 
     /// Opens a connection without any transport handshake.
-    pub async fn dial_raw(&self, transport: Transport) -> TcpStream {
-        let (ours, theirs) = Self::pair().await;
-        let addr = ours.local_addr().unwrap();
-        let stream = Tcp.detach(theirs).unwrap();
+    pub async fn dial_raw(&self, transport: Transport) -> Stream {
+        let (ours, theirs, addr) = self.pair().await;
+        let stream = Network.detach(theirs).unwrap();
         let admission = match self.behind_balancer {
             false => self.limits.admit(addr.ip()).unwrap(),
             true => self.limits.admit_unknown().unwrap(),
@@ -183,9 +206,8 @@ impl World {
     }
 
     /// A provider's connection after its hello.
-    async fn greeted(&self, node: &str, conn: Generation) -> (TcpStream, Peer) {
-        let (mut stream, theirs) = Self::pair().await;
-        let addr = stream.local_addr().unwrap();
+    async fn greeted(&self, node: &str, conn: Generation) -> (Stream, Peer) {
+        let (mut stream, theirs, addr) = self.pair().await;
         let ours = |node: &str, role| LocalIdentity {
             cluster: "dev".into(),
             node: NodeId::new(node).unwrap(),
@@ -206,7 +228,7 @@ impl World {
             directory: service_manager,
             place,
         });
-        let message = Command::Provider { stream: Tcp.detach(theirs).unwrap(), guest };
+        let message = Command::Provider { stream: Network.detach(theirs).unwrap(), guest };
         assert!(self.mailbox.post(message).is_ok());
         let (proof, provider) = (Proof::Loopback(addr), ours(node, Role::Provider));
         let peer = within(hello::offer(&mut stream, &proof, &provider, &[Role::Linkd])).await.unwrap();
@@ -214,7 +236,7 @@ impl World {
     }
 
     /// A provider of static module 9 that announces itself and never reads again.
-    pub async fn mute_provider(&self, node: &str) -> TcpStream {
+    pub async fn mute_provider(&self, node: &str) -> Stream {
         let (mut ours, _) = self.greeted(node, Generation(999)).await;
         let mut out = BytesMut::new();
         let announce = message::Announce { server_id: 999, ..Default::default() };
@@ -242,8 +264,7 @@ impl World {
         let (done, wait) = oneshot::channel();
         assert!(self.mailbox.post(Command::Stop(done)).is_ok());
         within(wait).await.unwrap();
-        let thread = self.thread.take().unwrap();
-        within(tokio::task::spawn_blocking(move || thread.join())).await.unwrap().unwrap();
+        within(&mut self.ended).await.unwrap();
         self.totals()
     }
 }

@@ -21,7 +21,7 @@ macro_rules! connect {
     }};
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_answers_the_greeting_and_logs_in_behind_it() {
     let options = Options { token: "t".into(), app_version: "1.2.0.0".into(), ..alice() };
     let client = connect!(options, |server| {
@@ -41,7 +41,7 @@ async fn slow_name_lookup_is_outside_the_connect_timeout() {
 
 /// The connection works however the bytes are fragmented.
 /// Holds: BI-046.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn bytes_may_come_one_by_one() {
     let (net, mut dials) = network(1);
     let serve = async {
@@ -61,7 +61,7 @@ async fn bytes_may_come_one_by_one() {
     assert_eq!((reply.as_str(), push.unwrap().unwrap().text.as_str()), ("yes", "first"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn without_handshake_the_client_speaks_first() {
     let client = connect!(Options { handshake: false, ..alice() }, |server| {
         let auth = server.next().await.unwrap();
@@ -71,7 +71,7 @@ async fn without_handshake_the_client_speaks_first() {
     assert!(client.is_ok());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn rejected_login_returns_its_code() {
     let refused = connect!(alice(), |server| {
         let (session, _) = server.auth().await;
@@ -81,7 +81,7 @@ async fn rejected_login_returns_its_code() {
     assert_eq!((error.code(), error.retry()), (Some(&code::NAME_INVALID), base::Retry::Never));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_report_before_the_close_is_the_cause() {
     let full = connect!(alice(), |server| {
         server.report(&code::TOO_MANY_CONNECTIONS).await;
@@ -91,7 +91,7 @@ async fn the_report_before_the_close_is_the_cause() {
     assert!(matches!(error, Error::Closed(Cause::Reported(_))), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn ban_comes_from_its_fields_or_else_its_text() {
     let text = "banned until 2100-01-01T00:00:00Z: spam";
     let cases = [
@@ -113,7 +113,7 @@ async fn ban_comes_from_its_fields_or_else_its_text() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_answer_and_a_close_in_one_read_are_both_seen() {
     let refused = connect!(alice(), |server| {
         let (session, _) = server.auth().await;
@@ -128,7 +128,7 @@ async fn an_answer_and_a_close_in_one_read_are_both_seen() {
     assert_eq!(refused.unwrap_err().code(), Some(&code::VERSION_NOT_SERVED));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn non_linkd_server_is_detected() {
     let http = connect!(alice(), |server| {
         server.send(|out| out.extend_from_slice(b"HTTP/1.1 400 Bad Request\r\n\r\n")).await;
@@ -148,7 +148,7 @@ async fn unresponsive_server_hits_the_connect_timeout() {
     assert!(matches!(error, Error::ConnectTimeout { .. }), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn every_address_is_tried_once() {
     let (net, mut dials) = network(4096);
     let serve = async {
@@ -165,7 +165,7 @@ async fn every_address_is_tried_once() {
     assert!(matches!(error, Error::Unreachable { .. }), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn queued_data_is_sent_before_close() {
     let (client, mut server) = connected(alice()).await;
     client.notify(crate::fake_network::WAVE, crate::fake_network::text("bye")).unwrap();

@@ -15,7 +15,7 @@ async fn pushed(client: &linkstead_client::Client) -> String {
 }
 
 /// Holds: BI-047.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_thousand_pushes_in_one_write_come_in_order() {
     let (client, mut server) = connected(alice()).await;
     server.send(|out| (0..1000).for_each(|i| push(out, &i.to_string()))).await;
@@ -25,7 +25,7 @@ async fn a_thousand_pushes_in_one_write_come_in_order() {
     assert_eq!(client.stats().pushes, 1000);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn pushes_right_behind_the_login_are_not_lost() {
     let (net, mut dials) = crate::fake_network::network(4096);
     let serve = async {
@@ -83,7 +83,7 @@ async fn a_client_that_does_not_read_stays_alive_for_the_server() {
     assert_eq!(pushed(&client).await, "0");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_client_without_events_counts_them_and_reads_on() {
     let (client, mut server) = connected(Options { events_max: 0, ..alice() }).await;
     let serve = async {
@@ -97,7 +97,7 @@ async fn a_client_without_events_counts_them_and_reads_on() {
     assert_eq!(client.events().next().await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn reports_come_as_events_and_the_last_one_is_the_cause() {
     let (client, mut server) = connected(alice()).await;
     server.report(&code::NO_PROVIDER).await;
@@ -163,7 +163,7 @@ async fn a_busy_client_needs_no_keep_alives() {
     assert!(next.is_err(), "{next:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn server_pings_are_answered_and_requests_rejected() {
     let (client, mut server) = connected(alice()).await;
     server.send(|out| keep_alive(out, 42)).await;
@@ -176,7 +176,7 @@ async fn server_pings_are_answered_and_requests_rejected() {
     assert_eq!(client.stats().unexpected, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn malformed_frame_closes_the_connection() {
     let (client, mut server) = connected(alice()).await;
     server.send(|out| out.extend_from_slice(&[0xff; 12])).await;

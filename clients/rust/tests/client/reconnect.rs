@@ -84,7 +84,7 @@ async fn reconnect_backs_off_and_respects_tries_max() {
     assert_eq!(client.request(SAY, text("x")).await.unwrap_err(), Error::Closed(Cause::ByServer));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_kicked_client_does_not_come_back() {
     let (client, mut server, _dials) = connected(steady()).await;
     server.report(&code::KICKED).await;
@@ -95,7 +95,7 @@ async fn a_kicked_client_does_not_come_back() {
     assert_eq!(cause.code(), Some(&code::KICKED));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_login_refused_for_good_ends_the_redialling() {
     let (client, server, mut dials) = connected(steady()).await;
     drop(server);
@@ -109,7 +109,7 @@ async fn a_login_refused_for_good_ends_the_redialling() {
     assert!(cause.to_string().contains("AUTH_REFUSED"), "{cause}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn closing_while_redialling_ends_at_once() {
     let (client, server, mut dials) = connected(steady()).await;
     drop(server);

@@ -10,7 +10,7 @@ use wire::payload::Family;
 
 use crate::fake_network::{SAY, WAVE, alice, connected, text};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn answers_find_their_requests_in_any_order() {
     let (client, mut server) = connected(alice()).await;
     let serve = async {
@@ -23,7 +23,7 @@ async fn answers_find_their_requests_in_any_order() {
     assert_eq!((a.unwrap().text.as_str(), b.unwrap().text.as_str()), ("a", "b"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn refusals_keep_their_codes() {
     let (client, mut server) = connected(alice()).await;
     let serve = async {
@@ -39,7 +39,7 @@ async fn refusals_keep_their_codes() {
     assert_eq!(game.game_code(), Some((ModuleId(2), 7)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_notice_is_a_protocol_without_session() {
     let (client, mut server) = connected(alice()).await;
     client.notify(WAVE, text("hello")).unwrap();
@@ -99,7 +99,7 @@ async fn send_buffer_is_bounded() {
     assert!((1..=3).contains(&sent), "{sent}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_message_too_large_is_not_sent() {
     let (client, mut server) = connected(alice()).await;
     let error = client.request(SAY, text(&"x".repeat(65_536))).await.unwrap_err();
@@ -108,7 +108,7 @@ async fn a_message_too_large_is_not_sent() {
     assert_eq!(server.next().await.unwrap().type_id, WAVE.type_id);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_unreadable_answer_names_its_protocol() {
     let (client, mut server) = connected(alice()).await;
     let serve = async {
@@ -124,7 +124,7 @@ async fn an_unreadable_answer_names_its_protocol() {
     assert!(matches!(error, Err(Error::BadReply { name: "Rooms.say", .. })), "{error:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_end_of_the_connection_ends_its_requests() {
     let (client, mut server) = connected(alice()).await;
     let serve = async {

@@ -25,7 +25,7 @@ fn limited() -> Settings {
 /// Holds: BI-048.
 #[tokio::test]
 async fn a_flood_of_keep_alives_is_closed() {
-    let world = World::start(limited());
+    let world = World::threaded(limited());
     let _provider = world.provider("game-1", true).await;
     let mut neighbour = world.login("neighbour").await;
     for by in Transport::ALL {
@@ -43,7 +43,7 @@ async fn a_flood_of_keep_alives_is_closed() {
 /// Pings of a WebSocket count as frames do.
 ///
 /// Holds: BI-048.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn a_flood_of_pings_is_closed() {
     use futures_util::SinkExt;
     use tokio_tungstenite::tungstenite::Message;
@@ -66,7 +66,7 @@ async fn a_flood_of_pings_is_closed() {
 /// Each request beyond the burst gets BUSY once, until the flood threshold.
 ///
 /// Holds: BI-034.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn ten_thousand_requests_in_one_write_are_served_refused_and_then_closed() {
     let world = World::start(limited());
     let _provider = world.provider("game-1", true).await;
@@ -89,7 +89,7 @@ async fn ten_thousand_requests_in_one_write_are_served_refused_and_then_closed()
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn bytes_are_counted_as_well_as_frames() {
     let world = World::start(limited());
     let _provider = world.provider("game-1", true).await;

@@ -9,7 +9,7 @@ use super::{closed, header, number, still_served};
 use crate::world::{World, request, settings};
 
 /// Holds: BI-001, BI-002, BI-003, BI-004, BI-005, BI-018, G-13.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn frames_that_break_the_wire_close_with_their_code() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
@@ -41,7 +41,7 @@ async fn frames_that_break_the_wire_close_with_their_code() {
 /// Half a header and then nothing, or one byte now and then: the whole frame has one deadline.
 ///
 /// Holds: BI-006, BI-007, BI-008.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn trickled_frame_times_out() {
     for by in Transport::ALL {
         let world = World::start(Settings { frame_timeout: Duration::from_millis(300), ..settings() });
@@ -67,7 +67,7 @@ async fn trickled_frame_times_out() {
 }
 
 /// Holds: BI-045.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn noise_is_closed_and_leaves_nothing_behind() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
@@ -91,7 +91,7 @@ async fn noise_is_closed_and_leaves_nothing_behind() {
 /// Nothing is dispatched after the end of the stream or a WebSocket close.
 ///
 /// Holds: BI-049.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn frames_after_close_are_ignored() {
     use futures_util::SinkExt;
     use tokio_tungstenite::tungstenite::Message;

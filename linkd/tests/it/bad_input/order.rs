@@ -12,7 +12,7 @@ use crate::world::{World, request, settings, within};
 /// Two business frames before login are refused, the third closes.
 ///
 /// Holds: BI-016.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn business_before_login_is_refused_twice_and_then_closed() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
@@ -36,7 +36,7 @@ async fn business_before_login_is_refused_twice_and_then_closed() {
 }
 
 /// Of a kicked session no frame is dispatched any more, not even one that was sent before the client knew.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn nothing_of_a_kicked_session_is_dispatched() {
     for by in Transport::ALL {
         let world = World::start(settings());
@@ -61,7 +61,7 @@ async fn nothing_of_a_kicked_session_is_dispatched() {
 /// A response to no request is dropped and counted. A sid in a frame's body has no effect on routing.
 ///
 /// Holds: BI-017.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn client_cannot_act_for_another_session() {
     let world = World::start(settings());
     let mut provider = world.provider("game-1", true).await;

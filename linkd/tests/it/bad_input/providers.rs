@@ -37,7 +37,7 @@ async fn broadcast(
 /// An oversized bind is refused with LIMIT and changes nothing. Unknown sids are listed in the response.
 ///
 /// Holds: BI-055, BI-056, BI-057, BI-058.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn binds_beyond_a_limit_change_nothing() {
     let world = World::start(settings());
     let mut provider = world.provider("game-1", true).await;
@@ -73,7 +73,7 @@ async fn binds_beyond_a_limit_change_nothing() {
 /// A Send that names too many ends its connection with LIMIT; one that names a session twice reaches it once.
 ///
 /// Holds: BI-059.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn a_send_reaches_each_session_once_and_names_at_most_the_limit() {
     for by in Transport::ALL {
         let world = World::start(settings());
@@ -98,7 +98,7 @@ async fn a_send_reaches_each_session_once_and_names_at_most_the_limit() {
 /// one is refused without closing any connection.
 ///
 /// Holds: BI-060.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn a_broadcast_is_counted_and_one_that_is_too_large_is_refused() {
     let world = World::start(settings());
     let provider = world.provider("game-1", false).await;
@@ -127,7 +127,7 @@ async fn a_broadcast_is_counted_and_one_that_is_too_large_is_refused() {
 /// The reply is dropped and the connection stays open.
 ///
 /// Holds: BI-064.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn an_answer_to_no_call_is_counted() {
     let world = World::start(settings());
     let provider = world.provider("game-1", true).await;

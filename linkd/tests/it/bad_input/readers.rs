@@ -17,7 +17,7 @@ use crate::world::{SEVEN, World, request, settings};
 #[tokio::test]
 async fn slow_reader_is_disconnected_alone() {
     for by in Transport::ALL {
-        let world = World::start(Settings { out_bytes_max: 32 * 1024, ..settings() });
+        let world = World::threaded(Settings { out_bytes_max: 32 * 1024, ..settings() });
         let _provider = world.provider("game-1", true).await;
         let mut neighbour = world.login("neighbour").await;
         let mut deaf = world.login_by(by, "deaf").await;
@@ -43,7 +43,7 @@ async fn slow_reader_is_disconnected_alone() {
 }
 
 /// The largest frames and many small ones are queued for a client before it starts to read.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn burst_beyond_the_queue_limit_is_delivered() {
     for by in Transport::ALL {
         let world = World::start(settings());
@@ -76,7 +76,7 @@ async fn stalled_reader_hits_the_write_timeout() {
     for by in Transport::ALL {
         let out_bytes_max = 64 << 20;
         let write_timeout = Duration::from_millis(500);
-        let world = World::start(Settings { out_bytes_max, write_timeout, ..settings() });
+        let world = World::threaded(Settings { out_bytes_max, write_timeout, ..settings() });
         let mut provider = world.provider("game-1", false).await;
         let mut deaf = world.login_by(by, "deaf").await;
         deaf.send(&request(1, b"")).await;
@@ -99,7 +99,7 @@ async fn stalled_reader_hits_the_write_timeout() {
 /// providers' clients are unaffected.
 ///
 /// Holds: BI-063.
-#[tokio::test]
+#[tokio::test(flavor = "local", start_paused = true)]
 async fn stalled_provider_blocks_only_its_flooders() {
     let world = World::start(settings());
     let _provider = world.provider("game-1", true).await;
@@ -118,7 +118,7 @@ async fn stalled_provider_blocks_only_its_flooders() {
     // Sleep: that it is held back shows only in time.
     let held_back = tokio::time::timeout(Duration::from_millis(700), flood).await.is_err();
     assert!(held_back);
-    let started = std::time::Instant::now();
+    let started = tokio::time::Instant::now();
     neighbour.send(&frame(Head::request(5), b"anybody there?")).await;
     let refused = neighbour.frame().await.unwrap();
     assert_eq!(refused.head, Head::response(5, code::BUSY.result()));

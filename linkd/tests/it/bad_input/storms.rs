@@ -15,7 +15,7 @@ fn open_files() -> usize {
 /// Holds: BI-008, BI-011.
 #[tokio::test]
 async fn aborted_connections_leak_nothing() {
-    let world = World::start(settings());
+    let world = World::threaded(settings());
     let _provider = world.provider("game-1", true).await;
     let mut neighbour = world.login("neighbour").await;
     still_served(&mut neighbour, 1).await;
