@@ -4,6 +4,7 @@ use tables::Tx;
 use wire::arena::Refusal;
 
 use super::game::Range;
+use super::paused::paused;
 use super::world::{World, arena, eventually, record, request};
 use crate::allocation::Allocator;
 use crate::host::Host;
@@ -83,37 +84,41 @@ fn interleave(allocator: &Allocator, tx: &mut Tx, hosts: &[HostRecord], steps: &
 
 /// Each step is one serializable transaction, so the orders of the steps are all interleavings.
 /// Holds: M-03, M-06, M-07, M-08, M-09, M-10, M-11, M-12.
-#[tokio::test]
-async fn every_interleaving_follows_the_specification() {
-    let world = World::new(|_| {});
-    let (a, b) = (world.host("a"), world.host("b"));
-    let hosts = [record(&a), record(&b)];
-    for number in 0..STEPS.len().pow(4) {
-        let steps = [0, 1, 2, 3].map(|digit| STEPS[number / STEPS.len().pow(digit) % STEPS.len()]);
-        let undone = Error::invalid("undone");
-        let ran = world
-            .run(|tx| interleave(&a.0.allocator, tx, &hosts, &steps).and(Err::<(), _>(undone.clone())))
-            .await;
-        assert_eq!(ran, Err(undone), "{steps:?}");
-    }
+#[test]
+fn every_interleaving_follows_the_specification() {
+    paused(async {
+        let world = World::new(|_| {});
+        let (a, b) = (world.host("a"), world.host("b"));
+        let hosts = [record(&a), record(&b)];
+        for number in 0..STEPS.len().pow(4) {
+            let steps = [0, 1, 2, 3].map(|digit| STEPS[number / STEPS.len().pow(digit) % STEPS.len()]);
+            let undone = Error::invalid("undone");
+            let ran = world
+                .run(|tx| interleave(&a.0.allocator, tx, &hosts, &steps).and(Err::<(), _>(undone.clone())))
+                .await;
+            assert_eq!(ran, Err(undone), "{steps:?}");
+        }
+    });
 }
 
 /// Holds: M-04, M-05.
-#[tokio::test]
-async fn ready_with_another_identity_fails_the_start() {
-    let world = World::new(|_| {});
-    let host = world.host("a");
-    let changes: [fn(&mut Identity); 3] =
-        [|it| it.instance ^= 1, |it| it.build.push('x'), |it| it.content ^= 1];
-    for (number, change) in changes.into_iter().enumerate() {
-        let (id, allocator) =
-            (world.allocate(&host, &request(&number.to_string(), 1)).await.id, &host.0.allocator);
-        assert_eq!(host.ticket("ann", id).await, Err(Refusal::Starting.into()));
-        let mut reported = world.run(|tx| identity(allocator, tx, id)).await.unwrap();
-        change(&mut reported);
-        assert_eq!(world.run(|tx| allocator.ready(tx, (id, 1), Some(&reported), &[])).await, Ok(false));
-        assert_eq!((state(&world, &host, id).await, world.reserved().await), (Failed, vec![]));
-    }
+#[test]
+fn ready_with_another_identity_fails_the_start() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.host("a");
+        let changes: [fn(&mut Identity); 3] =
+            [|it| it.instance ^= 1, |it| it.build.push('x'), |it| it.content ^= 1];
+        for (number, change) in changes.into_iter().enumerate() {
+            let (id, allocator) =
+                (world.allocate(&host, &request(&number.to_string(), 1)).await.id, &host.0.allocator);
+            assert_eq!(host.ticket("ann", id).await, Err(Refusal::Starting.into()));
+            let mut reported = world.run(|tx| identity(allocator, tx, id)).await.unwrap();
+            change(&mut reported);
+            assert_eq!(world.run(|tx| allocator.ready(tx, (id, 1), Some(&reported), &[])).await, Ok(false));
+            assert_eq!((state(&world, &host, id).await, world.reserved().await), (Failed, vec![]));
+        }
+    });
 }
 
 async fn state(world: &World, host: &Host, id: u64) -> AllocationState {
@@ -122,80 +127,88 @@ async fn state(world: &World, host: &Host, id: u64) -> AllocationState {
 
 /// Cancels before, during and after a real start. Either no trace of the match remains, or it drains to a result.
 /// Holds: M-07, M-08.
-#[tokio::test]
-async fn cancel_racing_a_start_leaves_nothing_behind() {
-    let world = World::new(|_| {});
-    let (host, mut seen) = (world.start("a"), Vec::new());
-    for round in 0..3 {
-        let gate = if round == 1 { Some(world.pause("a").await) } else { None };
-        let id = world.allocate(&host, &request(&round.to_string(), 1)).await.id;
-        match round {
-            0 => {}
-            1 => drop(eventually(async || host.0.inbox(id)).await),
-            _ => eventually(async || (state(&world, &host, id).await == Ready).then_some(())).await,
-        }
-        seen.push(world.run(|tx| arena(&host).cancel(tx, id)).await.unwrap().state);
-        drop(gate);
-        eventually(async || (world.reserved().await.is_empty() && host.0.inbox(id).is_none()).then_some(()))
+#[test]
+fn cancel_racing_a_start_leaves_nothing_behind() {
+    paused(async {
+        let world = World::new(|_| {});
+        let (host, mut seen) = (world.start("a"), Vec::new());
+        for round in 0..3 {
+            let gate = if round == 1 { Some(world.pause("a").await) } else { None };
+            let id = world.allocate(&host, &request(&round.to_string(), 1)).await.id;
+            match round {
+                0 => {}
+                1 => drop(eventually(async || host.0.inbox(id)).await),
+                _ => eventually(async || (state(&world, &host, id).await == Ready).then_some(())).await,
+            }
+            seen.push(world.run(|tx| arena(&host).cancel(tx, id)).await.unwrap().state);
+            drop(gate);
+            eventually(async || {
+                (world.reserved().await.is_empty() && host.0.inbox(id).is_none()).then_some(())
+            })
             .await;
-        let has_result = arena(&host).result(id).await.unwrap().is_some();
-        assert_eq!(has_result, seen.last() == Some(&Draining));
-        assert!(host.0.store.all(HEADS).await.unwrap().is_empty());
-        assert_eq!(
-            host.0.store.page(DATA, &host.0.store.key(&[id]), None, 9).await.unwrap().is_empty(),
-            !has_result
-        );
-    }
-    assert_eq!(seen[1..], [Cancelled, Draining]);
+            let has_result = arena(&host).result(id).await.unwrap().is_some();
+            assert_eq!(has_result, seen.last() == Some(&Draining));
+            assert!(host.0.store.all(HEADS).await.unwrap().is_empty());
+            assert_eq!(
+                host.0.store.page(DATA, &host.0.store.key(&[id]), None, 9).await.unwrap().is_empty(),
+                !has_result
+            );
+        }
+        assert_eq!(seen[1..], [Cancelled, Draining]);
+    });
 }
 
 /// Holds: M-11.
-#[tokio::test]
-async fn failed_init_releases_its_reservation() {
-    let world = World::new(|_| {});
-    let host = world.start("a");
-    let id = world.allocate(&host, &request("r", 0)).await.id;
-    eventually(async || (state(&world, &host, id).await == Failed).then_some(())).await;
-    let again = world.allocate(&host, &request("r", 0)).await;
-    assert_eq!(
-        (again.id, again.generation, &*again.failure),
-        (id, 1, "failed to create the match: no bullets")
-    );
-    assert_eq!(world.reserved().await, [0u64; 0]);
+#[test]
+fn failed_init_releases_its_reservation() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.start("a");
+        let id = world.allocate(&host, &request("r", 0)).await.id;
+        eventually(async || (state(&world, &host, id).await == Failed).then_some(())).await;
+        let again = world.allocate(&host, &request("r", 0)).await;
+        assert_eq!(
+            (again.id, again.generation, &*again.failure),
+            (id, 1, "failed to create the match: no bullets")
+        );
+        assert_eq!(world.reserved().await, [0u64; 0]);
+    });
 }
 
-#[tokio::test]
-async fn invalid_requests_are_refused_without_a_trace() {
-    let world = World::new(|_| {});
-    let host = world.host("a");
-    let id = world.allocate(&host, &request("r", 1)).await.id;
-    let new = |id: &str| MatchRequest::<Range>::new(id, &1);
-    let cases = [
-        (request("r", 2), Refusal::RequestConflict),
-        (new("s").player("eve").player("bob"), Refusal::PlayerBusy),
-        (new("s").player("eve").region("mars"), Refusal::NoCapacity),
-        (new("s"), Refusal::RequestInvalid),
-        (new("").player("eve"), Refusal::RequestInvalid),
-        (new("_party-1").player("eve"), Refusal::RequestInvalid),
-        (new("s").party(["eve", "eve"]), Refusal::RequestInvalid),
-        (new("s").player("e\nve"), Refusal::RequestInvalid),
-        (new("s").open_seats(u32::MAX), Refusal::RequestInvalid),
-    ];
-    for (request, refusal) in cases {
-        let allocate = |tx: &mut Tx| match host.0.allocator.allocate(
-            tx,
-            &request.erased,
-            (&world.config, &[record(&host)]),
-        ) {
-            Err(Error::Refused(refusal, _)) => Ok(Some(refusal)),
-            other => other.map(|_| None),
-        };
-        assert_eq!(world.run(allocate).await, Ok(Some(refusal)));
-    }
-    assert_eq!(
-        (world.reserved().await, world.run(|tx| arena(&host).current(tx, "eve")).await),
-        (vec![id], Ok(None))
-    );
+#[test]
+fn invalid_requests_are_refused_without_a_trace() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.host("a");
+        let id = world.allocate(&host, &request("r", 1)).await.id;
+        let new = |id: &str| MatchRequest::<Range>::new(id, &1);
+        let cases = [
+            (request("r", 2), Refusal::RequestConflict),
+            (new("s").player("eve").player("bob"), Refusal::PlayerBusy),
+            (new("s").player("eve").region("mars"), Refusal::NoCapacity),
+            (new("s"), Refusal::RequestInvalid),
+            (new("").player("eve"), Refusal::RequestInvalid),
+            (new("_party-1").player("eve"), Refusal::RequestInvalid),
+            (new("s").party(["eve", "eve"]), Refusal::RequestInvalid),
+            (new("s").player("e\nve"), Refusal::RequestInvalid),
+            (new("s").open_seats(u32::MAX), Refusal::RequestInvalid),
+        ];
+        for (request, refusal) in cases {
+            let allocate = |tx: &mut Tx| match host.0.allocator.allocate(
+                tx,
+                &request.erased,
+                (&world.config, &[record(&host)]),
+            ) {
+                Err(Error::Refused(refusal, _)) => Ok(Some(refusal)),
+                other => other.map(|_| None),
+            };
+            assert_eq!(world.run(allocate).await, Ok(Some(refusal)));
+        }
+        assert_eq!(
+            (world.reserved().await, world.run(|tx| arena(&host).current(tx, "eve")).await),
+            (vec![id], Ok(None))
+        );
+    });
 }
 
 /// Holds: M-58.
@@ -245,45 +258,47 @@ async fn one_of_64_gets_the_last_seat() {
     assert_eq!((admitted, refused), (vec![Ok(2)], vec![Err(Refusal::Full.into()); 63]));
 }
 
-#[tokio::test]
-async fn party_is_cancelled_or_matched_but_never_both() {
-    let world = World::new(|_| {});
-    let host = world.host("a");
-    host.set_hooks(crate::Hooks::new().queue(Queue::<Range>::new("trio", 3..=3, &1))).unwrap();
-    let (arena, hosts) = (arena(&host), [record(&host)]);
-    let enqueue = async |party: Party| {
-        world.run(|tx| arena.enqueue(tx, "trio", &party)).await.map_err(|it| it.refusal())
-    };
-    let form = async || {
-        let parties = host.0.allocator.tables.parties.scan(.., 9).await.unwrap();
-        parties.iter().map(|((_, id), _)| *id).collect::<Vec<_>>()
-    };
-    let allocate = async |group: &[u64]| {
-        world
-            .run(|tx| {
-                host.0
-                    .allocator
-                    .allocate_group(tx, host.0.hooks()?.queue("trio")?, group, &world.config, &hosts)
-                    .map(drop)
-            })
-            .await
-    };
-    for party in [Party::new(["ann", "bob"]), Party::new(["ann", "bob"]), Party::new(["eve"])] {
-        assert_eq!(enqueue(party).await, Ok(()));
-    }
-    assert_eq!(enqueue(Party::new(["joe", "bob"])).await, Err(Some(Refusal::PlayerBusy)));
-    assert_eq!(enqueue(Party::new(["a", "b", "c", "d"])).await, Err(Some(Refusal::RequestInvalid)));
-    assert_eq!(host.ticket("bob", 0).await, Err(Refusal::Queued.into()));
+#[test]
+fn party_is_cancelled_or_matched_but_never_both() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.host("a");
+        host.set_hooks(crate::Hooks::new().queue(Queue::<Range>::new("trio", 3..=3, &1))).unwrap();
+        let (arena, hosts) = (arena(&host), [record(&host)]);
+        let enqueue = async |party: Party| {
+            world.run(|tx| arena.enqueue(tx, "trio", &party)).await.map_err(|it| it.refusal())
+        };
+        let form = async || {
+            let parties = host.0.allocator.tables.parties.scan(.., 9).await.unwrap();
+            parties.iter().map(|((_, id), _)| *id).collect::<Vec<_>>()
+        };
+        let allocate = async |group: &[u64]| {
+            world
+                .run(|tx| {
+                    host.0
+                        .allocator
+                        .allocate_group(tx, host.0.hooks()?.queue("trio")?, group, &world.config, &hosts)
+                        .map(drop)
+                })
+                .await
+        };
+        for party in [Party::new(["ann", "bob"]), Party::new(["ann", "bob"]), Party::new(["eve"])] {
+            assert_eq!(enqueue(party).await, Ok(()));
+        }
+        assert_eq!(enqueue(Party::new(["joe", "bob"])).await, Err(Some(Refusal::PlayerBusy)));
+        assert_eq!(enqueue(Party::new(["a", "b", "c", "d"])).await, Err(Some(Refusal::RequestInvalid)));
+        assert_eq!(host.ticket("bob", 0).await, Err(Refusal::Queued.into()));
 
-    let stale = form().await;
-    assert_eq!(world.run(|tx| arena.dequeue(tx, "eve")).await, Ok(Dequeued::Cancelled));
-    assert_eq!(allocate(&stale).await, Err(Refusal::NoMatch.into()));
-    assert_eq!((form().await, world.reserved().await), (vec![stale[0]], vec![]));
+        let stale = form().await;
+        assert_eq!(world.run(|tx| arena.dequeue(tx, "eve")).await, Ok(Dequeued::Cancelled));
+        assert_eq!(allocate(&stale).await, Err(Refusal::NoMatch.into()));
+        assert_eq!((form().await, world.reserved().await), (vec![stale[0]], vec![]));
 
-    enqueue(Party::new(["joe"])).await.unwrap();
-    let group = form().await;
-    assert_eq!((allocate(&group).await, allocate(&group).await), (Ok(()), Err(Refusal::NoMatch.into())));
-    let [id] = world.reserved().await[..] else { panic!("not one allocation") };
-    assert_eq!(world.run(|tx| arena.dequeue(tx, "bob")).await, Ok(Dequeued::Matched(id)));
-    assert_eq!(world.run(|tx| arena.dequeue(tx, "eve")).await, Ok(Dequeued::NotQueued));
+        enqueue(Party::new(["joe"])).await.unwrap();
+        let group = form().await;
+        assert_eq!((allocate(&group).await, allocate(&group).await), (Ok(()), Err(Refusal::NoMatch.into())));
+        let [id] = world.reserved().await[..] else { panic!("not one allocation") };
+        assert_eq!(world.run(|tx| arena.dequeue(tx, "bob")).await, Ok(Dequeued::Matched(id)));
+        assert_eq!(world.run(|tx| arena.dequeue(tx, "eve")).await, Ok(Dequeued::NotQueued));
+    });
 }

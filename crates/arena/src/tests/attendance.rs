@@ -5,6 +5,7 @@ use std::time::Duration;
 use wire::arena::Refusal;
 
 use super::matchmaking::Fixture;
+use super::paused::paused;
 use super::world::eventually;
 use crate::host::Connection;
 use crate::{Party, Queue, RemovalCause};
@@ -30,36 +31,41 @@ impl Fixture {
 }
 
 /// Both lose their connections, and only `ann` has a session that may resume.
-#[tokio::test]
-async fn party_keeps_its_place_while_its_session_lasts() {
-    let it = Fixture::start(Queue::new("q", 2..=2, &1)).await;
-    it.set_sessions("ann", vec![None]);
-    for account in ["ann", "bob"] {
-        let (party, connection) = it.connected(account);
-        it.enqueue([party]).await;
-        it.disconnect(account, connection).await;
-    }
+#[test]
+fn party_keeps_its_place_while_its_session_lasts() {
+    paused(async {
+        let it = Fixture::start(Queue::new("q", 2..=2, &1)).await;
+        it.set_sessions("ann", vec![None]);
+        for account in ["ann", "bob"] {
+            let (party, connection) = it.connected(account);
+            it.enqueue([party]).await;
+            it.disconnect(account, connection).await;
+        }
 
-    it.world.clock.advance(MINUTE);
-    let removal = eventually(async || it.removals.lock().first().cloned()).await;
-    assert_eq!((removal.accounts, removal.cause), (vec!["bob".to_owned()], RemovalCause::Absent));
+        it.world.clock.advance(MINUTE);
+        let removal = eventually(async || it.removals.lock().first().cloned()).await;
+        assert_eq!((removal.accounts, removal.cause), (vec!["bob".to_owned()], RemovalCause::Absent));
 
-    it.set_sessions("ann", vec![Some(it.world.connection())]);
-    it.enqueue([Party::new(["eve"])]).await;
-    assert_eq!(it.matched("eve").await.players, ["ann", "eve"]);
+        it.set_sessions("ann", vec![Some(it.world.connection())]);
+        it.enqueue([Party::new(["eve"])]).await;
+        assert_eq!(it.matched("eve").await.players, ["ann", "eve"]);
+    });
 }
 
-#[tokio::test]
-async fn lobby_starts_without_an_absent_party() {
-    let it = Fixture::start(Queue::new("q", 2..=3, &1)).await;
-    let code = it.world.run(|tx| it.arena.open_lobby(tx, "q", &Party::new(["ann"]))).await.unwrap();
-    let join = async |party: Party| it.world.run(|tx| it.arena.join_lobby(tx, &code, &party)).await.unwrap();
-    let start = async || it.world.run(|tx| it.arena.start_lobby(tx, "ann")).await;
-    let (bob, connection) = it.connected("bob");
-    join(bob).await;
+#[test]
+fn lobby_starts_without_an_absent_party() {
+    paused(async {
+        let it = Fixture::start(Queue::new("q", 2..=3, &1)).await;
+        let code = it.world.run(|tx| it.arena.open_lobby(tx, "q", &Party::new(["ann"]))).await.unwrap();
+        let join =
+            async |party: Party| it.world.run(|tx| it.arena.join_lobby(tx, &code, &party)).await.unwrap();
+        let start = async || it.world.run(|tx| it.arena.start_lobby(tx, "ann")).await;
+        let (bob, connection) = it.connected("bob");
+        join(bob).await;
 
-    it.disconnect("bob", connection).await;
-    assert_eq!(start().await.unwrap_err().refusal(), Some(Refusal::RequestInvalid));
-    join(it.connected("eve").0).await;
-    assert_eq!(start().await.unwrap().players, ["ann", "eve"]);
+        it.disconnect("bob", connection).await;
+        assert_eq!(start().await.unwrap_err().refusal(), Some(Refusal::RequestInvalid));
+        join(it.connected("eve").0).await;
+        assert_eq!(start().await.unwrap().players, ["ann", "eve"]);
+    });
 }

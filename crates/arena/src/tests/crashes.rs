@@ -9,6 +9,7 @@ use wire::arena::Refusal;
 
 use super::game::{FINISH, NO_AMMUNITION, PRIZE, SHOOT};
 use super::manual::shown;
+use super::paused::paused;
 use super::world::{Fault, Player, World, arena, eventually, request};
 use crate::host::Host;
 use crate::storage::records::Head;
@@ -86,7 +87,7 @@ fn is_step(write: &ConditionalWrite, last: &mut Head) -> bool {
 /// had that many steps.
 async fn crash_at(number: i64, fault: Option<Fault>) -> bool {
     let world = World::new(|config| {
-        (config.snapshot_every, config.lease) = (8, node::config::Time::secs(2));
+        config.snapshot_every = 8;
         config.commit = CommitMode::EveryTick;
     });
     let (left, mut last) = (Arc::new(AtomicI64::new(number)), Head::default());
@@ -126,28 +127,33 @@ async fn crash_at_every_step(fault: Option<Fault>) -> i64 {
         let mut runs = tokio::task::JoinSet::new();
         (first..first + 8).for_each(|number| _ = runs.spawn_local(crash_at(number, fault)));
         let reached = runs.join_all().await.into_iter().filter(|reached| *reached).count() as i64;
-        // A slow machine takes more snapshots, which must not keep the test running.
-        if reached == 0 || first >= 56 {
-            return first + reached;
+        if reached == 0 {
+            return first;
         }
     }
     unreachable!()
 }
 
 /// Holds: M-23, M-26, M-39, M-44, M-45, M-46.
-#[tokio::test]
-async fn match_survives_a_crash_before_every_commit() {
-    assert!(tokio::task::LocalSet::new().run_until(crash_at_every_step(Some(Fault::HangBefore))).await >= 16);
+#[test]
+fn match_survives_a_crash_before_every_commit() {
+    paused(async {
+        assert!(crash_at_every_step(Some(Fault::HangBefore)).await >= 16);
+    });
 }
 
 /// Holds: M-23, M-26, M-29, M-46.
-#[tokio::test]
-async fn match_survives_a_crash_after_every_commit() {
-    assert!(tokio::task::LocalSet::new().run_until(crash_at_every_step(Some(Fault::HangAfter))).await >= 16);
+#[test]
+fn match_survives_a_crash_after_every_commit() {
+    paused(async {
+        assert!(crash_at_every_step(Some(Fault::HangAfter)).await >= 16);
+    });
 }
 
 /// Holds: M-03, M-23, M-31.
-#[tokio::test]
-async fn match_survives_a_crash_in_every_transaction() {
-    assert!(tokio::task::LocalSet::new().run_until(crash_at_every_step(None)).await >= 8);
+#[test]
+fn match_survives_a_crash_in_every_transaction() {
+    paused(async {
+        assert!(crash_at_every_step(None).await >= 8);
+    });
 }

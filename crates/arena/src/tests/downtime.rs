@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use super::crashes::play;
 use super::duel::*;
+use super::paused::paused;
 use super::world::{World, eventually};
 use crate::config::millis;
 use crate::host::{Condition, Host};
@@ -27,25 +28,27 @@ async fn hours(host: &Host, id: u64) -> u64 {
 }
 
 /// Half of the turn passes before the outage, and the other half after it.
-#[tokio::test]
-async fn unloaded_match_loses_no_time_without_hosts() {
-    let world = World::new(|_| {});
-    let a = start_stopping(&world, "a");
-    let (id, _) = open(&world, &a, "r").await;
-    unloaded(&world, &a, id, 0).await;
-    world.clock.advance(DAY / 2);
-    world.kill("a").await;
-    world.clock.advance(10 * DAY);
+#[test]
+fn unloaded_match_loses_no_time_without_hosts() {
+    paused(async {
+        let world = World::new(|_| {});
+        let a = start_stopping(&world, "a");
+        let (id, _) = open(&world, &a, "r").await;
+        unloaded(&world, &a, id, 0).await;
+        world.clock.advance(DAY / 2);
+        world.kill("a").await;
+        world.clock.advance(10 * DAY);
 
-    let b = start_stopping(&world, "b");
-    eventually(async || (hours(&b, id).await == 12).then_some(())).await;
-    unloaded(&world, &b, id, 0).await;
-    let wake_ms = b.0.store.find_head(id).await.unwrap().unwrap().head.wake_ms;
-    assert!(wake_ms <= b.0.now_ms() + millis(DAY / 2));
+        let b = start_stopping(&world, "b");
+        eventually(async || (hours(&b, id).await == 12).then_some(())).await;
+        unloaded(&world, &b, id, 0).await;
+        let wake_ms = b.0.store.find_head(id).await.unwrap().unwrap().head.wake_ms;
+        assert!(wake_ms <= b.0.now_ms() + millis(DAY / 2));
 
-    world.clock.advance(DAY / 2);
-    unloaded(&world, &b, id, TIMED_OUT).await;
-    assert!(b.replay(id).await.unwrap()["problem"].is_null());
+        world.clock.advance(DAY / 2);
+        unloaded(&world, &b, id, TIMED_OUT).await;
+        assert!(b.replay(id).await.unwrap()["problem"].is_null());
+    });
 }
 
 /// The other host runs throughout, but takes the match only a day after its owner's death.
@@ -69,45 +72,49 @@ async fn takeover_continues_at_the_last_heartbeat() {
     assert!(b.replay(id).await.unwrap()["problem"].is_null());
 }
 
-#[tokio::test]
-async fn clock_stops_while_hosts_or_gateways_are_drained() {
-    let world = World::new(|_| {});
-    let host = start_stopping(&world, "a");
-    let (id, mut ann) = open(&world, &host, "r").await;
-    host.join(&ann.connection, "ann", ann.join.clone()).await.unwrap();
+#[test]
+fn clock_stops_while_hosts_or_gateways_are_drained() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = start_stopping(&world, "a");
+        let (id, mut ann) = open(&world, &host, "r").await;
+        host.join(&ann.connection, "ann", ann.join.clone()).await.unwrap();
 
-    world.network.conditions.lock().insert("a".to_owned(), Condition::Draining);
-    next_heartbeats(&host).await;
-    world.clock.advance(2 * DAY);
+        world.network.conditions.lock().insert("a".to_owned(), Condition::Draining);
+        next_heartbeats(&host).await;
+        world.clock.advance(2 * DAY);
 
-    world.network.are_gateways_drained.store(true, Ordering::Relaxed);
-    world.network.conditions.lock().clear();
-    next_heartbeats(&host).await;
-    world.clock.advance(2 * DAY);
+        world.network.are_gateways_drained.store(true, Ordering::Relaxed);
+        world.network.conditions.lock().clear();
+        next_heartbeats(&host).await;
+        world.clock.advance(2 * DAY);
 
-    assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
-    assert_eq!(hours(&host, id).await, 0);
+        assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
+        assert_eq!(hours(&host, id).await, 0);
+    });
 }
 
 /// A host without the option, such as one of an earlier release, ignores the new field and reads `started_ms`.
-#[tokio::test]
-async fn stopped_time_stays_uncharged_without_the_option() {
-    let world = World::new(|_| {});
-    let a = start::<1>(&world, "a");
-    let (id, mut ann) = open(&world, &a, "r").await;
-    unloaded(&world, &a, id, 0).await;
-    world.kill("a").await;
+#[test]
+fn stopped_time_stays_uncharged_without_the_option() {
+    paused(async {
+        let world = World::new(|_| {});
+        let a = start::<1>(&world, "a");
+        let (id, mut ann) = open(&world, &a, "r").await;
+        unloaded(&world, &a, id, 0).await;
+        world.kill("a").await;
 
-    start_stopping(&world, "b");
-    assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
-    world.kill("b").await;
-    world.clock.advance(2 * DAY);
-    let c = start_stopping(&world, "c");
-    assert_eq!(play(&world, &mut ann, 2, 5).await, Some(Err(NOT_YOUR_TURN)));
-    assert_eq!(hours(&c, id).await, 0);
-    world.kill("c").await;
+        start_stopping(&world, "b");
+        assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
+        world.kill("b").await;
+        world.clock.advance(2 * DAY);
+        let c = start_stopping(&world, "c");
+        assert_eq!(play(&world, &mut ann, 2, 5).await, Some(Err(NOT_YOUR_TURN)));
+        assert_eq!(hours(&c, id).await, 0);
+        world.kill("c").await;
 
-    let d = start::<1>(&world, "d");
-    assert_eq!(play(&world, &mut ann, 3, 5).await, Some(Err(NOT_YOUR_TURN)));
-    assert!(d.0.store.find_head(id).await.unwrap().unwrap().head.clock.is_none());
+        let d = start::<1>(&world, "d");
+        assert_eq!(play(&world, &mut ann, 3, 5).await, Some(Err(NOT_YOUR_TURN)));
+        assert!(d.0.store.find_head(id).await.unwrap().unwrap().head.clock.is_none());
+    });
 }

@@ -7,26 +7,29 @@ use super::crashes::play;
 use super::duel::*;
 use super::health::abort_cause;
 use super::manual::Owner;
+use super::paused::paused;
 use super::world::{Fault, World, eventually, store_rows};
 use crate::host::MatchType;
 use crate::storage::journal::Journal;
 use crate::storage::{HEADS, HOSTS, UNLOADED, WAKEUPS, last_number};
 use crate::{AbortCause, MatchTester};
 
-#[tokio::test]
-async fn repeated_join_and_input_write_nothing() {
-    let world = World::new(|_| {});
-    let host = start::<1>(&world, "a");
-    let (id, mut ann) = open(&world, &host, "r").await;
-    assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
-    let before = host.0.store.head(id).await.unwrap().unwrap();
-    world.network.states.lock().clear();
-    world.clock.advance(DAY / 2);
-    assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
-    assert_eq!(host.entities(id, None).await.unwrap()["entities"][0]["hex"], "0805");
-    assert_eq!(host.0.store.head(id).await.unwrap().unwrap().version, before.version);
-    let (_, state) = world.network.states.lock().pop().unwrap();
-    assert_eq!((state.tick, state.age), (before.head.tick, 0));
+#[test]
+fn repeated_join_and_input_write_nothing() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = start::<1>(&world, "a");
+        let (id, mut ann) = open(&world, &host, "r").await;
+        assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
+        let before = host.0.store.head(id).await.unwrap().unwrap();
+        world.network.states.lock().clear();
+        world.clock.advance(DAY / 2);
+        assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
+        assert_eq!(host.entities(id, None).await.unwrap()["entities"][0]["hex"], "0805");
+        assert_eq!(host.0.store.head(id).await.unwrap().unwrap().version, before.version);
+        let (_, state) = world.network.states.lock().pop().unwrap();
+        assert_eq!((state.tick, state.age), (before.head.tick, 0));
+    });
 }
 
 #[tokio::test]
@@ -57,74 +60,77 @@ async fn unloaded_match_continues_on_another_host() {
 }
 
 /// `unloaded_1.txt` has a duel after its first move, with its whole log. Later releases must load it unchanged.
-#[tokio::test]
-async fn unloaded_match_of_format_1_is_exported_and_loaded() {
-    let world = World::new(|_| {});
-    let host = world.host_with("b", |game, _| *game = MatchType::of::<Duel>());
-    store_rows(&host, include_str!("unloaded_1.txt")).await;
-    let id = last_number(&host.0.store.all(WAKEUPS).await.unwrap()[0].0);
-    assert_eq!(host.archive().next_id(0).await, Ok(Some(id)));
-    let report = host.archive().read(id).await.unwrap().verify::<Duel>();
-    assert!(report.is_identical() && report.replayed_events.len() == 1, "{report}");
+#[test]
+fn unloaded_match_of_format_1_is_exported_and_loaded() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.host_with("b", |game, _| *game = MatchType::of::<Duel>());
+        store_rows(&host, include_str!("unloaded_1.txt")).await;
+        let id = last_number(&host.0.store.all(WAKEUPS).await.unwrap()[0].0);
+        assert_eq!(host.archive().next_id(0).await, Ok(Some(id)));
+        let report = host.archive().read(id).await.unwrap().verify::<Duel>();
+        assert!(report.is_identical() && report.replayed_events.len() == 1, "{report}");
 
-    let stored = host.0.store.find_head(id).await.unwrap().unwrap();
-    assert!(stored.is_unloaded && stored.damaged.is_none());
-    Journal::orphan(&host.0.store, &stored).await.unwrap();
-    assert!(host.0.store.all(WAKEUPS).await.unwrap().is_empty());
-    assert_eq!(Owner::take_over(&host, id).await.runner.state.ledger.seats[0].processed, 1);
+        let stored = host.0.store.find_head(id).await.unwrap().unwrap();
+        assert!(stored.is_unloaded && stored.damaged.is_none());
+        Journal::orphan(&host.0.store, &stored).await.unwrap();
+        assert!(host.0.store.all(WAKEUPS).await.unwrap().is_empty());
+        assert_eq!(Owner::take_over(&host, id).await.runner.state.ledger.seats[0].processed, 1);
+    });
 }
 
 /// A deadline takes four writes: the load, the tick, the snapshot and the unloading.
-#[tokio::test]
-async fn deadline_fires_once_after_a_fault_at_any_write() {
-    let run = async |fault, mut writes: i32| {
-        let world = World::new(|config| config.lease = node::config::Time::secs(2));
-        let mut host = start::<1>(&world, "a");
-        let (id, _) = open(&world, &host, "r").await;
-        unloaded(&world, &host, id, 0).await;
-        world.inject(move |_, write| {
-            writes -= i32::from(write.guard.table != HOSTS);
-            (write.guard.table != HOSTS && writes == 0).then_some(fault)
-        });
-        world.clock.advance(DAY);
-        if fault != Fault::LoseResponse {
-            world.kill(&world.hung().await).await;
-            host = start::<1>(&world, "b");
+#[test]
+fn deadline_fires_once_after_a_fault_at_any_write() {
+    paused(async {
+        let run = async |fault, mut writes: i32| {
+            let world = World::new(|_| {});
+            let mut host = start::<1>(&world, "a");
+            let (id, _) = open(&world, &host, "r").await;
+            unloaded(&world, &host, id, 0).await;
+            world.inject(move |_, write| {
+                writes -= i32::from(write.guard.table != HOSTS);
+                (write.guard.table != HOSTS && writes == 0).then_some(fault)
+            });
+            world.clock.advance(DAY);
+            if fault != Fault::LoseResponse {
+                world.kill(&world.hung().await).await;
+                host = start::<1>(&world, "b");
+            }
+            unloaded(&world, &host, id, TIMED_OUT).await;
+            assert_eq!(world.rewards(id).await, (TIMED_OUT, 2), "{fault:?} at write {writes}");
+            assert_eq!(host.0.store.all(WAKEUPS).await.unwrap().len(), 1);
+        };
+        let mut runs = tokio::task::JoinSet::new();
+        for fault in [Fault::HangBefore, Fault::HangAfter, Fault::LoseResponse] {
+            (1..=4).for_each(|write| _ = runs.spawn_local(async move { Box::pin(run(fault, write)).await }));
         }
-        unloaded(&world, &host, id, TIMED_OUT).await;
-        assert_eq!(world.rewards(id).await, (TIMED_OUT, 2), "{fault:?} at write {writes}");
-        assert_eq!(host.0.store.all(WAKEUPS).await.unwrap().len(), 1);
-    };
-    let local = tokio::task::LocalSet::new();
-    let mut runs = tokio::task::JoinSet::new();
-    for fault in [Fault::HangBefore, Fault::HangAfter, Fault::LoseResponse] {
-        (1..=4).for_each(|write| {
-            _ = runs.spawn_local_on(async move { Box::pin(run(fault, write)).await }, &local)
-        });
-    }
-    local.run_until(runs.join_all()).await;
+        runs.join_all().await;
+    });
 }
 
-#[tokio::test]
-async fn unloaded_matches_are_cancelled_ended_and_abandoned() {
-    let world = World::new(|_| {});
-    let host = start::<1>(&world, "a");
-    let arena = duels(&host);
-    let (first, _) = open(&world, &host, "first").await;
-    let (second, _) = open(&world, &host, "second").await;
-    let third = world.run(|tx| arena.allocate(tx, &duel("third"))).await;
-    assert_eq!(third.unwrap_err().refusal(), Some(Refusal::PlayerBusy));
-    unloaded(&world, &host, second, 0).await;
-    world.run(|tx| arena.cancel(tx, second)).await.unwrap();
-    assert_eq!(eventually(async || arena.result(second).await.unwrap()).await.summary, Ok(u32::MAX));
-    let (third, _) = open(&world, &host, "third").await;
-    let listed = world.run(|tx| arena.open_matches(tx, "ann")).await.unwrap();
-    assert_eq!(listed.iter().map(|it| it.id).collect::<Vec<_>>(), [first, third]);
-    assert_eq!(Box::pin(host.end(first)).await.unwrap()["result"]["aborted"], "operator");
-    unloaded(&world, &host, third, 0).await;
-    world.clock.advance(7 * DAY);
-    assert_eq!(abort_cause(&host, third).await, AbortCause::Abandoned);
-    eventually(async || world.reserved().await.is_empty().then_some(())).await;
+#[test]
+fn unloaded_matches_are_cancelled_ended_and_abandoned() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = start::<1>(&world, "a");
+        let arena = duels(&host);
+        let (first, _) = open(&world, &host, "first").await;
+        let (second, _) = open(&world, &host, "second").await;
+        let third = world.run(|tx| arena.allocate(tx, &duel("third"))).await;
+        assert_eq!(third.unwrap_err().refusal(), Some(Refusal::PlayerBusy));
+        unloaded(&world, &host, second, 0).await;
+        world.run(|tx| arena.cancel(tx, second)).await.unwrap();
+        assert_eq!(eventually(async || arena.result(second).await.unwrap()).await.summary, Ok(u32::MAX));
+        let (third, _) = open(&world, &host, "third").await;
+        let listed = world.run(|tx| arena.open_matches(tx, "ann")).await.unwrap();
+        assert_eq!(listed.iter().map(|it| it.id).collect::<Vec<_>>(), [first, third]);
+        assert_eq!(Box::pin(host.end(first)).await.unwrap()["result"]["aborted"], "operator");
+        unloaded(&world, &host, third, 0).await;
+        world.clock.advance(7 * DAY);
+        assert_eq!(abort_cause(&host, third).await, AbortCause::Abandoned);
+        eventually(async || world.reserved().await.is_empty().then_some(())).await;
+    });
 }
 
 #[test]

@@ -7,6 +7,7 @@ use wire::arena::Refusal;
 
 use super::crashes::{play, running};
 use super::game::{FINISH, PANIC, PRIZE, Range, SHOOT, WAIT};
+use super::paused::paused;
 use super::world::{World, arena, eventually, request};
 use crate::host::{Condition, Host};
 use crate::storage::DATA;
@@ -21,67 +22,74 @@ pub async fn abort_cause(host: &Host, id: u64) -> AbortCause {
 }
 
 /// Holds: M-24, M-34.
-#[tokio::test]
-async fn frozen_host_loses_its_match_and_returns_by_itself() {
-    let world = World::new(|config| config.lease = Time::secs(1));
-    let a = world.start("a");
-    let id = running(&world, &request("r", 9)).await;
-    let mut ann = world.player(&a, "ann", id).await;
-    assert_eq!(play(&world, &mut ann, 1, SHOOT).await, Some(Ok(8)));
-    let frozen = world.pause("a").await;
-    let (late, b) = (a.input(&ann.connection, ann.input(2, FINISH)), world.start("b"));
-    eventually(async || (owner(&b, id).await == ("b".to_owned(), 2)).then_some(())).await;
-    drop(frozen);
-    assert_eq!(late.await, Err(Refusal::Recovering.into()));
-    assert_eq!(play(&world, &mut ann, 2, SHOOT).await, Some(Ok(7)));
-    eventually(async || (b.placeable() == 2 && a.hosted() == 0).then_some(())).await;
-    let allocation = async || world.run(|tx| arena(&b).allocation(tx, id)).await.unwrap();
-    eventually(async || allocation().await.filter(|it| it.host == "b")).await;
-    assert_eq!(world.reserved().await, [id]);
+#[test]
+fn frozen_host_loses_its_match_and_returns_by_itself() {
+    paused(async {
+        let world = World::new(|_| {});
+        let a = world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+        let mut ann = world.player(&a, "ann", id).await;
+        assert_eq!(play(&world, &mut ann, 1, SHOOT).await, Some(Ok(8)));
+        let frozen = world.pause("a").await;
+        let (late, b) = (a.input(&ann.connection, ann.input(2, FINISH)), world.start("b"));
+        eventually(async || (owner(&b, id).await == ("b".to_owned(), 2)).then_some(())).await;
+        drop(frozen);
+        assert_eq!(late.await, Err(Refusal::Recovering.into()));
+        assert_eq!(play(&world, &mut ann, 2, SHOOT).await, Some(Ok(7)));
+        eventually(async || (b.placeable() == 2 && a.hosted() == 0).then_some(())).await;
+        let allocation = async || world.run(|tx| arena(&b).allocation(tx, id)).await.unwrap();
+        eventually(async || allocation().await.filter(|it| it.host == "b")).await;
+        assert_eq!(world.reserved().await, [id]);
+    });
 }
 
 /// The frozen host starts the first generation after the second has become Ready elsewhere.
 /// Holds: M-10, M-12.
-#[tokio::test]
-async fn late_start_of_a_frozen_host_creates_no_second_match() {
-    let world = World::new(|config| config.lease = Time::secs(1));
-    let a = world.start("a");
-    eventually(async || (a.placeable() == 1).then_some(())).await;
-    let frozen = world.pause("a").await;
-    let id = world.allocate(&a, &request("r", 9)).await.id;
-    let b = world.start("b");
-    let allocation = async || world.run(|tx| arena(&b).allocation(tx, id)).await.unwrap();
-    eventually(async || allocation().await.filter(|it| it.state == AllocationState::Failed)).await;
-    assert_eq!(world.reserved().await, [0u64; 0]);
-    eventually(async || world.run(|tx| arena(&b).reallocate(tx, id, 1)).await.ok()).await;
-    eventually(async || allocation().await.filter(|it| it.state == AllocationState::Ready)).await;
-    drop(frozen);
-    eventually(async || a.0.inbox(id).is_none().then_some(())).await;
-    play(&world, &mut world.player(&b, "ann", id).await, 1, FINISH).await;
-    eventually(async || (world.rewards(id).await == (PRIZE, 1)).then_some(())).await;
-    assert_eq!(b.result("ann", id).await.unwrap().generation, 2);
+#[test]
+fn late_start_of_a_frozen_host_creates_no_second_match() {
+    paused(async {
+        let world = World::new(|_| {});
+        let a = world.start("a");
+        eventually(async || (a.placeable() == 1).then_some(())).await;
+        let frozen = world.pause("a").await;
+        let id = world.allocate(&a, &request("r", 9)).await.id;
+        let b = world.start("b");
+        let allocation = async || world.run(|tx| arena(&b).allocation(tx, id)).await.unwrap();
+        eventually(async || allocation().await.filter(|it| it.state == AllocationState::Failed)).await;
+        assert_eq!(world.reserved().await, [0u64; 0]);
+        eventually(async || world.run(|tx| arena(&b).reallocate(tx, id, 1)).await.ok()).await;
+        eventually(async || allocation().await.filter(|it| it.state == AllocationState::Ready)).await;
+        drop(frozen);
+        eventually(async || a.0.inbox(id).is_none().then_some(())).await;
+        play(&world, &mut world.player(&b, "ann", id).await, 1, FINISH).await;
+        eventually(async || (world.rewards(id).await == (PRIZE, 1)).then_some(())).await;
+        assert_eq!(b.result("ann", id).await.unwrap().generation, 2);
+    });
 }
 
 /// Holds: M-18, M-19, M-20.
-#[tokio::test]
-async fn slow_host_takes_no_new_match_and_keeps_its_own() {
-    let world = World::new(|config| config.tick_delay_max = Time::millis(300));
-    let a = world.start("a");
-    let id = running(&world, &request("r", 9)).await;
-    let mut ann = world.player(&a, "ann", id).await;
-    play(&world, &mut ann, 1, WAIT).await;
-    let stalled = world.pause("a").await;
-    eventually(async || (a.status(false)["slow"] == true).then_some(())).await;
-    drop(stalled);
-    assert_eq!((play(&world, &mut ann, 2, SHOOT).await, owner(&a, id).await.1), (Some(Ok(8)), 1));
+#[test]
+fn slow_host_takes_no_new_match_and_keeps_its_own() {
+    paused(async {
+        let world = World::new(|_| {});
+        let a = world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+        let mut ann = world.player(&a, "ann", id).await;
+        play(&world, &mut ann, 1, WAIT).await;
+        let stalled = world.pause("a").await;
+        eventually(async || (a.status(false)["slow"] == true).then_some(())).await;
+        drop(stalled);
+        assert_eq!((play(&world, &mut ann, 2, SHOOT).await, owner(&a, id).await.1), (Some(Ok(8)), 1));
 
-    let slow = world.host_with("a", |_, resources| resources.config.tick_delay_max = Time(Duration::ZERO));
-    a.halt();
-    slow.start();
-    eventually(async || (owner(&slow, id).await.1 == 2 && slow.placeable() == 0).then_some(())).await;
-    let other = MatchRequest::<Range>::new("other", &1).player("eve");
-    assert_eq!(world.run(|tx| arena(&slow).allocate(tx, &other)).await, Err(Refusal::NoCapacity.into()));
-    assert_eq!(play(&world, &mut ann, 3, SHOOT).await, Some(Ok(7)));
+        let slow =
+            world.host_with("a", |_, resources| resources.config.tick_delay_max = Time(Duration::ZERO));
+        a.halt();
+        slow.start();
+        eventually(async || (owner(&slow, id).await.1 == 2 && slow.placeable() == 0).then_some(())).await;
+        let other = MatchRequest::<Range>::new("other", &1).player("eve");
+        assert_eq!(world.run(|tx| arena(&slow).allocate(tx, &other)).await, Err(Refusal::NoCapacity.into()));
+        assert_eq!(play(&world, &mut ann, 3, SHOOT).await, Some(Ok(7)));
+    });
 }
 
 /// Holds: M-16, M-26.
@@ -112,89 +120,103 @@ async fn drain_finishes_or_hands_over_in_every_mode() {
 }
 
 /// Holds: M-56.
-#[tokio::test]
-async fn woken_host_stops_a_match_that_does_not_commit() {
-    let world = World::new(|config| (config.lease, config.commit) = (Time::secs(1), CommitMode::ResultsOnly));
-    let a = world.start("a");
-    let id = running(&world, &request("r", 9)).await;
-    play(&world, &mut world.player(&a, "ann", id).await, 1, WAIT).await;
-    let (frozen, b) = (world.pause("a").await, world.start("b"));
-    assert_eq!((abort_cause(&b, id).await, a.hosted()), (AbortCause::HostLost, 1));
-    drop(frozen);
-    eventually(async || (a.hosted() == 0).then_some(())).await;
+#[test]
+fn woken_host_stops_a_match_that_does_not_commit() {
+    paused(async {
+        let world = World::new(|config| config.commit = CommitMode::ResultsOnly);
+        let a = world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+        play(&world, &mut world.player(&a, "ann", id).await, 1, WAIT).await;
+        let (frozen, b) = (world.pause("a").await, world.start("b"));
+        assert_eq!((abort_cause(&b, id).await, a.hosted()), (AbortCause::HostLost, 1));
+        drop(frozen);
+        eventually(async || (a.hosted() == 0).then_some(())).await;
+    });
 }
 
-#[tokio::test]
-async fn failing_hook_delays_only_later_events_and_the_result() {
-    let world = World::new(|config| config.commit = CommitMode::ResultsOnly);
-    let (a, (is_repaired, repaired)) = (world.host("a"), tokio::sync::watch::channel(false));
-    let (seen, delivered) = tokio::sync::watch::channel(Vec::new());
-    let hook = move |tx: &mut tables::Tx, Delivery { number, .. }: Delivery<Range>| {
-        let seen = seen.clone();
-        tx.on_commit(move || seen.send_modify(|numbers| numbers.push(number)));
-        if number == 3 && !*repaired.borrow() { Err("a bug in the hook") } else { Ok(()) }
-    };
-    a.set_hooks(Hooks::new().on_event(hook)).unwrap();
-    a.start();
-    let id = running(&world, &request("r", 9)).await;
-    let mut ann = world.player(&a, "ann", id).await;
-    for (input, action) in (1..).zip([SHOOT, SHOOT, SHOOT, FINISH]) {
-        play(&world, &mut ann, input, action).await;
-    }
-    eventually(async || {
-        (world.network.results.lock().len() == 1 && delivered.borrow().len() == 2).then_some(())
-    })
-    .await;
-    eventually(async || world.reserved().await.is_empty().then_some(())).await;
-    assert!(a.owner(id).await.unwrap().is_some());
-    is_repaired.send_replace(true);
-    eventually(async || a.owner(id).await.unwrap().is_none().then_some(())).await;
-    assert_eq!(*delivered.borrow(), [1, 2, 3, 4]);
+#[test]
+fn failing_hook_delays_only_later_events_and_the_result() {
+    paused(async {
+        let world = World::new(|config| config.commit = CommitMode::ResultsOnly);
+        let (a, (is_repaired, repaired)) = (world.host("a"), tokio::sync::watch::channel(false));
+        let (seen, delivered) = tokio::sync::watch::channel(Vec::new());
+        let hook = move |tx: &mut tables::Tx, Delivery { number, .. }: Delivery<Range>| {
+            let seen = seen.clone();
+            tx.on_commit(move || seen.send_modify(|numbers| numbers.push(number)));
+            if number == 3 && !*repaired.borrow() { Err("a bug in the hook") } else { Ok(()) }
+        };
+        a.set_hooks(Hooks::new().on_event(hook)).unwrap();
+        a.start();
+        let id = running(&world, &request("r", 9)).await;
+        let mut ann = world.player(&a, "ann", id).await;
+        for (input, action) in (1..).zip([SHOOT, SHOOT, SHOOT, FINISH]) {
+            play(&world, &mut ann, input, action).await;
+        }
+        eventually(async || {
+            (world.network.results.lock().len() == 1 && delivered.borrow().len() == 2).then_some(())
+        })
+        .await;
+        eventually(async || world.reserved().await.is_empty().then_some(())).await;
+        assert!(a.owner(id).await.unwrap().is_some());
+        is_repaired.send_replace(true);
+        eventually(async || a.owner(id).await.unwrap().is_none().then_some(())).await;
+        assert_eq!(*delivered.borrow(), [1, 2, 3, 4]);
+    });
 }
 
-#[tokio::test]
-async fn panic_ends_only_its_own_match() {
-    let world = World::new(|_| {});
-    let a = world.start("a");
-    let (broken, other) =
-        (running(&world, &request("r", 9)).await, MatchRequest::new("other", &9).player("eve"));
-    let other = running(&world, &other).await;
-    let (mut ann, mut eve) = (world.player(&a, "ann", broken).await, world.player(&a, "eve", other).await);
-    play(&world, &mut ann, 1, SHOOT).await;
-    assert_eq!(play(&world, &mut ann, 2, PANIC).await, None);
-    let result = a.result("ann", broken).await.unwrap();
-    assert_eq!((&*result.aborted, result.players[0].processed), ("panic", 1));
-    eventually(async || (world.rewards(broken).await == (1, 1)).then_some(())).await;
-    assert_eq!((play(&world, &mut eve, 1, SHOOT).await, world.reserved().await), (Some(Ok(8)), vec![other]));
+#[test]
+fn panic_ends_only_its_own_match() {
+    paused(async {
+        let world = World::new(|_| {});
+        let a = world.start("a");
+        let (broken, other) =
+            (running(&world, &request("r", 9)).await, MatchRequest::new("other", &9).player("eve"));
+        let other = running(&world, &other).await;
+        let (mut ann, mut eve) =
+            (world.player(&a, "ann", broken).await, world.player(&a, "eve", other).await);
+        play(&world, &mut ann, 1, SHOOT).await;
+        assert_eq!(play(&world, &mut ann, 2, PANIC).await, None);
+        let result = a.result("ann", broken).await.unwrap();
+        assert_eq!((&*result.aborted, result.players[0].processed), ("panic", 1));
+        eventually(async || (world.rewards(broken).await == (1, 1)).then_some(())).await;
+        assert_eq!(
+            (play(&world, &mut eve, 1, SHOOT).await, world.reserved().await),
+            (Some(Ok(8)), vec![other])
+        );
+    });
 }
 
-#[tokio::test]
-async fn unused_allocation_ends_and_its_data_expires() {
-    let world = World::new(|config| config.abandon_after = Time::millis(50));
-    let a = world.start("a");
-    let id = world.allocate(&a, &request("r", 9)).await.id;
-    assert_eq!(abort_cause(&a, id).await, AbortCause::Abandoned);
-    eventually(async || a.0.inbox(id).is_none().then_some(())).await;
-    assert!(world.reserved().await.is_empty() && a.replay(id).await.is_ok());
-    world.clock.advance(Duration::from_secs(3_601));
-    eventually(async || a.0.store.all(DATA).await.unwrap().is_empty().then_some(())).await;
-    assert!(a.replay(id).await.unwrap_err().to_string().contains("replay_retention"));
-    assert_eq!(arena(&a).results(0, 9).await.unwrap().len(), 1);
+#[test]
+fn unused_allocation_ends_and_its_data_expires() {
+    paused(async {
+        let world = World::new(|config| config.abandon_after = Time::millis(50));
+        let a = world.start("a");
+        let id = world.allocate(&a, &request("r", 9)).await.id;
+        assert_eq!(abort_cause(&a, id).await, AbortCause::Abandoned);
+        eventually(async || a.0.inbox(id).is_none().then_some(())).await;
+        assert!(world.reserved().await.is_empty() && a.replay(id).await.is_ok());
+        world.clock.advance(Duration::from_secs(3_601));
+        eventually(async || a.0.store.all(DATA).await.unwrap().is_empty().then_some(())).await;
+        assert!(a.replay(id).await.unwrap_err().to_string().contains("replay_retention"));
+        assert_eq!(arena(&a).results(0, 9).await.unwrap().len(), 1);
+    });
 }
 
-#[tokio::test]
-async fn host_of_another_build_or_without_gateway_takes_nothing() {
-    let world = World::new(|config| config.orphan_timeout = Time::millis(700));
-    let a = world.start("a");
-    let id = running(&world, &request("r", 9)).await;
-    play(&world, &mut world.player(&a, "ann", id).await, 1, SHOOT).await;
-    world.network.conditions.lock().insert("c".to_owned(), Condition::Unreachable);
-    let (b, _) = (world.host_with("b", |game, _| game.build = "2"), world.start("c"));
-    b.start();
-    assert_eq!(a.hand_over(id, "").await.unwrap_err().refusal(), Some(Refusal::NoCapacity));
-    world.kill("a").await;
-    assert_eq!(abort_cause(&b, id).await, AbortCause::NoHost);
-    let ann = b.result("ann", id).await.unwrap().players.remove(0);
-    assert_eq!((ann.session, ann.processed), (1, 1), "the result has the progress without the state");
-    eventually(async || (world.rewards(id).await == (1, 1)).then_some(())).await;
+#[test]
+fn host_of_another_build_or_without_gateway_takes_nothing() {
+    paused(async {
+        let world = World::new(|config| config.orphan_timeout = Time::millis(700));
+        let a = world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+        play(&world, &mut world.player(&a, "ann", id).await, 1, SHOOT).await;
+        world.network.conditions.lock().insert("c".to_owned(), Condition::Unreachable);
+        let (b, _) = (world.host_with("b", |game, _| game.build = "2"), world.start("c"));
+        b.start();
+        assert_eq!(a.hand_over(id, "").await.unwrap_err().refusal(), Some(Refusal::NoCapacity));
+        world.kill("a").await;
+        assert_eq!(abort_cause(&b, id).await, AbortCause::NoHost);
+        let ann = b.result("ann", id).await.unwrap().players.remove(0);
+        assert_eq!((ann.session, ann.processed), (1, 1), "the result has the progress without the state");
+        eventually(async || (world.rewards(id).await == (1, 1)).then_some(())).await;
+    });
 }

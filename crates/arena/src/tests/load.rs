@@ -7,6 +7,7 @@ use wire::arena::message::Ack;
 
 use super::game::{FINISH, WAIT};
 use super::manual::Owner;
+use super::paused::paused;
 use super::world::{Player, World, eventually, request};
 use crate::host::congestion;
 use crate::{CommitMode, MatchRequest};
@@ -31,32 +32,36 @@ async fn thinned(world: &World, share: u32) -> (Owner, Player) {
     Owner::with_ann(world, &host, id).await
 }
 
-#[tokio::test]
-async fn thinning_keeps_first_last_and_own_states() {
-    let world = World::new(|_| {});
-    let (mut owner, ann) = thinned(&world, 25).await;
-    let mut bob = world.player(&owner.host, "bob", ann.join.match_id).await;
-    owner.join(&mut bob).await.unwrap();
-    for sequence in 1..=2 {
-        owner.accept(&bob, sequence, WAIT).await;
-    }
-    for sequence in 1..=9 {
-        owner.accept(&ann, sequence, WAIT).await;
-    }
-    let _finishing = owner.submit(&ann, 10, FINISH);
-    assert!(owner.try_tick().await.is_err());
-    assert_eq!(state_ticks(&world, &bob), [2, 3, 4, 8, 12, 14]);
+#[test]
+fn thinning_keeps_first_last_and_own_states() {
+    paused(async {
+        let world = World::new(|_| {});
+        let (mut owner, ann) = thinned(&world, 25).await;
+        let mut bob = world.player(&owner.host, "bob", ann.join.match_id).await;
+        owner.join(&mut bob).await.unwrap();
+        for sequence in 1..=2 {
+            owner.accept(&bob, sequence, WAIT).await;
+        }
+        for sequence in 1..=9 {
+            owner.accept(&ann, sequence, WAIT).await;
+        }
+        let _finishing = owner.submit(&ann, 10, FINISH);
+        assert!(owner.try_tick().await.is_err());
+        assert_eq!(state_ticks(&world, &bob), [2, 3, 4, 8, 12, 14]);
+    });
 }
 
-#[tokio::test]
-async fn thinning_keeps_durable_states_among_predicted() {
-    let world = World::new(|config| config.commit = CommitMode::EveryN);
-    let (mut owner, ann) = thinned(&world, 13).await;
-    for _ in 2..=12 {
-        owner.tick().await;
-    }
-    let ticks = state_ticks(&world, &ann);
-    assert!(ticks.contains(&6) && ticks.contains(&11) && ticks.len() <= 5, "{ticks:?}");
+#[test]
+fn thinning_keeps_durable_states_among_predicted() {
+    paused(async {
+        let world = World::new(|config| config.commit = CommitMode::EveryN);
+        let (mut owner, ann) = thinned(&world, 13).await;
+        for _ in 2..=12 {
+            owner.tick().await;
+        }
+        let ticks = state_ticks(&world, &ann);
+        assert!(ticks.contains(&6) && ticks.contains(&11) && ticks.len() <= 5, "{ticks:?}");
+    });
 }
 
 /// The test drives the ticks, so they add no delay.
@@ -73,39 +78,40 @@ async fn backlog_at_the_gateway_closes_the_host() {
     eventually(async || (!shared.record().slow).then_some(())).await;
 }
 
-#[tokio::test]
-async fn lag_counts_once_a_probe_confirms_it() {
-    let world = thinning_world();
-    let host = world.host("a");
-    let accounts: Vec<&'static str> = (0..100).map(|number| &*format!("p{number}").leak()).collect();
-    let match_id = world.allocate(&host, &MatchRequest::new("r", &9).party(accounts.clone())).await.id;
-    let mut owner = Owner::start(&host, match_id).await;
-    let mut players = Vec::new();
-    for account in accounts {
-        let mut player = world.player(&host, account, match_id).await;
-        owner.join(&mut player).await.unwrap();
-        // A short round trip, from which the lag is measured.
-        host.acknowledge(
-            &player.connection,
-            &Ack { match_id, epoch: 1, tick: owner.runner.state.ledger.tick },
-        );
-        players.push(player);
-    }
-    let acknowledge = |tick| {
-        players.iter().for_each(|it| host.acknowledge(&it.connection, &Ack { match_id, epoch: 1, tick }));
-        host.0.record().slow
-    };
-    assert!(!acknowledge(100));
-    owner.tick().await;
-    tokio::time::pause();
-    host.0.spawn(congestion::watch(host.0.clone()));
-    let mut acknowledgements = tokio::time::interval(std::time::Duration::from_millis(100));
-    for _ in 0..20 {
-        acknowledgements.tick().await;
-        assert!(!acknowledge(100) && host.0.state_share() == 100, "clients alone change nothing");
-    }
-    let backlog = world.network.gateway.lock().await;
-    eventually(async || (acknowledge(100) && host.0.state_share() < 100).then_some(())).await;
-    drop(backlog);
-    eventually(async || (!acknowledge(101)).then_some(())).await;
+#[test]
+fn lag_counts_once_a_probe_confirms_it() {
+    paused(async {
+        let world = thinning_world();
+        let host = world.host("a");
+        let accounts: Vec<&'static str> = (0..100).map(|number| &*format!("p{number}").leak()).collect();
+        let match_id = world.allocate(&host, &MatchRequest::new("r", &9).party(accounts.clone())).await.id;
+        let mut owner = Owner::start(&host, match_id).await;
+        let mut players = Vec::new();
+        for account in accounts {
+            let mut player = world.player(&host, account, match_id).await;
+            owner.join(&mut player).await.unwrap();
+            // A short round trip, from which the lag is measured.
+            host.acknowledge(
+                &player.connection,
+                &Ack { match_id, epoch: 1, tick: owner.runner.state.ledger.tick },
+            );
+            players.push(player);
+        }
+        let acknowledge = |tick| {
+            players.iter().for_each(|it| host.acknowledge(&it.connection, &Ack { match_id, epoch: 1, tick }));
+            host.0.record().slow
+        };
+        assert!(!acknowledge(100));
+        owner.tick().await;
+        host.0.spawn(congestion::watch(host.0.clone()));
+        let mut acknowledgements = tokio::time::interval(std::time::Duration::from_millis(100));
+        for _ in 0..20 {
+            acknowledgements.tick().await;
+            assert!(!acknowledge(100) && host.0.state_share() == 100, "clients alone change nothing");
+        }
+        let backlog = world.network.gateway.lock().await;
+        eventually(async || (acknowledge(100) && host.0.state_share() < 100).then_some(())).await;
+        drop(backlog);
+        eventually(async || (!acknowledge(101)).then_some(())).await;
+    });
 }

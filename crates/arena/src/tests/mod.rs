@@ -14,6 +14,7 @@ mod inputs;
 mod load;
 mod manual;
 mod matchmaking;
+mod paused;
 mod recovery;
 mod rewind;
 mod successors;

@@ -6,6 +6,7 @@ use wire::arena::Refusal;
 
 use super::game::{CHEAT, FINISH, NO_AMMUNITION, PRIZE, SHOOT, WAIT};
 use super::manual::{Owner, head, shown};
+use super::paused::paused;
 use super::world::{Fault, Player, World, arena, eventually, request, store_rows};
 use crate::host::Host;
 use crate::running::runner::Stop;
@@ -90,97 +91,109 @@ async fn unacknowledged_105_returns_its_original_result() {
 }
 
 /// Holds: M-39, M-44, M-50.
-#[tokio::test]
-async fn uncommitted_106_runs_once_after_the_retry() {
-    let (world, mut a, mut ann) = match42(50).await;
-    for input in 100..=105 {
-        a.accept(&ann, input, SHOOT).await;
-    }
-    assert!(!crash_during(&world, a, (&ann, 106, SHOOT), Fault::HangBefore).await);
-    assert!(world.network.states.lock().iter().all(|(_, state)| state.tick <= 105));
-    let mut b = Owner::take_over(&world.host("b"), 42).await;
-    assert_eq!(b.join(&mut ann).await.unwrap().processed, 105);
-    assert_eq!(b.play(&ann, 106, SHOOT).await, Ok((107, Ok(43))));
-    assert_eq!(b.play(&ann, 106, SHOOT).await, Ok((107, Ok(43))));
+#[test]
+fn uncommitted_106_runs_once_after_the_retry() {
+    paused(async {
+        let (world, mut a, mut ann) = match42(50).await;
+        for input in 100..=105 {
+            a.accept(&ann, input, SHOOT).await;
+        }
+        assert!(!crash_during(&world, a, (&ann, 106, SHOOT), Fault::HangBefore).await);
+        assert!(world.network.states.lock().iter().all(|(_, state)| state.tick <= 105));
+        let mut b = Owner::take_over(&world.host("b"), 42).await;
+        assert_eq!(b.join(&mut ann).await.unwrap().processed, 105);
+        assert_eq!(b.play(&ann, 106, SHOOT).await, Ok((107, Ok(43))));
+        assert_eq!(b.play(&ann, 106, SHOOT).await, Ok((107, Ok(43))));
+    });
 }
 
 /// Holds: M-52, M-53, M-54, M-55.
-#[tokio::test]
-async fn last_bullet_at_100_survives_the_truncation() {
-    let (world, mut a, mut ann) = match42(1).await;
-    assert_eq!(a.play(&ann, 100, SHOOT).await, Ok((100, Ok(0))));
-    verified(&mut a).await;
-    for _ in 0..4 {
-        a.tick().await;
-    }
-    assert_eq!(log(&a.host, 42).await, [0u64; 0]);
+#[test]
+fn last_bullet_at_100_survives_the_truncation() {
+    paused(async {
+        let (world, mut a, mut ann) = match42(1).await;
+        assert_eq!(a.play(&ann, 100, SHOOT).await, Ok((100, Ok(0))));
+        verified(&mut a).await;
+        for _ in 0..4 {
+            a.tick().await;
+        }
+        assert_eq!(log(&a.host, 42).await, [0u64; 0]);
 
-    let mut b = Owner::take_over(&world.host("b"), 42).await;
-    b.join(&mut ann).await.unwrap();
-    assert_eq!(b.play(&ann, 100, SHOOT).await, Ok((100, Ok(0))));
-    assert_eq!(b.play(&ann, 100, WAIT).await, Err(Refusal::InputConflict));
-    assert_eq!(b.play(&ann, 101, SHOOT).await.unwrap().1, Err(NO_AMMUNITION));
-    assert_eq!(b.play(&ann, 38, WAIT).await, Ok((38, Ok(1))));
-    assert_eq!(b.play(&ann, 37, WAIT).await, Err(Refusal::Resync));
-    deliver(&b.host.0, 42, head(&b.host, 42).await.events).await.unwrap();
-    assert_eq!(world.rewards(42).await, (1, 0), "the undelivered event has outlasted its log segment");
+        let mut b = Owner::take_over(&world.host("b"), 42).await;
+        b.join(&mut ann).await.unwrap();
+        assert_eq!(b.play(&ann, 100, SHOOT).await, Ok((100, Ok(0))));
+        assert_eq!(b.play(&ann, 100, WAIT).await, Err(Refusal::InputConflict));
+        assert_eq!(b.play(&ann, 101, SHOOT).await.unwrap().1, Err(NO_AMMUNITION));
+        assert_eq!(b.play(&ann, 38, WAIT).await, Ok((38, Ok(1))));
+        assert_eq!(b.play(&ann, 37, WAIT).await, Err(Refusal::Resync));
+        deliver(&b.host.0, 42, head(&b.host, 42).await.events).await.unwrap();
+        assert_eq!(world.rewards(42).await, (1, 0), "the undelivered event has outlasted its log segment");
+    });
 }
 
 /// Holds: M-27, M-28, M-29, M-31, M-33, M-48.
-#[tokio::test]
-async fn r42_is_durable_before_any_notification() {
-    let (world, a, ann) = match42(1).await;
-    let old = a.host.clone();
-    assert!(!crash_during(&world, a, (&ann, 100, FINISH), Fault::HangAfter).await);
-    assert_eq!((world.rewards(42).await, world.network.results.lock().len()), ((0, 0), 0));
+#[test]
+fn r42_is_durable_before_any_notification() {
+    paused(async {
+        let (world, a, ann) = match42(1).await;
+        let old = a.host.clone();
+        assert!(!crash_during(&world, a, (&ann, 100, FINISH), Fault::HangAfter).await);
+        assert_eq!((world.rewards(42).await, world.network.results.lock().len()), ((0, 0), 0));
 
-    let b = world.start("b");
-    let r42 = b.result("ann", 42).await.unwrap();
-    assert_eq!((r42.match_id, r42.epoch, r42.tick, r42.players[0].processed), (42, 7, 100, 100));
-    eventually(async || b.0.store.head(42).await.unwrap().is_none().then_some(())).await;
-    for host in [&old, &b].repeat(50) {
-        deliver(&host.0, 42, 1).await.unwrap();
-    }
-    assert_eq!((world.rewards(42).await, world.reserved().await), ((PRIZE, 1), vec![]));
-    assert_eq!(b.result("bob", 42).await, Ok(r42));
-    assert_eq!(b.result("eve", 42).await, Err(Refusal::NoResult.into()));
-    assert_eq!(b.join(&ann.connection, "ann", ann.join).await, Err(Refusal::Ended.into()));
+        let b = world.start("b");
+        let r42 = b.result("ann", 42).await.unwrap();
+        assert_eq!((r42.match_id, r42.epoch, r42.tick, r42.players[0].processed), (42, 7, 100, 100));
+        eventually(async || b.0.store.head(42).await.unwrap().is_none().then_some(())).await;
+        for host in [&old, &b].repeat(50) {
+            deliver(&host.0, 42, 1).await.unwrap();
+        }
+        assert_eq!((world.rewards(42).await, world.reserved().await), ((PRIZE, 1), vec![]));
+        assert_eq!(b.result("bob", 42).await, Ok(r42));
+        assert_eq!(b.result("eve", 42).await, Err(Refusal::NoResult.into()));
+        assert_eq!(b.join(&ann.connection, "ann", ann.join).await, Err(Refusal::Ended.into()));
+    });
 }
 
 /// Holds: M-30.
-#[tokio::test]
-async fn crash_before_the_commit_leaves_no_r42() {
-    let (world, a, ann) = match42(1).await;
-    crash_during(&world, a, (&ann, 100, FINISH), Fault::HangBefore).await;
-    let b = Owner::take_over(&world.host("b"), 42).await;
-    assert_eq!(b.host.result("ann", 42).await, Err(Refusal::NoResult.into()));
-    assert_eq!((head(&b.host, 42).await.events, b.runner.state.ledger.tick), (0, 99));
+#[test]
+fn crash_before_the_commit_leaves_no_r42() {
+    paused(async {
+        let (world, a, ann) = match42(1).await;
+        crash_during(&world, a, (&ann, 100, FINISH), Fault::HangBefore).await;
+        let b = Owner::take_over(&world.host("b"), 42).await;
+        assert_eq!(b.host.result("ann", 42).await, Err(Refusal::NoResult.into()));
+        assert_eq!((head(&b.host, 42).await.events, b.runner.state.ledger.tick), (0, 99));
+    });
 }
 
 /// Holds: M-01, M-15, M-24, M-34, M-56.
-#[tokio::test]
-async fn woken_owner_of_epoch_7_writes_and_sends_nothing() {
-    let (world, mut a, ann) = match42(1).await;
-    let b = Owner::take_over(&world.host("b"), 42).await;
-    let (before, sent) = (head(&b.host, 42).await, world.network.states.lock().len());
-    let applied = a.submit(&ann, 100, FINISH);
-    assert!(matches!(a.try_tick().await, Err(Stop::Deposed)));
-    drop(a);
-    assert_eq!(shown(applied.await), Err(Refusal::Recovering));
-    assert_eq!((head(&b.host, 42).await, log(&b.host, 42).await.len()), (before, 99));
-    assert!(b.host.0.store.part::<Vec<u8>>(42, Part::Event(1)).await.is_err());
-    assert!(b.host.0.store.result(42).await.unwrap().is_none());
-    assert_eq!(world.network.states.lock().len(), sent);
+#[test]
+fn woken_owner_of_epoch_7_writes_and_sends_nothing() {
+    paused(async {
+        let (world, mut a, ann) = match42(1).await;
+        let b = Owner::take_over(&world.host("b"), 42).await;
+        let (before, sent) = (head(&b.host, 42).await, world.network.states.lock().len());
+        let applied = a.submit(&ann, 100, FINISH);
+        assert!(matches!(a.try_tick().await, Err(Stop::Deposed)));
+        drop(a);
+        assert_eq!(shown(applied.await), Err(Refusal::Recovering));
+        assert_eq!((head(&b.host, 42).await, log(&b.host, 42).await.len()), (before, 99));
+        assert!(b.host.0.store.part::<Vec<u8>>(42, Part::Event(1)).await.is_err());
+        assert!(b.host.0.store.result(42).await.unwrap().is_none());
+        assert_eq!(world.network.states.lock().len(), sent);
+    });
 }
 
-#[tokio::test]
-async fn lost_commit_response_is_resolved_once() {
-    let (world, mut a, ann) = match42(5).await;
-    let mut faults = vec![Fault::LoseResponse; 2];
-    world.inject(move |_, _| faults.pop());
-    assert_eq!(a.play(&ann, 100, SHOOT).await, Ok((100, Ok(4))));
-    let b = Owner::take_over(&world.host("b"), 42).await;
-    assert_eq!((head(&b.host, 42).await.events, b.runner.state.ledger.tick), (1, 100));
+#[test]
+fn lost_commit_response_is_resolved_once() {
+    paused(async {
+        let (world, mut a, ann) = match42(5).await;
+        let mut faults = vec![Fault::LoseResponse; 2];
+        world.inject(move |_, _| faults.pop());
+        assert_eq!(a.play(&ann, 100, SHOOT).await, Ok((100, Ok(4))));
+        let b = Owner::take_over(&world.host("b"), 42).await;
+        assert_eq!((head(&b.host, 42).await.events, b.runner.state.ledger.tick), (1, 100));
+    });
 }
 
 async fn overwrite(
@@ -210,95 +223,109 @@ async fn abort_cause(world: &World, coins: u64) -> AbortCause {
 }
 
 /// Holds: M-51.
-#[tokio::test]
-async fn flipped_bit_or_missing_segment_aborts_the_match() {
-    let flip = |mut bytes: Vec<u8>| {
-        bytes[5] ^= 0x10;
-        Some(bytes)
-    };
-    for damage in ["log", "snapshot", "spec", "head", "missing"] {
-        let (world, mut a, ann) = match42(1).await;
-        a.accept(&ann, 100, WAIT).await;
-        verified(&mut a).await;
-        a.accept(&ann, 101, SHOOT).await;
-        a.accept(&ann, 102, WAIT).await;
-        let (store, snapshot) = (&a.host.0.store, head(&a.host, 42).await.snapshot.unwrap());
-        match damage {
-            "log" => overwrite(&a.host, DATA, store.part_key(42, Part::Log(101)), flip).await,
-            "snapshot" => {
-                overwrite(&a.host, DATA, store.part_key(42, Part::Snapshot(snapshot, 0)), flip).await
+#[test]
+fn flipped_bit_or_missing_segment_aborts_the_match() {
+    paused(async {
+        let flip = |mut bytes: Vec<u8>| {
+            bytes[5] ^= 0x10;
+            Some(bytes)
+        };
+        for damage in ["log", "snapshot", "spec", "head", "missing"] {
+            let (world, mut a, ann) = match42(1).await;
+            a.accept(&ann, 100, WAIT).await;
+            verified(&mut a).await;
+            a.accept(&ann, 101, SHOOT).await;
+            a.accept(&ann, 102, WAIT).await;
+            let (store, snapshot) = (&a.host.0.store, head(&a.host, 42).await.snapshot.unwrap());
+            match damage {
+                "log" => overwrite(&a.host, DATA, store.part_key(42, Part::Log(101)), flip).await,
+                "snapshot" => {
+                    overwrite(&a.host, DATA, store.part_key(42, Part::Snapshot(snapshot, 0)), flip).await
+                }
+                "spec" => overwrite(&a.host, DATA, store.part_key(42, Part::Spec), flip).await,
+                "head" => overwrite(&a.host, HEADS, store.key(&[42]), flip).await,
+                _ => overwrite(&a.host, DATA, store.part_key(42, Part::Log(102)), |_| None).await,
             }
-            "spec" => overwrite(&a.host, DATA, store.part_key(42, Part::Spec), flip).await,
-            "head" => overwrite(&a.host, HEADS, store.key(&[42]), flip).await,
-            _ => overwrite(&a.host, DATA, store.part_key(42, Part::Log(102)), |_| None).await,
+            let expected = if damage == "missing" { AbortCause::HashMismatch } else { AbortCause::Damaged };
+            assert_eq!(abort_cause(&world, 1).await, expected, "{damage}");
         }
-        let expected = if damage == "missing" { AbortCause::HashMismatch } else { AbortCause::Damaged };
-        assert_eq!(abort_cause(&world, 1).await, expected, "{damage}");
-    }
+    });
 }
 
 /// Holds: M-51.
-#[tokio::test]
-async fn nondeterministic_rules_fail_the_replay() {
-    let (world, mut a, ann) = match42(1).await;
-    a.accept(&ann, 100, WAIT).await;
-    verified(&mut a).await;
-    a.accept(&ann, 101, WAIT).await;
-    assert_eq!(a.host.replay(42).await.unwrap()["problem"], serde_json::Value::Null);
-    a.accept(&ann, 102, CHEAT).await;
-    let problem = a.host.replay(42).await.unwrap()["problem"].to_string();
-    assert!(problem.contains("the state hash after tick 102"), "{problem}");
-    assert_eq!(abort_cause(&world, 0).await, AbortCause::HashMismatch);
+#[test]
+fn nondeterministic_rules_fail_the_replay() {
+    paused(async {
+        let (world, mut a, ann) = match42(1).await;
+        a.accept(&ann, 100, WAIT).await;
+        verified(&mut a).await;
+        a.accept(&ann, 101, WAIT).await;
+        assert_eq!(a.host.replay(42).await.unwrap()["problem"], serde_json::Value::Null);
+        a.accept(&ann, 102, CHEAT).await;
+        let problem = a.host.replay(42).await.unwrap()["problem"].to_string();
+        assert!(problem.contains("the state hash after tick 102"), "{problem}");
+        assert_eq!(abort_cause(&world, 0).await, AbortCause::HashMismatch);
+    });
 }
 
 /// Holds: M-40.
-#[tokio::test]
-async fn every_n_predicts_states_and_holds_replies() {
-    let world = World::new(|config| config.commit_every = 4);
-    let host = world.host("a");
-    let id = world.allocate(&host, &request("r", 5).commit(CommitMode::EveryN)).await.id;
-    let (mut a, mut ann) = Owner::with_ann(&world, &host, id).await;
-    let mut replies = Vec::new();
-    for input in 1..=6 {
-        replies.push(a.submit(&ann, input, WAIT));
-        a.tick().await;
-    }
-    let predicted: Vec<_> = world.network.states.lock().iter().map(|(_, state)| state.predicted).collect();
-    assert_eq!(predicted, [false, true, true, true, false, true, true]);
-    drop(a);
-    for (input, reply) in (1..).zip(replies) {
-        assert_eq!(shown(reply.await).is_ok(), input <= 4, "input {input}");
-    }
-    let mut b = Owner::take_over(&world.host("b"), id).await;
-    assert_eq!(b.join(&mut ann).await.unwrap().processed, 4);
-    assert_eq!(b.play(&ann, 5, SHOOT).await, Ok((7, Ok(4))), "an event commits at once");
+#[test]
+fn every_n_predicts_states_and_holds_replies() {
+    paused(async {
+        let world = World::new(|config| config.commit_every = 4);
+        let host = world.host("a");
+        let id = world.allocate(&host, &request("r", 5).commit(CommitMode::EveryN)).await.id;
+        let (mut a, mut ann) = Owner::with_ann(&world, &host, id).await;
+        let mut replies = Vec::new();
+        for input in 1..=6 {
+            replies.push(a.submit(&ann, input, WAIT));
+            a.tick().await;
+        }
+        let predicted: Vec<_> =
+            world.network.states.lock().iter().map(|(_, state)| state.predicted).collect();
+        assert_eq!(predicted, [false, true, true, true, false, true, true]);
+        drop(a);
+        for (input, reply) in (1..).zip(replies) {
+            assert_eq!(shown(reply.await).is_ok(), input <= 4, "input {input}");
+        }
+        let mut b = Owner::take_over(&world.host("b"), id).await;
+        assert_eq!(b.join(&mut ann).await.unwrap().processed, 4);
+        assert_eq!(b.play(&ann, 5, SHOOT).await, Ok((7, Ok(4))), "an event commits at once");
+    });
 }
 
 /// Holds: M-35.
-#[tokio::test]
-async fn results_only_is_aborted_by_a_crash_without_rewards() {
-    let world = World::new(|config| config.commit = CommitMode::ResultsOnly);
-    let host = world.host("a");
-    let id = world.allocate(&host, &request("r", 5)).await.id;
-    let (mut a, ann) = Owner::with_ann(&world, &host, id).await;
-    let applied = a.submit(&ann, 1, SHOOT);
-    assert!(a.during_tick(applied).await.unwrap().predicted);
-    let b = world.start("b");
-    let outcome = eventually(async || arena(&b).result(id).await.unwrap()).await;
-    assert_eq!((outcome.summary, outcome.players.len()), (Err(AbortCause::HostLost), 2));
-    eventually(async || (world.rewards(id).await == (0, 1)).then_some(())).await;
+#[test]
+fn results_only_is_aborted_by_a_crash_without_rewards() {
+    paused(async {
+        let world = World::new(|config| config.commit = CommitMode::ResultsOnly);
+        let host = world.host("a");
+        let id = world.allocate(&host, &request("r", 5)).await.id;
+        let (mut a, ann) = Owner::with_ann(&world, &host, id).await;
+        let applied = a.submit(&ann, 1, SHOOT);
+        assert!(a.during_tick(applied).await.unwrap().predicted);
+        let b = world.start("b");
+        let outcome = eventually(async || arena(&b).result(id).await.unwrap()).await;
+        assert_eq!((outcome.summary, outcome.players.len()), (Err(AbortCause::HostLost), 2));
+        eventually(async || (world.rewards(id).await == (0, 1)).then_some(())).await;
+    });
 }
 
 /// `format_1.txt` has the records of match 42 after input 102: a snapshot of tick 100, two log segments and three events.
 /// Later releases must recover it unchanged.
-#[tokio::test]
-async fn stored_match_of_format_1_is_recovered() {
-    let world = World::new(|_| {});
-    let host = world.host("b");
-    store_rows(&host, include_str!("format_1.txt")).await;
-    let owner = Owner::take_over(&host, 42).await;
-    let (head, seat) = (head(&host, 42).await, &owner.runner.state.ledger.seats[0]);
-    assert_eq!((head.epoch, head.tick, head.events, head.snapshot.unwrap().tick), (8, 102, 3, 100));
-    let original = seat.original(100, &prost::Message::encode_to_vec(&SHOOT)).map_err(Into::into);
-    assert_eq!((&*seat.admission.account, seat.processed, shown(original)), ("ann", 102, Ok((100, Ok(49)))));
+#[test]
+fn stored_match_of_format_1_is_recovered() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.host("b");
+        store_rows(&host, include_str!("format_1.txt")).await;
+        let owner = Owner::take_over(&host, 42).await;
+        let (head, seat) = (head(&host, 42).await, &owner.runner.state.ledger.seats[0]);
+        assert_eq!((head.epoch, head.tick, head.events, head.snapshot.unwrap().tick), (8, 102, 3, 100));
+        let original = seat.original(100, &prost::Message::encode_to_vec(&SHOOT)).map_err(Into::into);
+        assert_eq!(
+            (&*seat.admission.account, seat.processed, shown(original)),
+            ("ann", 102, Ok((100, Ok(49))))
+        );
+    });
 }

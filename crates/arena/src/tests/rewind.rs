@@ -7,6 +7,7 @@ use wire::arena::timed::TimedInput;
 
 use super::game::Range;
 use super::manual::{Owner, shown};
+use super::paused::paused;
 use super::world::{World, record};
 use crate::host::MatchType;
 use crate::{Context, Match, MatchRequest, MatchTester, Rejection, Seat, View, Viewer};
@@ -69,27 +70,29 @@ fn seen_tick_is_clamped_to_the_history() {
     assert_eq!([499, 498, 126].map(|seat| tester.view(Viewer::Seat(seat)).len()), [1, 0, 0]);
 }
 
-#[tokio::test]
-async fn successor_rewinds_to_the_same_entities() {
-    let world = World::new(|config| config.snapshot_every = 2);
-    let host = |name| world.host_with(name, |game, _| *game = MatchType::of::<Target>());
-    let a = host("a");
-    let hosts = [record(&a)];
-    let id = world
-        .run(|tx| a.0.allocator.allocate(tx, &request().erased, (&world.config, &hosts)))
-        .await
-        .unwrap()
-        .id;
-    let (mut owner, mut ann) = Owner::with_ann(&world, &a, id).await;
-    for (sequence, name) in (1..).zip(["b", "c", "d"]) {
-        owner.tick().await;
-        let seen = owner.runner.state.ledger.tick - 1;
-        owner = Owner::take_over(&host(name), id).await;
-        owner.join(&mut ann).await.unwrap();
-        let mut input = TimedInput::from(ann.input(sequence, 0));
-        input.seen_tick = seen;
-        let applied = owner.host.timed_input(&ann.connection, input);
-        assert_eq!(shown(owner.during_tick(applied).await).unwrap().1, Ok(seen as u32));
-    }
-    assert!(a.replay(id).await.unwrap()["problem"].is_null());
+#[test]
+fn successor_rewinds_to_the_same_entities() {
+    paused(async {
+        let world = World::new(|config| config.snapshot_every = 2);
+        let host = |name| world.host_with(name, |game, _| *game = MatchType::of::<Target>());
+        let a = host("a");
+        let hosts = [record(&a)];
+        let id = world
+            .run(|tx| a.0.allocator.allocate(tx, &request().erased, (&world.config, &hosts)))
+            .await
+            .unwrap()
+            .id;
+        let (mut owner, mut ann) = Owner::with_ann(&world, &a, id).await;
+        for (sequence, name) in (1..).zip(["b", "c", "d"]) {
+            owner.tick().await;
+            let seen = owner.runner.state.ledger.tick - 1;
+            owner = Owner::take_over(&host(name), id).await;
+            owner.join(&mut ann).await.unwrap();
+            let mut input = TimedInput::from(ann.input(sequence, 0));
+            input.seen_tick = seen;
+            let applied = owner.host.timed_input(&ann.connection, input);
+            assert_eq!(shown(owner.during_tick(applied).await).unwrap().1, Ok(seen as u32));
+        }
+        assert!(a.replay(id).await.unwrap()["problem"].is_null());
+    });
 }

@@ -7,6 +7,7 @@ use node::config::Time;
 use super::crashes::{play, running};
 use super::game::{Range, SHOOT};
 use super::health::{abort_cause, owner};
+use super::paused::paused;
 use super::world::{Player, World, eventually, request};
 use crate::host::{Condition, Host, MatchType};
 use crate::{AbortCause, CommitMode, Context, Launcher, Match, Rejection, Seat, View};
@@ -71,48 +72,52 @@ async fn started(world: &World) -> (Host, u64, Player) {
     (a, id, ann)
 }
 
-#[tokio::test]
-async fn owner_keeps_a_match_until_a_successor_restores_it() {
-    for mode in [CommitMode::EveryTick, CommitMode::EveryN, CommitMode::ResultsOnly] {
-        let world = World::new(|config| config.commit = mode);
-        let (a, id, mut ann) = started(&world).await;
-        start_changed::<OTHER_HASH>(&world, "b");
-        start_changed::<ERROR>(&world, "c");
-        start_changed::<PANIC>(&world, "d");
-        eventually(async || (a.placeable() == 4).then_some(())).await;
-        for successor in ["b", "c", "d", ""] {
-            let error = a.hand_over(id, successor).await.unwrap_err().to_string();
-            assert!(error.contains("cannot restore the match: hash_mismatch"), "{mode:?}: {error}");
-        }
-        // The player does not even join again.
-        assert!(a.input(&ann.connection, ann.input(2, SHOOT)).await.is_ok());
-        assert_eq!(owner(&a, id).await, ("a".to_owned(), 1));
+#[test]
+fn owner_keeps_a_match_until_a_successor_restores_it() {
+    paused(async {
+        for mode in [CommitMode::EveryTick, CommitMode::EveryN, CommitMode::ResultsOnly] {
+            let world = World::new(|config| config.commit = mode);
+            let (a, id, mut ann) = started(&world).await;
+            start_changed::<OTHER_HASH>(&world, "b");
+            start_changed::<ERROR>(&world, "c");
+            start_changed::<PANIC>(&world, "d");
+            eventually(async || (a.placeable() == 4).then_some(())).await;
+            for successor in ["b", "c", "d", ""] {
+                let error = a.hand_over(id, successor).await.unwrap_err().to_string();
+                assert!(error.contains("cannot restore the match: hash_mismatch"), "{mode:?}: {error}");
+            }
+            // The player does not even join again.
+            assert!(a.input(&ann.connection, ann.input(2, SHOOT)).await.is_ok());
+            assert_eq!(owner(&a, id).await, ("a".to_owned(), 1));
 
-        world.network.conditions.lock().insert("a".to_owned(), Condition::Leaving);
-        world.start("e");
-        eventually(async || (owner(&a, id).await == ("e".to_owned(), 2)).then_some(())).await;
-        assert_eq!(play(&world, &mut ann, 3, SHOOT).await, Some(Ok(6)), "{mode:?}");
-    }
+            world.network.conditions.lock().insert("a".to_owned(), Condition::Leaving);
+            world.start("e");
+            eventually(async || (owner(&a, id).await == ("e".to_owned(), 2)).then_some(())).await;
+            assert_eq!(play(&world, &mut ann, 3, SHOOT).await, Some(Ok(6)), "{mode:?}");
+        }
+    });
 }
 
 /// The owner is killed, or stops without a successor.
-#[tokio::test]
-async fn orphan_waits_for_a_host_that_can_restore_it() {
-    for (mode, is_graceful) in [(CommitMode::EveryTick, false), (CommitMode::ResultsOnly, true)] {
-        let world = World::new(|config| config.commit = mode);
-        let (a, id, mut ann) = started(&world).await;
-        let b = start_changed::<OTHER_HASH>(&world, "b");
-        eventually(async || (a.placeable() == 2).then_some(())).await;
-        if is_graceful {
-            a.suspend().await;
+#[test]
+fn orphan_waits_for_a_host_that_can_restore_it() {
+    paused(async {
+        for (mode, is_graceful) in [(CommitMode::EveryTick, false), (CommitMode::ResultsOnly, true)] {
+            let world = World::new(|config| config.commit = mode);
+            let (a, id, mut ann) = started(&world).await;
+            let b = start_changed::<OTHER_HASH>(&world, "b");
+            eventually(async || (a.placeable() == 2).then_some(())).await;
+            if is_graceful {
+                a.suspend().await;
+            }
+            world.kill("a").await;
+            // Sleep: the scans of `b` must change nothing.
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            world.start("c");
+            assert_eq!(play(&world, &mut ann, 2, SHOOT).await, Some(Ok(7)), "{mode:?}");
+            assert_eq!(owner(&b, id).await, ("c".to_owned(), 2));
         }
-        world.kill("a").await;
-        // Sleep: the scans of `b` must change nothing.
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        world.start("c");
-        assert_eq!(play(&world, &mut ann, 2, SHOOT).await, Some(Ok(7)), "{mode:?}");
-        assert_eq!(owner(&b, id).await, ("c".to_owned(), 2));
-    }
+    });
 }
 
 /// The host's attempts repeat, because its child process does not start. They must not restart the timeout.

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use super::crashes::{play, running};
 use super::duel;
 use super::game::PANIC;
+use super::paused::paused;
 use super::world::{World, eventually, request};
 
 static SPANS: Mutex<Vec<FinishedSpan>> = Mutex::new(Vec::new());
@@ -43,15 +44,17 @@ async fn sampled_tick_starts_a_trace_with_its_phases() {
     assert_eq!(phases, ["simulate", "commit"]);
 }
 
-#[tokio::test]
-async fn event_driven_tick_has_the_same_spans() {
-    trace::install(Collector, 1.0);
-    let world = World::new(|_| {});
-    duel::open(&world, &duel::start::<1>(&world, "turns"), "r").await;
+#[test]
+fn event_driven_tick_has_the_same_spans() {
+    paused(async {
+        trace::install(Collector, 1.0);
+        let world = World::new(|_| {});
+        duel::open(&world, &duel::start::<1>(&world, "turns"), "r").await;
 
-    let is_own = |span: &&FinishedSpan| span.attributes.contains(&("linkstead.node", "turns".to_owned()));
-    let root = eventually(async || SPANS.lock().iter().find(is_own).cloned()).await;
-    let spans = SPANS.lock().clone();
-    let children = spans.iter().filter(|span| span.parent == root.context.span_id());
-    assert_eq!(children.map(|span| &*span.name).collect::<Vec<_>>(), ["simulate", "commit"]);
+        let is_own = |span: &&FinishedSpan| span.attributes.contains(&("linkstead.node", "turns".to_owned()));
+        let root = eventually(async || SPANS.lock().iter().find(is_own).cloned()).await;
+        let spans = SPANS.lock().clone();
+        let children = spans.iter().filter(|span| span.parent == root.context.span_id());
+        assert_eq!(children.map(|span| &*span.name).collect::<Vec<_>>(), ["simulate", "commit"]);
+    });
 }

@@ -3,6 +3,7 @@
 use super::crashes::{play, running};
 use super::game::SHOOT;
 use super::health::owner;
+use super::paused::paused;
 use super::world::{World, eventually, request};
 use crate::CommitMode;
 use crate::host::Condition;
@@ -28,20 +29,31 @@ async fn host_without_gateways_hands_its_match_over() {
     tokio::join!(match_leaves(CommitMode::EveryTick, true), match_leaves(CommitMode::ResultsOnly, true));
 }
 
-#[tokio::test]
-async fn host_without_gateways_and_mesh_releases_its_match() {
-    tokio::join!(match_leaves(CommitMode::EveryTick, false), match_leaves(CommitMode::ResultsOnly, false));
+#[test]
+fn host_without_gateways_and_mesh_releases_its_match() {
+    paused(async {
+        tokio::join!(
+            match_leaves(CommitMode::EveryTick, false),
+            match_leaves(CommitMode::ResultsOnly, false)
+        );
+    });
 }
 
-#[tokio::test]
-async fn match_stays_while_no_host_has_a_gateway() {
-    let world = World::new(|_| {});
-    let a = world.start("a");
-    let id = running(&world, &request("r", 9)).await;
-    world.network.conditions.lock().extend(["a", "b"].map(|name| (name.to_owned(), Condition::Unreachable)));
-    world.start("b");
-    let head = async || a.0.store.head(id).await.unwrap().unwrap().head;
-    let after_grace = head().await.tick + 200;
-    let later = eventually(async || Some(head().await).filter(|head| head.tick > after_grace)).await;
-    assert_eq!((&*later.node, later.epoch), ("a", 1));
+#[test]
+fn match_stays_while_no_host_has_a_gateway() {
+    paused(async {
+        let world = World::new(|_| {});
+        let a = world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+        world
+            .network
+            .conditions
+            .lock()
+            .extend(["a", "b"].map(|name| (name.to_owned(), Condition::Unreachable)));
+        world.start("b");
+        let head = async || a.0.store.head(id).await.unwrap().unwrap().head;
+        let after_grace = head().await.tick + 200;
+        let later = eventually(async || Some(head().await).filter(|head| head.tick > after_grace)).await;
+        assert_eq!((&*later.node, later.epoch), ("a", 1));
+    });
 }

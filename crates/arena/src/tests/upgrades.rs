@@ -3,6 +3,7 @@
 use super::crashes::play;
 use super::duel::*;
 use super::health::{abort_cause, owner};
+use super::paused::paused;
 use super::world::{World, eventually};
 use crate::{AbortCause, Recording};
 
@@ -35,35 +36,36 @@ async fn handover_migrates_once_and_a_failure_changes_nothing() {
     assert!(report.is_identical() && report.replayed_events.len() == 2, "{report}");
 }
 
-#[tokio::test]
-async fn unloaded_match_without_a_host_is_aborted_after_its_deadline() {
-    let world = World::new(|config| {
-        config.lease = node::config::Time::secs(1);
-        config.orphan_timeout = node::config::Time::millis(10);
+#[test]
+fn unloaded_match_without_a_host_is_aborted_after_its_deadline() {
+    paused(async {
+        let world = World::new(|config| config.orphan_timeout = node::config::Time::millis(10));
+        let old = start::<2>(&world, "old");
+        let (id, _) = open(&world, &old, "r").await;
+        unloaded(&world, &old, id, 0).await;
+        world.kill("old").await;
+        world.clock.advance(DAY);
+        assert_eq!(abort_cause(&start::<3>(&world, "new"), id).await, AbortCause::NoHost);
     });
-    let old = start::<2>(&world, "old");
-    let (id, _) = open(&world, &old, "r").await;
-    unloaded(&world, &old, id, 0).await;
-    world.kill("old").await;
-    world.clock.advance(DAY);
-    assert_eq!(abort_cause(&start::<3>(&world, "new"), id).await, AbortCause::NoHost);
 }
 
-#[tokio::test]
-async fn export_has_the_whole_match_without_its_secret() {
-    let world = World::new(|config| config.keep_log = true);
-    let host = start::<1>(&world, "a");
-    let (id, mut ann) = open(&world, &host, "r").await;
-    play(&world, &mut ann, 1, 5).await;
-    world.clock.advance(DAY);
-    play(&world, &mut ann, 2, 0).await;
-    let archive = host.archive();
-    assert_eq!([archive.next_id(0).await, archive.next_id(id).await], [Ok(Some(id)), Ok(None)]);
-    let bytes = archive.read(id).await.unwrap().to_bytes();
-    let report = Recording::from_bytes(&bytes).unwrap().verify::<Duel>();
-    assert!(report.is_identical() && report.replayed_summary.is_some(), "{report}");
-    let secret = world.run(|tx| host.0.allocator.existing(tx, id)).await.unwrap().spec.unwrap().secret;
-    assert!(!bytes.windows(secret.len()).any(|it| it == secret));
+#[test]
+fn export_has_the_whole_match_without_its_secret() {
+    paused(async {
+        let world = World::new(|config| config.keep_log = true);
+        let host = start::<1>(&world, "a");
+        let (id, mut ann) = open(&world, &host, "r").await;
+        play(&world, &mut ann, 1, 5).await;
+        world.clock.advance(DAY);
+        play(&world, &mut ann, 2, 0).await;
+        let archive = host.archive();
+        assert_eq!([archive.next_id(0).await, archive.next_id(id).await], [Ok(Some(id)), Ok(None)]);
+        let bytes = archive.read(id).await.unwrap().to_bytes();
+        let report = Recording::from_bytes(&bytes).unwrap().verify::<Duel>();
+        assert!(report.is_identical() && report.replayed_summary.is_some(), "{report}");
+        let secret = world.run(|tx| host.0.allocator.existing(tx, id)).await.unwrap().spec.unwrap().secret;
+        assert!(!bytes.windows(secret.len()).any(|it| it == secret));
+    });
 }
 
 /// The file has format 1, and also fixes the log and the state hash of an event-driven match.

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use wire::arena::message::{Input, Join, MatchResult, State};
 
 use super::game::Range;
+use super::paused::is_paused;
 use crate::data::{DataError, MatchData};
 use crate::host::{
     Condition, Connection, Environment, Host, MatchType, PeerReply, PeerRequest, Pending, Push,
@@ -158,7 +159,11 @@ impl Over for Faulty {
         if let Some(network) = self.2.upgrade() {
             network.on_batch.lock().iter_mut().for_each(|call| call());
         }
-        self.1.apply(batch)
+        let applied = self.1.apply(batch);
+        Box::pin(async move {
+            write_time().await;
+            applied.await
+        })
     }
 
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
@@ -172,6 +177,7 @@ impl Over for Faulty {
                 Some(Fault::HangBefore) => Ok(Vec::new()),
                 _ => self.1.apply_conditional(writes).await,
             };
+            write_time().await;
             match fault {
                 None => applied,
                 Some(Fault::LoseResponse) => Err(BackendError::Busy { waiting: 0 }),
@@ -181,6 +187,14 @@ impl Over for Faulty {
                 }
             }
         })
+    }
+}
+
+/// Lets other tasks run during a write, as they do while the storage's thread works.
+async fn write_time() {
+    if is_paused() {
+        // Sleep: on the paused clock.
+        tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
 
@@ -203,9 +217,12 @@ impl World {
             (Arc::new(Local::memory(StoreId(1)).unwrap()), Arc::default());
         let backend = Arc::new(Faulty("db".to_owned(), storage.clone(), Arc::downgrade(&network)));
         let db = Db::embedded(Settings::new(NodeId::new("db").unwrap()), backend, Epoch(1)).unwrap();
-        let long = node::config::Time::secs(60);
-        let mut config =
-            Config { lease: long, tick_delay_max: long, start_timeout: long, ..Config::default() };
+        let mut config = Config::default();
+        if !is_paused() {
+            // A busy machine must not make a host slow or dead.
+            let long = node::config::Time::secs(60);
+            config = Config { lease: long, tick_delay_max: long, start_timeout: long, ..config };
+        }
         change(&mut config);
         let (tables, rewards, clock) =
             (Tables::open(&db).unwrap(), db.table().unwrap(), GameClock::default());
