@@ -5,7 +5,7 @@ mod recovery;
 mod saved_logins;
 
 use linkstead::authentication::Credential;
-use linkstead::testing::{Player, Result};
+use linkstead::testing::{Player, Result, simulated};
 use linkstead_kit::accounts::{AccountError, AccountRequests};
 use linkstead_kit::messages::*;
 use serde_json::json;
@@ -49,7 +49,7 @@ async fn guest_returns_after_a_crash() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn refresh_token_rotates_and_survives_a_lost_reply() -> Result {
     let world = World::with_logins(&[]).await?;
     let first = refresh(&world.cluster.guest().await?);
@@ -63,7 +63,7 @@ async fn refresh_token_rotates_and_survives_a_lost_reply() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn identity_has_one_account_and_the_last_stays() -> Result {
     let world = World::with_logins(&[]).await?;
     let method = |name| LoginMethod::default().with_method(name);
@@ -82,7 +82,7 @@ async fn identity_has_one_account_and_the_last_stays() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn revoked_guest_device_cannot_fall_back() -> Result {
     let world = World::with_logins(&["accounts.devices_max=3"]).await?;
     let phone = world.cluster.guest().await?;
@@ -99,7 +99,7 @@ async fn revoked_guest_device_cannot_fall_back() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn changes_need_a_recent_proof_on_the_connection() -> Result {
     let world = World::with_logins(&["accounts.proof_life=1h", "rates.attempts_per_minute=99"]).await?;
     let proof = |method, secret| IdentityProof::default().with_method(method).with_secret(secret);
@@ -136,7 +136,7 @@ async fn changes_need_a_recent_proof_on_the_connection() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn ban_and_game_refusal_apply_to_every_method() -> Result {
     let world = World::with_logins(&[]).await?;
     let player = world.cluster.guest().await?;

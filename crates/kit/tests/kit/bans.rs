@@ -1,7 +1,7 @@
 //! The effects of a ban on boards, guilds, friends, chat and mail.
 
 use linkstead::prelude::{Account, DbExt};
-use linkstead::testing::{Player, Result, eventually};
+use linkstead::testing::{Player, Result, eventually, simulated};
 use linkstead_kit::friends::FriendRequests;
 use linkstead_kit::guilds::GuildRequests;
 use linkstead_kit::leaderboards::{Board, Submitted};
@@ -28,7 +28,7 @@ pub async fn shows(viewer: &Player, expected: &str) -> Result {
     eventually(expected, async || Ok(top(viewer).await? == expected)).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn banned_player_has_no_rank_until_the_ban_ends() -> Result {
     let (league, viewer) = league().await?;
     ban(&league.cluster, "p0", None).await?;
@@ -68,7 +68,7 @@ async fn ban_and_removal_do_not_undo_each_other() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn ban_covers_more_entries_than_one_batch() -> Result {
     let names = || (0..20).map(|number| format!("board-{number}"));
     let kit = move || Kit::new().leaderboards(names().map(|name| Board::new(&name)));
@@ -88,7 +88,7 @@ async fn ban_covers_more_entries_than_one_batch() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn banned_member_gains_nothing_in_a_guild() -> Result {
     let world = World::open(&[]).await?;
     let [leader, officer, member, applicant, other] = world.players().await?;
@@ -120,7 +120,7 @@ async fn banned_member_gains_nothing_in_a_guild() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn banned_player_is_out_of_reach() -> Result {
     let world = World::open(&[]).await?;
     let [honest, cheat] = world.players().await?;
@@ -139,7 +139,7 @@ async fn banned_player_is_out_of_reach() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn letter_waits_for_the_end_of_a_ban() -> Result {
     let world = World::open(&[]).await?;
     let [cheat] = world.players().await?;

@@ -1,6 +1,6 @@
 //! History, unread counts, retention and moderation.
 
-use linkstead::testing::{Player, Result, eventually, expect_ended};
+use linkstead::testing::{Player, Result, eventually, expect_ended, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::chat::{ChatError, ChatRequests};
 use linkstead_kit::guilds::GuildRequests;
@@ -46,7 +46,7 @@ async fn offline_member_fetches_each_line_once() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn kicked_member_loses_the_guild_chat() -> Result {
     let world = World::open(&[]).await?;
     let [leader, member] = world.players().await?;
@@ -69,7 +69,7 @@ async fn kicked_member_loses_the_guild_chat() -> Result {
     member.expect_no_push::<LineSent>().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn reported_line_is_deleted_for_both_and_its_author_muted() -> Result {
     let world = World::open(&[]).await?;
     let [author, reader] = world.players().await?;
@@ -99,7 +99,7 @@ async fn reported_line_is_deleted_for_both_and_its_author_muted() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn old_lines_leave_the_storage() -> Result {
     let world = World::open(&["chat.lines_kept=2", "chat.rooms_max=1"]).await?;
     let [player] = world.players().await?;
@@ -119,7 +119,7 @@ async fn old_lines_leave_the_storage() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn page_of_long_lines_ends_early() -> Result {
     let world = World::open(&["chat.text_max=4000"]).await?;
     let [player] = world.players().await?;
@@ -135,7 +135,7 @@ async fn page_of_long_lines_ends_early() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn daily_limits_bound_lines_and_ledger_requests() -> Result {
     let world = World::open(&["rates.lines_per_day=2", "rates.ledger_requests_per_day=1"]).await?;
     let [player, other] = world.players().await?;

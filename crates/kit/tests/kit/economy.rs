@@ -7,7 +7,7 @@ use std::time::UNIX_EPOCH;
 
 use linkstead::client::Error;
 use linkstead::prelude::DbExt;
-use linkstead::testing::{Cluster, Player, Result, eventually, expect_value};
+use linkstead::testing::{Cluster, Player, Result, eventually, expect_value, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::economy::*;
 use linkstead_kit::friends::FriendRequests;
@@ -76,7 +76,7 @@ pub async fn audit(world: &World) -> Result<AuditReport> {
     Ok(report)
 }
 
-#[tokio::test]
+#[simulated]
 async fn invalid_entry_changes_nothing() -> Result {
     let world = World::open(&["economy.items_max=2", "economy.assets_max=2"]).await?;
     let [player] = world.players().await?;
@@ -121,7 +121,7 @@ async fn invalid_entry_changes_nothing() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn asset_keeps_the_kind_of_its_first_entry() -> Result {
     static IS_UNIQUE: AtomicBool = AtomicBool::new(true);
     let catalog = |_: &linkstead::Setup| {
@@ -140,7 +140,7 @@ async fn asset_keeps_the_kind_of_its_first_entry() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn shop_checks_price_time_and_limit() -> Result {
     let world = World::open(&[]).await?;
     let [player] = world.players().await?;
@@ -166,7 +166,7 @@ async fn shop_checks_price_time_and_limit() -> Result {
 }
 
 /// Each request is for an earlier version of the offer, at the same price.
-#[tokio::test]
+#[simulated]
 async fn shop_sells_only_the_goods_that_were_seen() -> Result {
     let world = World::open(&[]).await?;
     let [player] = world.players().await?;
@@ -188,7 +188,7 @@ async fn shop_sells_only_the_goods_that_were_seen() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn changed_trade_needs_new_confirmations() -> Result {
     let world = World::open(&[]).await?;
     let [seller, buyer, stranger] = world.players().await?;
@@ -213,7 +213,7 @@ async fn changed_trade_needs_new_confirmations() -> Result {
     audit(&world).await.map(drop)
 }
 
-#[tokio::test]
+#[simulated]
 async fn expired_trade_refunds_into_a_full_inventory() -> Result {
     let world = World::open(&["economy.items_max=1"]).await?;
     let [player, blocker] = world.players().await?;
@@ -229,7 +229,7 @@ async fn expired_trade_refunds_into_a_full_inventory() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn operator_reverses_spent_goods_latest_first() -> Result {
     let world = World::open(&[]).await?;
     let [player] = world.players().await?;
@@ -258,7 +258,7 @@ async fn operator_reverses_spent_goods_latest_first() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn retention_replaces_old_postings_with_a_checkpoint() -> Result {
     let world = World::open(&["economy.retention=30days"]).await?;
     let [player] = world.players().await?;
@@ -290,7 +290,7 @@ async fn retention_replaces_old_postings_with_a_checkpoint() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn erasure_refunds_the_partner_and_keeps_the_ledger_balanced() -> Result {
     let world = World::open(&[]).await?;
     let [player, partner] = world.players().await?;

@@ -1,6 +1,6 @@
 //! Friend requests, online status and blocking.
 
-use linkstead::testing::{Player, Result, expect_value};
+use linkstead::testing::{Player, Result, expect_value, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::chat::ChatRequests;
 use linkstead_kit::friends::{FriendError, FriendRequests};
@@ -17,7 +17,7 @@ pub async fn listed(player: &Player, list: FriendList) -> Result<Vec<String>> {
     Ok(page.friends.into_iter().map(|friend| friend.account).collect())
 }
 
-#[tokio::test]
+#[simulated]
 async fn list_follows_friendship_and_status() -> Result {
     let world = World::open(&[]).await?;
     let [first, second] = world.players().await?;
@@ -59,7 +59,7 @@ async fn crossing_requests_become_a_friendship() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn blocked_player_is_dropped_silently() -> Result {
     let world = World::open(&[]).await?;
     let [victim, pest] = world.players().await?;
@@ -97,7 +97,7 @@ async fn blocked_player_is_dropped_silently() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn full_lists_refuse_by_name() -> Result {
     let world =
         World::open(&["friends.friends_max=1", "friends.requests_max=1", "friends.blocked_max=1"]).await?;

@@ -1,7 +1,7 @@
 //! Admission to guilds, ranks and succession.
 
 use linkstead::client::Error;
-use linkstead::testing::{Player, Result};
+use linkstead::testing::{Player, Result, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::guilds::{GuildError, GuildRequests};
 use linkstead_kit::messages::*;
@@ -45,7 +45,7 @@ async fn rank_names(members: &[Player]) -> Result<String> {
     Ok(names.join(" "))
 }
 
-#[tokio::test]
+#[simulated]
 async fn members_keep_ranks_that_are_sent_without_ids() -> Result {
     let world = World::open(&[]).await?;
     let [leader, members @ ..] = world.players::<4>().await?;
@@ -72,7 +72,7 @@ async fn members_keep_ranks_that_are_sent_without_ids() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn rank_id_outlasts_renames_and_moves() -> Result {
     let world = World::open(&[]).await?;
     let [leader, members @ ..] = world.players::<4>().await?;
@@ -95,7 +95,7 @@ async fn rank_id_outlasts_renames_and_moves() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn barred_player_stays_out_until_unbarred() -> Result {
     let world = World::open(&["guilds.barred_max=2"]).await?;
     let [leader, member, pest, invited] = world.players().await?;
@@ -120,7 +120,7 @@ async fn barred_player_stays_out_until_unbarred() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn bar_ends_with_its_player_or_guild() -> Result {
     let world = World::open(&["guilds.barred_max=2"]).await?;
     let [leader, erased, other] = world.players().await?;
@@ -136,7 +136,7 @@ async fn bar_ends_with_its_player_or_guild() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn barring_is_off_by_default() -> Result {
     let world = World::open(&[]).await?;
     let [leader, other] = world.players().await?;
@@ -145,7 +145,7 @@ async fn barring_is_off_by_default() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn payment_and_founding_are_one_commit() -> Result {
     let world = World::open(&[]).await?;
     let [buyer, other] = world.players().await?;
@@ -180,7 +180,7 @@ async fn member_limit_holds_under_concurrent_joins() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn closed_guild_needs_approval_or_invitation() -> Result {
     let world = World::open(&[]).await?;
     let [picky, private, player] = world.players().await?;
@@ -204,7 +204,7 @@ async fn closed_guild_needs_approval_or_invitation() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn ranks_limit_actions_and_decide_succession() -> Result {
     let world = World::open(&[]).await?;
     let [leader, member, officer, last] = world.players().await?;

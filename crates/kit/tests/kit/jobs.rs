@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use linkstead::collections::OrderedMap;
 use linkstead::jobs::{Job, Progress, Step, Stepped};
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 use linkstead_kit::messages::Conversation;
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -131,7 +131,7 @@ async fn other_provider_continues_a_job_exactly() -> testing::Result {
     eventually("the job has left the list", async || Ok(listed(&cluster, 1, "name")? == json!([]))).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn failed_step_is_reported_and_retried() -> testing::Result {
     let obstacles = Arc::new(Obstacles { is_broken: true.into(), ..Obstacles::default() });
     let (cluster, pantries) = start(&obstacles, JARS).await?;
@@ -154,7 +154,7 @@ async fn failed_step_is_reported_and_retried() -> testing::Result {
 }
 
 /// The first job is cancelled in the middle of its first step, and a second one takes its key.
-#[tokio::test]
+#[simulated]
 async fn cancelled_step_commits_nothing() -> testing::Result {
     let obstacles = Arc::default();
     let (_cluster, pantries) = start(&obstacles, 0).await?;
@@ -174,7 +174,7 @@ async fn cancelled_step_commits_nothing() -> testing::Result {
 }
 
 /// The owners have one page, several levels of pages, a cleared map, and more bytes than a scan returns.
-#[tokio::test]
+#[simulated]
 async fn scan_of_owners_returns_whole_maps() -> testing::Result {
     let (_cluster, pantries) = start(&Arc::default(), 0).await?;
     let Pantry { db, shelves, .. } = &pantries[0];
@@ -211,7 +211,7 @@ async fn scan_of_owners_returns_whole_maps() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn backlog_of_expired_lines_leaves_the_storage() -> testing::Result {
     let world = World::open(&[]).await?;
     let [player, other] = world.players().await?;
@@ -256,7 +256,7 @@ impl Caretaker {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn wait_ends_in_the_start_and_stop_hooks() -> testing::Result {
     let obstacles = Arc::<Obstacles>::default();
     obstacles.first_blocked.send_replace(JARS);

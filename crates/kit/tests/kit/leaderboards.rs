@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::prelude::{Account, Db, DbExt, DbTx, Setup};
-use linkstead::testing::{Cluster, Player, Result, eventually};
+use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
 use linkstead_kit::economy::{FixedCatalog, Ledger};
 use linkstead_kit::friends::FriendRequests;
 use linkstead_kit::guilds::{GuildError, GuildRequests};
@@ -191,7 +191,7 @@ async fn ranks_after(boards: &Leaderboards, cursor: &str) -> Result<Vec<u64>> {
     Ok(ranks)
 }
 
-#[tokio::test]
+#[simulated]
 async fn pages_continue_the_ranks_of_tied_players() -> Result {
     let league = League::start(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
     league.submit_all(0, [[7; 30].as_slice(), &[3; 10]].concat()).await;
@@ -208,7 +208,7 @@ async fn pages_continue_the_ranks_of_tied_players() -> Result {
 }
 
 /// The last player takes the lead between two pages.
-#[tokio::test]
+#[simulated]
 async fn page_of_a_group_repeats_no_player() -> Result {
     let league = League::start(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
     league.submit_all(0, [40, 30, 20, 10]).await;
@@ -227,7 +227,7 @@ async fn page_of_a_group_repeats_no_player() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn board_applies_its_order_and_scoring() -> Result {
     for (rules, expected) in [
         (Board::new(BOARD), "1. b 9, 2. a 9"),
@@ -244,7 +244,7 @@ async fn board_applies_its_order_and_scoring() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn friends_and_guild_have_their_own_ranks() -> Result {
     let league = League::start(|| Kit::new().friends().guilds().leaderboards([Board::new(BOARD)])).await?;
     league.submit_all(0, [20, 30, 10, 99]).await;
@@ -268,7 +268,7 @@ async fn friends_and_guild_have_their_own_ranks() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn removed_entry_stays_out_until_restored() -> Result {
     let league = League::start(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
     league.submit_all(0, [999, 5]).await;
@@ -288,7 +288,7 @@ async fn removed_entry_stays_out_until_restored() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn scores_are_exported_and_erased() -> Result {
     let league = League::start(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
     league.submit_all(0, [77, 5]).await;
@@ -311,7 +311,7 @@ async fn scores_are_exported_and_erased() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn bad_request_or_score_gets_a_named_error() -> Result {
     let boards = || [BOARD, "second", "third"].map(|name| Board::new(name).scoring(Scoring::Sum));
     let league = League::start(move || Kit::new().leaderboards(boards())).await?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use linkstead::prelude::DbTx;
-use linkstead::testing::{Cluster, Player, Result, eventually, expect_value};
+use linkstead::testing::{Cluster, Player, Result, eventually, expect_value, simulated};
 use linkstead_kit::economy::{AssetKind, Catalog};
 use linkstead_kit::leaderboards::Board;
 use linkstead_kit::mail::{Draft, Everyone, MailError, MailRequests};
@@ -60,7 +60,7 @@ async fn attachments_are_granted_once_or_not_at_all() -> Result {
 }
 
 /// The hook grants coins, and the ledger grants gems and swords.
-#[tokio::test]
+#[simulated]
 async fn unknown_attachment_blocks_no_other() -> Result {
     let world = World::open(&[]).await?;
     let [player] = world.players().await?;
@@ -116,7 +116,7 @@ fn daily() -> Season {
     Season::starting("0 0 * * *", "UTC")
 }
 
-#[tokio::test]
+#[simulated]
 async fn checked_letter_is_refused_when_sent() -> Result {
     let cluster = start_checked(daily(), &Arc::default()).await?;
     let player = cluster.player("ann").await?;
@@ -141,7 +141,7 @@ async fn checked_letter_is_refused_when_sent() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn season_with_unknown_goods_fails_the_start() {
     for (season, kind) in [
         (daily().fee("xp", 1), "xp"),
@@ -154,7 +154,7 @@ async fn season_with_unknown_goods_fails_the_start() {
 }
 
 /// The provider also restarts while its season names the deleted asset.
-#[tokio::test]
+#[simulated]
 async fn deleted_asset_is_granted_after_its_return() -> Result {
     let has_crowns = Arc::new(AtomicBool::new(true));
     let season = daily().fee("crown", 1).reward(SeasonReward::new(1, "Won").attach("crown", 1));
@@ -178,7 +178,7 @@ async fn deleted_asset_is_granted_after_its_return() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn letter_to_everyone_can_exclude_later_accounts() -> Result {
     let world = World::open(&[]).await?;
     let [early] = world.players().await?;
@@ -201,7 +201,7 @@ async fn letter_to_everyone_can_exclude_later_accounts() -> Result {
     eventually("the letter is removed", async || Ok(!world.cluster.storage_contains("Festival")?)).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn full_inbox_keeps_unclaimed_attachments() -> Result {
     let world = World::open(&["mail.inbox_max=2"]).await?;
     let [other, full] = world.players().await?;

@@ -2,7 +2,7 @@
 
 use linkstead::arena::{Context, Hooks, Match, Queue, Rejection, Seat, View};
 use linkstead::prelude::DbExt;
-use linkstead::testing::{Cluster, Player, Result, eventually, expect_value};
+use linkstead::testing::{Cluster, Player, Result, eventually, expect_value, simulated};
 use linkstead_kit::messages::*;
 use linkstead_kit::parties::{PartyError, PartyRequests};
 use linkstead_kit::{Kit, KitError};
@@ -103,7 +103,7 @@ async fn ready_party_gets_one_match() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn logout_takes_the_party_out_of_the_queue() -> Result {
     let (cluster, leader, member) = checking().await?;
     member.request(PartyRequests::SET_READY, ready()).await?;
@@ -118,7 +118,7 @@ async fn logout_takes_the_party_out_of_the_queue() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn unanswered_check_ends() -> Result {
     let (cluster, leader, member) = checking().await?;
     let mut own = leader.subscribe(PartyRequests::MINE, empty()).await?;

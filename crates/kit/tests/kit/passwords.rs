@@ -1,7 +1,7 @@
 //! Password logins, their throttles, and email codes.
 
 use linkstead::authentication::Credential;
-use linkstead::testing::{Player, Result};
+use linkstead::testing::{Player, Result, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::accounts::{AccountError, AccountRequests, PasswordRequests};
 use linkstead_kit::messages::*;
@@ -48,7 +48,7 @@ async fn password_logs_in_however_it_is_typed() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn guesses_are_limited_per_name_and_address() -> Result {
     let mut world =
         World::with_logins(&["rates.attempts_per_minute=1", "rates.address_attempts_per_minute=3"]).await?;
@@ -61,7 +61,7 @@ async fn guesses_are_limited_per_name_and_address() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn reset_code_works_once_for_a_verified_address() -> Result {
     let settings =
         ["accounts.code_attempts_max=2", "rates.attempts_per_minute=99", "rates.codes_per_hour=99"];
@@ -99,7 +99,7 @@ async fn request_code(world: &World, player: &Player, email: &str) -> Result<Ver
     Ok(VerificationCode::default().with_code(world.purse(player).await?.note))
 }
 
-#[tokio::test]
+#[simulated]
 async fn address_changes_with_the_password_and_a_code() -> Result {
     const NEW: &str = "new@example.com";
     let world = World::with_logins(&["rates.attempts_per_minute=99"]).await?;
@@ -131,7 +131,7 @@ async fn address_changes_with_the_password_and_a_code() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn new_password_voids_a_pending_address() -> Result {
     let world = World::with_logins(&[]).await?;
     let player = world.log_in(with("register", "long enough")).await?;
@@ -143,7 +143,7 @@ async fn new_password_voids_a_pending_address() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn unverified_address_yields_to_its_owner() -> Result {
     let world = World::with_logins(&[]).await?;
     let holder = world.log_in(with("register", "long enough")).await?;
@@ -165,7 +165,7 @@ async fn unverified_address_yields_to_its_owner() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn codes_are_limited_per_account() -> Result {
     let world = World::with_logins(&["rates.codes_per_hour=1"]).await?;
     let player = world.log_in(with("register", "long enough")).await?;
@@ -178,7 +178,7 @@ async fn codes_are_limited_per_account() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn login_name_works_in_any_spelling() -> Result {
     let world = World::with_logins(&[]).await?;
     let log_in =

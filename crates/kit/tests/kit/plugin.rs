@@ -1,7 +1,7 @@
 //! The kit inside a game: switches, rates, errors, generated types and the documented settings.
 
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead_kit::chat::{ChatError, ChatRequests};
 use linkstead_kit::mail::Mail;
 use linkstead_kit::messages::*;
@@ -12,7 +12,7 @@ use prost_types::{DescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
 use crate::world::*;
 
-#[tokio::test]
+#[simulated]
 async fn gate_stops_clients_but_not_the_game() -> testing::Result {
     let world = World::open(&[r#"disabled=["Guilds.found"]"#, "rates.edits_per_hour=1"]).await?;
     let [player, other] = world.players().await?;
@@ -25,7 +25,7 @@ async fn gate_stops_clients_but_not_the_game() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn error_belongs_to_the_module_that_lists_it() -> testing::Result {
     let world = World::open(&[]).await?;
     let [player] = world.players().await?;
@@ -38,7 +38,7 @@ async fn error_belongs_to_the_module_that_lists_it() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn mistake_fails_the_start_with_its_remedy() {
     let game = |kit: fn() -> Kit| Cluster::builder(move || linkstead::provider("game").with(kit()));
     let cases = [

@@ -3,7 +3,7 @@
 mod pages;
 
 use linkstead::authentication::Credential;
-use linkstead::testing::{Player, Result, eventually};
+use linkstead::testing::{Player, Result, eventually, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::accounts::AccountError;
 use linkstead_kit::chat::ChatRequests;
@@ -63,7 +63,7 @@ async fn play(world: &World) -> Result<(Player, Player)> {
     Ok((player, friend))
 }
 
-#[tokio::test]
+#[simulated]
 async fn erasure_removes_everything_that_the_export_has() -> Result {
     let world = World::with_logins(&[]).await?;
     let (player, friend) = play(&world).await?;
@@ -93,7 +93,7 @@ async fn erasure_removes_everything_that_the_export_has() -> Result {
 }
 
 /// The game's hook fails until both providers have been killed. It also refuses to let the player leave the guild.
-#[tokio::test]
+#[simulated]
 async fn erasure_resumes_after_a_crash() -> Result {
     let mut world = World::open(&[]).await?;
     let [player] = world.players().await?;
@@ -139,7 +139,7 @@ async fn simultaneous_erasures_remove_only_their_history() -> Result {
 }
 
 /// The second cluster stands for a backup from before the erasure.
-#[tokio::test]
+#[simulated]
 async fn reapplied_erasure_spares_a_newer_profile() -> Result {
     let world = World::open(&[]).await?;
     let restored = World::open(&[]).await?;

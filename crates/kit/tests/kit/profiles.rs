@@ -1,6 +1,6 @@
 //! Display names.
 
-use linkstead::testing::Result;
+use linkstead::testing::{Result, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::guilds::GuildRequests;
 use linkstead_kit::messages::*;
@@ -31,7 +31,7 @@ async fn name_is_unique_in_any_case_and_form() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn search_pages_by_prefix() -> Result {
     let world = World::open(&[]).await?;
     let players = world.players::<4>().await?;
@@ -51,7 +51,7 @@ async fn search_pages_by_prefix() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn spellings_of_a_name_have_one_owner() -> Result {
     let world = World::open(&[]).await?;
     let [first, second] = world.players().await?;
@@ -87,7 +87,7 @@ async fn spellings_of_a_name_have_one_owner() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn search_lists_each_spelling_once() -> Result {
     let world = World::open(&[]).await?;
     let players = world.players::<6>().await?;
@@ -114,7 +114,7 @@ async fn search_lists_each_spelling_once() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn strict_names_refuse_mixed_scripts() -> Result {
     for (setting, is_accepted) in [("strict_names=false", true), ("strict_names=true", false)] {
         let world = World::open(&[setting]).await?;
@@ -128,7 +128,7 @@ async fn strict_names_refuse_mixed_scripts() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn support_finds_former_names_and_locks_a_name() -> Result {
     let world = World::open(&[]).await?;
     let [player] = world.players().await?;

@@ -5,7 +5,7 @@ mod bans;
 use std::time::{Duration, UNIX_EPOCH};
 
 use linkstead::prelude::{Account, DbExt};
-use linkstead::testing::{Cluster, Player, Result, eventually};
+use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
 use linkstead_kit::Kit;
 use linkstead_kit::economy::{Holder, LedgerError};
 use linkstead_kit::leaderboards::{Board, BoardRequests, Submitted};
@@ -74,7 +74,7 @@ async fn subjects(league: &League, players: usize) -> Result<Vec<String>> {
     Ok(subjects)
 }
 
-#[tokio::test]
+#[simulated]
 async fn season_follows_its_zone_and_starts_empty() -> Result {
     let league = start(weekly()).await?;
     league.submit_all(0, [9]).await;
@@ -94,7 +94,7 @@ async fn season_follows_its_zone_and_starts_empty() -> Result {
 }
 
 /// On Sunday, the clocks go from 02:00 to 03:00. Each of these seasons starts at that moment.
-#[tokio::test]
+#[simulated]
 async fn skipped_season_has_its_usual_length() -> Result {
     for (starts, ends, minutes) in [
         ("0 2 * * *", "0 3 * * *", 60),
@@ -113,7 +113,7 @@ async fn skipped_season_has_its_usual_length() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn single_tournament_is_open_only_in_its_time() -> Result {
     let league = start(Season::starting("0 0 0 23 3 * 2100", "Europe/Berlin").ending("0 20 * * *")).await?;
     for expected in [Submitted::Closed, Submitted::Points(1), Submitted::Closed] {
@@ -125,7 +125,7 @@ async fn single_tournament_is_open_only_in_its_time() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn fee_is_paid_once_and_as_seen() -> Result {
     let league = start(weekly().fee("gems", 10)).await?;
     let host = league.host(0);
@@ -148,7 +148,7 @@ async fn fee_is_paid_once_and_as_seen() -> Result {
 }
 
 /// `p6` joins without a score, and `p5` is removed during the review.
-#[tokio::test]
+#[simulated]
 async fn each_bracket_has_its_ranks_and_rewards() -> Result {
     let league =
         start(weekly().brackets(3).review(DAY).reward(SeasonReward::new(1, "Gold")).reward(reward(2)))
@@ -207,7 +207,7 @@ async fn rewards_arrive_once_despite_crashes() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn full_inbox_delays_only_its_own_reward() -> Result {
     let league = start(weekly().reward(reward(2))).await?;
     league.submit_all(0, [2, 1]).await;
@@ -229,7 +229,7 @@ async fn full_inbox_delays_only_its_own_reward() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn expired_season_leaves_no_record() -> Result {
     let league = start(weekly()).await?;
     league.submit_all(0, 0..140).await;
@@ -245,7 +245,7 @@ async fn expired_season_leaves_no_record() -> Result {
     .await
 }
 
-#[tokio::test]
+#[simulated]
 async fn invalid_declaration_fails_the_start() {
     for (name, season, remedy) in [
         ("a b", weekly(), "ASCII letters"),

@@ -3,7 +3,7 @@
 mod boards;
 
 use linkstead::authentication::Credential;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead_kit::Kit;
 use linkstead_kit::chat::{ChatError, ChatRequests};
 use linkstead_kit::guilds::GuildRequests;
@@ -26,7 +26,7 @@ fn column(list: &Value, field: &str) -> Value {
     list.as_array().into_iter().flatten().map(|item| item[field].clone()).collect()
 }
 
-#[tokio::test]
+#[simulated]
 async fn search_finds_names_ids_and_identities() -> testing::Result {
     let world = World::with_logins(&["page_max=2"]).await?;
     let zoe = world
@@ -55,7 +55,7 @@ async fn search_finds_names_ids_and_identities() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn player_is_shown_without_secrets() -> testing::Result {
     let world = World::with_logins(&[]).await?;
     let zoe = world.log_in(Credential::new("register").with_name("zoe").with_secret("long enough")).await?;
@@ -82,7 +82,7 @@ async fn player_is_shown_without_secrets() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn mail_reaches_a_list_or_everyone() -> testing::Result {
     let world = World::open(&[]).await?;
     let [ann, bob] = world.players().await?;
@@ -120,7 +120,7 @@ async fn mail_reaches_a_list_or_everyone() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn operator_corrects_and_disbands_a_guild() -> testing::Result {
     let world = World::open(&[]).await?;
     let [ann, bob, outsider] = world.players().await?;
@@ -150,7 +150,7 @@ async fn operator_corrects_and_disbands_a_guild() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn report_leads_to_a_deleted_line_and_a_mute() -> testing::Result {
     let world = World::open(&[]).await?;
     let [ann, bob] = world.players().await?;
@@ -196,7 +196,7 @@ async fn large_export_comes_in_consistent_pieces() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn listed_erasures_apply_to_a_restored_game() -> testing::Result {
     // It has the players as they were before the erasures.
     let restored = World::open(&[]).await?;
@@ -225,7 +225,7 @@ async fn listed_erasures_apply_to_a_restored_game() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn only_enabled_parts_offer_functions() -> testing::Result {
     let game = || linkstead::provider("game").with(Kit::new());
     assert!(!game().types_js()?.contains("PlayerSupport"));
@@ -240,7 +240,7 @@ async fn only_enabled_parts_offer_functions() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn summaries_have_names_and_bans_in_force() -> testing::Result {
     let world = World::open(&[]).await?;
     let [player, cheater] = world.players().await?;

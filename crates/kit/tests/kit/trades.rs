@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use linkstead::client::Error;
 use linkstead::prelude::DbTx;
-use linkstead::testing::{Cluster, PATIENCE, Player, Result, eventually};
+use linkstead::testing::{Cluster, PATIENCE, Player, Result, eventually, simulated};
 use linkstead_kit::economy::{AssetKind, Catalog, LedgerError, TradeError, TradeRequests, WalletRequests};
 use linkstead_kit::messages::*;
 use linkstead_kit::{Kit, KitError};
@@ -32,7 +32,7 @@ async fn start(kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<(Cluster
     Ok((cluster, players))
 }
 
-#[tokio::test]
+#[simulated]
 async fn only_the_catalogs_assets_are_tradable() -> Result {
     let (_cluster, [ann, bob]) =
         start(|| Kit::new().trades().economy(|_| Ok(catalog().tradable("wood")))).await?;
@@ -57,7 +57,7 @@ impl Catalog for Switch {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn open_trade_follows_a_changed_catalog() -> Result {
     let is_tradable = Arc::new(AtomicBool::new(true));
     let flag = is_tradable.clone();
@@ -75,7 +75,7 @@ async fn open_trade_follows_a_changed_catalog() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn shop_works_without_trades() -> Result {
     let kit = || Kit::new().economy(|_| Ok(catalog())).without_trades();
     let types = linkstead::provider("game").with(kit()).types_js()?;
@@ -119,7 +119,7 @@ fn start_warns_until_the_game_chooses() {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn ban_stops_a_trade_but_not_its_refund() -> Result {
     let world = World::open(&[]).await?;
     let [player, cheater, third] = world.players().await?;
@@ -151,7 +151,7 @@ async fn ban_stops_a_trade_but_not_its_refund() -> Result {
     audit(&world).await.map(drop)
 }
 
-#[tokio::test]
+#[simulated]
 async fn put_posts_only_the_differences() -> Result {
     let world = World::open(&[]).await?;
     let [player, partner] = world.players().await?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use linkstead::prelude::*;
-use linkstead::testing::{Cluster, Result, eventually};
+use linkstead::testing::{Cluster, Result, eventually, simulated};
 use linkstead_kit::leaderboards::Board;
 use linkstead_kit::messages::*;
 use linkstead_kit::profiles::ProfileRequests;
@@ -65,7 +65,7 @@ async fn earlier_game() -> Result<Cluster> {
     Cluster::builder(game).set("provider.control.bans", true).start().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn old_names_that_now_collide_keep_their_owners() -> Result {
     let mut cluster = earlier_game().await?;
     for (account, name) in [("first", "İpek"), ("second", "ipek"), ("third", "Ελένη")] {
@@ -90,7 +90,7 @@ async fn old_names_that_now_collide_keep_their_owners() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn old_ban_takes_its_player_off_the_board() -> Result {
     let mut cluster = earlier_game().await?;
     for (name, points) in [("cheat", 9), ("honest", 5)] {
@@ -119,7 +119,7 @@ fn key(name: &str) -> String {
 }
 
 /// Release 0.1.2 has erased the profile during a rolling upgrade.
-#[tokio::test]
+#[simulated]
 async fn reapplied_erasure_removes_former_names() -> Result {
     let mut cluster = earlier_game().await?;
     cluster.put_record((Account::new("gone")?, 0), FormerName { name: "Telltale".into() }).await?;

@@ -4,13 +4,13 @@ use linkstead::authentication::Credential;
 use linkstead::client::Options;
 use linkstead::crates::base::Retry;
 use linkstead::crates::node::telemetry;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead_kit::KitError;
 
 use crate::world::*;
 
 /// With a burst of one, the gateway would refuse later logins itself if it counted these as wrong credentials.
-#[tokio::test]
+#[simulated]
 async fn limited_login_is_counted_and_may_be_retried() -> testing::Result {
     let metrics = telemetry::metrics()?;
     let builder = Cluster::builder(provider).set("linkd.auth", "module");

@@ -2,7 +2,7 @@
 
 use linkstead::authentication::Credential;
 use linkstead::client::{MemoryStorage, Options};
-use linkstead::testing::{Player, Result, eventually};
+use linkstead::testing::{Player, Result, eventually, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::accounts::{AccountError, AccountRequests, PasswordRequests};
 use linkstead_kit::messages::*;
@@ -35,7 +35,7 @@ async fn stored_hashes(world: &World) -> Result<usize> {
     Ok(page["records"].as_array().unwrap().len())
 }
 
-#[tokio::test]
+#[simulated]
 async fn support_replaces_an_address_and_its_password() -> Result {
     const SET: &str = "support.account.set_identity";
     let world = World::with_logins(&["rates.attempts_per_minute=99"]).await?;
@@ -66,7 +66,7 @@ async fn support_replaces_an_address_and_its_password() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn detached_identity_can_join_another_account() -> Result {
     let world = World::with_logins(&[]).await?;
     let accidental = world.log_in(badge("own")).await?;
@@ -81,7 +81,7 @@ async fn detached_identity_can_join_another_account() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn new_device_opens_a_recovered_guest() -> Result {
     const RECOVER: &str = "support.account.recover_guest";
     let world = World::with_logins(&["accounts.renew_lost_guests=true"]).await?;
@@ -105,7 +105,7 @@ async fn new_device_opens_a_recovered_guest() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn erased_identities_stay_banned_until_the_ban_ends() -> Result {
     let world = World::with_logins(&["accounts.renew_lost_guests=true"]).await?;
     let player = world.cluster.guest().await?;
@@ -133,7 +133,7 @@ async fn erased_identities_stay_banned_until_the_ban_ends() -> Result {
     eventually("the hashes are gone", async || Ok(stored_hashes(&world).await? == 0)).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn erasure_without_a_ban_keeps_no_hash() -> Result {
     let world = World::with_logins(&[]).await?;
     let player = world.log_in(badge("own")).await?;
@@ -144,7 +144,7 @@ async fn erasure_without_a_ban_keeps_no_hash() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn banned_address_yields_only_if_it_was_unverified() -> Result {
     for was_verified in [false, true] {
         let world = World::with_logins(&[]).await?;

@@ -2,7 +2,7 @@
 
 use linkstead::authentication::Credential;
 use linkstead::client::{Event, MemoryStorage, Options, Reconnect};
-use linkstead::testing::{Cluster, Player, Result};
+use linkstead::testing::{Cluster, Player, Result, simulated};
 use linkstead_kit::accounts::{AccountError, AccountRequests};
 
 use super::{badge, device_secret};
@@ -34,7 +34,7 @@ async fn reconnect(player: &Player) -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn tab_follows_the_token_of_another_tab() -> Result {
     let cluster = start_with_tabs().await?;
     let storage = MemoryStorage::default();
@@ -50,7 +50,7 @@ async fn tab_follows_the_token_of_another_tab() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn tab_never_follows_another_account() -> Result {
     let cluster = start_with_tabs().await?;
     let storage = MemoryStorage::default();
@@ -62,7 +62,7 @@ async fn tab_never_follows_another_account() -> Result {
 }
 
 /// The repeated logins save nothing. One other device has a label, and one has refreshed its token.
-#[tokio::test]
+#[simulated]
 async fn repeated_logins_displace_only_their_own_tokens() -> Result {
     let world = World::with_logins(&["accounts.devices_max=4"]).await?;
     let mut labelled = badge("own");
@@ -81,7 +81,7 @@ async fn repeated_logins_displace_only_their_own_tokens() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn reuse_revokes_its_chain_if_the_game_chooses() -> Result {
     for revokes in [false, true] {
         let world = World::with_logins(&[&format!("accounts.revoke_on_reuse={revokes}")]).await?;
@@ -108,7 +108,7 @@ async fn reuse_revokes_its_chain_if_the_game_chooses() -> Result {
 }
 
 /// The second cluster stands for a backup from before the guest's first login.
-#[tokio::test]
+#[simulated]
 async fn lost_guest_starts_afresh_if_the_game_chooses() -> Result {
     let world = World::with_logins(&[]).await?;
     let restored = World::with_logins(&["accounts.renew_lost_guests=true"]).await?;

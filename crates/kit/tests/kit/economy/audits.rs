@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use linkstead::prelude::{Db, DbExt, DbTx};
-use linkstead::testing::{Cluster, Result, eventually};
+use linkstead::testing::{Cluster, Result, eventually, simulated};
 use linkstead_kit::Kit;
 use linkstead_kit::economy::*;
 use linkstead_kit::messages::{Goods, Paging};
@@ -82,7 +82,7 @@ fn summary(report: &AuditReport) -> (bool, u64, u64, u64) {
     (report.is_incremental, report.postings, report.checked_postings, report.items)
 }
 
-#[tokio::test]
+#[simulated]
 async fn audit_checks_only_new_postings_until_a_full_one_is_due() -> Result {
     let bank = Bank::start().await?;
     let auditor = bank.handles().2;
@@ -103,7 +103,7 @@ async fn audit_checks_only_new_postings_until_a_full_one_is_due() -> Result {
 }
 
 /// There are more holders than one step of a replay reads, and one has more assets than a page of its balances.
-#[tokio::test]
+#[simulated]
 async fn audits_load_no_idle_holder_into_the_cache() -> Result {
     const HOLDERS: u64 = 270;
     let mut bank = Bank::start().await?;

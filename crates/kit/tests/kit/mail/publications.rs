@@ -3,7 +3,7 @@
 
 use linkstead::data::Live;
 use linkstead::prelude::DbTx;
-use linkstead::testing::{Cluster, Result, eventually};
+use linkstead::testing::{Cluster, Result, eventually, simulated};
 use linkstead_kit::Kit;
 use linkstead_kit::economy::{AssetKind, Catalog};
 use linkstead_kit::messages::{Goods, Offer};
@@ -59,7 +59,7 @@ async fn send_crown(cluster: &Cluster) -> Result<Value> {
         .await?)
 }
 
-#[tokio::test]
+#[simulated]
 async fn version_that_strands_goods_is_refused() -> Result {
     let cluster = start(Kit::check_goods).await?;
     send_crown(&cluster).await?;
@@ -80,7 +80,7 @@ async fn version_that_strands_goods_is_refused() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn rollback_and_an_earlier_problem_pass() -> Result {
     let cluster = start(Kit::check_goods).await?;
     send_crown(&cluster).await?;
@@ -89,7 +89,7 @@ async fn rollback_and_an_earlier_problem_pass() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn version_is_not_checked_by_default() -> Result {
     let cluster = start(|kit| kit).await?;
     cluster
@@ -99,7 +99,7 @@ async fn version_is_not_checked_by_default() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn scheduled_version_is_checked_again() -> Result {
     let cluster = start(Kit::check_goods).await?;
     let at = jiff::Timestamp::try_from(cluster.now() + DAY)?.strftime("%Y-%m-%dT%H:%M+00:00").to_string();

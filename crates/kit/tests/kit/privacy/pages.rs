@@ -1,7 +1,7 @@
 //! Exports that are larger than a piece.
 
 use linkstead::prelude::DbTx;
-use linkstead::testing::{Player, Result};
+use linkstead::testing::{Player, Result, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::economy::{Entry, Holder};
 use linkstead_kit::messages::*;
@@ -35,7 +35,7 @@ async fn play(world: &World) -> Result<[Player; 3]> {
     Ok(players)
 }
 
-#[tokio::test]
+#[simulated]
 async fn every_form_of_an_export_has_each_entry_once() -> Result {
     let world = World::open(&[]).await?;
     let [player, _second, _third] = play(&world).await?;
@@ -75,7 +75,7 @@ async fn every_form_of_an_export_has_each_entry_once() -> Result {
 }
 
 /// A posting that is made after the second piece is in the export, and the first piece is no longer held.
-#[tokio::test]
+#[simulated]
 async fn export_holds_only_its_current_piece() -> Result {
     let world = World::open(&[]).await?;
     let [player, _second, _third] = play(&world).await?;

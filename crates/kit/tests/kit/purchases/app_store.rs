@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
-use linkstead::testing::{Result, eventually};
+use linkstead::testing::{Result, eventually, simulated};
 use linkstead_kit::economy::{LedgerError, TradeRequests, WalletRequests};
 use linkstead_kit::privacy::PrivacyRequests;
 use linkstead_kit::purchases::{AppStore, PurchaseError};
@@ -123,7 +123,7 @@ async fn chain_signature_and_app_are_checked() {
     assert!(AppStore::new(APP, b"AppleRootCA-G3.cer").is_err());
 }
 
-#[tokio::test]
+#[simulated]
 async fn unsupported_proofs_name_their_cause() {
     let apple = Signer::new();
     apple
@@ -135,7 +135,7 @@ async fn unsupported_proofs_name_their_cause() {
     apple.refuses(&xcode.gems(1), "three certificates").await;
 }
 
-#[tokio::test]
+#[simulated]
 async fn sandbox_is_admitted_by_version_or_hook() -> Result {
     let apple = Signer::new();
     let cluster = apple.start(&[("purchases.sandbox_versions", r#"["1.4.2"]"#)]).await?;
@@ -213,7 +213,7 @@ async fn concurrent_receipts_of_many_accounts_grant_once() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn entry_of_a_purchase_cannot_be_reversed() -> Result {
     let apple = Signer::new();
     let cluster = apple.start(&[]).await?;
@@ -225,7 +225,7 @@ async fn entry_of_a_purchase_cannot_be_reversed() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn product_environment_and_buyer_are_checked() -> Result {
     let apple = Signer::new();
     let cluster = apple.start(&[("purchases.testers", r#"["tester"]"#), ("economy.assets_max", "1")]).await?;
@@ -307,7 +307,7 @@ async fn refund_takes_the_rest_and_reports_spent_goods() -> Result {
     assert_balanced(&cluster).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn revocation_without_take_back_only_runs_the_hook() -> Result {
     let apple = Signer::new();
     let cluster = apple.start(&[("purchases.take_back", "false")]).await?;

@@ -1,6 +1,6 @@
 //! Non-consumables that move between accounts.
 
-use linkstead::testing::{Result, eventually};
+use linkstead::testing::{Result, eventually, simulated};
 use linkstead_kit::KitError;
 use linkstead_kit::economy::{TradeRequests, WalletRequests};
 use linkstead_kit::purchases::{Payment, PurchaseError, Status, account_token};
@@ -57,7 +57,7 @@ async fn ban(cluster: &Cluster, account: &str) -> Result {
     Ok(cluster.call_function("player.ban", arguments)?.await.map(drop)?)
 }
 
-#[tokio::test]
+#[simulated]
 async fn only_support_restores_by_default() -> Result {
     let (cluster, [ann, bob]) = open(&[]).await?;
     refused(restore(&bob, "bundle", "1@ann").await, PurchaseError::OtherAccount);
@@ -72,7 +72,7 @@ async fn only_support_restores_by_default() -> Result {
 }
 
 /// Ann has spent 10 gems, and has 15 in an open trade. Gems that bob has bought stay his.
-#[tokio::test]
+#[simulated]
 async fn restore_moves_only_the_remaining_goods() -> Result {
     let (cluster, [ann, bob]) = open(&[ALLOWED]).await?;
     buy_sword(&ann).await?;
@@ -94,7 +94,7 @@ async fn restore_moves_only_the_remaining_goods() -> Result {
     assert_balanced(&cluster).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn refund_follows_the_restored_purchase() -> Result {
     let (cluster, [ann, bob]) = open(&[ALLOWED]).await?;
     buy_sword(&ann).await?;
@@ -107,7 +107,7 @@ async fn refund_follows_the_restored_purchase() -> Result {
 }
 
 /// Ann's 50 remaining gems must not count for both bundles.
-#[tokio::test]
+#[simulated]
 async fn erased_purchase_returns_without_spent_goods() -> Result {
     let (cluster, [ann, bob]) = open(&[ALLOWED]).await?;
     redeem(&ann, "bundle", "2").await?;
@@ -130,7 +130,7 @@ async fn erased_purchase_returns_without_spent_goods() -> Result {
     assert_balanced(&cluster).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn receipt_of_a_lost_account_is_restored() -> Result {
     let (_cluster, [_, bob]) = open(&[ALLOWED]).await?;
     refused(redeem(&bob, "sword", "2@ann").await, PurchaseError::OtherAccount);
@@ -139,7 +139,7 @@ async fn receipt_of_a_lost_account_is_restored() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn ban_holds_a_purchase_even_after_an_erasure() -> Result {
     let (cluster, [ann, bob]) = open(&[ALLOWED]).await?;
     ann.request(PurchaseRequests::ACCOUNT_TOKEN, empty()).await?;
@@ -156,7 +156,7 @@ async fn ban_holds_a_purchase_even_after_an_erasure() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn lifted_ban_frees_an_erased_purchase() -> Result {
     let (cluster, [_ann, bob]) = open(&[ALLOWED]).await?;
     ban(&cluster, "ann").await?;

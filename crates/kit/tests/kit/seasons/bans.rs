@@ -3,7 +3,7 @@
 use std::time::UNIX_EPOCH;
 
 use linkstead::prelude::{Account, Db, DbExt, Setup};
-use linkstead::testing::{Cluster, Result, eventually};
+use linkstead::testing::{Cluster, Result, eventually, simulated};
 use linkstead_kit::Kit;
 use linkstead_kit::economy::FixedCatalog;
 use linkstead_kit::leaderboards::{Board, Leaderboards};
@@ -95,7 +95,7 @@ fn player(number: i64) -> Account {
 }
 
 /// The ban of player 1 has ended by the payout.
-#[tokio::test]
+#[simulated]
 async fn next_player_gets_a_banned_players_rank() -> Result {
     let cup = Cup::start().await?;
     for (number, days) in [(0, None), (1, Some(1)), (2, Some(8))] {
@@ -106,7 +106,7 @@ async fn next_player_gets_a_banned_players_rank() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn late_prize_outlasts_only_a_temporary_ban() -> Result {
     let cup = Cup::start().await?;
     let Handles { db, mail, .. } = &cup.handles;

@@ -1,7 +1,7 @@
 //! A player's entries on the leaderboards.
 
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead_kit::Kit;
 use linkstead_kit::leaderboards::{Board, Leaderboards};
 use serde_json::json;
@@ -21,7 +21,7 @@ impl Scorer {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn entries_of_a_player_come_in_pages() -> testing::Result {
     let game = || {
         let kit = Kit::new().leaderboards(BOARDS.map(Board::new));
