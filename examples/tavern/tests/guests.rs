@@ -1,11 +1,11 @@
 //! Reaching a guest on any provider of a test cluster: `mail.send` and `whois`.
 
 use linkstead::serde_json::json;
-use linkstead::testing::{Cluster, Result};
+use linkstead::testing::{Cluster, Result, simulated};
 use linkstead_tavern::messages::{Login, Visit, Whispered, Whois};
 use linkstead_tavern::{Tavern, provider};
 
-#[tokio::test]
+#[simulated]
 async fn mail_is_stored_until_the_next_login() -> Result {
     let cluster = Cluster::builder(provider).providers(2).start().await?;
     let send = |text: &str| cluster.call_function("mail.send", json!({ "account": "ann", "text": text }));

@@ -1,12 +1,12 @@
 //! The search of the bazaar's offers.
 
-use linkstead::testing::{Cluster, Result};
+use linkstead::testing::{Cluster, Result, simulated};
 use linkstead_bazaar::Market;
 use linkstead_bazaar::messages::Search;
 use linkstead_bazaar::records::Offer;
 use linkstead_bazaar::rules::KINDS;
 
-#[tokio::test]
+#[simulated]
 async fn offers_are_found_by_kind_and_price() -> Result {
     let cluster = Cluster::builder(linkstead_bazaar::provider).providers(2).start().await?;
     for number in 0..60 {

@@ -2,7 +2,7 @@
 
 use linkstead::gm::Caller;
 use linkstead::serde_json::json;
-use linkstead::testing::{Cluster, Result, eventually};
+use linkstead::testing::{Cluster, Result, eventually, simulated};
 use linkstead_bazaar::records::{Account, Grants};
 use linkstead_bazaar::rules::START_COINS;
 
@@ -14,7 +14,7 @@ async fn coins(cluster: &Cluster, name: &str) -> Result<u64> {
     Ok(coins)
 }
 
-#[tokio::test]
+#[simulated]
 async fn grant_and_confiscation_are_booked() -> Result {
     let cluster = Cluster::start(linkstead_bazaar::provider).await?;
     let grant = || cluster.call_function("coins.grant", json!({ "account": "ann", "coins": 5 }));
@@ -30,7 +30,7 @@ async fn grant_and_confiscation_are_booked() -> Result {
 }
 
 /// The first attempt would take an hour. The second runs on another provider, with the same key.
-#[tokio::test]
+#[simulated]
 async fn interrupted_payout_pays_each_account_once() -> Result {
     let cluster = Cluster::builder(linkstead_bazaar::provider).providers(2).start().await?;
     let names: Vec<_> = (0..60).map(|number| format!("player-{number}")).collect();

@@ -10,7 +10,7 @@ use cards::messages::{Deck, DuelState, EnterQueue, PlayCard};
 use linkstead::arena::Match;
 use linkstead::client::arena::MatchClient;
 use linkstead::serde_json::{self, Value, json};
-use linkstead::testing::{Cluster, Player, Result, eventually, expect_value};
+use linkstead::testing::{Cluster, Player, Result, eventually, expect_value, simulated};
 use linkstead_kit::mail::MailRequests;
 use linkstead_kit::messages::{Empty, Paging};
 use linkstead_kit::privacy::PrivacyRequests;
@@ -144,7 +144,7 @@ async fn duel_survives_a_crash_a_day_and_a_new_build() -> Result {
 }
 
 /// The erased player gets a turn, and the timer then loads the duel.
-#[tokio::test]
+#[simulated]
 async fn erased_opponent_loses_on_time() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let mut players = equip(&cluster).await?;
@@ -170,7 +170,7 @@ async fn erased_opponent_loses_on_time() -> Result {
     audit(&cluster).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn stop_of_the_server_costs_no_turn() -> Result {
     let mut cluster = Cluster::start(cards::provider).await?;
     let mut players = equip(&cluster).await?;
@@ -187,7 +187,7 @@ async fn stop_of_the_server_costs_no_turn() -> Result {
     cluster.check_replay(id).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn banned_player_leaves_the_queue() -> Result {
     let cluster = Cluster::builder(cards::provider).set("provider.control.bans", true).start().await?;
     let [ann, _] = equip(&cluster).await?;
@@ -199,7 +199,7 @@ async fn banned_player_leaves_the_queue() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn player_has_several_open_duels() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let mut players = equip(&cluster).await?;
@@ -212,7 +212,7 @@ async fn player_has_several_open_duels() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn deck_is_checked_at_the_queue_and_at_the_entry() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let [ann, bob] = equip(&cluster).await?;
@@ -228,7 +228,7 @@ async fn deck_is_checked_at_the_queue_and_at_the_entry() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn failed_start_refunds_the_fees() -> Result {
     let cluster = Cluster::start(cards::provider_with::<NextDuel>).await?;
     let players = equip(&cluster).await?;
@@ -242,7 +242,7 @@ async fn failed_start_refunds_the_fees() -> Result {
 }
 
 /// The next build ignores the turn timer, so the duel reaches `DURATION_MAX`.
-#[tokio::test]
+#[simulated]
 async fn aborted_duel_refunds_the_fees() -> Result {
     let (mut cluster, upgrade) = upgradable(1).await?;
     start(&mut equip(&cluster).await?).await?;

@@ -10,7 +10,7 @@ mod uploads;
 use cards::collection::{CardError, Cards};
 use cards::messages::OpenPack;
 use linkstead::serde_json::json;
-use linkstead::testing::{Cluster, Player, Result};
+use linkstead::testing::{Cluster, Player, Result, simulated};
 use linkstead_kit::economy::{TradeError, TradeRequests};
 use linkstead_kit::guilds::GuildRequests;
 use linkstead_kit::mail::MailRequests;
@@ -22,7 +22,7 @@ async fn claim_welcome(player: &Player) -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn guild_is_founded_only_with_its_price() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let ann = cluster.player("ann").await?;
@@ -34,7 +34,7 @@ async fn guild_is_founded_only_with_its_price() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn welcome_coins_buy_ten_packs() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let ann = cluster.player("ann").await?;
@@ -49,7 +49,7 @@ async fn welcome_coins_buy_ten_packs() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn pack_is_sold_only_at_the_price_seen() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let ann = cluster.player("ann").await?;
@@ -63,7 +63,7 @@ async fn pack_is_sold_only_at_the_price_seen() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn cards_are_tradable_but_coins_are_not() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let ann = cluster.player("ann").await?;

@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use linkstead::serde_json::{Value, json};
-use linkstead::testing::{Cluster, Result};
+use linkstead::testing::{Cluster, Result, simulated};
 
 /// Returns the report of the check.
 async fn upload(cluster: &Cluster, file: &str, text: &str) -> Result<Value> {
@@ -16,7 +16,7 @@ fn cards(names: &str) -> String {
     format!("name,rarity,weight,text,strength\n{}", rows.join("\n"))
 }
 
-#[tokio::test]
+#[simulated]
 async fn upload_of_one_table_undoes_no_change_of_another() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
     let publish = async |report: &Value| -> Result<Value> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use linkstead::arena::{self, Match};
 use linkstead::client::arena::{MatchClient, MatchError};
 use linkstead::serde_json::json;
-use linkstead::testing::{Cluster, ClusterBuilder, Player, Result, eventually};
+use linkstead::testing::{Cluster, ClusterBuilder, Player, Result, eventually, simulated};
 use linkstead_skirmish::codes::Refusal;
 use linkstead_skirmish::messages::{
     Balance, Cancel, Create, Enqueue, GetPurse, GetTop, Input, Reply, Summary, TakeSeat,
@@ -63,7 +63,7 @@ async fn expect_top(player: &Player, expected: &[(&str, u64)]) -> Result {
 }
 
 /// The winner gets 3 for hits, 5 for the kill, 5 for finishing and 10 for outranking one fighter.
-#[tokio::test]
+#[simulated]
 async fn queue_leads_to_a_match_and_its_rewards() -> Result {
     let cluster = builder().start().await?;
     let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
@@ -78,7 +78,7 @@ async fn queue_leads_to_a_match_and_its_rewards() -> Result {
     cluster.check_replay(game.match_id()).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn lone_player_cancels_and_plays_against_computers() -> Result {
     let cluster = builder().start().await?;
     let ann = cluster.player("ann").await?;
@@ -92,7 +92,7 @@ async fn lone_player_cancels_and_plays_against_computers() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn custom_match_seats_only_invited_players_who_accept() -> Result {
     let cluster = builder().start().await?;
     let (ann, bob, eve) =
@@ -132,7 +132,7 @@ async fn match_and_coins_survive_a_crash_of_the_host() -> Result {
 }
 
 /// The host crashes while the shot is on its way. The client resends it, and it must not be rejected or paid twice.
-#[tokio::test]
+#[simulated]
 async fn last_bullet_fires_once_across_a_crash() -> Result {
     let mut cluster = builder().providers(2).set("game.ammunition", 1).start().await?;
     let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
@@ -147,7 +147,7 @@ async fn last_bullet_fires_once_across_a_crash() -> Result {
 }
 
 /// Holds: M-32.
-#[tokio::test]
+#[simulated]
 async fn rebuilt_leaderboard_equals_the_live_one() -> Result {
     let cluster = builder().start().await?;
     let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
@@ -173,13 +173,13 @@ async fn coins_of_bots_add_up() -> Result {
     cluster.run_bots(7, 4).await.map(drop)
 }
 
-#[tokio::test]
+#[simulated]
 async fn invalid_match_length_fails_the_start() {
     let error = builder().set("game.match_length", "31m").start().await.err().unwrap();
     assert!(format!("{error:?}").contains("game.match_length must be 1 s to 30 min"), "{error:?}");
 }
 
-#[tokio::test]
+#[simulated]
 async fn operator_lists_shows_and_moves_a_match() -> Result {
     let cluster = builder().providers(2).start().await?;
     let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
@@ -194,7 +194,7 @@ async fn operator_lists_shows_and_moves_a_match() -> Result {
 }
 
 /// The provider that queued the player has crashed, so none is notified when the player leaves.
-#[tokio::test]
+#[simulated]
 async fn queue_skips_and_then_removes_a_player_who_left() -> Result {
     let mut cluster = builder().start().await?;
     let gone = cluster.player("gone").await?;
@@ -216,7 +216,7 @@ async fn queue_skips_and_then_removes_a_player_who_left() -> Result {
 }
 
 /// One player enters the queue again, and the other only waits for its ticket.
-#[tokio::test]
+#[simulated]
 async fn queued_players_are_matched_after_reconnecting() -> Result {
     let cluster = builder().start().await?;
     for account in ["ann", "bob"] {
