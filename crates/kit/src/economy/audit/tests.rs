@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use tokio::sync::watch;
 
 use super::*;
@@ -67,7 +67,7 @@ fn holders(report: &AuditReport) -> Vec<&str> {
 }
 
 /// Guild 1 has new postings in its second segment, and the new item 8. Guild 2 has neither.
-#[tokio::test]
+#[simulated]
 async fn incremental_audit_names_a_damaged_holder() -> testing::Result {
     type Damage = fn(&Ledger, &mut DbTx) -> Result<()>;
     let cases: [(Damage, &str); 5] = [
@@ -91,7 +91,7 @@ async fn incremental_audit_names_a_damaged_holder() -> testing::Result {
 }
 
 /// Release 0.1.2 adds postings without updating the date of their book.
-#[tokio::test]
+#[simulated]
 async fn incremental_audit_reads_undated_books() -> testing::Result {
     let (_cluster, auditor) = start().await?;
     give(&auditor, 1).await?;
@@ -109,7 +109,7 @@ async fn incremental_audit_reads_undated_books() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn retention_keeps_a_damaged_posting_for_the_next_audit() -> testing::Result {
     let (_cluster, auditor) = start().await?;
     edit(&auditor, |ledger, tx| alter_posting(ledger, tx, 0)).await?;
@@ -126,7 +126,7 @@ async fn retention_keeps_a_damaged_posting_for_the_next_audit() -> testing::Resu
 }
 
 /// The job's record is written only after the retention has removed postings of the next period.
-#[tokio::test]
+#[simulated]
 async fn audit_that_retention_overtakes_starts_again() -> testing::Result {
     let (_cluster, auditor) = start().await?;
     let db = &auditor.checker.ledger.common.db;
@@ -143,7 +143,7 @@ async fn audit_that_retention_overtakes_starts_again() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn audit_names_each_damaged_holder() -> testing::Result {
     let (_cluster, auditor) = start().await?;
     edit(&auditor, damage).await?;
