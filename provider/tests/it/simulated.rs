@@ -6,9 +6,14 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use linkstead::client::bots::{self, Bot, Scenario};
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster, Player};
+use linkstead::testing::{self, Cluster, Player, StorageFault, simulated};
+use parking_lot::Mutex;
 use servers::Poll;
+use tokio::time::{sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "pot", id = 1, key = u32, durability = "sync")]
@@ -17,13 +22,27 @@ struct Pot {
     coins: u64,
 }
 
-struct Casino(Table<u32, Pot>);
+/// Has the default durability, so a reply does not wait for the storage.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "sign", id = 2, key = u32)]
+struct Sign {
+    #[prost(string, tag = "1")]
+    text: String,
+}
+
+/// The numbers of each attempt of `Casino::draw`.
+static DRAWN: Mutex<Vec<[u64; 2]>> = Mutex::new(Vec::new());
+
+struct Casino {
+    pots: Table<u32, Pot>,
+    signs: Table<u32, Sign>,
+}
 
 #[module(id = 1, choice = "hash_account")]
 impl Casino {
     #[handler]
     async fn add(&self, tx: &mut Tx, coins: u64) -> Result<u64> {
-        let pot = self.0.get_or_default(tx, &0)?;
+        let pot = self.pots.get_or_default(tx, &0)?;
         pot.coins += coins;
         Ok(pot.coins)
     }
@@ -33,6 +52,19 @@ impl Casino {
         Ok(tx.random().number())
     }
 
+    /// Is retried if the pot is not cached.
+    #[handler]
+    async fn draw(&self, tx: &mut Tx, pot: u32) -> Result<()> {
+        DRAWN.lock().push([tx.random().number(), tx.random().number()]);
+        self.pots.get(tx, &pot)?;
+        Ok(())
+    }
+
+    #[handler]
+    async fn paint(&self, tx: &mut Tx, text: String) -> Result<()> {
+        Ok(self.signs.put(tx, &0, Sign { text })?)
+    }
+
     #[handler]
     async fn time(&self, tx: &mut Tx, _request: ()) -> Result<u64> {
         Ok(tx.now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs())
@@ -40,7 +72,7 @@ impl Casino {
 }
 
 fn casino() -> Builder {
-    linkstead::provider("casino").module(|setup| Ok(Casino(setup.table()?)))
+    linkstead::provider("casino").module(|setup| Ok(Casino { pots: setup.table()?, signs: setup.table()? }))
 }
 
 /// Returns a player of each of two providers.
@@ -68,7 +100,7 @@ fn game_time_follows_virtual_time_and_skew() -> testing::Result {
         let ann = cluster.player("ann").await?;
         let start = ann.request(Casino::TIME, ()).await?;
         // Sleep: in virtual time.
-        tokio::time::sleep(Duration::from_secs(5)).await;
+        sleep(Duration::from_secs(5)).await;
         assert_eq!(ann.request(Casino::TIME, ()).await?, start + 5);
 
         cluster.simulation()?.skew_clock("game-1", -3_600)?;
@@ -101,7 +133,7 @@ fn partitioned_holder_keeps_its_record_until_the_heal() -> testing::Result {
 
         simulation.partition("game-1", "global-cache-1")?;
         let mut adding = std::pin::pin!(second.request(Casino::ADD, 1));
-        assert!(tokio::time::timeout(Duration::from_secs(1), &mut adding).await.is_err());
+        assert!(timeout(Duration::from_secs(1), &mut adding).await.is_err());
         simulation.heal("game-1", "global-cache-1")?;
         assert_eq!(adding.await?, 2);
         Ok(())
@@ -122,6 +154,248 @@ fn freeze_delays_a_reply_and_a_reset_closes_the_session() -> testing::Result {
         simulation.reset_connections("linkd-1")?;
         ann.expect_closed().await.map(drop)
     })
+}
+
+#[simulated]
+async fn retried_transaction_draws_the_same_numbers() -> testing::Result {
+    let cluster = Cluster::start(casino).await?;
+    let ann = cluster.player("ann").await?;
+
+    ann.request(Casino::DRAW, 1).await?;
+    let attempts = std::mem::take(&mut *DRAWN.lock());
+    let [first, second] = attempts[0];
+    assert!(attempts.len() > 1 && attempts.iter().all(|drawn| *drawn == [first, second]), "{attempts:?}");
+    assert_ne!(first, second);
+
+    ann.request(Casino::DRAW, 1).await?;
+    assert_ne!(DRAWN.lock()[0], [first, second]);
+    Ok(())
+}
+
+#[simulated]
+async fn restarted_linkd_serves_at_the_same_address() -> testing::Result {
+    let cluster = Cluster::start(casino).await?;
+    let options = cluster.options("ann");
+    let ann = cluster.player_with(options.clone()).await?;
+    ann.request(Casino::ADD, 7).await?;
+
+    cluster.kill_service("linkd-1").await?;
+    ann.expect_closed().await?;
+    assert!(cluster.player_with(options.clone()).await.is_err());
+
+    cluster.restart_service("linkd-1").await?;
+    assert_eq!(coins(&cluster.player_with(options).await?).await, 7);
+    Ok(())
+}
+
+#[simulated]
+async fn records_move_again_after_a_global_cache_restart() -> testing::Result {
+    let cluster = Cluster::builder(casino).providers(2).start().await?;
+    let [first, second] = one_on_each(&cluster).await?;
+    first.request(Casino::ADD, 7).await?;
+
+    cluster.kill_service("global-cache-1").await?;
+    assert!(!matches!(timeout(SECOND, second.request(Casino::ADD, 0)).await, Ok(Ok(_))));
+
+    cluster.restart_service("global-cache-1").await?;
+    assert_eq!(coins(&second).await, 7);
+    Ok(())
+}
+
+#[simulated]
+async fn service_manager_outage_delays_only_new_nodes() -> testing::Result {
+    let mut cluster = Cluster::builder(casino).providers(2).start().await?;
+    let [first, _] = one_on_each(&cluster).await?;
+    cluster.stop_provider(1).await?;
+
+    cluster.kill_service("service-manager-1").await?;
+    assert!(cluster.restart_provider(1).await.is_err());
+    assert_eq!(first.request(Casino::ADD, 7).await?, 7);
+
+    cluster.restart_service("service-manager-1").await?;
+    cluster.restart_provider(1).await?;
+    let [_, second] = one_on_each(&cluster).await?;
+    assert_eq!(coins(&second).await, 7);
+    Ok(())
+}
+
+#[simulated]
+async fn provider_is_not_a_service() -> testing::Result {
+    let cluster = Cluster::start(casino).await?;
+    assert_eq!(
+        cluster.kill_service("game-1").await.unwrap_err().to_string(),
+        "there is no service game-1; there are linkd-1, global-cache-1, service-manager-1"
+    );
+    Ok(())
+}
+
+/// A write that the stall has held arrives after its provider's crash, and one that has failed never does.
+#[simulated]
+async fn crash_loses_only_what_never_reaches_the_storage() -> testing::Result {
+    for (fault, is_stored, kept) in [
+        (StorageFault::Slow(SECOND / 5), true, "second"),
+        (StorageFault::LosingReplies, true, "second"),
+        (StorageFault::Stalled, false, "second"),
+        (StorageFault::Failing, false, "first"),
+    ] {
+        let mut cluster = Cluster::start(casino).await?;
+        let simulation = cluster.simulation()?;
+        let ann = cluster.player("ann").await?;
+        cluster.put_record(0_u32, Sign { text: "first".to_owned() }).await?;
+
+        simulation.set_storage_fault("game-1", Some(fault))?;
+        ann.request(Casino::PAINT, "second".to_owned()).await?;
+        // Sleep: in virtual time, for the flush.
+        sleep(SECOND * 2).await;
+        assert_eq!(cluster.storage_contains("second")?, is_stored, "{fault:?}");
+
+        // This commit has its reply, and is not sent to the storage.
+        cluster.pause_database();
+        ann.request(Casino::PAINT, "third".to_owned()).await?;
+        cluster.kill_provider(0).await?;
+        cluster.resume_database();
+        simulation.set_storage_fault("game-1", None)?;
+        // Sleep: in virtual time, for the writes in flight.
+        sleep(SECOND).await;
+
+        cluster.restart_provider(0).await?;
+        assert_eq!(cluster.record::<Sign>(0_u32).await?.unwrap().text, kept, "{fault:?}");
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn slow_or_lost_replies_only_delay_durable_commits() -> testing::Result {
+    let mut cluster = Cluster::start(casino).await?;
+    let simulation = cluster.simulation()?;
+    let ann = cluster.player("ann").await?;
+
+    let mut durations = Vec::new();
+    for fault in [None, Some(StorageFault::Slow(SECOND / 5)), Some(StorageFault::LosingReplies)] {
+        simulation.set_storage_fault("game-1", fault)?;
+        let began = simulation.elapsed();
+        for _ in 0..20 {
+            ann.request(Casino::ADD, 1).await?;
+        }
+        durations.push(simulation.elapsed() - began);
+    }
+    assert!(durations[1..].iter().all(|faulty| *faulty > durations[0] * 3 / 2), "{durations:?}");
+
+    cluster.kill_provider(0).await?;
+    simulation.set_storage_fault("game-1", None)?;
+    cluster.restart_provider(0).await?;
+    assert_eq!(cluster.record::<Pot>(0_u32).await?, Some(Pot { coins: 60 }));
+    Ok(())
+}
+
+#[simulated]
+async fn two_clusters_have_their_own_records_and_machines() -> testing::Result {
+    let (one, two) = tokio::try_join!(Cluster::start(casino), Cluster::start(casino))?;
+    let ann = one.player("ann").await?;
+    let bob = two.player("bob").await?;
+    assert_eq!(tokio::try_join!(ann.request(Casino::ADD, 1), bob.request(Casino::ADD, 2))?, (1, 2));
+
+    two.kill_service("linkd-1").await?;
+    bob.expect_closed().await?;
+    drop(two);
+    assert_eq!(ann.request(Casino::ADD, 1).await?, 2);
+    Ok(())
+}
+
+#[simulated]
+async fn advance_passes_a_day_without_virtual_time() -> testing::Result {
+    const DAY: Duration = Duration::from_secs(86_400);
+    let cluster = Cluster::start(casino).await?;
+    let ann = cluster.player("ann").await?;
+    let pots = cluster.table::<Pot>()?;
+    ann.request(Casino::ADD, 7).await?;
+    cluster.db()?.run(|tx| pots.remove_later(tx, &0, DAY)).await?;
+
+    let start = ann.request(Casino::TIME, ()).await?;
+    let began = cluster.simulation()?.elapsed();
+    cluster.advance(DAY).await?;
+    assert!(cluster.simulation()?.elapsed() - began < SECOND);
+    assert!(ann.request(Casino::TIME, ()).await? >= start + DAY.as_secs());
+    assert_eq!(cluster.record::<Pot>(0_u32).await?, None);
+    Ok(())
+}
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "purse", id = 3, key = String, durability = "sync")]
+struct Purse {
+    #[prost(uint64, tag = "1")]
+    coins: u64,
+    /// Rewards are numbered from 0, and each is one coin.
+    #[prost(uint64, tag = "2")]
+    rewards_paid: u64,
+}
+
+struct Rewards {
+    db: Db,
+    purses: Table<String, Purse>,
+    is_atomic: bool,
+}
+
+#[module(id = 2, choice = "hash_account")]
+impl Rewards {
+    #[handler]
+    async fn next(&self, tx: &mut Tx, _request: ()) -> Result<u64> {
+        let account = tx.account().to_string();
+        Ok(self.purses.get(tx, &account)?.map_or(0, |purse| purse.rewards_paid))
+    }
+
+    #[handler]
+    async fn claim(&self, cx: &Cx, reward: u64) -> Result<()> {
+        let account = cx.account().to_string();
+        let mark = |purse: &mut Purse| purse.rewards_paid = purse.rewards_paid.max(reward + 1);
+        let paying = self.db.transact(|tx| {
+            let purse = self.purses.get_or_default(tx, &account)?;
+            purse.coins += u64::from(purse.rewards_paid == reward);
+            if self.is_atomic {
+                mark(purse);
+            }
+            Ok(())
+        });
+        paying.await?;
+
+        // Sleep: a call to another service, in virtual time.
+        sleep(SECOND / 2).await;
+        self.db.transact(|tx| Ok(self.purses.get_or_default(tx, &account).map(mark)?)).await
+    }
+}
+
+struct Claimant;
+
+impl Scenario for Claimant {
+    async fn run(&self, bot: &mut Bot) -> Result<(), bots::Failure> {
+        let reward = bot.request(Rewards::NEXT, ()).await?;
+        bot.request(Rewards::CLAIM, reward).await
+    }
+}
+
+fn claim_rewards(seed: u64, is_atomic: bool) -> testing::Result {
+    let game = move || {
+        linkstead::provider("rewards")
+            .module(move |setup| Ok(Rewards { db: setup.db()?, purses: setup.table()?, is_atomic }))
+            .bots(|| Claimant)
+            .invariant("each reward is paid once", async |records| {
+                for (account, purse) in records.all::<Purse>().await? {
+                    records.check(purse.coins == purse.rewards_paid, format!("{account} has {purse:?}"))?;
+                }
+                Ok(())
+            })
+    };
+    Cluster::builder(game).providers(2).simulated(seed).run_bots(5, 10)
+}
+
+/// The same seed passes if one transaction both pays and marks the reward.
+#[test]
+fn run_bots_finds_a_double_payment_and_accepts_its_fix() -> testing::Result {
+    let failed = (0..20).find_map(|seed| Some((seed, claim_rewards(seed, false).err()?)));
+    let (seed, failure) = failed.expect("a fault interrupts a claim");
+    assert!(failure.to_string().contains("each reward is paid once"), "{failure}");
+
+    claim_rewards(seed, true)
 }
 
 /// Returns a random number of a handler, and the digest of a run with contention and a crash.
