@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use linkstead::testing::simulated;
 use linkstead::{Account, AuthRequest, Authenticator, Config, Error, Result, code};
 use net::calls::CallError;
 use wire::link::{AUTHENTICATE, message};
@@ -47,7 +48,7 @@ async fn ask(
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn authenticator_replies_once_per_call() {
     let (builder, _stage) = game();
     let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), Config::default()).await;
@@ -60,7 +61,7 @@ async fn authenticator_replies_once_per_call() {
     assert_eq!(ask(&linkd, "ann", b"open", SOON).await, Ok("ann".to_owned()), "it lives on");
 }
 
-#[tokio::test]
+#[simulated]
 async fn missing_authenticator_is_a_role_violation() {
     let (builder, _stage) = game();
     let (_running, _gateway, linkd) = pair(builder, Config::default()).await;

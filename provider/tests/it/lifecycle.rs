@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use base::{Epoch, NodeId};
+use linkstead::testing::simulated;
 use linkstead::{Builder, Config, Cx, Db, Env, Error, Linkds, Record, Result, Running, Setup, Table, module};
 use parking_lot::Mutex;
+use servers::Poll;
 use tokio::sync::watch;
 use wire::link::{self, message};
 
@@ -107,7 +109,7 @@ pub async fn failed(builder: Builder) -> String {
     start(builder, Config::default(), 1).await.err().expect("the start fails").to_string()
 }
 
-#[tokio::test]
+#[simulated]
 async fn hooks_surround_requests_and_share_a_table() {
     let (builder, log) = game("");
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -139,7 +141,7 @@ async fn writes_of_on_stop_are_stored() {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn failed_on_start_stops_the_earlier_modules() {
     for (fault, cause) in
         [("second start fails", "code 1: planned"), ("second start panics", "it panicked: planned")]
@@ -153,7 +155,7 @@ async fn failed_on_start_stops_the_earlier_modules() {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn failed_on_stop_is_reported_and_others_run() {
     for (fault, cause) in [("second stop fails", "code 1: planned"), ("second stop hangs", "timed out")] {
         let (builder, log) = game(fault);
@@ -164,14 +166,10 @@ async fn failed_on_stop_is_reported_and_others_run() {
 }
 
 /// A signal during the start drops its future.
-#[tokio::test]
+#[simulated]
 async fn start_can_be_abandoned_during_on_start() {
     let (builder, log) = game("second start hangs");
-    let first_started = async {
-        while log.lock().is_empty() {
-            tokio::task::yield_now().await;
-        }
-    };
+    let first_started = Poll::every_ms(1).until("the first hook has run", async || !log.lock().is_empty());
     tokio::select! {
         _ = start(builder, Config::default(), 1) => panic!("the start ended"),
         () = first_started => {}
@@ -187,7 +185,7 @@ struct Clash;
 #[module(id = 3)]
 impl Clash {}
 
-#[tokio::test]
+#[simulated]
 async fn two_record_types_cannot_share_an_id() {
     let error = failed(game("").0.module(|setup| setup.table::<_, Wallet>().map(|_| Clash))).await;
     assert!(error.contains("table wallet has the same id (1) as table purse"), "{error}");

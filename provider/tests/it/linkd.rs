@@ -8,10 +8,11 @@ use base::{Epoch, Generation, LinkSid, NodeId, Role, TypeId};
 use linkstead::{Builder, Config, Env, Linkd, Linkds, Push, Rpc, Running};
 use net::hello::{self, LocalIdentity, Peer};
 use net::link::{Closed, Handler, Link};
-use net::{NetIo, Tcp};
+use net::machine::{Listener, Stream};
+use net::{NetIo, Network};
 use prost::Message;
 use servers::Poll;
-use tokio::net::tcp::OwnedReadHalf;
+use tokio::io::ReadHalf;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -28,7 +29,7 @@ pub const SOON: Duration = Duration::from_secs(10);
 pub struct Provider {
     pub link: Link,
     frames: mpsc::Receiver<Owned>,
-    running: JoinHandle<(Closed, OwnedReadHalf)>,
+    running: JoinHandle<(Closed, ReadHalf<Stream>)>,
     pause: CancellationToken,
 }
 
@@ -160,7 +161,7 @@ impl Provider {
     }
 
     /// Stops reading. No frame may be in flight.
-    pub async fn stop_reading(self) -> (Link, OwnedReadHalf) {
+    pub async fn stop_reading(self) -> (Link, ReadHalf<Stream>) {
         self.pause.cancel();
         (self.link, self.running.await.expect("no panic").1)
     }
@@ -192,15 +193,15 @@ pub fn sent(frame: &Owned) -> Sent {
 
 /// Where providers find the linkd.
 pub struct Gateway {
-    listener: tokio::net::TcpListener,
+    listener: Listener,
     pub addr: SocketAddr,
     ours: LocalIdentity,
 }
 
 impl Gateway {
     pub async fn new(name: &str, epoch: u64) -> Self {
-        let listener = Tcp.bind(([127, 0, 0, 1], 0).into()).await.expect("a free port");
-        let addr = listener.local_addr().expect("an address");
+        let listener = Network.bind(([127, 0, 0, 1], 0).into()).await.expect("a free port");
+        let addr = Network.local_addr(&listener).expect("an address");
         let node = NodeId::new(name).expect("a plain name");
         let (cluster, role) = ("test".to_owned(), hello::Role::Linkd);
         Self { listener, addr, ours: LocalIdentity { cluster, node, role, epoch: Epoch(epoch), worker: 0 } }
@@ -217,7 +218,7 @@ impl Gateway {
     }
 
     async fn take(&self) -> Provider {
-        let (mut stream, from) = self.listener.accept().await.expect("a connection");
+        let (mut stream, from) = Network.accept(&self.listener).await.expect("a connection");
         net::preface::read(&mut stream).await.expect("a preface");
         let peer =
             hello::accept(&mut stream, &hello::Proof::Loopback(from), &self.ours, &[hello::Role::Provider])
@@ -225,8 +226,8 @@ impl Gateway {
         self.serve(stream, peer.expect("a hello"))
     }
 
-    fn serve(&self, stream: tokio::net::TcpStream, peer: Peer) -> Provider {
-        let (mut read, write) = stream.into_split();
+    fn serve(&self, stream: Stream, peer: Peer) -> Provider {
+        let (mut read, write) = tokio::io::split(stream);
         let link = Link::new(peer, Generation(1), write);
         let (sender, frames) = mpsc::channel(65_536);
         tokio::spawn(net::outbox::drive(link.outbox.clone()));

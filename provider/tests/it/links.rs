@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use base::{Epoch, LinkSid};
+use linkstead::testing::simulated;
 use linkstead::{Audience, Config, Error, LinkRef, code};
 use wire::link::{self, message};
 use wire::node::Meta;
@@ -21,7 +22,7 @@ fn code_of(error: Error) -> i32 {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn session_of_an_old_epoch_is_unreachable() {
     let (builder, _stage) = game();
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -40,7 +41,7 @@ async fn session_of_an_old_epoch_is_unreachable() {
     assert_eq!(running.status()["counts"]["dropped"]["push_no_link"], 4);
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_push_to_many_names_them_in_one_frame() {
     let (builder, _stage) = game();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -54,7 +55,7 @@ async fn a_push_to_many_names_them_in_one_frame() {
     assert_eq!(linkd.sent().await.result(1), 0);
 }
 
-#[tokio::test]
+#[simulated]
 async fn online_follows_sessions_and_roles() {
     let (builder, _stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -72,7 +73,7 @@ async fn online_follows_sessions_and_roles() {
     until(&running, "empty", |status| online(status, 0)).await;
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_kick_stops_the_session_and_waits_for_its_gateway() {
     let (builder, stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -87,7 +88,7 @@ async fn a_kick_stops_the_session_and_waits_for_its_gateway() {
     until(&running, "gone", |_| stage.lines() == ["gone alice Some(118)"]).await;
 }
 
-#[tokio::test]
+#[simulated]
 async fn kick_carries_the_games_code_and_text() {
     let (builder, _stage) = game();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -98,7 +99,7 @@ async fn kick_carries_the_games_code_and_text() {
     assert_eq!(linkd.sent().await.result(1), 0);
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_dynamic_module_is_bound_for_its_sessions() {
     let (builder, _stage) = game();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -116,7 +117,7 @@ async fn a_dynamic_module_is_bound_for_its_sessions() {
 
 /// The service manager drops a linkd whose connection is healthy: no session is disconnected. Once the
 /// connection breaks, it is not redialled.
-#[tokio::test]
+#[simulated]
 async fn unlisted_linkd_keeps_its_healthy_connection() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, stage) = game();
@@ -142,7 +143,7 @@ async fn unlisted_linkd_keeps_its_healthy_connection() {
     gateway.accept().await.introduce().await;
 }
 
-#[tokio::test]
+#[simulated]
 async fn malformed_frame_gets_goodbye_and_redial() {
     let (builder, _stage) = game();
     let (_running, gateway, linkd) = pair(builder, Config::default()).await;
@@ -156,7 +157,7 @@ async fn malformed_frame_gets_goodbye_and_redial() {
 }
 
 /// A kick whose gateway disconnects is resent when it reconnects.
-#[tokio::test]
+#[simulated]
 async fn a_kick_is_repeated_until_it_is_confirmed() {
     let (builder, _stage) = game();
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -179,7 +180,7 @@ async fn a_kick_is_repeated_until_it_is_confirmed() {
 }
 
 /// A different incarnation answers at the listed address, so its sessions are not trusted.
-#[tokio::test]
+#[simulated]
 async fn connection_with_wrong_epoch_is_not_used() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
@@ -206,7 +207,7 @@ async fn connection_with_wrong_epoch_is_not_used() {
 }
 
 /// A session kicked while its linkd was disconnected runs no request after the reconnect, however early.
-#[tokio::test]
+#[simulated]
 async fn kicked_session_runs_nothing_after_reconnect() {
     let (builder, _stage) = game();
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -289,7 +290,7 @@ async fn two_linkd_incarnations_are_addressed_separately() {
     until(&running, "dropped", |status| status["counts"]["dropped"]["kicked"] == 1).await;
 }
 
-#[tokio::test]
+#[simulated]
 async fn counted_push_and_check_report_missing_sessions() {
     let (builder, _stage) = game();
     let (running, gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -321,7 +322,7 @@ async fn counted_push_and_check_report_missing_sessions() {
 /// that does not is reported.
 ///
 /// Holds: Z-33.
-#[tokio::test]
+#[simulated]
 async fn disabled_state_changes_are_acknowledged() {
     let (builder, _stage) = game();
     let config = Config { initially_disabled: true, ..Config::default() };
@@ -347,7 +348,7 @@ async fn disabled_state_changes_are_acknowledged() {
 }
 
 /// All linkd workers are called concurrently, and their sent, shed and failed results are summed.
-#[tokio::test]
+#[simulated]
 async fn counted_broadcast_reports_sent_and_failed() {
     let (builder, _stage) = game();
     let gateways = [Gateway::new("linkd-1", 3).await, Gateway::new("linkd-2", 4).await];

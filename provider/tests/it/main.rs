@@ -1,4 +1,4 @@
-//! A provider against a scripted linkd, over real sockets on loopback. `clusters` has the tests with real linkds.
+//! A provider against a scripted linkd, on a simulated or a real network. `clusters` has the tests with real linkds.
 
 mod alone;
 mod auth;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use linkstead::testing::simulated;
 use linkstead::{
     Builder, Config, Cx, Error, ErrorCode, Interceptor, Outcome, Protocol, Result, Table, Tx, code, module,
 };
@@ -120,7 +121,7 @@ fn derived_codes_have_numbers_names_and_texts() {
     assert_eq!(Error::detailed(&Refusal::PVPClosed, "until 9").to_string(), "code -4: PVP_CLOSED (until 9)");
 }
 
-#[tokio::test]
+#[simulated]
 async fn refusal_names_only_a_listed_code() {
     let (_running, _gateway, mut linkd) = pair(shop().0, Config::default()).await;
     linkd.open(1, "alice", None);
@@ -172,7 +173,7 @@ fn errors_survive_the_trip_through_a_service() {
     assert_eq!(linkstead::Failure::from(std::io::Error::other("x")).code, code::EXCEPTION.number);
 }
 
-#[tokio::test]
+#[simulated]
 async fn named_fields_resolve_to_their_tags() {
     let (builder, gateway) = (shop().0, Gateway::new("linkd-1", 3).await);
     let tag = |rpc: base::TypeId| builder.once_tag(7, rpc.protocol().0);
@@ -209,7 +210,7 @@ impl ZigzagId {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn unusable_protobuf_type_fails_the_start() {
     let error = crate::lifecycle::failed(linkstead::provider("a").module(|_| Ok(FixedRoute))).await;
     assert!(
@@ -221,7 +222,7 @@ async fn unusable_protobuf_type_fails_the_start() {
 }
 
 /// A transaction changes the data once although it is retried, and not at all if it fails.
-#[tokio::test]
+#[simulated]
 async fn session_data_follows_commits_per_session() {
     let (_running, _gateway, mut linkd) = pair(shop().0, Config::default()).await;
     linkd.open(1, "alice", None);
@@ -236,7 +237,7 @@ async fn session_data_follows_commits_per_session() {
     assert_eq!(linkd.sent().await.message::<Word>(), Word { number: 1, ..word("") });
 }
 
-#[tokio::test]
+#[simulated]
 async fn session_data_is_dropped_after_on_broken() {
     let (builder, log) = shop();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -268,7 +269,7 @@ impl Interceptor for Guard {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn interceptors_refuse_and_see_every_outcome() {
     let (builder, log) = shop();
     let (a, b) = (Guard("a", log.clone()), Guard("b", log.clone()));

@@ -1,5 +1,6 @@
 //! Transactional outboxes in handlers.
 
+use linkstead::testing::simulated;
 use linkstead::{
     Config, Cx, Db, DbTx, EntryId, Error, Links, OnlineHandle, Outbox, Result, Table, Tx, module,
 };
@@ -29,7 +30,7 @@ impl Post {
 
 /// Entries are delivered in order, each with its own id.
 /// Holds: M-23.
-#[tokio::test]
+#[simulated]
 async fn outbox_delivers_only_committed_entries() {
     let (delivered, mut letters) = mpsc::unbounded_channel::<(EntryId, String)>();
     let builder = linkstead::provider("post").module(move |setup| {
@@ -98,7 +99,7 @@ impl Payroll {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn one_function_pushes_from_every_transaction() {
     let builder = linkstead::provider("payroll").module(|setup| {
         let wallets = Wallets { purses: setup.table()?, online: setup.online(), links: setup.links() };

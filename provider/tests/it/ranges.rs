@@ -2,6 +2,7 @@
 
 use base::{ModuleId, TypeId};
 use linkstead::client::once::{IssuedRange, NUMBER_TAG, RANGE_PROTOCOL};
+use linkstead::testing::simulated;
 use linkstead::{Builder, Config, Result, Table, Tx, code, module};
 use wire::payload::Head;
 
@@ -42,7 +43,7 @@ async fn count(linkd: &mut Provider, tag: u32, id: u64) -> i64 {
     if reply.result(1) == 0 { reply.message::<Balance>().coins } else { reply.result(1) }
 }
 
-#[tokio::test]
+#[simulated]
 async fn sixteen_ranges_keep_64_replies_each() {
     let (_running, _gateway, mut linkd) = pair(till(), Config::default()).await;
     linkd.open(1, "alice", None);
@@ -64,7 +65,7 @@ async fn sixteen_ranges_keep_64_replies_each() {
 }
 
 /// Each of the game's own ids below would share a slot with the issued one, if the slots were not separate.
-#[tokio::test]
+#[simulated]
 async fn issued_and_own_ids_do_not_interfere() {
     let (_running, _gateway, mut linkd) = pair(till(), Config::default()).await;
     linkd.open(1, "alice", None);
@@ -76,7 +77,7 @@ async fn issued_and_own_ids_do_not_interfere() {
     assert_eq!(count(&mut linkd, NUMBER_TAG, 5).await, code::DECODE_ERROR.result());
 }
 
-#[tokio::test]
+#[simulated]
 async fn module_without_once_issues_no_range() {
     let (running, _gateway, mut linkd) = pair(game().0, Config::default()).await;
     linkd.open(1, "alice", None);

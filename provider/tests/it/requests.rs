@@ -1,5 +1,6 @@
 //! Guarantees to clients: one reply per request, in order, even if handlers fail.
 
+use linkstead::testing::simulated;
 use linkstead::{Config, code};
 use tokio::io::AsyncReadExt;
 use wire::link;
@@ -9,7 +10,7 @@ use wire::payload::Head;
 use crate::game::{Hall, Room, Shout, Word, game, word};
 use crate::linkd::{self, pair, sent, type_of, until};
 
-#[tokio::test]
+#[simulated]
 async fn a_request_is_answered_and_a_notify_is_not() {
     let (builder, stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -21,16 +22,15 @@ async fn a_request_is_answered_and_a_notify_is_not() {
     assert_eq!(reply.message::<Word>(), word("hi"));
     assert_eq!(stage.lines(), ["hint psst", "echo alice hi"]);
     let status = running.status();
-    // On a slow machine, the first message uses up the time for inline work.
     let [inline, pooled] = ["inline", "pooled"].map(|count| status["counts"][count].as_u64().unwrap());
-    assert!(inline >= 1 && inline + pooled == 2, "{inline} inline, {pooled} pooled");
+    assert_eq!((inline, pooled), (2, 0));
     assert_eq!(status["counts"]["handler_errors"], 1);
 }
 
 /// A waiting request blocks later ones of its session, but not of others. The session's end comes last.
 ///
 /// Holds: Z-11.
-#[tokio::test]
+#[simulated]
 async fn one_session_runs_in_order_and_its_end_comes_last() {
     let (builder, stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -51,7 +51,7 @@ async fn one_session_runs_in_order_and_its_end_comes_last() {
     assert_eq!(stage.lines(), expected);
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_parallel_handler_overlaps() {
     let (builder, stage) = game();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -64,7 +64,7 @@ async fn a_parallel_handler_overlaps() {
 }
 
 /// Holds: X-05.
-#[tokio::test]
+#[simulated]
 async fn errors_and_panics_become_results_and_the_session_lives_on() {
     let (builder, _stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -85,7 +85,7 @@ async fn errors_and_panics_become_results_and_the_session_lives_on() {
     assert_eq!(running.status()["counts"]["panics"], 1);
 }
 
-#[tokio::test]
+#[simulated]
 async fn unanswerable_messages_are_counted() {
     let (builder, _stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -103,7 +103,7 @@ async fn unanswerable_messages_are_counted() {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn session_over_its_limit_gets_busy() {
     let (builder, stage) = game();
     let config = Config { in_flight_max: 2, ..Config::default() };
@@ -118,7 +118,7 @@ async fn session_over_its_limit_gets_busy() {
 }
 
 /// A handler's effects are sent in order on one connection, with the reply last.
-#[tokio::test]
+#[simulated]
 async fn effects_leave_in_order_and_the_reply_is_last() {
     let (builder, _stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -194,7 +194,7 @@ async fn slow_linkd_gets_backpressure_without_loss() {
 }
 
 /// Sheddable requests are rejected first, and the most critical keep running.
-#[tokio::test]
+#[simulated]
 async fn an_overloaded_provider_sheds_by_level() {
     let (builder, stage) = game();
     let overload = linkstead::Overload { in_flight_max: 4, ..Default::default() };

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::{Epoch, NodeId};
 use bytes::Bytes;
+use linkstead::testing::simulated;
 use linkstead::{
     Builder, Config, Env, Error, LeaderboardConfig, Linkds, Record, Result, StartError, Table, Tx, module,
 };
@@ -81,7 +82,7 @@ fn memory() -> Arc<dyn Backend> {
     open(LocalKind::Memory, Path::new("")).expect("it needs a thread")
 }
 
-#[tokio::test]
+#[simulated]
 async fn incompatible_schema_fails_startup_before_dialling() {
     let (gateway, storage) = (Gateway::new("linkd-1", 3).await, memory());
     let empty = Gateway::new("linkd-2", 3).await;
@@ -135,13 +136,13 @@ fn away() -> Arc<Away> {
     Arc::new(Away { over: memory(), away: AtomicBool::new(true), asked: Notify::new() })
 }
 
-#[tokio::test]
+#[simulated]
 async fn provider_waits_for_storage_before_dialling() {
     let (gateway, away) = (Gateway::new("linkd-1", 3).await, away());
     let storage: Arc<dyn Backend> = away.clone();
     let starting =
         old().start(Config::default(), env("game-1", &gateway, &storage), CancellationToken::new());
-    let starting = tokio::spawn(starting);
+    let starting = tokio::task::spawn_local(starting);
     for _ in 0..3 {
         away.asked.notified().await;
         assert!(!starting.is_finished());
@@ -157,12 +158,15 @@ async fn provider_waits_for_storage_before_dialling() {
     assert_eq!(linkd.link.peer.node.as_str(), "game-1");
 }
 
-#[tokio::test]
+#[simulated]
 async fn waiting_for_storage_can_be_cancelled() {
     let (gateway, away, cancel) = (Gateway::new("linkd-1", 3).await, away(), CancellationToken::new());
     let storage: Arc<dyn Backend> = away.clone();
-    let starting =
-        tokio::spawn(old().start(Config::default(), env("game-1", &gateway, &storage), cancel.clone()));
+    let starting = tokio::task::spawn_local(old().start(
+        Config::default(),
+        env("game-1", &gateway, &storage),
+        cancel.clone(),
+    ));
     away.asked.notified().await;
     cancel.cancel();
     let stopped = starting.await.unwrap().err();
@@ -183,7 +187,7 @@ fn guild(groups: u32) -> Builder {
 }
 
 /// Holds: Z-45, BI-112.
-#[tokio::test]
+#[simulated]
 async fn group_count_mismatch_fails_startup() {
     let (gateway, storage) = (Gateway::new("linkd-1", 3).await, memory());
     let empty = Gateway::new("linkd-2", 3).await;

@@ -1,5 +1,6 @@
 //! A provider's registration with linkds, and startup failures.
 
+use linkstead::testing::simulated;
 use linkstead::{Builder, Choice, Config, Cx, Linkds, ModuleConfig, NodeId, code, module};
 use wire::link::{self, message};
 
@@ -7,7 +8,7 @@ use crate::game::{Room, Word, game};
 use crate::linkd::{Gateway, start};
 
 /// Holds: Z-19, Z-20, Z-21.
-#[tokio::test]
+#[simulated]
 async fn each_worker_gets_announce_bind_subscribe() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
@@ -48,7 +49,7 @@ async fn each_worker_gets_announce_bind_subscribe() {
 /// A rejected step is retried, and later steps wait until it is accepted.
 ///
 /// Holds: Z-21.
-#[tokio::test]
+#[simulated]
 async fn rejected_registration_step_is_retried() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, _stage) = game();
@@ -64,7 +65,7 @@ async fn rejected_registration_step_is_retried() {
 }
 
 /// Holds: Z-25.
-#[tokio::test]
+#[simulated]
 async fn load_reports_are_numbered_and_carry_the_proposals() {
     let (builder, _stage) = game();
     let config = Config { propose_max_online: 50, max_online_new: 5, ..Config::default() };
@@ -89,7 +90,7 @@ async fn load_reports_are_numbered_and_carry_the_proposals() {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn invalid_provider_does_not_start() {
     let refused = async |builder: linkstead::Builder, config: Config| {
         let linkds = Linkds::Fixed {
@@ -115,7 +116,7 @@ async fn invalid_provider_does_not_start() {
 
 /// Two linkds respond to concurrent calls independently, in reverse order. Only the one that rejects is
 /// retried.
-#[tokio::test]
+#[simulated]
 async fn registration_is_independent_per_linkd() {
     let gateways = [Gateway::new("linkd-1", 3).await, Gateway::new("linkd-2", 4).await];
     let listed = gateways.iter().map(|gateway| gateway.listed(1)).collect();
@@ -156,7 +157,7 @@ macro_rules! many_modules {
 many_modules!(M1 21, M2 22, M3 23, M4 24, M5 25, M6 26, M7 27, M8 28, M9 29, M10 30, M11 31, M12 32);
 
 /// However many modules there are, registration is one Announce and one Bind.
-#[tokio::test]
+#[simulated]
 async fn many_modules_register_with_two_calls() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (running, _list) = start(many(), Config::default(), vec![gateway.listed(1)]).await;

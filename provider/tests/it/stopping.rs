@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::{Epoch, NodeId, Span};
+use linkstead::testing::simulated;
 use linkstead::{Config, Env, Linkds, code};
 use net::link::Closed;
 use node::lifecycle::Budgets;
@@ -22,7 +23,7 @@ pub const PATIENT: Budgets = Budgets {
 };
 
 /// Holds: G-13, G-14.
-#[tokio::test]
+#[simulated]
 async fn shutdown_drains_requests_then_says_goodbye() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let (builder, stage) = game();
@@ -59,7 +60,7 @@ async fn shutdown_drains_requests_then_says_goodbye() {
 }
 
 /// Holds: G-15, G-16.
-#[tokio::test]
+#[simulated]
 async fn drain_timeout_is_reported() {
     let (builder, stage) = game();
     let (running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -79,7 +80,7 @@ async fn drain_timeout_is_reported() {
 }
 
 /// Dropping it stops it: the linkd sees its connection end.
-#[tokio::test]
+#[simulated]
 async fn a_dropped_provider_is_gone() {
     let (builder, _stage) = game();
     let (running, _gateway, linkd) = pair(builder, Config::default()).await;
@@ -90,7 +91,7 @@ async fn a_dropped_provider_is_gone() {
 /// Found by simulation: once a linkd has seen a newer incarnation of this node, redialling can never succeed.
 ///
 /// Holds: H-16, Z-24.
-#[tokio::test]
+#[simulated]
 async fn superseded_provider_stops() {
     let (builder, _stage) = game();
     let (running, _gateway, linkd) = pair(builder, Config::default()).await;

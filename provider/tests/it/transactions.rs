@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use base::{Epoch, NodeId};
+use linkstead::testing::simulated;
 use linkstead::{
     Builder, Config, Durability, Env, Error, Linkds, Links, Record, Result, Role, Table, Tx, code, module,
 };
@@ -123,7 +124,7 @@ fn bank() -> (Builder, Arc<AtomicU32>) {
 }
 
 /// Effects are sent after the commit, the role first and the reply last, however often the handler ran.
-#[tokio::test]
+#[simulated]
 async fn effects_are_sent_once_and_in_order() {
     let (builder, runs) = bank();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -144,7 +145,7 @@ async fn effects_are_sent_once_and_in_order() {
 }
 
 /// The first attempts end with a cache miss, and the first request fails.
-#[tokio::test]
+#[simulated]
 async fn pushes_of_both_kinds_keep_their_order() {
     let (_running, _gateway, mut linkd) = pair(bank().0, Config::default()).await;
     linkd.open(1, "alice", None);
@@ -158,7 +159,7 @@ async fn pushes_of_both_kinds_keep_their_order() {
 }
 
 /// Holds: BI-036, BI-037, BI-038.
-#[tokio::test]
+#[simulated]
 async fn duplicate_request_gets_the_stored_reply() {
     let (builder, _) = bank();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;
@@ -194,7 +195,7 @@ async fn duplicate_request_gets_the_stored_reply() {
     assert_eq!(linkd.sent().await.message::<Balance>().coins, 21);
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_panic_undoes_everything_and_answers() {
     let (builder, _) = bank();
     let (_running, _gateway, mut linkd) = pair(builder, Config::default()).await;

@@ -3,6 +3,7 @@
 use base::{LinkSid, ProtocolId, TypeId};
 use linkstead::Config;
 use linkstead::prelude::*;
+use linkstead::testing::simulated;
 use prost::Message;
 use wire::link;
 use wire::payload::Head;
@@ -72,7 +73,7 @@ impl Observer {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn updates_coalesce_while_the_linkd_is_behind() {
     for view in [Scores::SHARED.type_id, Scores::OWN.type_id] {
         let game = linkstead::provider("scores").module(|setup| Ok(Scores(setup.table()?)));

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use linkstead::client::{self, Options, Reconnect};
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 use linkstead::{
     Builder, Cx, Db, Error, ErrorCode, Record, Result, Retry, Service, Setup, Table, Tx, module,
 };
@@ -103,7 +103,7 @@ async fn start(providers: usize) -> testing::Result<(Cluster, Arc<AtomicU32>)> {
     Ok((Cluster::builder(move || till(shared.clone())).providers(providers).start().await?, commits))
 }
 
-#[tokio::test]
+#[simulated]
 async fn client_error_has_the_name_and_the_variant() -> testing::Result {
     let (cluster, _) = start(1).await?;
     let error = cluster.player("ann").await?.request_once(Till::PAY, pay(0)).await.unwrap_err();
@@ -114,7 +114,7 @@ async fn client_error_has_the_name_and_the_variant() -> testing::Result {
 }
 
 /// Two live clients of one account use two providers, and a third logs in after a crash.
-#[tokio::test]
+#[simulated]
 async fn clients_of_one_account_never_share_a_number() -> testing::Result {
     let (mut cluster, _) = start(2).await?;
     let (first, second) = (cluster.player("ann").await?, cluster.player("ann").await?);
@@ -158,7 +158,7 @@ async fn request_once_survives_a_lost_connection() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn request_once_gives_up_with_an_unknown_outcome() -> testing::Result {
     let (cluster, commits) = start(1).await?;
     let ann = cluster
@@ -176,7 +176,7 @@ async fn request_once_gives_up_with_an_unknown_outcome() -> testing::Result {
 }
 
 /// The sixteenth later login takes over the slots of the first client's range.
-#[tokio::test]
+#[simulated]
 async fn superseded_client_takes_a_new_range() -> testing::Result {
     let (cluster, _) = start(1).await?;
     let old = cluster.player("ann").await?;
@@ -191,7 +191,7 @@ async fn superseded_client_takes_a_new_range() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn numbering_rejects_a_wrong_handler_or_account() -> testing::Result {
     let (cluster, commits) = start(1).await?;
     let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
@@ -203,7 +203,7 @@ async fn numbering_rejects_a_wrong_handler_or_account() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn hooks_of_each_provider_use_shared_records() -> testing::Result {
     let (mut cluster, _) = start(2).await?;
     assert_eq!(cluster.record::<Total>("started").await?, Some(Total { coins: 2 }));
@@ -212,7 +212,7 @@ async fn hooks_of_each_provider_use_shared_records() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn service_errors_reach_another_provider() -> testing::Result {
     let (cluster, _) = start(2).await?;
     let nodes = cluster.provider(0)?.nodes();

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead::{Error, module};
 
 use crate::clusters::guild::{Deposited, Guild, Vault, Visits, Welcome, provider};
 
-#[tokio::test]
+#[simulated]
 async fn players_on_three_providers_share_a_record() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(3).start().await?;
     cluster.put_record("guild", Vault { gold: 100 }).await?;
@@ -24,7 +24,7 @@ async fn players_on_three_providers_share_a_record() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[simulated]
 async fn pushes_are_expected_in_any_order_of_types() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let ann = cluster.player("ann").await?;
@@ -41,7 +41,7 @@ async fn pushes_are_expected_in_any_order_of_types() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn missing_push_lists_what_arrived_instead() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let ann = cluster.player("ann").await?;
@@ -62,7 +62,7 @@ async fn clusters_of_one_process_are_independent() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn bots_of_the_game_play() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).start().await?;
     let summary = cluster.run_bots(5, 1).await?;
@@ -76,7 +76,7 @@ struct Empty;
 #[module(id = 2)]
 impl Empty {}
 
-#[tokio::test]
+#[simulated]
 async fn mistakes_name_their_cause() -> testing::Result {
     let broken = || linkstead::provider("broken").module::<Empty>(|_| Err(Error::code(1, "no map file")));
     let error = Cluster::start(broken).await.err().unwrap().to_string();

@@ -7,7 +7,7 @@ use linkstead::authentication::{AuthRequest, Authenticator, Credential, Issued, 
 use linkstead::client::{self, LoginStorage, MemoryStorage, Options};
 use linkstead::code;
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster, ClusterBuilder};
+use linkstead::testing::{self, Cluster, ClusterBuilder, simulated};
 use prost::Message;
 
 #[derive(Debug, Clone, Copy, ErrorCode)]
@@ -59,7 +59,7 @@ async fn refusal(cluster: &Cluster, method: &str) -> client::Error {
     cluster.player_with(Options::credential(&cluster.addrs(), Credential::new(method))).await.unwrap_err()
 }
 
-#[tokio::test]
+#[simulated]
 async fn error_module_passes_the_games_code_on() -> testing::Result {
     let cluster = cluster(Some(9)).start().await?;
     assert_eq!(
@@ -87,7 +87,7 @@ fn authenticator_may_have_its_own_log_in() {
     Guard.log_in();
 }
 
-#[tokio::test]
+#[simulated]
 async fn errors_stay_hidden_without_an_error_module() -> testing::Result {
     let cluster = cluster(None).start().await?;
     for method in ["knock", "outage"] {
@@ -96,13 +96,13 @@ async fn errors_stay_hidden_without_an_error_module() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn unknown_error_module_fails_the_start() {
     let failure = cluster(Some(8)).start().await.err().unwrap();
     assert!(format!("{failure:?}").contains("error module 8"), "{failure:?}");
 }
 
-#[tokio::test]
+#[simulated]
 async fn game_errors_count_as_failed_logins() -> testing::Result {
     let limited =
         cluster(Some(9)).set("linkd.auth_failures_burst", 1).set("linkd.auth_failures_per_second", 1);
@@ -125,7 +125,7 @@ async fn guests_spread_over_providers_and_gateways() -> testing::Result {
     panic!("the logins took only these routes: {routes:?}");
 }
 
-#[tokio::test]
+#[simulated]
 async fn secrets_are_saved_before_the_login_queue() -> testing::Result {
     let queued = cluster(Some(9)).set("linkd.login_queue.logins_burst", 1);
     let cluster = queued.set("linkd.login_queue.logins_per_second", 2).start().await?;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use linkstead::client::{Event, Options, Reconnect};
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 
 use crate::clusters::guild::{Guild, Vault, Visits, Welcome, counting, provider};
 
@@ -27,7 +27,7 @@ async fn kill_loses_unwritten_commits_and_keeps_durable_ones() -> testing::Resul
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn graceful_restart_writes_every_commit() -> testing::Result {
     let mut cluster = Cluster::start(provider).await?;
     for count in 1..=3 {
@@ -55,7 +55,7 @@ async fn another_provider_takes_over_after_a_kill() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn kill_fails_running_requests_and_runs_no_hook() -> testing::Result {
     let departures = Arc::new(AtomicU32::new(0));
     let counter = departures.clone();
@@ -73,7 +73,7 @@ async fn kill_fails_running_requests_and_runs_no_hook() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn dropped_player_ends_its_session() -> testing::Result {
     let departures = Arc::new(AtomicU32::new(0));
     let counter = departures.clone();
@@ -86,7 +86,7 @@ async fn dropped_player_ends_its_session() -> testing::Result {
     eventually("the hook has run", async || Ok(departures.load(Ordering::SeqCst) == 1)).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn paused_database_delays_a_durable_reply() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let ann = cluster.player("ann").await?;
@@ -103,7 +103,7 @@ fn reconnecting(cluster: &Cluster) -> Options {
     Options { reconnect: Some(Reconnect::default()), ..cluster.options("ann") }
 }
 
-#[tokio::test]
+#[simulated]
 async fn silent_outage_leaves_a_half_open_session() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let ann = cluster.player_with(reconnecting(&cluster)).await?;
@@ -122,7 +122,7 @@ async fn silent_outage_leaves_a_half_open_session() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn player_moves_to_another_gateway() -> testing::Result {
     let cluster = Cluster::builder(provider).linkds(2).start().await?;
     let ann = cluster.player_with(reconnecting(&cluster)).await?;

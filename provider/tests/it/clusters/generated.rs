@@ -2,7 +2,7 @@
 
 use linkstead::prelude::*;
 use linkstead::serde_json::json;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use prost_types::{Any, FieldMask, Struct, Timestamp, Value};
 
 mod messages {
@@ -38,7 +38,7 @@ struct Heroes;
 impl Heroes {}
 
 /// An operator's JSON is encoded by the shapes and decoded by `prost`, so the two must agree.
-#[tokio::test]
+#[simulated]
 async fn shapes_match_the_generated_encoding() -> testing::Result {
     let game =
         || linkstead::provider("heroes").module(|setup| setup.table::<_, messages::Hero>().map(|_| Heroes));

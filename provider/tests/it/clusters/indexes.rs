@@ -2,7 +2,7 @@
 
 use linkstead::code;
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use tables::operator::{RecordOperation, RecordRequest};
 
 #[derive(Clone, PartialEq, prost::Message, Shape)]
@@ -29,7 +29,7 @@ impl Names {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn client_gets_the_codes_of_an_index() -> testing::Result {
     let game = || linkstead::provider("names").module(|setup| Ok(Names(setup.table()?)));
     let cluster = Cluster::builder(game).providers(2).start().await?;

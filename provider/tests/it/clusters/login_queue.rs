@@ -1,13 +1,14 @@
 //! The login queue, set in a game's configuration, with a client that does not request queue notices.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use linkstead::code;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
+use tokio::time::Instant;
 
 use crate::clusters::guild;
 
-#[tokio::test]
+#[simulated]
 async fn logins_beyond_the_burst_are_paced() -> testing::Result {
     let builder = Cluster::builder(guild::provider).set("linkd.login_queue.logins_burst", 1);
     let cluster = builder.set("linkd.login_queue.logins_per_second", 4).start().await?;
@@ -17,7 +18,7 @@ async fn logins_beyond_the_burst_are_paced() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn full_queue_refuses_the_login() -> testing::Result {
     let builder = Cluster::builder(guild::provider).set("linkd.login_queue.logins_burst", 1);
     let builder = builder.set("linkd.login_queue.logins_per_second", 1);

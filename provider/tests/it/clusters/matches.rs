@@ -9,7 +9,7 @@ use linkstead::arena::{
 use linkstead::client::arena::{MatchClient, MatchError};
 use linkstead::client::{Options, Reconnect};
 use linkstead::crates::node::trace::Scope;
-use linkstead::testing::{self, Cluster, Player, eventually};
+use linkstead::testing::{self, Cluster, Player, eventually, simulated};
 use linkstead::{Builder, Record, Result, Table, Tx, module};
 use parking_lot::Mutex;
 use prost::Message;
@@ -161,7 +161,7 @@ async fn finish(cluster: &Cluster, seat: &MatchClient, sum: u64) -> testing::Res
 }
 
 /// Holds: M-01, M-02.
-#[tokio::test]
+#[simulated]
 async fn queued_players_of_one_region_meet_at_one_owner() -> testing::Result {
     let cluster = Cluster::builder(game).providers(3).linkds(2).set("provider.region", "eu").start().await?;
     let mut players = Vec::new();
@@ -187,7 +187,7 @@ async fn queued_players_of_one_region_meet_at_one_owner() -> testing::Result {
 }
 
 /// `ann` reloads her page, and `bob`'s session resumes. Neither requests a ticket.
-#[tokio::test]
+#[simulated]
 async fn queued_players_keep_their_places_after_reconnects() -> testing::Result {
     let cluster = Cluster::start(|| game().sessions(|_| Ok(()))).await?;
     let arena = cluster.arena::<Tally>()?;
@@ -210,7 +210,7 @@ async fn queued_players_keep_their_places_after_reconnects() -> testing::Result 
     eventually("they meet", async || Ok(db.run(|tx| arena.current(tx, "bob")).await?.is_some())).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn operator_inspects_and_ends_a_match() -> testing::Result {
     let cluster = Cluster::builder(game).start().await?;
     let (_player, seat) = solo(&cluster, cluster.options("ann")).await?;
@@ -236,7 +236,7 @@ impl Referee {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn game_keeps_its_own_function_named_match_end() -> testing::Result {
     let cluster = Cluster::builder(|| game().module(|_| Ok(Referee))).start().await?;
     assert_eq!(cluster.call_function("match.end", json!({}))?.await?, 42);
@@ -278,7 +278,7 @@ async fn match_continues_through_kills_stops_and_handovers() -> testing::Result 
     finish(&cluster, &seat, sum).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn single_provider_resumes_its_matches_after_a_restart() -> testing::Result {
     let mut cluster = Cluster::start(game).await?;
     let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;
@@ -292,7 +292,7 @@ async fn single_provider_resumes_its_matches_after_a_restart() -> testing::Resul
     finish(&cluster, &seat, 7).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn player_resumes_through_another_gateway() -> testing::Result {
     let cluster = Cluster::builder(game).providers(2).linkds(2).start().await?;
     let options = Options { reconnect: Some(Reconnect::default()), ..cluster.options("ann") };
@@ -304,7 +304,7 @@ async fn player_resumes_through_another_gateway() -> testing::Result {
 }
 
 /// Holds: M-39, M-41.
-#[tokio::test]
+#[simulated]
 async fn nothing_is_acknowledged_during_a_storage_outage() -> testing::Result {
     let cluster = Cluster::start(game).await?;
     let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;
@@ -318,7 +318,7 @@ async fn nothing_is_acknowledged_during_a_storage_outage() -> testing::Result {
     finish(&cluster, &seat, 10).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn panic_gives_the_player_a_result_and_a_new_match() -> testing::Result {
     let cluster = Cluster::start(game).await?;
     let (ann, seat) = solo(&cluster, cluster.options("ann")).await?;
@@ -333,7 +333,7 @@ async fn panic_gives_the_player_a_result_and_a_new_match() -> testing::Result {
     finish(&cluster, &seat, 3).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn lost_host_of_results_only_ends_the_pending_input() -> testing::Result {
     let mut cluster = Cluster::builder(game).set("provider.matches.commit", "results_only").start().await?;
     let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;
@@ -346,7 +346,7 @@ async fn lost_host_of_results_only_ends_the_pending_input() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn invalid_match_settings_and_queues_fail_the_start() {
     let error = |builder: testing::ClusterBuilder| async { builder.start().await.err().unwrap().to_string() };
     let lease = error(Cluster::builder(game).set("provider.matches.lease", "1ms")).await;
@@ -358,7 +358,7 @@ async fn invalid_match_settings_and_queues_fail_the_start() {
     assert!(error(Cluster::builder(undeclared)).await.contains("add it with `.matches`"));
 }
 
-#[tokio::test]
+#[simulated]
 async fn rules_and_hooks_log_their_match_id() -> testing::Result {
     let cluster = Cluster::start(game).await?;
     let (_ann, seat) = solo(&cluster, cluster.options("ann")).await?;

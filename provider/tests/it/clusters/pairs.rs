@@ -1,7 +1,7 @@
 //! Two records of one table, changed together in transactions that have no type annotation.
 
 use linkstead::prelude::*;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead::transactions::{Isolation, TxOptions};
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -42,7 +42,7 @@ async fn coins(cluster: &Cluster, key: u64) -> testing::Result<Option<i64>> {
     Ok(cluster.record::<Purse>(key).await?.map(|purse| purse.coins))
 }
 
-#[tokio::test]
+#[simulated]
 async fn pair_is_fetched_in_one_batch_and_committed() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     // Waits for the lease, which could cost another attempt.
@@ -55,7 +55,7 @@ async fn pair_is_fetched_in_one_batch_and_committed() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn pair_follows_savepoints_and_inserts_nothing() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     cluster.put_record(1u64, Purse { coins: 5 }).await?;
@@ -76,7 +76,7 @@ async fn pair_follows_savepoints_and_inserts_nothing() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn pair_needs_two_keys_and_write_access() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let purses = cluster.table::<Purse>()?;

@@ -6,7 +6,7 @@ use linkstead::gm::JsonSchema;
 use linkstead::players::PersonalData;
 use linkstead::prelude::*;
 use linkstead::serde_json::{Value, json};
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead::transactions::history::{Replay, Row};
 use prost::Message;
 use serde::Deserialize;
@@ -144,7 +144,7 @@ async fn history_loses_only_the_erased_account() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn entry_is_erased_from_its_neighbours_rows() -> testing::Result {
     let cluster = Cluster::start(game).await?;
     set(&cluster, "note", json!(["guild", 1]), "Zelda").await?;
@@ -158,7 +158,7 @@ async fn entry_is_erased_from_its_neighbours_rows() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn resent_request_is_blank_and_does_not_run() -> testing::Result {
     let cluster = Cluster::start(game).await?;
     let write = |request| Write { request, text: "Zelda".to_owned() };
@@ -183,7 +183,7 @@ async fn resent_request_is_blank_and_does_not_run() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn ban_binds_a_module_login_and_outlasts_erasure() -> testing::Result {
     struct AlwaysAnn;
 
@@ -206,7 +206,7 @@ async fn ban_binds_a_module_login_and_outlasts_erasure() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn current_match_needs_no_match_type() -> testing::Result {
     let cluster = Cluster::start(|| game().matches::<Tally>(|_| Ok(Hooks::new()))).await?;
     assert_eq!(cluster.call_function("ann.show", json!({}))?.await?["matches"], json!([]));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use linkstead::testing::{self, Cluster, Player, eventually};
+use linkstead::testing::{self, Cluster, Player, eventually, simulated};
 use linkstead::{Audience, Builder, Cx, Error, Interceptor, Result, Role, Table, Tx, code, module};
 
 use crate::clusters::guild::Vault;
@@ -57,8 +57,7 @@ impl Steps {
     #[handler]
     async fn crash(&self, _tx: &mut Tx, step: Step) -> Result<()> {
         self.latest.store(step.number, Ordering::SeqCst);
-        // Unlike `panic!`, this prints no backtrace, which can take longer than a commit may wait.
-        std::panic::resume_unwind(Box::new("crashed"))
+        panic!("crashed")
     }
 
     #[handler]
@@ -137,7 +136,7 @@ impl Game {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn transactions_run_ahead_and_other_requests_wait() -> testing::Result {
     let game = Game::start(|game| game).await?;
     let ann = &game.ann;
@@ -154,7 +153,7 @@ async fn transactions_run_ahead_and_other_requests_wait() -> testing::Result {
     game.expect_steps(&[1, 2, 3, 4, 5]).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn transaction_without_a_write_replies_in_order() -> testing::Result {
     for (protocol, pushes) in [(Steps::ANNOUNCE, &[1, 2][..]), (Steps::REFUSE, &[1]), (Steps::CRASH, &[1])] {
         let game = Game::start(|game| game).await?;
@@ -169,7 +168,7 @@ async fn transaction_without_a_write_replies_in_order() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn next_transaction_waits_for_a_role_change() -> testing::Result {
     let game = Game::start(|game| game).await?;
     let (entered, saved, ()) = tokio::join!(
@@ -181,7 +180,7 @@ async fn next_transaction_waits_for_a_role_change() -> testing::Result {
     game.expect_steps(&[1, 2]).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn interceptors_see_one_request_at_a_time() -> testing::Result {
     let game = Game::start(|game| game.interceptor(|_| Ok(Observer))).await?;
     let (first, second, ()) = tokio::join!(
@@ -193,7 +192,7 @@ async fn interceptors_see_one_request_at_a_time() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn another_modules_interceptor_keeps_pipelining() -> testing::Result {
     struct Other;
     #[module(id = 2)]
@@ -224,7 +223,7 @@ async fn encoded_and_resumed_replies_keep_their_order() -> testing::Result {
     game.expect_steps(&[1, 2, 3]).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn unwritten_commit_times_out_without_its_pushes() -> testing::Result {
     let game = Game::start(|game| game).await?;
     let error = game.ann.request(Steps::SAVE, step(1)).await.unwrap_err();
@@ -234,7 +233,7 @@ async fn unwritten_commit_times_out_without_its_pushes() -> testing::Result {
     game.expect_steps(&[2]).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn commit_sends_its_pushes_after_its_linkd_is_gone() -> testing::Result {
     let Game { cluster, ann, latest } = Game::start(|game| game).await?;
     let mut options = cluster.options("bob");

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead::{Audience, Builder, Cx, Db, DbTx, Error, Links, Record, Result, Table, Tx, module};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -62,7 +62,7 @@ fn provider() -> Builder {
 }
 
 /// Each kind of transaction reads the advanced clock, and pushes once if it commits.
-#[tokio::test]
+#[simulated]
 async fn time_and_removals_follow_the_game_clock() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).start().await?;
     let ann = cluster.player("ann").await?;

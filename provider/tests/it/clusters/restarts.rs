@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use linkstead::client::{Error, Event};
-use linkstead::testing::{self, Cluster, Player, eventually};
+use linkstead::testing::{self, Cluster, Player, eventually, simulated};
 use linkstead::{
     Builder, Cx, DbTx, LogoutReason, Record, Result, SessionHooks, SessionInfo, Table, Tx, code, module,
 };
@@ -171,7 +171,7 @@ async fn players_do_not_notice_provider_restarts() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn drain_moves_only_movable_modules_and_a_stop_the_rest() -> testing::Result {
     let mut cluster = Cluster::builder(with_room).providers(2).start().await?;
     let ann = cluster.player("ann").await?;
@@ -198,7 +198,7 @@ async fn drain_moves_only_movable_modules_and_a_stop_the_rest() -> testing::Resu
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn drained_provider_releases_its_records() -> testing::Result {
     let cluster = Cluster::builder(movable).providers(2).start().await?;
     let ann = cluster.player("ann").await?;
@@ -214,7 +214,7 @@ async fn drained_provider_releases_its_records() -> testing::Result {
 }
 
 /// Holds: G-01, G-20.
-#[tokio::test]
+#[simulated]
 async fn resumable_players_leave_a_draining_gateway() -> testing::Result {
     let cluster = Cluster::builder(with_sessions).providers(2).linkds(2).start().await?;
     let players = players(&cluster, true).await?;
@@ -228,7 +228,7 @@ async fn resumable_players_leave_a_draining_gateway() -> testing::Result {
 }
 
 /// Holds: G-14, G-19.
-#[tokio::test]
+#[simulated]
 async fn other_players_get_their_replies_before_the_close() -> testing::Result {
     let cluster = Cluster::builder(movable).linkds(2).start().await?;
     let ann = cluster.player("ann").await?;

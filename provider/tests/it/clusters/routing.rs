@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 use linkstead::{Cx, Record, Result, Role, Table, Tx, code, module};
 use tokio::sync::Notify;
 
@@ -59,7 +59,7 @@ async fn providers_of_roles(cluster: &Cluster, account: &str) -> testing::Result
     Ok(providers)
 }
 
-#[tokio::test]
+#[simulated]
 async fn hash_role_with_sessions_is_opt_in() -> testing::Result {
     let builder = || Cluster::builder(|| provider().sessions(|_| Ok(()))).providers(2);
     let bound_at_login = providers_of_roles(&builder().start().await?, "ann").await?;
@@ -75,7 +75,7 @@ async fn hash_role_with_sessions_is_opt_in() -> testing::Result {
 }
 
 /// The client has its error, and its next request may already have run.
-#[tokio::test]
+#[simulated]
 async fn transaction_does_not_commit_after_its_link_closed() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let ann = cluster.player("ann").await?;
@@ -105,7 +105,7 @@ impl Door {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn change_role_works_without_sessions() -> testing::Result {
     let cluster = Cluster::start(|| linkstead::provider("door").module(|_| Ok(Door))).await?;
     assert!(cluster.player("ann").await?.request(Door::ENTER, 7).await?);

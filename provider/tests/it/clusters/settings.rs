@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use linkstead::settings::{Secret, Time};
-use linkstead::testing::{self, Cluster, ClusterBuilder};
+use linkstead::testing::{self, Cluster, ClusterBuilder, simulated};
 use linkstead::{Builder, Cx, Result, module};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,7 @@ async fn refusal(builder: ClusterBuilder) -> String {
     builder.start().await.err().unwrap().to_string()
 }
 
-#[tokio::test]
+#[simulated]
 async fn file_profile_and_flag_apply_in_order() -> testing::Result {
     let dir = tempfile::tempdir()?;
     let file = dir.path().join("linkstead.toml");
@@ -67,7 +67,7 @@ async fn file_profile_and_flag_apply_in_order() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn bad_settings_name_the_key_and_the_source() {
     let with = |key, value| Cluster::builder(provider).set("game.shop.tax", 0).set(key, value);
     let error = refusal(with("game.coin", "1")).await;
@@ -81,7 +81,7 @@ async fn bad_settings_name_the_key_and_the_source() {
     assert!(error.contains("game.shop: missing field `tax`"), "{error}");
 }
 
-#[tokio::test]
+#[simulated]
 async fn wrong_declarations_give_the_remedy() {
     let error = refusal(Cluster::builder(modules)).await;
     assert!(error.contains("add `.settings::<it::clusters::settings::Rules>(\"game\")`"), "{error}");

@@ -8,7 +8,7 @@ use linkstead::code;
 use linkstead::players::{SessionHooks, SessionInfo};
 use linkstead::prelude::*;
 use linkstead::requests::Interceptor;
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 
 use crate::clusters::matches::Tally;
 
@@ -78,7 +78,7 @@ fn game(order: [usize; 5]) -> Builder {
     order.into_iter().fold(linkstead::provider("club"), |game, at| CALLS[at](game))
 }
 
-#[tokio::test]
+#[simulated]
 async fn parts_get_every_handle_in_any_order() -> testing::Result {
     for order in [[0, 1, 2, 3, 4], [4, 3, 2, 1, 0]] {
         let cluster = Cluster::builder(move || game(order)).set("linkd.auth", "module").start().await?;
@@ -91,7 +91,7 @@ async fn parts_get_every_handle_in_any_order() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn failed_authenticator_fails_the_start() {
     let broken = || game([0, 1, 2, 3, 4]).authenticator_with::<Part>(|_| Err(Error::code(1, "no key file")));
     let error = Cluster::start(broken).await.err().unwrap().to_string();
@@ -99,7 +99,7 @@ async fn failed_authenticator_fails_the_start() {
 }
 
 /// Its handle refers back to the provider, which must not form a reference cycle.
-#[tokio::test]
+#[simulated]
 async fn authenticator_is_dropped_with_its_provider() -> testing::Result {
     struct Closed {
         _links: Links,

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use linkstead::client::bots::Random;
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 use linkstead::{Builder, Cx, DbTx, Error, Fired, Record, Result, Table, Timer, TimerId, Tx, code, module};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -107,7 +107,7 @@ fn alarm(delay: Duration, tag: u64) -> Alarm {
     Alarm { delay_ms: delay.as_millis() as u64, tag, fails: false }
 }
 
-#[tokio::test]
+#[simulated]
 async fn timer_fires_only_if_committed_and_not_cancelled() -> testing::Result {
     let cluster = Cluster::start(clock).await?;
     let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
@@ -154,7 +154,7 @@ async fn each_timer_commits_once_despite_kills() -> testing::Result {
 }
 
 /// The seed chooses the due times and the faults. A provider may die while the database delays its commit.
-#[tokio::test]
+#[simulated]
 async fn no_timer_repeats_under_seeded_faults() -> testing::Result {
     const TIMERS: u64 = 100;
     for seed in 0..4 {
@@ -190,7 +190,7 @@ async fn no_timer_repeats_under_seeded_faults() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn failing_timer_is_retried_and_delays_no_other() -> testing::Result {
     let cluster = Cluster::start(clock).await?;
     let ann = cluster.player("ann").await?;
@@ -201,7 +201,7 @@ async fn failing_timer_is_retried_and_delays_no_other() -> testing::Result {
     eventually("the first has fired", async || Ok(entries(&cluster, "rung").await? == [1, BROKEN])).await
 }
 
-#[tokio::test]
+#[simulated]
 async fn session_timer_is_replaced_cancelled_and_ended() -> testing::Result {
     let cluster = Cluster::start(clock).await?;
     let ann = cluster.player("ann").await?;
@@ -251,14 +251,14 @@ impl Calendar {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn missed_occurrences_follow_their_policy() -> testing::Result {
     let mut cluster =
         Cluster::builder(|| linkstead::provider("calendar").module(|setup| Ok(Calendar(setup.table()?))))
             .providers(2)
             .start()
             .await?;
-    // To half past the next hour, so that the result does not depend on the time of day.
+    // To half past the next hour, away from any occurrence.
     let past_the_hour = cluster.now().duration_since(UNIX_EPOCH)?.as_secs() % 3_600;
     cluster.advance(HOUR * 3 / 2 - Duration::from_secs(past_the_hour)).await?;
     for key in ["all", "once", "skip", "reset"] {
@@ -290,7 +290,7 @@ impl Metronome {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn each_occurrence_runs_once_on_three_providers() -> testing::Result {
     let game = || linkstead::provider("metronome").module(|setup| Ok(Metronome(setup.table()?)));
     let mut cluster = Cluster::builder(game).providers(3).start().await?;
@@ -315,7 +315,7 @@ impl Misspelt {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn bad_schedule_fails_the_start() {
     let error = Cluster::start(|| linkstead::provider("game").module(|_| Ok(Misspelt))).await.err().unwrap();
     assert!(

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use linkstead::bean::EmptyBean;
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use linkstead::{Bean, Cx, Result, code, module};
+use net::machine::Stream;
+use net::{NetIo, Network};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 #[derive(Debug, Default, Bean)]
 struct BMove {
@@ -47,11 +48,11 @@ const MOVE: Ids = (7, base::hash::hash32("Game.Bag.Move"));
 const CHANGED: Ids = (7, base::hash::hash32("Game.Bag.Changed"));
 const LOGIN: &[u8] = b"\x01\x01\x13\x03ann\x00";
 
-struct ZezeClient(TcpStream);
+struct ZezeClient(Stream);
 
 impl ZezeClient {
     async fn connect(cluster: &Cluster) -> Self {
-        let mut client = Self(TcpStream::connect(&cluster.options("ann").addrs[0]).await.unwrap());
+        let mut client = Self(Network.connect(&cluster.options("ann").addrs[0]).await.unwrap());
         assert_eq!(client.receive().await, ((0, -2_018_202_792), b"\x02\0\0\0\0\0".to_vec()));
         client.send((0, 1_896_283_174), b"\x02\0").await;
         client
@@ -89,7 +90,7 @@ fn refusal(code: &linkstead::Code, session: u8) -> Vec<u8> {
     [payload, vec![session, 0]].concat()
 }
 
-#[tokio::test]
+#[simulated]
 async fn zeze_client_calls_a_bean_handler() -> testing::Result {
     let cluster = Cluster::start(game).await?;
     let mut client = ZezeClient::connect(&cluster).await;
@@ -104,7 +105,7 @@ async fn zeze_client_calls_a_bean_handler() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn auth_is_also_served_at_configured_ids() -> testing::Result {
     let builder = Cluster::builder(game).set("linkd.auth_module_id", OWN_AUTH.0);
     let cluster = builder.set("linkd.auth_protocol_id", OWN_AUTH.1).start().await?;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 use linkstead::{Builder, Config, Cx, Error, Overload, Result, ServerId, code, module};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -70,7 +70,7 @@ fn game(shared: Arc<Shared>) -> Builder {
 /// One hanging request overloads the second provider.
 ///
 /// Holds: Z-28.
-#[tokio::test]
+#[simulated]
 async fn call_has_the_level_of_its_request() -> testing::Result {
     let shared = Arc::new(Shared::default());
     let given = shared.clone();
@@ -101,7 +101,7 @@ async fn call_has_the_level_of_its_request() -> testing::Result {
 }
 
 /// The caller does not poll the second call again, and so does not cancel it.
-#[tokio::test]
+#[simulated]
 async fn call_does_not_start_after_its_deadline() {
     let shared = Arc::new(Shared::default());
     let (running, _gateway, _linkd) = pair(game(shared.clone()), Config::default()).await;
@@ -109,13 +109,12 @@ async fn call_does_not_start_after_its_deadline() {
     let (mut hold, mut late) = (Box::pin(calls.hold(&cx, 1)), Box::pin(calls.late(&cx, 1)));
     let mut task = Context::from_waker(Waker::noop());
     assert!(hold.as_mut().poll(&mut task).is_pending());
-    let sent = late.as_mut().poll(&mut task).is_pending();
+    assert!(late.as_mut().poll(&mut task).is_pending());
     // Sleep: the deadline has to pass.
     tokio::time::sleep(Duration::from_millis(60)).await;
     shared.release.notify_one();
     hold.await.unwrap();
     until(&running, "idle", |status| status["calls_here"] == 0).await;
     assert_eq!(shared.late_starts.load(Ordering::SeqCst), 0);
-    // On a stalled machine the deadline may pass before the first poll.
-    assert!(!sent || matches!(late.await, Err(Error::Framework { code, .. }) if *code == code::TIMEOUT));
+    assert!(matches!(late.await, Err(Error::Framework { code, .. }) if *code == code::TIMEOUT));
 }

@@ -6,6 +6,7 @@ mod storage;
 use std::sync::{Arc, Barrier};
 use std::time::{Duration, Instant};
 
+use linkstead::testing::simulated;
 use linkstead::{Config, Cx, Overload, Result, Running, code, module};
 use node::config::Time;
 use wire::link::{self, message};
@@ -136,7 +137,7 @@ async fn queued_requests_of_a_closed_connection_never_start() {
     blocked.meet().await;
 }
 
-#[tokio::test]
+#[simulated]
 async fn load_report_declares_shedding_and_bad_thresholds_are_rejected() {
     let gateway = Gateway::new("linkd-1", 3).await;
     let builder = linkstead::provider("game").module(|_| Ok(Work(Arc::new(Barrier::new(1)))));

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
+use linkstead::testing::simulated;
 use linkstead::{Config, Env, Linkds, Overload, Record, Result, Table, Tx, module};
 use node::config::Time;
 use tables::backend::{self, Answer, Backend, LocalKind, Over, Stored, TableId};
@@ -57,7 +58,7 @@ impl Over for OneConnection {
 }
 
 /// 100 sessions have eight reads each. Without a limit, 100 reads would wait at the storage until the last round.
-#[tokio::test]
+#[simulated]
 async fn requests_wait_in_the_run_queue_and_not_at_the_storage() {
     let storage = backend::open(LocalKind::Memory, Path::new("")).unwrap();
     let storage = Arc::new(OneConnection { storage, waiting: 0.into(), lengths: Mutex::default() });

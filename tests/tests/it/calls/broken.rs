@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use linkstead::code;
-use servers::proxy::{Proxy, Way};
+use linkstead::testing::simulated;
+use servers::Poll;
 
+use crate::calls::line::{Line, Way};
 use crate::calls::world::{Provider, World, until};
 
 /// Waits until `callee` has finished its calls, whose responses the proxy drops.
@@ -13,12 +15,12 @@ async fn until_served(callee: &Provider, served: u64) {
 }
 
 /// Breaks the open connections and accepts new ones.
-fn break_once(line: &Proxy) {
+fn break_once(line: &Line) {
     line.set(Way::Broken);
     line.set(Way::Open);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn transaction_with_a_lost_response_runs_once() {
     let (world, line) = World::with_proxy().await;
     let (callee, caller) = (&world.providers[0], &world.providers[1]);
@@ -33,7 +35,7 @@ async fn transaction_with_a_lost_response_runs_once() {
     world.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn plain_call_with_a_lost_response_runs_once() {
     let (world, line) = World::with_proxy().await;
     let (callee, caller) = (&world.providers[0], &world.providers[1]);
@@ -49,7 +51,7 @@ async fn plain_call_with_a_lost_response_runs_once() {
 }
 
 /// Holds: Z-41.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn transaction_runs_once_across_an_owner_change() {
     let (world, line) = World::with_proxy().await;
     let (callee, caller) = (&world.providers[0], &world.providers[1]);
@@ -64,7 +66,7 @@ async fn transaction_runs_once_across_an_owner_change() {
         let other = caller.calls.count(&caller.cx, hash + 8, 0);
         tokio::time::timeout(Duration::from_millis(100), other).await.is_ok_and(|counted| counted.is_ok())
     };
-    while !looks().await {}
+    Poll::every_ms(5).until("the caller owns the hash", looks).await;
     break_once(&line);
     assert_eq!(call.await.unwrap().unwrap(), (1, 1), "the retry must return the first result");
     assert_eq!(caller.calls.count(&caller.cx, hash, 0).await.unwrap(), (1, 2), "it was done twice");
@@ -72,7 +74,7 @@ async fn transaction_runs_once_across_an_owner_change() {
 }
 
 /// A call whose retry cannot be sent must not be reported as not executed.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn failed_retry_reports_an_unknown_outcome() {
     let (world, line) = World::with_proxy().await;
     let (callee, caller) = (&world.providers[0], &world.providers[1]);
@@ -97,7 +99,7 @@ async fn failed_retry_reports_an_unknown_outcome() {
 }
 
 /// Holds: Z-41.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn lease_loss_cancels_the_calls_of_a_partition() {
     let world = World::start(2).await;
     // Look up the hashes before a call blocks one of them.

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use linkstead::testing::simulated;
 use linkstead::{ServerId, code};
 
 use crate::calls::world::{World, until};
 
 /// Holds: C-29, Z-40.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn local_and_remote_errors_reach_the_caller() {
     let world = World::start(2).await;
     let one = &world.providers[0];
@@ -24,7 +25,7 @@ async fn local_and_remote_errors_reach_the_caller() {
 }
 
 /// Holds: BI-077.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn nested_calls_reject_excess_depth_and_reentry() {
     let world = World::start(2).await;
     let one = &world.providers[0];
@@ -40,7 +41,7 @@ async fn nested_calls_reject_excess_depth_and_reentry() {
 }
 
 /// Holds: Z-39.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn cancellation_stops_local_and_remote_calls() {
     let world = World::start(2).await;
     let one = &world.providers[0];
@@ -58,7 +59,7 @@ async fn cancellation_stops_local_and_remote_calls() {
     world.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn nested_call_inherits_the_deadline() {
     let world = World::start(2).await;
     let one = &world.providers[0];
@@ -83,7 +84,7 @@ async fn nested_call_inherits_the_deadline() {
 }
 
 /// Holds: Z-41.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn hashes_move_without_loss_when_a_provider_leaves() {
     let mut world = World::start(3).await;
     for hash in 0..32 {
@@ -121,7 +122,7 @@ async fn hashes_move_without_loss_when_a_provider_leaves() {
 }
 
 /// Holds: Z-39.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn stopping_provider_drains_its_calls() {
     let mut world = World::start(2).await;
     let hash = world.hash_of(2).await;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use net::InOrder;
 use tables::backend::{Answer, Applied, Backend, Batch, Over};
 use tokio::sync::watch;
 
@@ -37,7 +38,7 @@ impl Over for Gate {
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
         Box::pin(async move {
             self.waiting.fetch_add(1, Ordering::SeqCst);
-            self.open.subscribe().wait_for(|open| *open).await.unwrap();
+            self.open.subscribe().wait_for(|open| *open).in_order().await.unwrap();
             self.waiting.fetch_sub(1, Ordering::SeqCst);
             self.over.apply(batch).await
         })

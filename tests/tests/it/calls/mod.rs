@@ -1,5 +1,5 @@
 //! Calls between providers through the game API. A service manager, a global cache and a few providers run in
-//! one process, over loopback.
+//! one process, on a simulated network or over loopback.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod broken;
@@ -7,6 +7,7 @@ mod churn;
 mod ends;
 mod game;
 mod gate;
+mod line;
 mod raw_client;
 mod routing;
 mod storm;

@@ -5,13 +5,14 @@ use std::time::Duration;
 use base::hash::hash32;
 use base::{Epoch, Generation, NodeId};
 use bytes::Bytes;
+use linkstead::testing::simulated;
 use linkstead::{Code, code};
 use net::calls::CallError;
 use net::hello::{self, LocalIdentity, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
-use net::{NetIo, Security, Tcp};
+use net::{NetIo, Network, Security};
 use wire::node::{Frame, Meta};
 use wire::redirect::{CALL, Chain, Head, Held, method};
 
@@ -29,7 +30,7 @@ impl Handler for Ignores {
 /// Connects to a provider's mesh.
 async fn connect_raw(world: &World, at: usize) -> Link {
     let address = world.mesh_address(at).await;
-    let stream = Tcp.connect(&address).await.unwrap();
+    let stream = Network.connect(&address).await.unwrap();
     let (mut stream, proof) = Security::Insecure.dial(stream, &address, HANDSHAKE_TIMEOUT).await.unwrap();
     let node = NodeId::new("stranger").unwrap();
     let ours =
@@ -80,7 +81,7 @@ const MORE: &[u8] = b"\x81\xa4more\x02";
 /// Arguments are a map by name and results are plain values. Providers of all versions depend on these bytes.
 ///
 /// Holds: Z-42.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn argument_and_result_encoding_is_stable() {
     let world = World::start(1).await;
     let link = connect_raw(&world, 0).await;
@@ -98,7 +99,7 @@ async fn argument_and_result_encoding_is_stable() {
 }
 
 /// Holds: BI-074, BI-077, Z-38, Z-41.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn misrouted_or_invalid_calls_do_not_run() {
     let world = World::start(2).await;
     let (ours, others) = (world.hash_of(1).await, world.hash_of(2).await);
@@ -131,7 +132,7 @@ async fn misrouted_or_invalid_calls_do_not_run() {
     world.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn call_number_deduplicates_across_connections() {
     let world = World::start(1).await;
     let link = connect_raw(&world, 0).await;
@@ -143,7 +144,7 @@ async fn call_number_deduplicates_across_connections() {
     world.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn malformed_header_closes_only_its_connection() {
     let world = World::start(1).await;
     let mut good = Vec::new();

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use linkstead::testing::simulated;
 use linkstead::{ServerId, code};
 
 use crate::calls::world::World;
 
 /// Holds: Z-35, Z-36, Z-40.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn hash_has_one_owner_for_all_callers() {
     let world = World::start(3).await;
     let mut owners = BTreeMap::<u32, BTreeSet<u32>>::new();
@@ -30,7 +31,7 @@ async fn hash_has_one_owner_for_all_callers() {
 }
 
 /// Holds: Z-36.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn calls_are_serial_per_hash_and_parallel_across() {
     let world = World::start(2).await;
     let linger = |at: usize, hash: u32, name: &str| {
@@ -55,7 +56,7 @@ async fn calls_are_serial_per_hash_and_parallel_across() {
 }
 
 /// Holds: Z-37.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn each_partition_returns_one_result_or_error() {
     let world = World::start(3).await;
     let one = &world.providers[0];
@@ -76,7 +77,7 @@ async fn each_partition_returns_one_result_or_error() {
 }
 
 /// Holds: Z-38, BI-074.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn server_id_reaches_only_that_server() {
     let world = World::start(2).await;
     let one = &world.providers[0];

@@ -1,10 +1,12 @@
 //! Calls that are sent on commit, and transactional methods.
 
 use linkstead::code;
+use linkstead::testing::simulated;
+use servers::Poll;
 
 use crate::calls::world::{WAIT_MAX, World, until};
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn call_in_a_transaction_is_sent_only_on_commit() {
     let world = World::start(2).await;
     let one = &world.providers[0];
@@ -27,7 +29,7 @@ async fn call_in_a_transaction_is_sent_only_on_commit() {
     world.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn remote_call_waits_until_its_commit_is_durable() {
     let world = World::start(2).await;
     let (ours, theirs) = (world.hash_of(1).await, world.hash_of(2).await);
@@ -45,9 +47,9 @@ async fn remote_call_waits_until_its_commit_is_durable() {
     world.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn oversized_result_rolls_back_the_transaction() {
-    let world = World::patient().await;
+    let world = World::start(2).await;
     let (ours, theirs) = (world.hash_of(1).await, world.hash_of(2).await);
     let one = &world.providers[0];
     for hash in [ours, theirs] {
@@ -74,8 +76,7 @@ async fn oversized_result_rolls_back_the_transaction() {
 
 /// Waits until a hash's counter equals `times`.
 async fn until_counted(world: &World, hash: u32, times: u64) {
-    let (one, begun) = (&world.providers[0], tokio::time::Instant::now());
-    while one.calls.count(&one.cx, hash, 0).await.unwrap().0 != times {
-        assert!(begun.elapsed() < WAIT_MAX, "{hash} is not counted");
-    }
+    let one = &world.providers[0];
+    let is_counted = async || one.calls.count(&one.cx, hash, 0).await.unwrap().0 == times;
+    Poll::every_ms(5).within(WAIT_MAX).until(&format!("{hash} is counted"), is_counted).await;
 }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use linkstead::testing::simulated;
 use linkstead::{Result, ServerId, code, provider};
 use parking_lot::Mutex;
 use tests::desk::{newer, older};
@@ -30,7 +31,7 @@ fn is_away(error: &str) -> bool {
         .any(|code| error.starts_with(code.name))
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[simulated]
 async fn overlapping_versions_work_and_others_are_rejected() {
     let world = World::empty().await;
     let (old, new) = (Arc::new(Mutex::new(None)), Arc::new(Mutex::new(None)));

@@ -7,13 +7,12 @@ use base::{Epoch, NodeId, ServerId, Span};
 use linkstead::{Arbiter, Builder, Cx, Env, Linkds, MeshConfig, NodeState, RecordsConfig, Running, provider};
 use net::dial::Backoff;
 use net::hello::Role;
-use net::{Security, Tcp};
+use net::{NetIo, Network, Security};
 use node::config::{NodeConfig, Time};
 use node::lifecycle::Budgets;
 use node::{Directory, Join};
 use parking_lot::Mutex;
 use servers::Poll;
-use servers::proxy::Proxy;
 use service_manager::ServiceManagerConfig;
 use service_manager::server::Parts;
 use store::StoreId;
@@ -22,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::calls::game::{Log, Shop, ShopCalls};
 use crate::calls::gate::Gate;
+use crate::calls::line::Line;
 
 pub const CLUSTER: &str = "calls";
 /// Timeout for every wait.
@@ -80,12 +80,12 @@ impl World {
     }
 
     /// Starts two providers. The second reaches the first through a fault-injecting proxy.
-    pub async fn with_proxy() -> (Self, Proxy) {
+    pub async fn with_proxy() -> (Self, Line) {
         let mut world = Self::empty().await;
         world.add(1).await;
         let mesh = world.mesh_address(0).await;
-        let line = Proxy::start(mesh.rsplit_once(':').unwrap().1.parse().unwrap()).unwrap();
-        let peers = vec![format!("127.0.0.1:{}", line.port)];
+        let line = Line::start(mesh);
+        let peers = vec![line.addr.to_string()];
         let mesh = MeshConfig { peers, ..mesh_config() };
         world.add_with(2, mesh).await;
         let caller = &world.providers[1];
@@ -242,13 +242,13 @@ pub async fn until(mut holds: impl FnMut() -> bool) {
 }
 
 fn service_manager(cancel: &CancellationToken) -> String {
-    let listener = Tcp::listen(([127, 0, 0, 1], 0).into()).unwrap();
-    let addr = listener.local_addr().unwrap().to_string();
+    let listener = Network::listen(([127, 0, 0, 1], 0).into()).unwrap();
+    let addr = Network.local_addr(&listener).unwrap().to_string();
     let parts =
         Parts::new(&NodeConfig { cluster: CLUSTER.into(), ..NodeConfig::default() }, None, None).unwrap();
     let settings = ServiceManagerConfig { warming: Some(Time::millis(0)), ..ServiceManagerConfig::default() };
     let stop = cancel.clone();
-    tokio::spawn(async move { service_manager::run(&settings, listener, parts, stop).await });
+    tokio::spawn(async move { service_manager::server::run_on(&settings, listener, parts, stop).await });
     addr
 }
 

@@ -5,9 +5,9 @@ use linkstead::arena::{Match, MatchRequest, MatchTester};
 use linkstead::client::arena::MatchClient;
 use linkstead::client::{Options, Reconnect};
 use linkstead::data::ReadOptions;
-use linkstead::testing::{Player, Result};
+use linkstead::testing::{Player, Result, simulated};
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::game::{self, Auction, Shop};
 use super::{World, program, save};
@@ -24,13 +24,29 @@ async fn bid(seat: &MatchClient) -> Result<u64> {
     Ok(seat.input::<u64>(&()).await?.outcome.unwrap())
 }
 
+/// Stores a bundle with this price, and returns its hash.
+async fn upload(world: &World, price: u64) -> Result<Value> {
+    let base64 = BASE64_STANDARD.encode(format!("id,price\nsword,{price}"));
+    let piece = json!({ "upload": "a", "file": "items.csv", "offset": 0, "base64": base64 });
+    world.cluster.call_function("data.upload", piece)?.await?;
+
+    let mut report = world.cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?;
+    Ok(report["hash"].take())
+}
+
+async fn publish(world: &World, price: u64) -> Result {
+    let hash = upload(world, price).await?;
+    world.cluster.call_function("data.publish", json!({ "hash": hash }))?.await?;
+    Ok(())
+}
+
 /// The publications displace the first version from both providers' memory.
 async fn keeps_its_version(settings: &[(&str, &str)]) -> Result {
     let mut world = World::start(settings).await?;
     let (_ann, seat) = start(&world, "ann").await?;
     assert_eq!(bid(&seat).await?, 10);
     for price in 996..=1_000 {
-        world.publish(price).await.unwrap();
+        publish(&world, price).await?;
     }
     assert_eq!(bid(&seat).await?, 20);
     world.cluster.crash_match_host(seat.match_id()).await?;
@@ -41,7 +57,7 @@ async fn keeps_its_version(settings: &[(&str, &str)]) -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn match_keeps_its_version_after_a_recovery() -> Result {
     keeps_its_version(&[]).await
 }
@@ -54,24 +70,22 @@ async fn child_process_gets_the_version_of_its_match() -> Result {
 }
 
 /// The match's bundle is the least recently used one, and no provider has it in memory for the recovery.
-#[tokio::test]
+#[simulated]
 async fn limit_frees_only_the_bundles_without_a_match() -> Result {
     let mut world = World::start(&[]).await?;
     let (_ann, seat) = start(&world, "ann").await?;
     assert_eq!(bid(&seat).await?, 10);
     for price in 11..=15 {
-        world.publish(price).await.unwrap();
+        publish(&world, price).await?;
     }
     for price in 16..=110 {
-        let base64 = BASE64_STANDARD.encode(format!("id,price\nsword,{price}"));
-        let piece = json!({ "upload": "a", "file": "items.csv", "offset": 0, "base64": base64 });
-        world.cluster.call_function("data.upload", piece)?.await?;
-        world.cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?;
+        upload(&world, price).await?;
     }
 
     let tables = &world.cluster.call_function("data.list", json!({}))?.await?["subjects"][0];
     assert_eq!(tables["bundles"].as_array().unwrap().len(), 100);
-    assert!(world.data("rollback 2").await.unwrap_err().contains("no stored bundle"));
+    let rollback = world.cluster.call_function("data.rollback", json!({ "version": 2 }))?;
+    assert!(rollback.await.unwrap_err().message.contains("no stored bundle"));
     world.cluster.crash_match_host(seat.match_id()).await?;
     assert_eq!(bid(&seat).await?, 20);
     Ok(())

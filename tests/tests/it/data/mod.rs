@@ -1,4 +1,4 @@
-//! Data tables and live settings on two providers, changed with the game's own command line.
+//! Data tables and live settings on two providers, changed with the game's own command line or its functions.
 
 #![cfg(test)]
 

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use linkstead::client::{Client, Options};
 use linkstead::data::{DataError, GameData, ReadOptions, Row};
-use linkstead::testing::{Result, eventually, expect_value};
+use linkstead::testing::{Result, eventually, expect_value, simulated};
 use serde_json::json;
 use servers::Process;
 
@@ -104,7 +104,7 @@ async fn one_refusal_stops_a_publication_also_at_its_time() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn build_that_refuses_the_data_starts_only_with_its_own() -> Result {
     for publishes in ["false", "true"] {
         let mut world = World::start(&[("game.data.publish_at_start", publishes)]).await?;

@@ -1,7 +1,7 @@
 //! Live settings.
 
 use linkstead::settings::Secret;
-use linkstead::testing::{Cluster, Result};
+use linkstead::testing::{Cluster, Result, simulated};
 use serde_json::json;
 
 use super::World;
@@ -33,7 +33,7 @@ async fn overrides_apply_to_the_configured_values() -> Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn oldest_bundle_is_removed_at_the_limit() -> Result {
     let world = World::start(&[]).await?;
     for percent in 1..=100 {
@@ -42,13 +42,17 @@ async fn oldest_bundle_is_removed_at_the_limit() -> Result {
             .call_function("data.set", json!({ "subject": "game.sale", "values": { "percent": percent } }))?
             .await?;
     }
-    assert!(world.data("rollback 1 --section game.sale").await.unwrap_err().contains("no stored bundle"));
-    world.data("rollback 2 --section game.sale").await.unwrap();
+
+    let rollback = |version: u64| {
+        world.cluster.call_function("data.rollback", json!({ "subject": "game.sale", "version": version }))
+    };
+    assert!(rollback(1)?.await.unwrap_err().message.contains("no stored bundle"));
+    rollback(2)?.await?;
     assert_eq!(world.player_at(1).await?.request(Shop::SALE, ()).await?, " 1");
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn secret_in_a_live_section_stops_the_start() {
     #[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
     struct Keys {

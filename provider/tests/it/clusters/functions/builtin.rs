@@ -2,11 +2,11 @@
 
 use linkstead::gm::Cause;
 use linkstead::serde_json::{Value, json};
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 
 use super::{Letter, Purse, call, failure, provider};
 
-#[tokio::test]
+#[simulated]
 async fn without_settings_there_is_no_agent_or_ban_table() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     assert_eq!(cluster.provider(0)?.status().get("control"), Some(&Value::Null));
@@ -17,7 +17,7 @@ async fn without_settings_there_is_no_agent_or_ban_table() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn status_follows_drain_and_undrain() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     for (id, disabled) in [("provider.drain", true), ("provider.undrain", false)] {
@@ -32,7 +32,7 @@ async fn status_follows_drain_and_undrain() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn edits_carry_operator_and_reason() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let set = |value, reason| json!({ "table": "purse", "key": "ann", "value": value, "reason": reason });
@@ -52,7 +52,7 @@ async fn edits_carry_operator_and_reason() -> testing::Result {
 }
 
 /// One record alone exceeds the limit of a result.
-#[tokio::test]
+#[simulated]
 async fn scan_pages_fit_into_a_result() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     for (number, kib) in (0..).zip([200, 200, 200, 600, 1]) {

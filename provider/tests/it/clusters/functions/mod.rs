@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use linkstead::gm::{Caller, Cause, Risk};
 use linkstead::serde_json::{Value, json};
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 use linkstead::{Builder, Cx, Error, ErrorCode, GmCall, JsonSchema, Record, Result, Table, Tx, module};
 use serde::{Deserialize, Serialize};
 
@@ -106,7 +106,7 @@ async fn failure(cluster: &Cluster, id: &str, arguments: Value) -> linkstead::gm
     cluster.call_function(id, arguments).unwrap().await.unwrap_err()
 }
 
-#[tokio::test]
+#[simulated]
 async fn description_comes_from_types_and_comments() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let functions = cluster.provider(0)?.functions();
@@ -131,7 +131,7 @@ async fn description_comes_from_types_and_comments() -> testing::Result {
 }
 
 /// The table is not `sync`, and the record is cached.
-#[tokio::test]
+#[simulated]
 async fn transaction_is_durable_and_names_its_operator() -> testing::Result {
     let mut cluster = Cluster::start(provider).await?;
     cluster.put_record("ann", Purse { coins: 0 }).await?;
@@ -152,7 +152,7 @@ async fn transaction_is_durable_and_names_its_operator() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn errors_have_their_name_and_commit_nothing() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let grant = json!({ "account": "ann", "coins": 100 });
@@ -166,7 +166,7 @@ async fn errors_have_their_name_and_commit_nothing() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn invalid_arguments_name_the_field() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     for (id, arguments, words) in [
@@ -189,7 +189,7 @@ async fn invalid_arguments_name_the_field() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn task_reports_progress_and_is_cancelled() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let task = cluster.call_function("coins.count", json!({}))?;
@@ -228,7 +228,7 @@ impl Bare {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn unusable_functions_fail_the_start() {
     let games: [(fn() -> Builder, _); 3] = [
         (|| provider().module(|_| Ok(Twin)), "module Twin: module Mint also has a function coins.grant"),
@@ -241,7 +241,7 @@ async fn unusable_functions_fail_the_start() {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn bad_control_settings_name_their_key() {
     for (key, value) in [("address", "no port"), ("game", "a/b"), ("env", ".x"), ("heartbeat", "1ms")] {
         let key = format!("provider.control.{key}");

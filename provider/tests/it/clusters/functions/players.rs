@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use linkstead::gm::Caller;
 use linkstead::serde_json::{Value, json};
-use linkstead::testing::{self, Cluster, Player};
+use linkstead::testing::{self, Cluster, Failure, Player, simulated};
 use linkstead::{Builder, module};
+use servers::Poll;
 
 use super::{Letter, Mint, Purse, call, failure, provider};
 
@@ -39,7 +40,7 @@ async fn refusal(cluster: &Cluster) -> testing::Result<Option<String>> {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn lookup_and_kick_reach_another_provider() -> testing::Result {
     for game in GAMES {
         let (cluster, ann) = start(game).await?;
@@ -64,7 +65,7 @@ async fn lookup_and_kick_reach_another_provider() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn ban_survives_restarts_until_it_is_lifted() -> testing::Result {
     for game in GAMES {
         let (mut cluster, ann) = start(game).await?;
@@ -73,8 +74,12 @@ async fn ban_survives_restarts_until_it_is_lifted() -> testing::Result {
         assert!(ann.expect_closed().await?.to_string().contains("banned: cheating"));
         for index in 0..2 {
             cluster.kill_provider(index).await?;
-            let refused = refusal(&cluster).await?;
-            assert!(refused.as_ref().is_some_and(|text| text.contains("banned: cheating")), "{refused:?}");
+            // Until the dead provider's lease expires, its records are locked, and a request fails with another cause.
+            let is_banned = async || {
+                let refused = refusal(&cluster).await?.expect("a banned player is not served");
+                if refused.contains("banned: cheating") { Ok(()) } else { Err(Failure::new(refused)) }
+            };
+            Poll::every_ms(100).until("the refusal names the ban", is_banned).await;
             cluster.restart_provider(index).await?;
         }
         // No handler has run for the banned account.
@@ -89,7 +94,7 @@ async fn ban_survives_restarts_until_it_is_lifted() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn kick_is_no_ban_whatever_its_reason() -> testing::Result {
     for (game, reason) in GAMES.into_iter().zip(["banned: words", "banned until 2030-01-02T03:04:05Z: words"])
     {
@@ -102,7 +107,7 @@ async fn kick_is_no_ban_whatever_its_reason() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn reported_end_of_a_ban_is_never_early() -> testing::Result {
     let (cluster, ann) = start(GAMES[0]).await?;
     call(&cluster, "player.ban", json!({ "account": "ann", "reason": "spam", "seconds": 60 })).await?;
@@ -114,7 +119,7 @@ async fn reported_end_of_a_ban_is_never_early() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn temporary_ban_ends_on_the_game_clock() -> testing::Result {
     for game in GAMES {
         let (cluster, _) = start(game).await?;
@@ -127,7 +132,7 @@ async fn temporary_ban_ends_on_the_game_clock() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn ban_of_an_unknown_account_warns_or_fails() -> testing::Result {
     for game in GAMES {
         let (cluster, _ann) = start(game).await?;
@@ -150,7 +155,7 @@ struct Stateless;
 #[module(id = 1)]
 impl Stateless {}
 
-#[tokio::test]
+#[simulated]
 async fn game_without_records_reports_its_limits() -> testing::Result {
     let game = || linkstead::provider("bare").module(|_| Ok(Stateless));
     let cluster = Cluster::builder(game).providers(2).start().await?;

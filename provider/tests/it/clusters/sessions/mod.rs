@@ -5,8 +5,9 @@ mod tickets;
 mod town;
 
 use linkstead::crates::net::hello::Role;
-use linkstead::testing::{self, Cluster, eventually};
+use linkstead::testing::{self, Cluster, eventually, simulated};
 use linkstead::{Code, Config, Env, Linkds, client, code};
+use servers::Poll;
 use town::{Note, Town, expect_journal, note, player_on, presence, provider, sessions};
 
 fn is(error: &client::Error, code: &Code) -> bool {
@@ -22,7 +23,7 @@ async fn members(cluster: &Cluster, channel: &str) -> testing::Result<Vec<String
     Ok(members.iter().map(|member| member.account.to_string()).collect())
 }
 
-#[tokio::test]
+#[simulated]
 async fn new_login_replaces_a_half_open_session() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).linkds(2).start().await?;
     let first = cluster.player("ann").await?;
@@ -41,7 +42,7 @@ async fn new_login_replaces_a_half_open_session() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn transaction_of_a_replaced_session_does_not_commit() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let old = cluster.player("ann").await?;
@@ -80,7 +81,7 @@ async fn resuming_client_gets_each_reliable_push_once() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn role_has_one_session_in_the_cluster() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).start().await?;
     let (ann, bob) = (player_on(&cluster, 0, "ann").await?, player_on(&cluster, 1, "bob").await?);
@@ -98,7 +99,7 @@ async fn role_has_one_session_in_the_cluster() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn failing_hooks_refuse_a_login_but_no_logout() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     assert_eq!(game_code(cluster.player("banned").await), Some(7));
@@ -114,7 +115,7 @@ async fn failing_hooks_refuse_a_login_but_no_logout() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn pushes_reach_players_on_other_providers() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).linkds(2).start().await?;
     let (ann, bob) = (player_on(&cluster, 0, "ann").await?, player_on(&cluster, 1, "bob").await?);
@@ -134,7 +135,7 @@ async fn pushes_reach_players_on_other_providers() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn publish_follows_joins_and_leaves() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).linkds(2).start().await?;
     let (ann, bob) = (player_on(&cluster, 0, "ann").await?, player_on(&cluster, 1, "bob").await?);
@@ -157,7 +158,7 @@ async fn publish_follows_joins_and_leaves() -> testing::Result {
 }
 
 /// Holds: Z-43.
-#[tokio::test]
+#[simulated]
 async fn transmit_runs_at_the_target_and_pushes_back() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).start().await?;
     let (ann, bob) = (player_on(&cluster, 0, "ann").await?, player_on(&cluster, 1, "bob").await?);
@@ -175,7 +176,7 @@ async fn transmit_runs_at_the_target_and_pushes_back() -> testing::Result {
 }
 
 /// One player leaves together with its provider. The other stays, and keeps its session, role and channels.
-#[tokio::test]
+#[simulated]
 async fn dead_provider_leaves_no_ghost() -> testing::Result {
     let mut cluster = Cluster::builder(provider).providers(2).start().await?;
     let (ann, bob) = (player_on(&cluster, 0, "ann").await?, player_on(&cluster, 0, "bob").await?);
@@ -186,6 +187,9 @@ async fn dead_provider_leaves_no_ghost() -> testing::Result {
     ann.close().await;
     cluster.kill_provider(0).await?;
     cluster.resume_database();
+
+    let has_left = async || sessions(&cluster, ann.account()).await.is_ok_and(|sessions| sessions.is_empty());
+    Poll::every_ms(100).until("the provider's leases have expired", has_left).await;
     expect_journal(&cluster, ann.account(), &["login", "logout Disconnected"]).await?;
     eventually("bob has another home", async || Ok(cluster.provider_of(&bob) == Some(1))).await?;
     assert_eq!(bob.request(Town::WHO, Note::default()).await?.number, 4);
@@ -195,7 +199,7 @@ async fn dead_provider_leaves_no_ghost() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn restart_logs_out_only_those_who_left() -> testing::Result {
     let mut cluster = Cluster::start(provider).await?;
     let (ann, bob) = (cluster.player("ann").await?, cluster.player("bob").await?);
@@ -208,10 +212,9 @@ async fn restart_logs_out_only_those_who_left() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn dead_linkd_leaves_no_ghost() -> testing::Result {
-    let cluster =
-        Cluster::builder(provider).linkds(2).set("provider.sessions.link_grace", "300ms").start().await?;
+    let cluster = Cluster::builder(provider).linkds(2).start().await?;
     let ann = cluster.player("ann").await?;
     cluster.stop_linkd_of(&ann).await?;
     expect_journal(&cluster, "ann", &["login", "logout Disconnected"]).await?;
@@ -219,7 +222,7 @@ async fn dead_linkd_leaves_no_ghost() -> testing::Result {
 }
 
 /// By the cache's estimate. A player has one session record, and the login hook touches a journal record.
-#[tokio::test]
+#[simulated]
 async fn presence_takes_under_a_kibibyte_per_player() -> testing::Result {
     const PLAYERS: usize = 50;
     let cluster = Cluster::start(provider).await?;
@@ -235,7 +238,7 @@ async fn presence_takes_under_a_kibibyte_per_player() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn bad_settings_and_actions_fail_the_start() {
     let builder = Cluster::builder(provider).set("provider.sessions.protection", "10m");
     let error = builder.start().await.err().unwrap().to_string();
@@ -272,7 +275,7 @@ async fn second_provider_needs_shared_records() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn client_receives_the_publish_of_its_login_hook() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     for number in 0..10 {
@@ -287,7 +290,7 @@ async fn client_receives_the_publish_of_its_login_hook() -> testing::Result {
 }
 
 /// Holds: G-23.
-#[tokio::test]
+#[simulated]
 async fn client_replaced_while_offline_displaces_no_login() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let phone = cluster.player_with(cluster.options("ann").resumable()).await?;
@@ -302,7 +305,7 @@ async fn client_replaced_while_offline_displaces_no_login() -> testing::Result {
 }
 
 /// Each cached record is an entry in the global cache. The benchmarks page gives these counts.
-#[tokio::test]
+#[simulated]
 async fn login_acquires_one_record() -> testing::Result {
     let cluster = Cluster::start(|| provider().sessions(|_| Ok(()))).await?;
     let before = cluster.db()?.status();

@@ -5,15 +5,16 @@ use std::collections::VecDeque;
 use bytes::{Bytes, BytesMut};
 use linkstead::testing::{Cluster, PATIENCE};
 use linkstead::{Push, Rpc, TypeId};
+use net::machine::Stream;
+use net::{NetIo, Network};
 use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use wire::auth::{AUTH, Auth};
 use wire::payload::{self, Family, Head};
 use wire::session::message::{LoginOptions, LoginResult, Resume};
 
 pub struct Raw {
-    stream: TcpStream,
+    stream: Stream,
     pushes: VecDeque<(TypeId, Vec<u8>)>,
 }
 
@@ -43,7 +44,7 @@ impl Raw {
         account: &str,
         options: &LoginOptions,
     ) -> Result<(Self, LoginResult), &'static str> {
-        let stream = TcpStream::connect(&cluster.options(account).addrs[linkd]).await.unwrap();
+        let stream = Network.connect(&cluster.options(account).addrs[linkd]).await.unwrap();
         let (mut raw, mut body) = (Self { stream, pushes: VecDeque::new() }, Vec::new());
         wire::session::encode_auth(
             &Auth { account: account.as_bytes(), ..Auth::default() },

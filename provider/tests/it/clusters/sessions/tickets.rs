@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use linkstead::testing::{self, Cluster};
+use linkstead::testing::{self, Cluster, simulated};
 use prost::Message;
 use wire::session::message::{LoginOptions, Logout, Reliable, Resync, Sync};
 use wire::session::{LOGOUT, SYNC};
@@ -19,7 +19,7 @@ async fn mail(raw: &mut Raw) -> (u64, u64) {
 }
 
 /// Holds: G-20, G-21.
-#[tokio::test]
+#[simulated]
 async fn ticket_restores_the_session_once() -> testing::Result {
     let cluster = Cluster::builder(provider).providers(2).linkds(2).start().await?;
     let (mut old, login) = Raw::connect(&cluster, 0, "ann", &resumable("")).await.unwrap();
@@ -56,7 +56,7 @@ async fn ticket_restores_the_session_once() -> testing::Result {
 
 /// Two absences of 40 s and 25 s exceed the 60 s that they share.
 /// Holds: G-22.
-#[tokio::test]
+#[simulated]
 async fn disconnects_do_not_extend_the_protection() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let (_, login) = Raw::connect(&cluster, 0, "ann", &resumable("")).await.unwrap();
@@ -75,7 +75,7 @@ async fn disconnects_do_not_extend_the_protection() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn secret_expires_unless_it_is_replaced() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let (mut ann, login) = Raw::connect(&cluster, 0, "ann", &resumable("")).await.unwrap();
@@ -97,7 +97,7 @@ async fn secret_expires_unless_it_is_replaced() -> testing::Result {
 }
 
 /// Holds: G-23.
-#[tokio::test]
+#[simulated]
 async fn login_replaces_its_device_or_a_protected_one() -> testing::Result {
     let cluster = Cluster::builder(provider).set("provider.sessions.devices_max", 2).start().await?;
     let (mut desktop, _) = Raw::connect(&cluster, 0, "ann", &resumable("desktop")).await.unwrap();
@@ -117,7 +117,7 @@ async fn login_replaces_its_device_or_a_protected_one() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn kicked_player_cannot_resume() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     for (account, request) in [("ann", Town::QUIT), ("bob", Town::BAN)] {
@@ -133,7 +133,7 @@ async fn kicked_player_cannot_resume() -> testing::Result {
     cluster.stop().await
 }
 
-#[tokio::test]
+#[simulated]
 async fn reliable_pushes_survive_client_and_provider() -> testing::Result {
     let mut cluster = Cluster::builder(provider).set("provider.sessions.reliable_max", 3).start().await?;
     let bob = cluster.player("bob").await?;
@@ -164,7 +164,7 @@ async fn reliable_pushes_survive_client_and_provider() -> testing::Result {
 }
 
 /// The second login repeats one whose reply was lost.
-#[tokio::test]
+#[simulated]
 async fn automatic_login_replaces_only_its_own_sessions() -> testing::Result {
     let cluster = Cluster::start(provider).await?;
     let (_old, login) = Raw::connect(&cluster, 0, "ann", &resumable("")).await.unwrap();

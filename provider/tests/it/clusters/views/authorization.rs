@@ -2,12 +2,12 @@
 
 use linkstead::prelude::*;
 use linkstead::requests::{Interceptor, Protocol};
-use linkstead::testing::{self, Cluster, expect_ended};
+use linkstead::testing::{self, Cluster, expect_ended, simulated};
 
 use super::{MEMBERS, Refusal, Runs, Town, board, game, player_at, start};
 
 /// One transaction on another provider removes Bob and writes a secret.
-#[tokio::test]
+#[simulated]
 async fn a_removed_member_does_not_see_the_next_value() -> testing::Result {
     let (cluster, _) = start(2).await?;
     let ann = player_at(&cluster, 1, "ann").await?;
@@ -31,7 +31,7 @@ async fn a_removed_member_does_not_see_the_next_value() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn each_update_and_each_revocation_is_checked() -> testing::Result {
     let (cluster, runs) = start(1).await?;
     cluster.put_record(MEMBERS, board(&["ann", "bob"])).await?;
@@ -56,7 +56,7 @@ impl Interceptor for HidesWallets {
     }
 }
 
-#[tokio::test]
+#[simulated]
 async fn interceptors_can_refuse_a_subscription() -> testing::Result {
     let cluster = Cluster::start(|| game(Runs::default()).interceptor(|_| Ok(HidesWallets))).await?;
     let ann = cluster.player("ann").await?;

@@ -1,12 +1,12 @@
 //! Subscriptions continue when providers, connections and cached records are lost.
 
 use linkstead::client::Event;
-use linkstead::testing::{self, Cluster, eventually, expect_value};
+use linkstead::testing::{self, Cluster, eventually, expect_value, simulated};
 
 use super::{Board, Runs, Town, Wallet, board, game, player_at, start};
 
 /// The module is movable, so the client gets no report from the gateway.
-#[tokio::test]
+#[simulated]
 async fn a_subscription_moves_off_a_stopping_provider() -> testing::Result {
     let (mut cluster, _) = start(2).await?;
     let ann = player_at(&cluster, 1, "ann").await?;
@@ -16,7 +16,7 @@ async fn a_subscription_moves_off_a_stopping_provider() -> testing::Result {
     expect_value(&mut wallet, |coins| *coins == 5).await.map(drop)
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_subscription_survives_the_only_providers_death() -> testing::Result {
     let (mut cluster, _) = start(1).await?;
     cluster.put_record("ann", Wallet { coins: 1 }).await?;
@@ -29,7 +29,7 @@ async fn a_subscription_survives_the_only_providers_death() -> testing::Result {
 }
 
 /// The view runs on a commit that the storage never gets, because its provider is killed.
-#[tokio::test]
+#[simulated]
 async fn a_commit_that_is_lost_is_never_sent() -> testing::Result {
     let (mut cluster, runs) = start(2).await?;
     cluster.put_record(1u64, board(&["stored"])).await?;
@@ -51,7 +51,7 @@ async fn a_commit_that_is_lost_is_never_sent() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_subscription_survives_a_resume() -> testing::Result {
     let cluster = Cluster::start(|| game(Runs::default()).sessions(|_| Ok(()))).await?;
     let ann = cluster.player_with(cluster.options("ann").resumable()).await?;

@@ -2,7 +2,7 @@
 
 use base::{ProtocolId, TypeId};
 use linkstead::client::Event;
-use linkstead::testing::{self, PATIENCE, Player, eventually, expect_value};
+use linkstead::testing::{self, PATIENCE, Player, eventually, expect_value, simulated};
 use prost::Message;
 use wire::view::{ACKNOWLEDGE, Acknowledge, SUBSCRIBE, Subscribe, UPDATE, Update, delta};
 
@@ -30,7 +30,7 @@ fn large_board(seed: u64) -> Board {
     Board { lines: (0..3_000).map(|line| format!("{:x}", base::hash::mix(seed << 32 | line))).collect() }
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_small_change_of_a_large_value_is_a_delta() -> testing::Result {
     let (cluster, _) = start(1).await?;
     let mut board = large_board(1);
@@ -48,7 +48,7 @@ async fn a_small_change_of_a_large_value_is_a_delta() -> testing::Result {
 }
 
 /// Bob acknowledges and gets all eight values. Ann does not, so her third update skips to the last one.
-#[tokio::test]
+#[simulated]
 async fn a_slow_client_skips_to_the_latest_value() -> testing::Result {
     let (cluster, _) = start(1).await?;
     cluster.put_record(1u64, large_board(1)).await?;
@@ -72,7 +72,7 @@ async fn a_slow_client_skips_to_the_latest_value() -> testing::Result {
 }
 
 /// More views than the connection's window holds wait for a commit to become durable.
-#[tokio::test]
+#[simulated]
 async fn waiting_views_do_not_stop_other_updates() -> testing::Result {
     let (cluster, runs) = start(1).await?;
     cluster.put_record(super::MEMBERS, board(&["ann", "bob"])).await?;

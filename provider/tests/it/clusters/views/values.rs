@@ -3,12 +3,12 @@
 use linkstead::client::Rpc;
 use linkstead::code;
 use linkstead::requests::Module;
-use linkstead::testing::{self, eventually, expect_ended, expect_value};
+use linkstead::testing::{self, eventually, expect_ended, expect_value, simulated};
 
 use super::{Board, Pair, Town, Wallet, board, player_at, start};
 
 /// The first payment creates the record.
-#[tokio::test]
+#[simulated]
 async fn commits_on_either_provider_update_a_view() -> testing::Result {
     let (cluster, _) = start(2).await?;
     let ann = player_at(&cluster, 0, "ann").await?;
@@ -52,7 +52,7 @@ async fn values_are_whole_transactions_in_order() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn subscribers_share_one_evaluation() -> testing::Result {
     let (cluster, runs) = start(1).await?;
     let mut subscriptions = Vec::new();
@@ -70,7 +70,7 @@ async fn subscribers_share_one_evaluation() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_new_role_updates_a_view() -> testing::Result {
     let (cluster, _) = start(1).await?;
     let ann = cluster.player("ann").await?;
@@ -79,7 +79,7 @@ async fn a_new_role_updates_a_view() -> testing::Result {
     expect_value(&mut role, |role| *role == 7).await.map(drop)
 }
 
-#[tokio::test]
+#[simulated]
 async fn faulty_views_are_refused() -> testing::Result {
     let (cluster, _) = start(1).await?;
     let ann = cluster.player("ann").await?;
@@ -100,7 +100,7 @@ async fn faulty_views_are_refused() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_value_above_the_limit_ends_the_subscription() -> testing::Result {
     let (cluster, _) = start(1).await?;
     let mut subscription = cluster.player("ann").await?.subscribe(Town::BOARD, 1).await?;
@@ -109,7 +109,7 @@ async fn a_value_above_the_limit_ends_the_subscription() -> testing::Result {
     Ok(())
 }
 
-#[tokio::test]
+#[simulated]
 async fn a_session_has_at_most_64_subscriptions() -> testing::Result {
     let (cluster, _) = start(1).await?;
     let ann = cluster.player("ann").await?;
