@@ -238,7 +238,8 @@ impl Cluster {
         &self.services
     }
 
-    pub(super) fn shared_services(&self) -> Arc<Services> {
+    #[doc(hidden)]
+    pub fn shared_services(&self) -> Arc<Services> {
         self.services.clone()
     }
 

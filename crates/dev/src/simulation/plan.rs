@@ -1,6 +1,7 @@
 //! The faults of a run, which its seed decides. It applies none of them.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use base::hash;
@@ -59,6 +60,13 @@ pub struct Planned {
     pub from: Duration,
     pub until: Duration,
     pub fault: Fault,
+}
+
+impl Planned {
+    /// For a plan that a test writes itself.
+    pub fn new(number: u32, time: Range<Duration>, fault: Fault) -> Self {
+        Self { number, from: time.start, until: time.end, fault }
+    }
 }
 
 /// A time in which a node does not run.

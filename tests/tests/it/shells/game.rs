@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use base::{Account, Epoch};
-use linkstead::{AuthRequest, Authenticator, Cx, Error, Result, module};
+use base::Account;
+use linkstead::{AuthRequest, Authenticator, Builder, Cx, Error, Result, module};
 
 use crate::shells::ledger::Shared;
 
@@ -32,20 +32,17 @@ pub struct Note {
     pub number: u64,
 }
 
-/// The module, in one incarnation of a provider.
 pub struct Desk {
-    pub ledger: Shared,
-    pub node: String,
-    pub epoch: Epoch,
+    ledger: Shared,
 }
 
 #[module(id = 9, choice = "hash_account", pushes(Note))]
 impl Desk {
     #[handler]
     async fn ask(&self, cx: &Cx, ask: Ask) -> Result<Answer> {
-        let (account, at) = (cx.account().as_str(), format!("{} {}", self.node, self.epoch));
+        let account = cx.account().as_str();
         tracing::info!(account, number = ask.number, link = %cx.link(), "runs");
-        self.ledger.lock().ran(account, ask.number, cx.link(), at);
+        self.ledger.lock().ran(account, ask.number, cx.link(), format!("game-{}", cx.server_id()));
         if ask.wait_ms > 0 {
             // Sleep: a handler that takes its time; time is virtual.
             tokio::time::sleep(Duration::from_millis(ask.wait_ms.into())).await;
@@ -56,8 +53,12 @@ impl Desk {
     }
 }
 
+pub fn provider(ledger: Shared) -> Builder {
+    linkstead::provider("desk").authenticator(TokenAuthenticator).module(|_| Ok(Desk { ledger }))
+}
+
 /// Accepts a login whose token equals its account name.
-pub struct TokenAuthenticator;
+struct TokenAuthenticator;
 
 impl Authenticator for TokenAuthenticator {
     async fn authenticate(&self, request: AuthRequest) -> Result<Account> {

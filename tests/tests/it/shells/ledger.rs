@@ -40,7 +40,7 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Records that a handler runs a request on the incarnation `at`.
+    /// Records that a handler runs a request on the provider `at`.
     pub fn ran(&mut self, account: &str, number: u64, link: LinkRef, at: String) {
         let owner = self.accounts.entry(link.clone()).or_insert_with(|| account.to_owned());
         if owner != account {

@@ -1,19 +1,17 @@
-//! Runs the production I/O shells on turmoil's simulated network: a service manager, linkds, providers and
-//! players, each on its own host with its own clock. Only sockets and time are simulated; the rest is real,
-//! including tonic.
+//! Checks the path of a request on a simulated test cluster: a service manager, linkds, providers and players, each
+//! on its own machine.
 //!
 //! A seed determines the fault plan and the network's randomness. Each seed runs twice and must produce the
-//! same trace of packets, logs and player events, byte for byte. The invariants are in `ledger`.
+//! same trace of logs, player events and packet digests, byte for byte. The invariants are in `ledger`.
 //!
 //! `LINKSTEAD_TURMOIL_SEED=12 cargo turmoil` runs one seed and prints its trace.
 
 mod game;
 mod ledger;
-mod net;
-mod nodes;
 mod plan;
 mod player;
 mod run;
+mod supervisor;
 mod trace;
 mod twice;
 

@@ -11,21 +11,20 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::shells::game::{Answer, Ask, Desk, Note};
 use crate::shells::ledger::{ANSWER_MAX, Shared};
-use crate::shells::net::Simulated;
-use crate::shells::plan::{LINKDS, OPEN, Plan};
+use crate::shells::plan::Plan;
 
 /// Delay before a failed login is retried.
 const AGAIN: Duration = Duration::from_millis(200);
 
 /// Plays until the plan's end.
-pub async fn play(account: &'static str, plan: Plan, ledger: Shared) -> turmoil::Result {
+pub async fn play(account: &'static str, options: Options, plan: Plan, ledger: Shared) {
+    // Each machine has a clock of its own.
     let began = Instant::now();
     let over = began + plan.end();
-    sleep_until(began + OPEN).await;
-    let Some(client) = enter(account, over).await else {
-        ledger.lock().wrong(format!("{account} never came in"));
-        return Ok(());
+    let Some(client) = enter(account, options, over).await else {
+        return ledger.lock().wrong(format!("{account} never came in"));
     };
+
     let mut rng = Rng::new(plan.seed ^ base::hash::bytes(account.as_bytes()));
     let (mut asking, mut number) = (JoinSet::new(), 0);
     let mut received = Received { account, began, last: 0, pushed: BTreeSet::new(), ledger: ledger.clone() };
@@ -42,22 +41,20 @@ pub async fn play(account: &'static str, plan: Plan, ledger: Shared) -> turmoil:
     while asking.join_next().await.is_some() {}
     received.end(&client);
     tracing::info!(account, number, stats = ?client.stats(), "played");
-    Ok(())
 }
 
 /// Logs in, as often as it takes.
-async fn enter(account: &'static str, over: Instant) -> Option<Client> {
-    let addrs = LINKDS.map(|linkd| format!("{linkd}:7710")).join(",");
+async fn enter(account: &'static str, options: Options, over: Instant) -> Option<Client> {
     let reconnect = Reconnect { wait_max: Duration::from_secs(1), ..Reconnect::default() };
     let options = Options {
         deadline: ANSWER_MAX,
         // Lost requests stay in flight until their deadline, and must not block new ones.
         in_flight_max: 4_096,
         reconnect: Some(reconnect),
-        ..Options::new(&addrs, account).token(account)
+        ..options.token(account)
     };
     while Instant::now() < over {
-        match Client::connect_over(Simulated::default(), options.clone()).await {
+        match Client::connect(options.clone()).await {
             Ok(client) => return Some(client),
             Err(error) => tracing::info!(account, %error, "not yet in"),
         }
