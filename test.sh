@@ -405,6 +405,17 @@ soak() {
         tee "$logs/soak" && ! grep -q '"met":false' "$logs/soak"
 }
 
+# The example games' bots in a whole simulated cluster, with faults.
+simulate() {
+    local game status=0
+    cargo build -q --release -p bazaar -p cards -p skirmish || return
+    for game in bazaar cards skirmish; do
+        "$target/release/$game" simulate --seeds "${LINKSTEAD_SIMULATE_SEEDS:-0..2000}" --keep-going || status=1
+        "$target/release/$game" simulate --seeds 0..100 --twice || status=1
+    done
+    return $status
+}
+
 long_lane() {
     local setting
     stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
@@ -418,6 +429,7 @@ long_lane() {
     for setting in leads reclaims reconnects moves writeback views indexes; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
+    stage simulate simulate
     # Not through nextest, which ends a test after five minutes.
     LINKSTEAD_CONTROL_SEEDS=0..500 stage control rounds 1 calls_run_once_and_ownership
     stage failover cargo run -q --release -- bench failover --rounds 50

@@ -1,12 +1,14 @@
 //! Load-test bots. Each queues, plays, and checks every reply and its purse against its own count.
 
-use std::fmt::Display;
 use std::ops::Range;
 use std::time::Duration;
 
+use linkstead::ErrorCode;
 use linkstead::arena::{Match, Refusal};
+use linkstead::client::Error;
 use linkstead::client::arena::{MatchClient, MatchError, MatchState};
 use linkstead::client::bots::{Bot, Failure, Scenario};
+use linkstead::requests::GameCode;
 use linkstead::tokio::time::timeout;
 use prost::Message;
 
@@ -100,7 +102,15 @@ async fn find_match(bot: &mut Bot) -> Result<Option<MatchClient>, Failure> {
         let practice = Create { request, computers: 3, ..Create::default() };
         bot.request_with_retry(Lobby::CREATE, practice, RETRIES_MAX).await?;
     }
-    bot.timed("Match.join", join()).await.map(Some).map_err(failed)
+    match bot.timed("Match.join", join()).await {
+        Ok(game) => Ok(Some(game)),
+        // The match's host has died during the start, or its clock is ahead.
+        Err(MatchError::Refused(refusal @ (Refusal::NoMatch | Refusal::TicketExpired))) => {
+            let GameCode { code, name, .. } = refusal.describe();
+            Err(Failure::Request { step: "Match.join", error: Error::Refused { code: code.into(), name } })
+        }
+        Err(error) => Err(failed(error)),
+    }
 }
 
 /// Returns the coins that the match must pay.
@@ -136,12 +146,19 @@ async fn play(bot: &mut Bot, game: &MatchClient) -> Result<u32, Failure> {
         result.aborted.is_empty(),
         format!("match {} was aborted: {}", result.match_id, result.aborted),
     )?;
-    let summary = Summary::decode(result.summary).map_err(failed)?;
+    let summary = Summary::decode(result.summary).map_err(|error| Failure::Check(error.to_string()))?;
     let paid = summary.standings.iter().find(|it| it.seat == seat).map_or(0, |it| it.coins);
     bot.check(paid >= coins, format!("the replies earned {coins} coins, but the summary has {paid}"))?;
     Ok(paid)
 }
 
-fn failed(error: impl Display) -> Failure {
-    Failure::Check(format!("failed to play a match: {error}"))
+/// Separates an outage from a wrong result, which alone fails a simulation.
+fn failed(error: MatchError) -> Failure {
+    match error {
+        MatchError::Client(error) => Failure::Request { step: "Match", error },
+        MatchError::Unreachable { after, .. } => {
+            Failure::Request { step: "Match", error: Error::Timeout(after) }
+        }
+        error => Failure::Check(format!("failed to play a match: {error}")),
+    }
 }

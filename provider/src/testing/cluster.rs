@@ -1,4 +1,4 @@
-//! A running test cluster: its players, records, clock and faults.
+//! A running test cluster: its players, records and clock.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use client::bots::{Plan, Summary};
 use dev::Services;
 use dev::faults::storage_link::StorageLink;
 use game_program::bots::{self, Scenarios};
-use node::task::{boxed, boxed_local};
+use node::task::boxed;
 use tables::backend::{Local, StoreId};
 use tables::{Backend, Db, Durability, Record, Table};
 use tokio::runtime::Runtime;
@@ -33,7 +33,7 @@ pub struct Cluster {
     bots: Scenarios,
     plan: ProviderPlan,
     pub(super) storage: Arc<dyn Backend>,
-    paused: watch::Sender<bool>,
+    pub(super) paused: watch::Sender<bool>,
     /// `None` for a provider that is not running.
     pub(super) providers: Vec<Option<Host>>,
     services: Arc<Services>,
@@ -143,7 +143,7 @@ impl Cluster {
     }
 
     /// Waits until every running provider serves and is connected to all others.
-    async fn settle(&self) -> Result {
+    pub(super) async fn settle(&self) -> Result {
         for host in self.running() {
             host.provider.ready().await?;
         }
@@ -247,7 +247,7 @@ impl Cluster {
         self.providers.get(index).and_then(Option::as_ref).ok_or_else(|| self.not_running(index))
     }
 
-    fn not_running(&self, index: usize) -> Failure {
+    pub(super) fn not_running(&self, index: usize) -> Failure {
         match self.providers.len() {
             count if index < count => Failure(format!("provider {index} is not running")),
             count => Failure(format!("there is no provider {index}; they are numbered 0 to {}", count - 1)),
@@ -320,7 +320,7 @@ impl Cluster {
     }
 
     /// Moves the game time forward on all providers, and waits for the timers and removals that become due. Timeouts
-    /// and leases keep real time.
+    /// and leases do not move.
     ///
     /// # Errors
     ///
@@ -341,77 +341,6 @@ impl Cluster {
             }
             Ok(())
         })
-    }
-
-    /// Kills a provider, as `kill -9` does: no hook runs, requests in flight get no reply from it, and commits that
-    /// it has not written are lost. The other nodes notice at once, without waiting for its leases to expire,
-    /// except in a simulation.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the provider is not running.
-    pub fn kill_provider(&mut self, index: usize) -> impl Future<Output = Result> + Send {
-        boxed(async move {
-            self.take_host(index)?.kill().await?;
-            self.services.poll_linkds().await;
-            Ok(())
-        })
-    }
-
-    /// Stops a provider gracefully, as SIGTERM does.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the provider is not running, or its stop times out.
-    pub async fn stop_provider(&mut self, index: usize) -> Result {
-        self.take_host(index)?.stop().await
-    }
-
-    fn take_host(&mut self, index: usize) -> Result<Host> {
-        self.providers.get_mut(index).and_then(Option::take).ok_or_else(|| self.not_running(index))
-    }
-
-    /// Starts a provider again with new modules and an empty cache, and waits until it serves. A running one is
-    /// first stopped gracefully.
-    ///
-    /// # Errors
-    ///
-    /// Fails if there is no such provider, or it fails to start.
-    pub fn restart_provider(&mut self, index: usize) -> impl Future<Output = Result> {
-        boxed_local(async move {
-            match self.providers.get(index) {
-                None => return Err(self.not_running(index)),
-                Some(Some(_)) => self.stop_provider(index).await?,
-                Some(None) => {}
-            }
-            self.providers[index] = Some(self.host(index, None).await?);
-            self.settle().await
-        })
-    }
-
-    /// Stops the gateway that a player is connected to, which closes all its connections.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the player is not connected.
-    pub fn stop_linkd_of<'a>(&'a self, player: &'a Player) -> impl Future<Output = Result> + Send + 'a {
-        boxed(async move {
-            let addr =
-                player.addr().ok_or_else(|| Failure(format!("{} is not connected", player.account())))?;
-            self.services.stop_linkd(&addr).await;
-            Ok(())
-        })
-    }
-
-    /// Makes every read and write of the storage wait until [`resume_database`](Self::resume_database). Cached
-    /// records stay usable for a while, as in a real outage.
-    pub fn pause_database(&self) {
-        self.paused.send_replace(true);
-    }
-
-    /// Lets the waiting reads and writes proceed.
-    pub fn resume_database(&self) {
-        self.paused.send_replace(false);
     }
 
     /// Stops all providers gracefully, so that their `#[on_stop]` hooks run.

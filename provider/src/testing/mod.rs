@@ -55,6 +55,7 @@ mod builder;
 mod cluster;
 mod command;
 mod drain;
+mod faults;
 mod functions;
 mod guests;
 mod host;

@@ -7,3 +7,4 @@ mod nets;
 mod records;
 mod shells;
 mod sim;
+mod simulate;

@@ -148,7 +148,7 @@ pub fn scan_text(path: &str, text: &str, book: &Book, found: &mut Found) {
 fn is_test_attribute(bare: &str) -> bool {
     let name: String =
         bare[2..].chars().take_while(|c| c.is_alphanumeric() || matches!(c, ':' | '_')).collect();
-    name.rsplit("::").next() == Some("test")
+    matches!(name.rsplit("::").next(), Some("test" | "simulated"))
 }
 
 /// Returns the title of `it("…", …)` or `describe("…", …)`.

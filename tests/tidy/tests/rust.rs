@@ -171,11 +171,11 @@ fn attributes(item: &Item) -> &[Attribute] {
     }
 }
 
-/// `#[test]`, `#[tokio::test]`, `#[cfg(test)]`, `#[cfg(all(test, …))]`.
+/// `#[test]`, `#[tokio::test]`, `#[simulated]`, `#[cfg(test)]`, `#[cfg(all(test, …))]`.
 fn only_tests(attributes: &[Attribute]) -> bool {
     attributes.iter().any(|attribute| {
         let last = attribute.path().segments.last();
-        if last.is_some_and(|segment| segment.ident == "test") {
+        if last.is_some_and(|segment| segment.ident == "test" || segment.ident == "simulated") {
             return true;
         }
         let Ok(list) = attribute.meta.require_list() else { return false };

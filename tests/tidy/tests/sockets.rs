@@ -5,9 +5,15 @@ use crate::rust::Rust;
 use crate::tree::{check_each, sample};
 
 /// `tests/` plays hostile clients, and the conformance suite a faulty server; the benches dial baselines.
-/// The socket pair to a child process is no network connection.
-const EXEMPT: &[&str] =
-    &["crates/net/", "tests/", "clients/conformance/", "bench/", "crates/arena/src/simulation/process.rs"];
+/// The socket pair to a child process is no network connection, and neither are turmoil's sockets.
+const EXEMPT: &[&str] = &[
+    "crates/net/",
+    "tests/",
+    "clients/conformance/",
+    "bench/",
+    "crates/arena/src/simulation/process.rs",
+    "crates/dev/src/simulation/machine.rs",
+];
 
 const SOCKETS: &[&str] =
     &["TcpListener", "TcpStream", "UdpSocket", "TcpSocket", "UnixListener", "UnixStream"];

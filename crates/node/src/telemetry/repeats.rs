@@ -63,6 +63,11 @@ impl<S: Subscriber> Layer<S> for RepeatLimit {
         if *metadata.level() > Level::WARN || metadata.target() == TARGET {
             return true;
         }
+        // The limit follows the real clock, and a replay must show every line.
+        if net::machine::simulator().is_some() {
+            return true;
+        }
+
         {
             let mut sites = self.0.lock();
             let site = sites.entry(metadata.callsite()).or_default();

@@ -1,4 +1,5 @@
 //! The bazaar in a test cluster.
 
 mod search;
+mod simulate;
 mod treasury;

@@ -4,6 +4,7 @@ mod duels;
 mod next_build;
 mod production;
 mod rules;
+mod simulate;
 mod stored;
 mod uploads;
 

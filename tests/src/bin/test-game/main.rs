@@ -6,6 +6,7 @@
 mod calls;
 mod next_build;
 mod releases;
+mod rewards;
 mod turns;
 
 use std::path::PathBuf;
@@ -22,6 +23,7 @@ async fn main() -> linkstead::Result<()> {
         "game_next_build" => next_build::run().await,
         "game_older" => desk::older::provider().run().await,
         "game_releases" => releases::run().await,
+        "game_rewards" => rewards::run().await,
         "game_tables" => linkstead::run(|| sword_shop::provider(sword_shop::schema())).await,
         "game_turns" => turns::run().await,
         _ => {

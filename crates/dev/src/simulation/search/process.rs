@@ -26,6 +26,9 @@ impl Program {
     pub async fn run(&self, seed: u64, faults: Option<&[u32]>) -> Result<Report, Error> {
         let mut command =
             Command::new(std::env::current_exe().map_err(Error::failed_to("find this program"))?);
+        // A program may select its game by its name, and the path above has lost that of a link.
+        #[cfg(unix)]
+        command.arg0(std::env::args_os().next().unwrap_or_default());
         command.args(["simulate", "--json"]).args(self.args.replay(seed, faults)).args(&self.sources);
         let output = command.stdin(Stdio::null()).kill_on_drop(true).output();
 

@@ -1,0 +1,16 @@
+//! The game's bots in a simulation with faults. The long lane runs many more seeds.
+
+use linkstead::testing::{Cluster, Result};
+
+#[test]
+fn first_seeds_pass() -> Result {
+    let cluster = || Cluster::builder(linkstead_skirmish::provider).providers(3).linkds(2);
+    (0..3).try_for_each(|seed| cluster().simulated(seed).run_bots(6, 10))
+}
+
+/// A host stops while it starts a match, whose players must then queue again.
+#[test]
+fn lost_start_only_ends_a_round() -> Result {
+    let cluster = Cluster::builder(linkstead_skirmish::provider).providers(3).linkds(2);
+    cluster.simulated(47).faults(&[1, 3]).run_bots(12, 20)
+}
