@@ -7,6 +7,7 @@
 //! | [`cluster`] | the processes of a Linkstead cluster |
 //! | [`logs`] | the log files of child processes |
 //! | [`poll`] | waiting for a condition |
+//! | `paused` | a test in virtual time |
 //! | [`rng`] | seeded random numbers |
 //! | [`server`], `kind` | a running server |
 //! | `supervisor` | the reaction to a server's own exit |
@@ -27,6 +28,8 @@ mod kind;
 pub mod logs;
 pub mod mongodb;
 pub mod ours;
+#[cfg(feature = "paused")]
+mod paused;
 pub mod poll;
 pub mod process;
 pub mod program;
@@ -39,6 +42,8 @@ pub mod udp;
 pub mod variant;
 
 pub use kind::Kind;
+#[cfg(feature = "paused")]
+pub use paused::{is_paused, paused};
 pub use poll::Poll;
 pub use process::{Capture, Launcher, Process};
 pub use proxy::Proxy;

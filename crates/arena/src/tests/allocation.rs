@@ -1,10 +1,10 @@
 //! Allocation, capacity, seats and exact cancellation.
 
+use servers::paused;
 use tables::Tx;
 use wire::arena::Refusal;
 
 use super::game::Range;
-use super::paused::paused;
 use super::world::{World, arena, eventually, record, request};
 use crate::allocation::Allocator;
 use crate::host::Host;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use servers::paused;
 use wire::arena::Refusal;
 
 use super::matchmaking::Fixture;
-use super::paused::paused;
 use super::world::eventually;
 use crate::host::Connection;
 use crate::{Party, Queue, RemovalCause};

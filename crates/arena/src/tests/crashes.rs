@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use servers::paused;
 use tables::backend::ConditionalWrite;
 use wire::arena::Refusal;
 
 use super::game::{FINISH, NO_AMMUNITION, PRIZE, SHOOT};
 use super::manual::shown;
-use super::paused::paused;
 use super::world::{Fault, Player, World, arena, eventually, request};
 use crate::host::Host;
 use crate::storage::records::Head;

@@ -1,7 +1,8 @@
 //! The versions of the data tables that matches use.
 
+use servers::paused;
+
 use super::duel::*;
-use super::paused::paused;
 use super::world::World;
 use crate::host::data_in_use;
 

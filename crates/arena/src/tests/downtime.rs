@@ -2,9 +2,10 @@
 
 use std::sync::atomic::Ordering;
 
+use servers::paused;
+
 use super::crashes::play;
 use super::duel::*;
-use super::paused::paused;
 use super::world::{World, eventually};
 use crate::config::millis;
 use crate::host::{Condition, Host};

@@ -1,5 +1,6 @@
 //! Event-driven matches: idleness, unloading, deadlines and turns.
 
+use servers::paused;
 use wire::arena::Refusal;
 use wire::arena::message::Join;
 
@@ -7,7 +8,6 @@ use super::crashes::play;
 use super::duel::*;
 use super::health::abort_cause;
 use super::manual::Owner;
-use super::paused::paused;
 use super::world::{Fault, World, eventually, store_rows};
 use crate::host::MatchType;
 use crate::storage::journal::Journal;

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use node::config::Time;
+use servers::paused;
 use wire::arena::Refusal;
 
 use super::crashes::{play, running};
 use super::game::{FINISH, PANIC, PRIZE, Range, SHOOT, WAIT};
-use super::paused::paused;
 use super::world::{World, arena, eventually, request};
 use crate::host::{Condition, Host};
 use crate::storage::DATA;

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use servers::paused;
 use wire::arena::Refusal;
 use wire::arena::delta::{self, Entities};
 use wire::arena::message::{Ack, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Join, Leave};
 
 use super::game::{FINISH, SHOOT, WAIT};
 use super::manual::{Owner, shown};
-use super::paused::paused;
 use super::world::{Player, World, arena, request};
 use crate::MatchRequest;
 use crate::host::Host;

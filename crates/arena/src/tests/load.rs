@@ -3,11 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use node::config::Time;
+use servers::paused;
 use wire::arena::message::Ack;
 
 use super::game::{FINISH, WAIT};
 use super::manual::Owner;
-use super::paused::paused;
 use super::world::{Player, World, eventually, request};
 use crate::host::congestion;
 use crate::{CommitMode, MatchRequest};

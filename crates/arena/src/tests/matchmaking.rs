@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use servers::paused;
 use wire::arena::Refusal;
 use wire::arena::message::Leave;
 
 use super::crashes::play;
 use super::game::{FINISH, Range, WAIT};
-use super::paused::paused;
 use super::world::{World, arena, eventually, request};
 use crate::host::Host;
 use crate::{

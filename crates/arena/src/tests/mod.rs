@@ -14,7 +14,6 @@ mod inputs;
 mod load;
 mod manual;
 mod matchmaking;
-mod paused;
 mod recovery;
 mod rewind;
 mod successors;

@@ -1,12 +1,12 @@
 //! Recovery from a snapshot and the log, with exact ticks and epochs.
 
+use servers::paused;
 use tables::TableId;
 use tables::backend::{ConditionalWrite, RecordWrite};
 use wire::arena::Refusal;
 
 use super::game::{CHEAT, FINISH, NO_AMMUNITION, PRIZE, SHOOT, WAIT};
 use super::manual::{Owner, head, shown};
-use super::paused::paused;
 use super::world::{Fault, Player, World, arena, eventually, request, store_rows};
 use crate::host::Host;
 use crate::running::runner::Stop;

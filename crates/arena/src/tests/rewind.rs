@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use prost::Message;
+use servers::paused;
 use wire::arena::timed::TimedInput;
 
 use super::game::Range;
 use super::manual::{Owner, shown};
-use super::paused::paused;
 use super::world::{World, record};
 use crate::host::MatchType;
 use crate::{Context, Match, MatchRequest, MatchTester, Rejection, Seat, View, Viewer};

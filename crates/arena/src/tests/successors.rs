@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use node::config::Time;
+use servers::paused;
 
 use super::crashes::{play, running};
 use super::game::{Range, SHOOT};
 use super::health::{abort_cause, owner};
-use super::paused::paused;
 use super::world::{Player, World, eventually, request};
 use crate::host::{Condition, Host, MatchType};
 use crate::{AbortCause, CommitMode, Context, Launcher, Match, Rejection, Seat, View};

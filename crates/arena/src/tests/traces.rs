@@ -2,11 +2,11 @@
 
 use node::trace::{self, Exporter, FinishedSpan};
 use parking_lot::Mutex;
+use servers::paused;
 
 use super::crashes::{play, running};
 use super::duel;
 use super::game::PANIC;
-use super::paused::paused;
 use super::world::{World, eventually, request};
 
 static SPANS: Mutex<Vec<FinishedSpan>> = Mutex::new(Vec::new());

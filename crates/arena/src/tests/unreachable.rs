@@ -1,9 +1,10 @@
 //! A host loses all its gateways while its heartbeats continue.
 
+use servers::paused;
+
 use super::crashes::{play, running};
 use super::game::SHOOT;
 use super::health::owner;
-use super::paused::paused;
 use super::world::{World, eventually, request};
 use crate::CommitMode;
 use crate::host::Condition;

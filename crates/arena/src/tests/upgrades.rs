@@ -1,9 +1,10 @@
 //! Migrations to a new build, and recordings under other rules.
 
+use servers::paused;
+
 use super::crashes::play;
 use super::duel::*;
 use super::health::{abort_cause, owner};
-use super::paused::paused;
 use super::world::{World, eventually};
 use crate::{AbortCause, Recording};
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::{Epoch, LinkSid, NodeId};
 use parking_lot::Mutex;
 use prost::Message;
+use servers::is_paused;
 use tables::backend::{Answer, Applied, Batch, ConditionalWrite, Over, RecordWrite, StoreId};
 use tables::{Backend, BackendError, Db, GameClock, Local, Record, Settings, Table, TableId, Tx};
 use tokio::runtime::Handle;
@@ -15,7 +16,6 @@ use tokio::sync::watch;
 use wire::arena::message::{Input, Join, MatchResult, State};
 
 use super::game::Range;
-use super::paused::is_paused;
 use crate::data::{DataError, MatchData};
 use crate::host::{
     Condition, Connection, Environment, Host, MatchType, PeerReply, PeerRequest, Pending, Push,

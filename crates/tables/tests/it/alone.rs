@@ -1,5 +1,6 @@
 //! One provider.
 
+use servers::paused;
 use tables::{Db, Error, Level, Options, Table};
 
 use crate::world::{Account, Purse, Seen, alone, backend, purse};
@@ -38,55 +39,59 @@ async fn commits_are_readable_and_survive_restart() {
 }
 
 /// A failed nested scope is undone alone, and a kept one is undone with its enclosing scope.
-#[tokio::test]
-async fn savepoints_roll_back_independently() {
-    let db = alone(&backend(), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    let set = |tx: &mut _, key: u64, coins| purses.put(tx, &key, purse(coins));
-    let got = db
-        .run(|tx| {
-            set(tx, 1, 10)?;
-            let failed: Result<(), Error> = tx.nested(|tx| {
-                set(tx, 1, 11)?;
-                set(tx, 2, 20)?;
-                tx.nested(|tx| set(tx, 3, 30))?;
-                Err(Error::Stopping)
-            });
-            assert_eq!(failed, Err(Error::Stopping));
-            assert_eq!(purses.get(tx, &1)?.unwrap().coins, 10);
-            tx.nested(|tx| set(tx, 4, 40))?;
-            let outer = tx.savepoint();
-            set(tx, 4, 41)?;
-            tx.nested(|tx| set(tx, 4, 42))?;
-            tx.rollback(outer);
-            purses.get_mut(tx, &1)?.unwrap().coins += 5;
-            let mut all = Vec::new();
-            for key in 1..=4 {
-                all.push(purses.get(tx, &key)?.map(|purse| purse.coins));
-            }
-            Ok::<_, Error>(all)
-        })
-        .await
-        .unwrap();
-    assert_eq!(got, [Some(15), None, None, Some(40)]);
-    let after = db.run(|tx| purses.get(tx, &1)).await.unwrap().unwrap();
-    assert_eq!(after.coins, 15);
+#[test]
+fn savepoints_roll_back_independently() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        let set = |tx: &mut _, key: u64, coins| purses.put(tx, &key, purse(coins));
+        let got = db
+            .run(|tx| {
+                set(tx, 1, 10)?;
+                let failed: Result<(), Error> = tx.nested(|tx| {
+                    set(tx, 1, 11)?;
+                    set(tx, 2, 20)?;
+                    tx.nested(|tx| set(tx, 3, 30))?;
+                    Err(Error::Stopping)
+                });
+                assert_eq!(failed, Err(Error::Stopping));
+                assert_eq!(purses.get(tx, &1)?.unwrap().coins, 10);
+                tx.nested(|tx| set(tx, 4, 40))?;
+                let outer = tx.savepoint();
+                set(tx, 4, 41)?;
+                tx.nested(|tx| set(tx, 4, 42))?;
+                tx.rollback(outer);
+                purses.get_mut(tx, &1)?.unwrap().coins += 5;
+                let mut all = Vec::new();
+                for key in 1..=4 {
+                    all.push(purses.get(tx, &key)?.map(|purse| purse.coins));
+                }
+                Ok::<_, Error>(all)
+            })
+            .await
+            .unwrap();
+        assert_eq!(got, [Some(15), None, None, Some(40)]);
+        let after = db.run(|tx| purses.get(tx, &1)).await.unwrap().unwrap();
+        assert_eq!(after.coins, 15);
+    });
 }
 
-#[tokio::test]
-async fn a_failed_transaction_changes_nothing() {
-    let db = alone(&backend(), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    db.run(|tx| purses.put(tx, &1, purse(10))).await.unwrap();
-    let failed: Result<(), String> = db
-        .run(|tx| {
-            purses.get_mut(tx, &1).map_err(game_error)?.unwrap().coins = 0;
-            Err("not today".to_owned().into())
-        })
-        .await
-        .map_err(|GameError(text)| text);
-    assert_eq!(failed, Err("not today".to_owned()));
-    assert_eq!(db.run(|tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 10);
+#[test]
+fn a_failed_transaction_changes_nothing() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        db.run(|tx| purses.put(tx, &1, purse(10))).await.unwrap();
+        let failed: Result<(), String> = db
+            .run(|tx| {
+                purses.get_mut(tx, &1).map_err(game_error)?.unwrap().coins = 0;
+                Err("not today".to_owned().into())
+            })
+            .await
+            .map_err(|GameError(text)| text);
+        assert_eq!(failed, Err("not today".to_owned()));
+        assert_eq!(db.run(|tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 10);
+    });
 }
 
 /// A game's own error.
@@ -131,77 +136,83 @@ async fn concurrent_increments_are_not_lost() {
     assert_eq!(db.run(|tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 4_000);
 }
 
-#[tokio::test]
-async fn read_only_levels_reject_writes() {
-    let db = alone(&backend(), 1);
-    let (purses, seen) = (db.table::<u64, Purse>().unwrap(), db.table::<u64, Seen>().unwrap());
-    db.run(|tx| purses.put(tx, &1, purse(10))).await.unwrap();
-    for level in [Level::Snapshot, Level::Dirty] {
-        let options = Options { level, ..Options::default() };
-        assert_eq!(db.run_with(options, |tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 10);
-        let refused = db.run_with(options, |tx| purses.put(tx, &1, purse(0))).await;
-        assert_eq!(refused, Err(Error::ReadOnly { table: "purse" }));
-        // Even if the code ignores the error.
-        let swallowed = db.run_with(options, |tx| {
-            let _ = seen.put(tx, &1, Seen { times: 1 });
-            Ok(())
-        });
-        assert_eq!(swallowed.await, Err(Error::ReadOnly { table: "seen" }));
-    }
+#[test]
+fn read_only_levels_reject_writes() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let (purses, seen) = (db.table::<u64, Purse>().unwrap(), db.table::<u64, Seen>().unwrap());
+        db.run(|tx| purses.put(tx, &1, purse(10))).await.unwrap();
+        for level in [Level::Snapshot, Level::Dirty] {
+            let options = Options { level, ..Options::default() };
+            assert_eq!(db.run_with(options, |tx| purses.get(tx, &1)).await.unwrap().unwrap().coins, 10);
+            let refused = db.run_with(options, |tx| purses.put(tx, &1, purse(0))).await;
+            assert_eq!(refused, Err(Error::ReadOnly { table: "purse" }));
+            // Even if the code ignores the error.
+            let swallowed = db.run_with(options, |tx| {
+                let _ = seen.put(tx, &1, Seen { times: 1 });
+                Ok(())
+            });
+            assert_eq!(swallowed.await, Err(Error::ReadOnly { table: "seen" }));
+        }
+    });
 }
 
-#[tokio::test]
-async fn invalid_tables_and_transactions_are_rejected() {
-    let db = alone(&backend(), 1);
-    let other = alone(&backend(), 1);
-    let accounts = db.table::<String, Account>().unwrap();
-    assert!(db.table::<String, Account>().unwrap_err().to_string().contains("each table needs its own"));
-    let theirs = other.table::<u64, Purse>().unwrap();
-    let key = "k".repeat(2_000);
-    let refused = db.run(|tx| accounts.get(tx, &key)).await.unwrap_err();
-    assert!(matches!(refused, Error::Key { table: "account", .. }), "{refused}");
-    let refused = db.run(|tx| theirs.get(tx, &1)).await.unwrap_err();
-    assert_eq!(refused, Error::CrossStore { one: "memory", other: "memory" });
-    let refused = db
-        .run(|tx| {
-            let keys: Vec<String> = (0..=tables::tx::RECORDS_MAX).map(|n| n.to_string()).collect();
-            accounts.prefetch(tx, &keys)?;
-            for key in &keys {
-                accounts.get(tx, key)?;
-            }
-            Ok(())
-        })
-        .await;
-    assert_eq!(refused, Err(Error::TooMany { max: tables::tx::RECORDS_MAX }));
+#[test]
+fn invalid_tables_and_transactions_are_rejected() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let other = alone(&backend(), 1);
+        let accounts = db.table::<String, Account>().unwrap();
+        assert!(db.table::<String, Account>().unwrap_err().to_string().contains("each table needs its own"));
+        let theirs = other.table::<u64, Purse>().unwrap();
+        let key = "k".repeat(2_000);
+        let refused = db.run(|tx| accounts.get(tx, &key)).await.unwrap_err();
+        assert!(matches!(refused, Error::Key { table: "account", .. }), "{refused}");
+        let refused = db.run(|tx| theirs.get(tx, &1)).await.unwrap_err();
+        assert_eq!(refused, Error::CrossStore { one: "memory", other: "memory" });
+        let refused = db
+            .run(|tx| {
+                let keys: Vec<String> = (0..=tables::tx::RECORDS_MAX).map(|n| n.to_string()).collect();
+                accounts.prefetch(tx, &keys)?;
+                for key in &keys {
+                    accounts.get(tx, key)?;
+                }
+                Ok(())
+            })
+            .await;
+        assert_eq!(refused, Err(Error::TooMany { max: tables::tx::RECORDS_MAX }));
+    });
 }
 
 /// A new key is a cache miss in the first attempt, so the retry must get the same ID.
-#[tokio::test]
-async fn retry_reuses_its_auto_key() {
-    let backend: std::sync::Arc<dyn tables::Backend> =
-        std::sync::Arc::new(tables::Local::memory(store::StoreId(1)).unwrap());
-    let settings = tables::Settings::new(base::NodeId::new("game-1").unwrap());
-    let db = tables::Db::embedded(settings, backend, base::Epoch(1)).unwrap();
-    let purses: tables::Table<u64, crate::world::Purse> = db.table().unwrap();
-    let keys = db.auto_key("purses");
-    let mut all = Vec::new();
-    for round in 0..40 {
-        let options = tables::Options { timeout: base::Span::secs(5), ..tables::Options::default() };
-        let put = db.run_with(options, |tx| {
-            let key = keys.next(tx)?;
-            purses.put(tx, &key, Default::default())?;
-            Ok::<_, tables::Error>(key)
-        });
-        all.push(put.await.unwrap_or_else(|error| panic!("round {round}: {error}")));
-        // An aborted transaction's ID is reused.
-        let given_up = db.run(|tx| {
-            keys.next(tx)?;
-            Err::<(), _>(tables::Error::Stopping)
-        });
-        given_up.await.unwrap_err();
-    }
-    assert_eq!(all, (1..=40).collect::<Vec<_>>());
-    db.stop().await;
+#[test]
+fn retry_reuses_its_auto_key() {
+    paused(async {
+        let backend: std::sync::Arc<dyn tables::Backend> =
+            std::sync::Arc::new(tables::Local::memory(store::StoreId(1)).unwrap());
+        let settings = tables::Settings::new(base::NodeId::new("game-1").unwrap());
+        let db = tables::Db::embedded(settings, backend, base::Epoch(1)).unwrap();
+        let purses: tables::Table<u64, crate::world::Purse> = db.table().unwrap();
+        let keys = db.auto_key("purses");
+        let mut all = Vec::new();
+        for round in 0..40 {
+            let options = tables::Options { timeout: base::Span::secs(5), ..tables::Options::default() };
+            let put = db.run_with(options, |tx| {
+                let key = keys.next(tx)?;
+                purses.put(tx, &key, Default::default())?;
+                Ok::<_, tables::Error>(key)
+            });
+            all.push(put.await.unwrap_or_else(|error| panic!("round {round}: {error}")));
+            // An aborted transaction's ID is reused.
+            let given_up = db.run(|tx| {
+                keys.next(tx)?;
+                Err::<(), _>(tables::Error::Stopping)
+            });
+            given_up.await.unwrap_err();
+        }
+        assert_eq!(all, (1..=40).collect::<Vec<_>>());
+        db.stop().await;
+    });
 }
 
 /// Concurrent transactions build their keys from an ID and the time, as timers do.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use servers::paused;
 use tables::{Changed, Error};
 
 use crate::world::{Purse, alone, backend, purse};
@@ -22,86 +23,92 @@ impl CallLog {
     }
 }
 
-#[tokio::test]
-async fn callbacks_run_once_after_the_transaction() {
-    let db = alone(&backend(), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    let log = CallLog::default();
-    let mut runs = 0;
-    db.run(|tx| {
-        runs += 1;
-        tx.on_commit(log.entry("committed"));
-        tx.on_abort(log.entry("aborted"));
-        let undone: Result<(), Error> = tx.nested(|tx| {
-            tx.on_commit(log.entry("inner committed"));
-            tx.on_abort(log.entry("inner aborted"));
-            Err(Error::Stopping)
+#[test]
+fn callbacks_run_once_after_the_transaction() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        let log = CallLog::default();
+        let mut runs = 0;
+        db.run(|tx| {
+            runs += 1;
+            tx.on_commit(log.entry("committed"));
+            tx.on_abort(log.entry("aborted"));
+            let undone: Result<(), Error> = tx.nested(|tx| {
+                tx.on_commit(log.entry("inner committed"));
+                tx.on_abort(log.entry("inner aborted"));
+                Err(Error::Stopping)
+            });
+            assert_eq!(undone, Err(Error::Stopping));
+            purses.put(tx, &1, purse(1))?;
+            assert!(log.0.lock().is_empty());
+            Ok::<_, Error>(())
+        })
+        .await
+        .unwrap();
+        // The first attempt had a cache miss.
+        assert!(runs > 1, "{runs}");
+        assert_eq!(log.take(), ["inner aborted", "committed"]);
+
+        let failed = db.run(|tx| {
+            tx.on_commit(log.entry("committed"));
+            tx.on_abort(log.entry("aborted"));
+            purses.get(tx, &2)?;
+            Err::<(), _>(Error::Stopping)
         });
-        assert_eq!(undone, Err(Error::Stopping));
-        purses.put(tx, &1, purse(1))?;
-        assert!(log.0.lock().is_empty());
-        Ok::<_, Error>(())
-    })
-    .await
-    .unwrap();
-    // The first attempt had a cache miss.
-    assert!(runs > 1, "{runs}");
-    assert_eq!(log.take(), ["inner aborted", "committed"]);
+        assert_eq!(failed.await, Err(Error::Stopping));
+        assert_eq!(log.take(), ["aborted"]);
 
-    let failed = db.run(|tx| {
-        tx.on_commit(log.entry("committed"));
-        tx.on_abort(log.entry("aborted"));
-        purses.get(tx, &2)?;
-        Err::<(), _>(Error::Stopping)
+        let refused = db.run(|tx| {
+            tx.on_abort(log.entry("aborted"));
+            purses.put(tx, &1, purse(1))?;
+            tx.require(tables::Durability::Memory);
+            let long = Purse { coins: 1, changes: 1 };
+            purses.put(tx, &1, long)?;
+            let _ = purses.prefetch(tx, &[1]);
+            Err::<(), _>(Error::Unknown)
+        });
+        assert_eq!(refused.await, Err(Error::Unknown));
+        assert_eq!(log.take(), ["aborted"]);
     });
-    assert_eq!(failed.await, Err(Error::Stopping));
-    assert_eq!(log.take(), ["aborted"]);
-
-    let refused = db.run(|tx| {
-        tx.on_abort(log.entry("aborted"));
-        purses.put(tx, &1, purse(1))?;
-        tx.require(tables::Durability::Memory);
-        let long = Purse { coins: 1, changes: 1 };
-        purses.put(tx, &1, long)?;
-        let _ = purses.prefetch(tx, &[1]);
-        Err::<(), _>(Error::Unknown)
-    });
-    assert_eq!(refused.await, Err(Error::Unknown));
-    assert_eq!(log.take(), ["aborted"]);
 }
 
 /// Abort callbacks also run when the transaction's future is dropped.
-#[tokio::test]
-async fn dropped_transaction_is_aborted() {
-    let backend = backend();
-    let (a, b) = crate::world::pair(&backend);
-    let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
-    a.run(|tx| of_a.put(tx, &1, purse(1))).await.unwrap();
-    let log = CallLog::default();
-    let running = b.run(|tx| {
-        tx.on_abort(log.entry("aborted"));
-        of_b.put(tx, &1, purse(2))
+#[test]
+fn dropped_transaction_is_aborted() {
+    paused(async {
+        let backend = backend();
+        let (a, b) = crate::world::pair(&backend);
+        let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
+        a.run(|tx| of_a.put(tx, &1, purse(1))).await.unwrap();
+        let log = CallLog::default();
+        let running = b.run(|tx| {
+            tx.on_abort(log.entry("aborted"));
+            of_b.put(tx, &1, purse(2))
+        });
+        // Polled once, it waits for the record.
+        assert!(futures_util::poll!(std::pin::pin!(running)).is_pending());
+        assert_eq!(log.take(), ["aborted"]);
+        // The record is not held up by it.
+        assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 1);
     });
-    // Polled once, it waits for the record.
-    assert!(futures_util::poll!(std::pin::pin!(running)).is_pending());
-    assert_eq!(log.take(), ["aborted"]);
-    // The record is not held up by it.
-    assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 1);
 }
 
-#[tokio::test]
-async fn callback_panic_is_contained() {
-    let db = alone(&backend(), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    let log = CallLog::default();
-    db.run(|tx| {
-        tx.on_commit(|| panic!("planned"));
-        tx.on_commit(log.entry("next"));
-        purses.put(tx, &1, purse(1))
-    })
-    .await
-    .unwrap();
-    assert_eq!(log.take(), ["next"]);
+#[test]
+fn callback_panic_is_contained() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        let log = CallLog::default();
+        db.run(|tx| {
+            tx.on_commit(|| panic!("planned"));
+            tx.on_commit(log.entry("next"));
+            purses.put(tx, &1, purse(1))
+        })
+        .await
+        .unwrap();
+        assert_eq!(log.take(), ["next"]);
+    });
 }
 
 /// Listeners get each change once, in commit order, and may start transactions.

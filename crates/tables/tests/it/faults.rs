@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use base::{Epoch, Fence, Span};
 use futures_util::FutureExt;
+use servers::paused;
 use tables::{Backend, Error, Options, Settings};
 
 use crate::faulty::Faulty;
@@ -139,99 +140,105 @@ async fn a_failing_storage_loses_nothing() {
 }
 
 /// Calls and listeners run without any lock: they may use the very records that were committed.
-#[tokio::test]
-async fn calls_may_use_the_records_themselves() {
-    let db = alone(&backend(), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    let seen = Arc::new(parking_lot::Mutex::new(Vec::new()));
-    let look = |what: &'static str| {
-        let (db, purses, seen) = (db.clone(), purses.clone(), seen.clone());
-        move || {
-            let read = db.run(|tx| purses.get(tx, &1)).now_or_never().expect("nobody holds it");
-            seen.lock().push((what, read.unwrap().unwrap().coins));
-        }
-    };
-    purses.listen({
-        let look = look("heard");
-        move |_| look()
+#[test]
+fn calls_may_use_the_records_themselves() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        let seen = Arc::new(parking_lot::Mutex::new(Vec::new()));
+        let look = |what: &'static str| {
+            let (db, purses, seen) = (db.clone(), purses.clone(), seen.clone());
+            move || {
+                let read = db.run(|tx| purses.get(tx, &1)).now_or_never().expect("nobody holds it");
+                seen.lock().push((what, read.unwrap().unwrap().coins));
+            }
+        };
+        purses.listen({
+            let look = look("heard");
+            move |_| look()
+        });
+        let committed = look("committed");
+        db.run(|tx| {
+            tx.on_commit(committed.clone());
+            purses.put(tx, &1, purse(5))
+        })
+        .await
+        .unwrap();
+        assert_eq!(*seen.lock(), [("heard", 5), ("committed", 5)]);
     });
-    let committed = look("committed");
-    db.run(|tx| {
-        tx.on_commit(committed.clone());
-        purses.put(tx, &1, purse(5))
-    })
-    .await
-    .unwrap();
-    assert_eq!(*seen.lock(), [("heard", 5), ("committed", 5)]);
 }
 
 /// A transaction that is larger than what memory is for comes to its end.
-#[tokio::test]
-async fn a_transaction_may_be_larger_than_memory() {
-    let small = Settings { cache_bytes_max: 2 * 1024, ..settings("game-1") };
-    let db = tables::Db::embedded(small, backend(), Epoch(1)).unwrap();
-    let purses = db.table::<u64, Purse>().unwrap();
-    let keys: Vec<u64> = (0..100).collect();
-    // Each miss reruns the transaction, which takes longer than the default timeout on a busy machine.
-    let options = Options { timeout: Span::secs(60), ..Options::default() };
-    for _ in 0..2 {
-        db.run_with(options, |tx| {
-            for key in &keys {
-                purses.get_or_default(tx, key)?.coins += 1;
-            }
-            Ok::<_, Error>(())
-        })
-        .await
-        .unwrap();
-    }
-    assert_eq!(db.run(|tx| purses.get(tx, &99)).await.unwrap().unwrap().coins, 2);
+#[test]
+fn a_transaction_may_be_larger_than_memory() {
+    paused(async {
+        let small = Settings { cache_bytes_max: 2 * 1024, ..settings("game-1") };
+        let db = tables::Db::embedded(small, backend(), Epoch(1)).unwrap();
+        let purses = db.table::<u64, Purse>().unwrap();
+        let keys: Vec<u64> = (0..100).collect();
+        for _ in 0..2 {
+            db.run(|tx| {
+                for key in &keys {
+                    purses.get_or_default(tx, key)?.coins += 1;
+                }
+                Ok::<_, Error>(())
+            })
+            .await
+            .unwrap();
+        }
+        assert_eq!(db.run(|tx| purses.get(tx, &99)).await.unwrap().unwrap().coins, 2);
+    });
 }
 
 /// A savepoint's cost depends only on its own writes, and a value already returned never changes.
-#[tokio::test]
-async fn savepoints_are_cheap_and_values_immutable() {
-    let db = alone(&backend(), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    let before = db
-        .run(|tx| {
-            for key in 0..2_000 {
-                purses.put(tx, &key, purse(1))?;
-            }
-            let before = purses.get(tx, &7)?;
-            for _ in 0..20_000 {
-                let part: Result<(), Error> = tx.nested(|tx| {
-                    purses.get_or_default(tx, &7)?.coins += 1;
-                    Err(Error::Stopping)
-                });
-                assert!(part.is_err());
-            }
-            purses.get_or_default(tx, &7)?.coins = 9;
-            Ok::<_, Error>(before)
-        })
-        .await
-        .unwrap();
-    assert_eq!(before.unwrap().coins, 1);
-    assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap().unwrap().coins, 9);
+#[test]
+fn savepoints_are_cheap_and_values_immutable() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        let before = db
+            .run(|tx| {
+                for key in 0..2_000 {
+                    purses.put(tx, &key, purse(1))?;
+                }
+                let before = purses.get(tx, &7)?;
+                for _ in 0..20_000 {
+                    let part: Result<(), Error> = tx.nested(|tx| {
+                        purses.get_or_default(tx, &7)?.coins += 1;
+                        Err(Error::Stopping)
+                    });
+                    assert!(part.is_err());
+                }
+                purses.get_or_default(tx, &7)?.coins = 9;
+                Ok::<_, Error>(before)
+            })
+            .await
+            .unwrap();
+        assert_eq!(before.unwrap().coins, 1);
+        assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap().unwrap().coins, 9);
+    });
 }
 
 /// A remote reader costs the writer one acquire on its next write, and none on reads.
 ///
 /// Holds: Z-65.
-#[tokio::test]
-async fn writer_keeps_read_access_when_sharing() {
-    let backend = backend();
-    let (a, b) = pair(&backend);
-    let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
-    a.run(|tx| of_a.put(tx, &1, purse(1))).await.unwrap();
-    let asked = a.status().asked;
-    assert_eq!(b.run(|tx| of_b.get(tx, &1)).await.unwrap().unwrap().coins, 1);
-    for _ in 0..10 {
-        assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 1);
-    }
-    assert_eq!(a.status().asked, asked);
-    assert_eq!(b.status().asked, 1);
-    a.run(|tx| of_a.put(tx, &1, purse(2))).await.unwrap();
-    assert_eq!(a.status().asked, asked + 1);
+#[test]
+fn writer_keeps_read_access_when_sharing() {
+    paused(async {
+        let backend = backend();
+        let (a, b) = pair(&backend);
+        let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
+        a.run(|tx| of_a.put(tx, &1, purse(1))).await.unwrap();
+        let asked = a.status().asked;
+        assert_eq!(b.run(|tx| of_b.get(tx, &1)).await.unwrap().unwrap().coins, 1);
+        for _ in 0..10 {
+            assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 1);
+        }
+        assert_eq!(a.status().asked, asked);
+        assert_eq!(b.status().asked, 1);
+        a.run(|tx| of_a.put(tx, &1, purse(2))).await.unwrap();
+        assert_eq!(a.status().asked, asked + 1);
+    });
 }
 
 /// Readers that never rest do not keep a writer waiting.
@@ -273,27 +280,28 @@ async fn readers_do_not_starve_a_writer() {
 }
 
 /// The rejected commit is lost, and later ones succeed without a restart, unless a later process owns the storage.
-#[tokio::test]
-async fn embedded_session_restarts_after_a_rejection() {
-    let backend = backend();
-    let db = alone(&backend, 1);
-    let accounts = db.table::<String, Account>().unwrap();
-    let name = "ann".to_owned();
-    let earn = |timeout| {
-        db.run_with(Options { timeout, ..Options::default() }, |tx| {
-            let account = accounts.get_or_default(tx, &name)?;
-            account.coins += 1;
-            Ok::<_, Error>(account.coins)
-        })
-    };
-    let patience = Span::secs(60);
-    let fences = [Fence::new(Epoch(1), 2), Fence::new(Epoch(1), 3), Fence::new(Epoch(2), 1)];
-    for (coins, below) in (1..).zip(fences) {
-        assert_eq!(earn(patience).await, Ok(coins));
-        backend.raise_fence(None, below).await.unwrap();
-        assert_eq!(earn(patience).await, Err(Error::Unknown));
-    }
-    earn(Span::millis(200)).await.unwrap_err();
-    assert!(!db.status().leased);
-    assert_eq!(db.status().refused, 3);
+#[test]
+fn embedded_session_restarts_after_a_rejection() {
+    paused(async {
+        let backend = backend();
+        let db = alone(&backend, 1);
+        let accounts = db.table::<String, Account>().unwrap();
+        let name = "ann".to_owned();
+        let earn = || {
+            db.run(|tx| {
+                let account = accounts.get_or_default(tx, &name)?;
+                account.coins += 1;
+                Ok::<_, Error>(account.coins)
+            })
+        };
+        let fences = [Fence::new(Epoch(1), 2), Fence::new(Epoch(1), 3), Fence::new(Epoch(2), 1)];
+        for (coins, below) in (1..).zip(fences) {
+            assert_eq!(earn().await, Ok(coins));
+            backend.raise_fence(None, below).await.unwrap();
+            assert_eq!(earn().await, Err(Error::Unknown));
+        }
+        earn().await.unwrap_err();
+        assert!(!db.status().leased);
+        assert_eq!(db.status().refused, 3);
+    });
 }

@@ -5,6 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use base::{Epoch, NodeId};
+use servers::paused;
 use store::StoreId;
 use tables::global_cache_client::embedded::Embedded;
 use tables::history::{By, Replay, Row, RowKey};
@@ -129,45 +130,49 @@ async fn replay_matches_the_tables() {
 }
 
 /// Aborted transactions and those that change no history table write no row and do not compute the actor.
-#[tokio::test]
-async fn no_change_writes_no_row() {
-    let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
-    let provider = providers(&backend, 1).remove(0);
-    let Provider { db, ledgers, visits } = &provider;
-    let visited = db.run(|tx| {
-        visits.get_or_default(tx, &1)?.count += 1;
-        ledgers.get(tx, &1)?;
-        tx.on_behalf_of(|| panic!("the actor must not be computed"));
-        Ok::<_, Error>(())
+#[test]
+fn no_change_writes_no_row() {
+    paused(async {
+        let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
+        let provider = providers(&backend, 1).remove(0);
+        let Provider { db, ledgers, visits } = &provider;
+        let visited = db.run(|tx| {
+            visits.get_or_default(tx, &1)?.count += 1;
+            ledgers.get(tx, &1)?;
+            tx.on_behalf_of(|| panic!("the actor must not be computed"));
+            Ok::<_, Error>(())
+        });
+        visited.await.unwrap();
+        let failed = db.run(|tx| {
+            ledgers.get_or_default(tx, &1)?.coins += 1;
+            Err::<(), Error>(Error::Stopping)
+        });
+        failed.await.unwrap_err();
+        db.stop().await;
+        assert!(all::<Row>(&*backend).await.is_empty());
     });
-    visited.await.unwrap();
-    let failed = db.run(|tx| {
-        ledgers.get_or_default(tx, &1)?.coins += 1;
-        Err::<(), Error>(Error::Stopping)
-    });
-    failed.await.unwrap_err();
-    db.stop().await;
-    assert!(all::<Row>(&*backend).await.is_empty());
 }
 
 /// More than one row can hold is several, under one number.
-#[tokio::test]
-async fn a_large_transaction_is_a_row_in_parts() {
-    let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
-    let provider = providers(&backend, 1).remove(0);
-    let large = tables::backend::RECORD_BYTES_MAX - 10;
-    let written = provider.db.run(|tx| {
-        for key in 0..3 {
-            provider.ledgers.put(tx, &key, Ledger { coins: 0, seal: vec![1; large] })?;
-        }
-        Ok::<_, Error>(())
+#[test]
+fn a_large_transaction_is_a_row_in_parts() {
+    paused(async {
+        let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
+        let provider = providers(&backend, 1).remove(0);
+        let large = tables::backend::RECORD_BYTES_MAX - 10;
+        let written = provider.db.run(|tx| {
+            for key in 0..3 {
+                provider.ledgers.put(tx, &key, Ledger { coins: 0, seal: vec![1; large] })?;
+            }
+            Ok::<_, Error>(())
+        });
+        written.await.unwrap();
+        provider.db.stop().await;
+        let rows = check(&*backend, 0).await;
+        let parts: Vec<_> = rows.keys().map(|(.., part)| *part).collect();
+        let number = parts[0].0;
+        assert_eq!(parts, [(number, 0), (number, 1), (number, 2)]);
     });
-    written.await.unwrap();
-    provider.db.stop().await;
-    let rows = check(&*backend, 0).await;
-    let parts: Vec<_> = rows.keys().map(|(.., part)| *part).collect();
-    let number = parts[0].0;
-    assert_eq!(parts, [(number, 0), (number, 1), (number, 2)]);
 }
 
 /// The ledger of a later version.
@@ -183,34 +188,36 @@ struct Named {
 }
 
 /// Rows of an earlier version include the preserved unknown fields, as the table does.
-#[tokio::test]
-async fn rows_include_unknown_fields() {
-    let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
-    let clock = node::Clock::start();
-    let global_cache = Embedded::new(Epoch(1), Box::new(move || clock.now()));
-    let beside = |name: &str| {
-        let settings = Settings::new(NodeId::new(name).unwrap());
-        Db::beside(settings, backend.clone(), &global_cache, Epoch(1)).unwrap()
-    };
-    let (old, new) = (beside("old-1"), beside("new-1"));
-    let (ledgers, named): (Table<u64, Ledger>, Table<u64, Named>) =
-        (old.table().unwrap(), new.table().unwrap());
-    let owner = "somebody".to_owned();
-    new.run(|tx| named.put(tx, &1, Named { owner: owner.clone(), ..Named::default() })).await.unwrap();
-    let earned = old.run(|tx| {
-        ledgers.get_or_default(tx, &1)?.coins += 7;
-        Ok::<_, Error>(())
+#[test]
+fn rows_include_unknown_fields() {
+    paused(async {
+        let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
+        let clock = node::Clock::start();
+        let global_cache = Embedded::new(Epoch(1), Box::new(move || clock.now()));
+        let beside = |name: &str| {
+            let settings = Settings::new(NodeId::new(name).unwrap());
+            Db::beside(settings, backend.clone(), &global_cache, Epoch(1)).unwrap()
+        };
+        let (old, new) = (beside("old-1"), beside("new-1"));
+        let (ledgers, named): (Table<u64, Ledger>, Table<u64, Named>) =
+            (old.table().unwrap(), new.table().unwrap());
+        let owner = "somebody".to_owned();
+        new.run(|tx| named.put(tx, &1, Named { owner: owner.clone(), ..Named::default() })).await.unwrap();
+        let earned = old.run(|tx| {
+            ledgers.get_or_default(tx, &1)?.coins += 7;
+            Ok::<_, Error>(())
+        });
+        earned.await.unwrap();
+        old.stop().await;
+        new.stop().await;
+        let mut replay = Replay::default();
+        for (key, row) in all::<Row>(&*backend).await {
+            replay.add(&key, row);
+        }
+        let (_, _, replayed) = replay.records().next().unwrap();
+        let there = backend.load(Ledger::ID, &1u64.to_be_bytes()).await.unwrap().unwrap();
+        assert_eq!(replayed, &there.value);
+        let replayed: Named = prost::Message::decode(replayed.clone()).unwrap();
+        assert_eq!(replayed, Named { coins: 7, seal: Vec::new(), owner });
     });
-    earned.await.unwrap();
-    old.stop().await;
-    new.stop().await;
-    let mut replay = Replay::default();
-    for (key, row) in all::<Row>(&*backend).await {
-        replay.add(&key, row);
-    }
-    let (_, _, replayed) = replay.records().next().unwrap();
-    let there = backend.load(Ledger::ID, &1u64.to_be_bytes()).await.unwrap().unwrap();
-    assert_eq!(replayed, &there.value);
-    let replayed: Named = prost::Message::decode(replayed.clone()).unwrap();
-    assert_eq!(replayed, Named { coins: 7, seal: Vec::new(), owner });
 }

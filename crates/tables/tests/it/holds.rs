@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use servers::paused;
 use tables::{Error, Hold, Table};
 
 use crate::world::{Purse, backend, pair};
@@ -39,19 +40,24 @@ async fn held_record_is_exclusive_until_released() {
 }
 
 /// Holds: Z-41.
-#[tokio::test]
-async fn remote_transaction_waits_for_a_hold() {
-    let backend = backend();
-    let (a, b) = pair(&backend);
-    let (on_a, on_b) = (registered(&a).await, registered(&b).await);
-    let held = on_a.hold(&7, LATE).await.unwrap();
-    let pay = || {
-        b.run(|tx| {
-            on_b.get_or_default(tx, &7)?.coins += 1;
-            Ok::<_, Error>(())
-        })
-    };
-    assert!(tokio::time::timeout(SOON, pay()).await.is_err(), "a record that is held was changed elsewhere");
-    drop(held);
-    pay().await.unwrap();
+#[test]
+fn remote_transaction_waits_for_a_hold() {
+    paused(async {
+        let backend = backend();
+        let (a, b) = pair(&backend);
+        let (on_a, on_b) = (registered(&a).await, registered(&b).await);
+        let held = on_a.hold(&7, LATE).await.unwrap();
+        let pay = || {
+            b.run(|tx| {
+                on_b.get_or_default(tx, &7)?.coins += 1;
+                Ok::<_, Error>(())
+            })
+        };
+        assert!(
+            tokio::time::timeout(SOON, pay()).await.is_err(),
+            "a record that is held was changed elsewhere"
+        );
+        drop(held);
+        pay().await.unwrap();
+    });
 }

@@ -1,5 +1,6 @@
 //! Transactions on a memory backend and an in-process global cache: alone, concurrent, and across two
-//! providers. `backends` has the tests on real storage.
+//! providers. `backends` has the tests on real storage. Tests in `paused` run in virtual time, and each feature
+//! keeps a test with threads.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 mod allocations;

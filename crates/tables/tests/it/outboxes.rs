@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use base::{Epoch, Fence};
 use node::Clock;
+use servers::{Poll, paused};
 use tables::global_cache_client::embedded::Embedded;
 use tables::{Backend, Db, EntryId, Error, OpenError, Outbox, Settings, Table, TableId, Tx};
 use tokio::sync::{Notify, mpsc};
 
 use crate::stops::Stops;
-use crate::world::{Account, Purse, backend, settings};
+use crate::world::{Account, Purse, backend, quick_settings};
 
 const INTERVAL: Duration = Duration::from_millis(50);
-const LONG: Duration = Duration::from_secs(20);
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Charge {
@@ -26,7 +26,7 @@ pub struct Charge {
 }
 
 fn quick(node: &str) -> Settings {
-    Settings { background_interval: INTERVAL, ..settings(node) }
+    quick_settings(node, INTERVAL)
 }
 
 fn alone(backend: &Arc<dyn Backend>, epoch: u64) -> Db {
@@ -69,12 +69,7 @@ async fn left(storage: &Arc<dyn Backend>) -> usize {
 }
 
 pub async fn until_none_is_left(storage: &Arc<dyn Backend>) {
-    let waiting = async {
-        while left(storage).await > 0 {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(LONG, waiting).await.unwrap();
+    Poll::every_ms(5).until("no entry is left", async || left(storage).await == 0).await;
 }
 
 /// One game instance: a payment sends a charge, which fills a purse and then sends a mail.
@@ -170,143 +165,148 @@ async fn crash_at_any_step_loses_and_duplicates_nothing() {
     }
 }
 
-#[tokio::test]
-async fn aborted_entries_are_not_delivered() {
-    let storage = backend();
-    let db = alone(&storage, 1);
-    let (purses, charges) = charges(&db);
-    let failed = db.run(|tx| {
-        charges.send(tx, charge(1, 100))?;
-        Err::<(), _>(Error::Stopping)
-    });
-    failed.await.unwrap_err();
-    // A rolled-back savepoint.
-    db.run(|tx| {
-        let undone: Result<(), Error> = tx.nested(|tx| {
-            charges.send(tx, charge(1, 10))?;
-            Err(Error::Stopping)
+#[test]
+fn aborted_entries_are_not_delivered() {
+    paused(async {
+        let storage = backend();
+        let db = alone(&storage, 1);
+        let (purses, charges) = charges(&db);
+        let failed = db.run(|tx| {
+            charges.send(tx, charge(1, 100))?;
+            Err::<(), _>(Error::Stopping)
         });
-        assert!(undone.is_err());
-        charges.send(tx, charge(1, 1))
-    })
-    .await
-    .unwrap();
-    until_none_is_left(&storage).await;
-    assert_eq!(coins(&db, &purses, 1).await, 1);
-    db.stop().await;
+        failed.await.unwrap_err();
+        // A rolled-back savepoint.
+        db.run(|tx| {
+            let undone: Result<(), Error> = tx.nested(|tx| {
+                charges.send(tx, charge(1, 10))?;
+                Err(Error::Stopping)
+            });
+            assert!(undone.is_err());
+            charges.send(tx, charge(1, 1))
+        })
+        .await
+        .unwrap();
+        until_none_is_left(&storage).await;
+        assert_eq!(coins(&db, &purses, 1).await, 1);
+        db.stop().await;
+    });
 }
 
 /// One that fails, or panics, is tried again while others go on.
-#[tokio::test]
-async fn failing_entry_does_not_block_others() {
-    let storage = backend();
-    let db = alone(&storage, 1);
-    let mended = Arc::new(AtomicUsize::new(0));
-    let (there, (done, mut delivered)) = (mended.clone(), mpsc::unbounded_channel());
-    let outbox = db.outbox_to("calls", move |_, charge: Charge| {
-        let (mended, done) = (there.load(Ordering::SeqCst), done.clone());
-        async move {
-            match charge.purse {
-                1 if mended == 0 => Err("not yet"),
-                2 if mended == 0 => panic!("planned"),
-                number => done.send(number).map_err(|_| "gone"),
+#[test]
+fn failing_entry_does_not_block_others() {
+    paused(async {
+        let storage = backend();
+        let db = alone(&storage, 1);
+        let mended = Arc::new(AtomicUsize::new(0));
+        let (there, (done, mut delivered)) = (mended.clone(), mpsc::unbounded_channel());
+        let outbox = db.outbox_to("calls", move |_, charge: Charge| {
+            let (mended, done) = (there.load(Ordering::SeqCst), done.clone());
+            async move {
+                match charge.purse {
+                    1 if mended == 0 => Err("not yet"),
+                    2 if mended == 0 => panic!("planned"),
+                    number => done.send(number).map_err(|_| "gone"),
+                }
             }
+        });
+        let outbox = outbox.unwrap();
+        for number in 1..=20 {
+            send(&db, &outbox, number, 0).await;
         }
+        for number in 3..=20 {
+            assert_eq!(delivered.recv().await, Some(number), "in order");
+        }
+        let status = db.status().outboxes.remove(0);
+        assert!(status.failed >= 2 && status.failing == 2, "{status:?}");
+        assert!(status.last_error.is_some());
+        mended.store(1, Ordering::SeqCst);
+        let mut rest = [delivered.recv().await, delivered.recv().await];
+        rest.sort();
+        assert_eq!(rest, [Some(1), Some(2)]);
+        until_none_is_left(&storage).await;
+        db.stop().await;
     });
-    let outbox = outbox.unwrap();
-    for number in 1..=20 {
-        send(&db, &outbox, number, 0).await;
-    }
-    for number in 3..=20 {
-        assert_eq!(delivered.recv().await, Some(number), "in order");
-    }
-    let status = db.status().outboxes.remove(0);
-    assert!(status.failed >= 2 && status.failing == 2, "{status:?}");
-    assert!(status.last_error.is_some());
-    mended.store(1, Ordering::SeqCst);
-    let mut rest = [delivered.recv().await, delivered.recv().await];
-    rest.sort();
-    assert_eq!(rest, [Some(1), Some(2)]);
-    until_none_is_left(&storage).await;
-    db.stop().await;
 }
 
 /// Entries of a node that does not return are delivered once by another.
 /// Holds: M-23.
-#[tokio::test]
-async fn orphaned_entries_are_delivered() {
-    let storage = backend();
-    let (one, other) = pair(&storage);
-    let fails = |_: &mut Tx, _, _: &Charge| Err::<(), _>(Error::Stopping);
-    let gone = one.outbox("charges", fails).unwrap();
-    for _ in 0..50 {
-        send(&one, &gone, 1, 1).await;
-    }
-    one.stop().await;
-    assert_eq!(left(&storage).await, 50);
-    let (purses, _charges) = charges(&other);
-    until_none_is_left(&storage).await;
-    assert_eq!(coins(&other, &purses, 1).await, 50);
-    assert_eq!(other.status().outboxes[0].delivered, 50);
-    other.stop().await;
+#[test]
+fn orphaned_entries_are_delivered() {
+    paused(async {
+        let storage = backend();
+        let (one, other) = pair(&storage);
+        let fails = |_: &mut Tx, _, _: &Charge| Err::<(), _>(Error::Stopping);
+        let gone = one.outbox("charges", fails).unwrap();
+        for _ in 0..50 {
+            send(&one, &gone, 1, 1).await;
+        }
+        one.stop().await;
+        assert_eq!(left(&storage).await, 50);
+        let (purses, _charges) = charges(&other);
+        until_none_is_left(&storage).await;
+        assert_eq!(coins(&other, &purses, 1).await, 50);
+        assert_eq!(other.status().outboxes[0].delivered, 50);
+        other.stop().await;
+    });
 }
 
 /// Holds: M-23.
-#[tokio::test]
-async fn entries_of_no_outbox_stay_and_are_counted() {
-    let storage = backend();
-    let db = alone(&storage, 1);
-    let fails = |_: &mut Tx, _, _: &Charge| Err::<(), _>(Error::Stopping);
-    let gone = db.outbox("charges", fails).unwrap();
-    for _ in 0..3 {
-        send(&db, &gone, 1, 1).await;
-    }
-    db.stop().await;
-    drop((db, gone));
-    let db = alone(&storage, 2);
-    let _another = db.outbox("others", fails).unwrap();
-    let counted = async {
-        while db.status().unclaimed != 3 {
-            tokio::task::yield_now().await;
+#[test]
+fn entries_of_no_outbox_stay_and_are_counted() {
+    paused(async {
+        let storage = backend();
+        let db = alone(&storage, 1);
+        let fails = |_: &mut Tx, _, _: &Charge| Err::<(), _>(Error::Stopping);
+        let gone = db.outbox("charges", fails).unwrap();
+        for _ in 0..3 {
+            send(&db, &gone, 1, 1).await;
         }
-    };
-    tokio::time::timeout(LONG, counted).await.unwrap();
-    let (purses, charges) = charges(&db);
-    charges.idle().await;
-    until_none_is_left(&storage).await;
-    assert_eq!(coins(&db, &purses, 1).await, 3);
-    db.stop().await;
+        db.stop().await;
+        drop((db, gone));
+        let db = alone(&storage, 2);
+        let _another = db.outbox("others", fails).unwrap();
+        Poll::every_ms(5).until("the entries are counted", async || db.status().unclaimed == 3).await;
+        let (purses, charges) = charges(&db);
+        charges.idle().await;
+        until_none_is_left(&storage).await;
+        assert_eq!(coins(&db, &purses, 1).await, 3);
+        db.stop().await;
+    });
 }
 
 /// Running deliveries finish, no new ones start, and the rest stay for the next start.
-#[tokio::test]
-async fn a_stop_lets_deliveries_end() {
-    let storage = backend();
-    let db = alone(&storage, 1);
-    let (began, goes_on, ended) =
-        (Arc::new(Notify::new()), Arc::new(Notify::new()), Arc::new(AtomicUsize::new(0)));
-    let there = (began.clone(), goes_on.clone(), ended.clone());
-    let outbox = db.outbox_to("calls", move |_, _: Charge| {
-        let (began, goes_on, ended) = there.clone();
-        async move {
-            began.notify_one();
-            goes_on.notified().await;
-            ended.fetch_add(1, Ordering::SeqCst);
-            Ok::<_, String>(())
-        }
+#[test]
+fn a_stop_lets_deliveries_end() {
+    paused(async {
+        let storage = backend();
+        let db = alone(&storage, 1);
+        let (began, goes_on, ended) =
+            (Arc::new(Notify::new()), Arc::new(Notify::new()), Arc::new(AtomicUsize::new(0)));
+        let there = (began.clone(), goes_on.clone(), ended.clone());
+        let outbox = db.outbox_to("calls", move |_, _: Charge| {
+            let (began, goes_on, ended) = there.clone();
+            async move {
+                began.notify_one();
+                goes_on.notified().await;
+                ended.fetch_add(1, Ordering::SeqCst);
+                Ok::<_, String>(())
+            }
+        });
+        let outbox = outbox.unwrap();
+        send(&db, &outbox, 1, 0).await;
+        send(&db, &outbox, 2, 0).await;
+        began.notified().await;
+        let stopping = tokio::spawn({
+            let db = db.clone();
+            async move { db.stop().await }
+        });
+        tokio::task::yield_now().await;
+        goes_on.notify_one();
+        stopping.await.unwrap();
+        assert_eq!((ended.load(Ordering::SeqCst), left(&storage).await), (1, 1));
     });
-    let outbox = outbox.unwrap();
-    send(&db, &outbox, 1, 0).await;
-    send(&db, &outbox, 2, 0).await;
-    began.notified().await;
-    let stopping = tokio::spawn({
-        let db = db.clone();
-        async move { db.stop().await }
-    });
-    tokio::task::yield_now().await;
-    goes_on.notify_one();
-    stopping.await.unwrap();
-    assert_eq!((ended.load(Ordering::SeqCst), left(&storage).await), (1, 1));
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use prost::Message;
+use servers::paused;
 use tables::global_cache_client::Evicted;
 use tables::{FromArbiter, Mode};
 use wire::cache::message::PassedValue;
@@ -58,22 +59,26 @@ async fn passed_value_replaces_the_load() {
     assert_eq!(read_with(passed().encode_to_vec(), Vec::new()).await, PASSED);
 }
 
-#[tokio::test]
-async fn unusable_value_falls_back_to_the_storage() {
-    for value in [
-        PassedValue { backend: "postgres".into(), ..passed() },
-        PassedValue { table: 2, ..passed() },
-        PassedValue { key: "other".into(), ..passed() },
-        PassedValue { version: 0, ..passed() },
-        PassedValue { value: Bytes::from_static(&[0xff]), ..passed() },
-    ] {
-        assert_eq!(read_with(value.encode_to_vec(), Vec::new()).await, STORED, "{value:?}");
-    }
-    assert_eq!(read_with(vec![0xff], Vec::new()).await, STORED);
+#[test]
+fn unusable_value_falls_back_to_the_storage() {
+    paused(async {
+        for value in [
+            PassedValue { backend: "postgres".into(), ..passed() },
+            PassedValue { table: 2, ..passed() },
+            PassedValue { key: "other".into(), ..passed() },
+            PassedValue { version: 0, ..passed() },
+            PassedValue { value: Bytes::from_static(&[0xff]), ..passed() },
+        ] {
+            assert_eq!(read_with(value.encode_to_vec(), Vec::new()).await, STORED, "{value:?}");
+        }
+        assert_eq!(read_with(vec![0xff], Vec::new()).await, STORED);
+    });
 }
 
-#[tokio::test]
-async fn grant_that_reports_an_eviction_is_loaded() {
-    let evicted = Evicted { node: Some(NodeId::new("game-9").unwrap()), below: Fence::new(Epoch(1), 2) };
-    assert_eq!(read_with(passed().encode_to_vec(), vec![evicted]).await, STORED);
+#[test]
+fn grant_that_reports_an_eviction_is_loaded() {
+    paused(async {
+        let evicted = Evicted { node: Some(NodeId::new("game-9").unwrap()), below: Fence::new(Epoch(1), 2) };
+        assert_eq!(read_with(passed().encode_to_vec(), vec![evicted]).await, STORED);
+    });
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use servers::paused;
 use tables::rank::{Leaderboard, LeaderboardConfig, Rank, Score, Scored};
 use tables::tx::{Attempt, End};
 use tables::{Db, Error, OpenError, Options};
@@ -60,22 +61,24 @@ async fn scores_of_two_providers_are_one_list() {
 
 /// Interleaved updates conflict only within one group.
 /// Holds: Z-46.
-#[tokio::test]
-async fn different_groups_do_not_conflict() {
-    let db = alone(&backend(), 1);
-    let board = db.leaderboard("arena", FRESH).unwrap();
-    let (here, there) = apart(&board);
-    for member in [here, there] {
-        set(&db, &board, member, 1).await;
-    }
-    for (other, conflict) in [(there, false), (here, true)] {
-        let (mut first, mut second) = (db.attempt(Options::default()), db.attempt(Options::default()));
-        let (mut one, mut two) = (first.begin(), second.begin());
-        board.update(&mut one, &here, 2).unwrap();
-        board.update(&mut two, &other, 3).unwrap();
-        assert!(matches!(second.end(two, true).await, Some(End::Over(_))));
-        assert_eq!(first.end(one, true).await.is_none(), conflict);
-    }
+#[test]
+fn different_groups_do_not_conflict() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let board = db.leaderboard("arena", FRESH).unwrap();
+        let (here, there) = apart(&board);
+        for member in [here, there] {
+            set(&db, &board, member, 1).await;
+        }
+        for (other, conflict) in [(there, false), (here, true)] {
+            let (mut first, mut second) = (db.attempt(Options::default()), db.attempt(Options::default()));
+            let (mut one, mut two) = (first.begin(), second.begin());
+            board.update(&mut one, &here, 2).unwrap();
+            board.update(&mut two, &other, 3).unwrap();
+            assert!(matches!(second.end(two, true).await, Some(End::Over(_))));
+            assert_eq!(first.end(one, true).await.is_none(), conflict);
+        }
+    });
 }
 
 /// Total time for 512 updates, each with 1 ms of simulated I/O between its reads and its commit.
@@ -87,7 +90,6 @@ async fn took(groups: u32) -> Duration {
     for member in 0..512 {
         set(&db, &board, member, 1).await;
     }
-    tokio::time::pause();
     let began = tokio::time::Instant::now();
     let update = async |member: u64| {
         let mut attempt: Attempt = db.attempt(Options::default());
@@ -107,58 +109,64 @@ async fn took(groups: u32) -> Duration {
         }
     };
     futures_util::future::join_all((0..512).map(update)).await;
-    let took = began.elapsed();
-    tokio::time::resume();
-    took
+    began.elapsed()
 }
 
 /// Holds: Z-46.
-#[tokio::test]
-async fn more_groups_reduce_contention() {
-    let (one, many) = (took(1).await, took(128).await);
-    assert!(one >= many * 8, "{one:?} in one group, {many:?} in 128");
+#[test]
+fn more_groups_reduce_contention() {
+    paused(async {
+        let (one, many) = (took(1).await, took(128).await);
+        assert!(one >= many * 8, "{one:?} in one group, {many:?} in 128");
+    });
 }
 
-#[tokio::test]
-async fn list_is_cached_and_shared() {
-    let db = alone(&backend(), 1);
-    let config = LeaderboardConfig { cache: Duration::from_secs(3_600), ..FRESH };
-    let board = db.leaderboard("arena", config).unwrap();
-    set(&db, &board, 1, 10).await;
-    let first = futures_util::future::join_all((0..20).map(|_| shown(&board))).await;
-    set(&db, &board, 2, 20).await;
-    assert!(first.iter().all(|list| *list == [(1, 10)]));
-    assert_eq!(shown(&board).await, [(1, 10)], "it is not that old yet");
-    assert_eq!(
-        shown(&board.clone().period("total").unwrap()).await,
-        [(1, 10)],
-        "the same list by another handle"
-    );
-    assert_eq!(shown(&db.leaderboard("arena", FRESH).unwrap()).await, [(2, 20), (1, 10)]);
+#[test]
+fn list_is_cached_and_shared() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let config = LeaderboardConfig { cache: Duration::from_secs(3_600), ..FRESH };
+        let board = db.leaderboard("arena", config).unwrap();
+        set(&db, &board, 1, 10).await;
+        let first = futures_util::future::join_all((0..20).map(|_| shown(&board))).await;
+        set(&db, &board, 2, 20).await;
+        assert!(first.iter().all(|list| *list == [(1, 10)]));
+        assert_eq!(shown(&board).await, [(1, 10)], "it is not that old yet");
+        assert_eq!(
+            shown(&board.clone().period("total").unwrap()).await,
+            [(1, 10)],
+            "the same list by another handle"
+        );
+        assert_eq!(shown(&db.leaderboard("arena", FRESH).unwrap()).await, [(2, 20), (1, 10)]);
+    });
 }
 
-#[tokio::test]
-async fn scores_setting_remembers_dropped_members() {
-    let db = alone(&backend(), 1);
-    let plain = LeaderboardConfig { groups: 1, size: 2, keep: 1.0, ..FRESH };
-    let boards = [
-        db.leaderboard("plain", plain).unwrap(),
-        db.leaderboard("all", LeaderboardConfig { scores: true, ..plain }).unwrap(),
-    ];
-    for board in &boards {
-        for (member, points) in [(1, 10), (2, 30), (3, 20)] {
-            set(&db, board, member, points).await;
+#[test]
+fn scores_setting_remembers_dropped_members() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let plain = LeaderboardConfig { groups: 1, size: 2, keep: 1.0, ..FRESH };
+        let boards = [
+            db.leaderboard("plain", plain).unwrap(),
+            db.leaderboard("all", LeaderboardConfig { scores: true, ..plain }).unwrap(),
+        ];
+        for board in &boards {
+            for (member, points) in [(1, 10), (2, 30), (3, 20)] {
+                set(&db, board, member, points).await;
+            }
         }
-    }
-    let mut known = Vec::new();
-    for board in &boards {
-        known.push(db.run(|tx| Ok::<_, Error>((board.score(tx, &1)?, board.score(tx, &9)?))).await.unwrap());
-        assert_eq!(board.rank_of(&1).await.unwrap(), Rank::Beyond);
-    }
-    assert_eq!(known[0], (Scored::Beyond, Scored::Beyond));
-    assert_eq!(known[1], (Scored::Is(Score::from(10)), Scored::None));
-    db.run(|tx| boards[1].remove(tx, &1)).await.unwrap();
-    assert_eq!(db.run(|tx| boards[1].score(tx, &1)).await.unwrap(), Scored::None);
+        let mut known = Vec::new();
+        for board in &boards {
+            known.push(
+                db.run(|tx| Ok::<_, Error>((board.score(tx, &1)?, board.score(tx, &9)?))).await.unwrap(),
+            );
+            assert_eq!(board.rank_of(&1).await.unwrap(), Rank::Beyond);
+        }
+        assert_eq!(known[0], (Scored::Beyond, Scored::Beyond));
+        assert_eq!(known[1], (Scored::Is(Score::from(10)), Scored::None));
+        db.run(|tx| boards[1].remove(tx, &1)).await.unwrap();
+        assert_eq!(db.run(|tx| boards[1].score(tx, &1)).await.unwrap(), Scored::None);
+    });
 }
 
 /// The latest `extra` is stored, and an unchanged score keeps its timestamp.
@@ -181,43 +189,47 @@ async fn extras_and_orders() {
     assert!(matches!(refused, Err(Error::Unfit { .. })), "{refused:?}");
 }
 
-#[tokio::test]
-async fn periods_are_independent() {
-    let db = alone(&backend(), 1);
-    let board = db.leaderboard("arena", FRESH).unwrap();
-    let (day, week) = (board.period("day-7").unwrap(), board.period("week-1").unwrap());
-    for (board, points) in [(&board, 1), (&day, 2), (&week, 3)] {
-        set(&db, board, 1, points).await;
-    }
-    assert_eq!((shown(&board).await, shown(&day).await), (vec![(1, 1)], vec![(1, 2)]));
-    assert!(board.period("").is_err() && board.period(&"x".repeat(65)).is_err());
+#[test]
+fn periods_are_independent() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let board = db.leaderboard("arena", FRESH).unwrap();
+        let (day, week) = (board.period("day-7").unwrap(), board.period("week-1").unwrap());
+        for (board, points) in [(&board, 1), (&day, 2), (&week, 3)] {
+            set(&db, board, 1, points).await;
+        }
+        assert_eq!((shown(&board).await, shown(&day).await), (vec![(1, 1)], vec![(1, 2)]));
+        assert!(board.period("").is_err() && board.period(&"x".repeat(65)).is_err());
+    });
 }
 
 /// A provider with another count is rejected and does not affect the stored scores.
 ///
 /// Holds: Z-45, BI-112.
-#[tokio::test]
-async fn another_number_of_groups_is_refused() {
-    let backend = backend();
-    let first = alone(&backend, 1);
-    let board = first.leaderboard("arena", FRESH).unwrap();
-    first.registered().await.unwrap();
-    set(&first, &board, 1, 10).await;
-    first.stop().await;
-    let second = alone(&backend, 2);
-    let other = second.leaderboard::<u64>("arena", LeaderboardConfig { groups: 16, ..FRESH }).unwrap();
-    let words = "`arena` is registered with 8 groups but declared with 16; restore 8, or stop every provider and \
-         run `linkstead regroup --store PLACE --name arena --groups 16`";
-    let refused = Error::Schema(words.to_owned());
-    assert_eq!(second.registered().await, Err(refused.clone()));
-    assert_eq!(second.run(|tx| other.update(tx, &1, 99)).await, Err(refused.clone()));
-    assert_eq!(other.top(1).await.unwrap_err(), refused);
-    assert_eq!(other.groups().agreed().await, Err(refused));
-    // A provider with the right count is unaffected.
-    let third = alone(&backend, 3);
-    let board = third.leaderboard("arena", FRESH).unwrap();
-    third.registered().await.unwrap();
-    assert_eq!(shown(&board).await, [(1, 10)]);
+#[test]
+fn another_number_of_groups_is_refused() {
+    paused(async {
+        let backend = backend();
+        let first = alone(&backend, 1);
+        let board = first.leaderboard("arena", FRESH).unwrap();
+        first.registered().await.unwrap();
+        set(&first, &board, 1, 10).await;
+        first.stop().await;
+        let second = alone(&backend, 2);
+        let other = second.leaderboard::<u64>("arena", LeaderboardConfig { groups: 16, ..FRESH }).unwrap();
+        let words = "`arena` is registered with 8 groups but declared with 16; restore 8, or stop every provider and \
+             run `linkstead regroup --store PLACE --name arena --groups 16`";
+        let refused = Error::Schema(words.to_owned());
+        assert_eq!(second.registered().await, Err(refused.clone()));
+        assert_eq!(second.run(|tx| other.update(tx, &1, 99)).await, Err(refused.clone()));
+        assert_eq!(other.top(1).await.unwrap_err(), refused);
+        assert_eq!(other.groups().agreed().await, Err(refused));
+        // A provider with the right count is unaffected.
+        let third = alone(&backend, 3);
+        let board = third.leaderboard("arena", FRESH).unwrap();
+        third.registered().await.unwrap();
+        assert_eq!(shown(&board).await, [(1, 10)]);
+    });
 }
 
 /// Holds: Z-45.
@@ -232,41 +244,45 @@ async fn of_two_first_counts_one_is_taken() {
     }
 }
 
-#[tokio::test]
-async fn invalid_config_is_rejected_on_open() {
-    let db = alone(&backend(), 1);
-    let configs = [
-        LeaderboardConfig { groups: 0, ..FRESH },
-        LeaderboardConfig { groups: 4_097, ..FRESH },
-        LeaderboardConfig { size: 0, ..FRESH },
-        LeaderboardConfig { keep: 0.5, ..FRESH },
-        LeaderboardConfig { keep: f64::NAN, ..FRESH },
-        LeaderboardConfig { size: 1_000, keep: 1.6, ..FRESH },
-    ];
-    for config in configs {
-        assert!(db.leaderboard::<u64>("arena", config).is_err(), "{config:?}");
-    }
-    db.leaderboard::<u64>("arena", FRESH).unwrap();
-    let twice = db.groups("arena", 9);
-    assert!(matches!(twice, Err(OpenError::Groups { .. })), "{twice:?}");
+#[test]
+fn invalid_config_is_rejected_on_open() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let configs = [
+            LeaderboardConfig { groups: 0, ..FRESH },
+            LeaderboardConfig { groups: 4_097, ..FRESH },
+            LeaderboardConfig { size: 0, ..FRESH },
+            LeaderboardConfig { keep: 0.5, ..FRESH },
+            LeaderboardConfig { keep: f64::NAN, ..FRESH },
+            LeaderboardConfig { size: 1_000, keep: 1.6, ..FRESH },
+        ];
+        for config in configs {
+            assert!(db.leaderboard::<u64>("arena", config).is_err(), "{config:?}");
+        }
+        db.leaderboard::<u64>("arena", FRESH).unwrap();
+        let twice = db.groups("arena", 9);
+        assert!(matches!(twice, Err(OpenError::Groups { .. })), "{twice:?}");
+    });
 }
 
 /// The largest possible group fits the record size limit.
-#[tokio::test]
-async fn largest_group_fits_in_a_record() {
-    let db = alone(&backend(), 1);
-    let config = LeaderboardConfig { groups: 1, size: 1_500, keep: 1.0, ..FRESH };
-    let board = db.leaderboard::<[u8; 256]>("arena", config).unwrap();
-    let score = Score { points: i64::MIN, tie: i64::MIN, extra: vec![1; 256] };
-    db.run(|tx| {
-        for number in 0..1_501u16 {
-            let mut member = [7; 256];
-            member[..2].copy_from_slice(&number.to_be_bytes());
-            board.update(tx, &member, score.clone())?;
-        }
-        Ok::<_, Error>(())
-    })
-    .await
-    .unwrap();
-    assert_eq!(board.top(2_000).await.unwrap().entries.len(), 1_500);
+#[test]
+fn largest_group_fits_in_a_record() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let config = LeaderboardConfig { groups: 1, size: 1_500, keep: 1.0, ..FRESH };
+        let board = db.leaderboard::<[u8; 256]>("arena", config).unwrap();
+        let score = Score { points: i64::MIN, tie: i64::MIN, extra: vec![1; 256] };
+        db.run(|tx| {
+            for number in 0..1_501u16 {
+                let mut member = [7; 256];
+                member[..2].copy_from_slice(&number.to_be_bytes());
+                board.update(tx, &member, score.clone())?;
+            }
+            Ok::<_, Error>(())
+        })
+        .await
+        .unwrap();
+        assert_eq!(board.top(2_000).await.unwrap().entries.len(), 1_500);
+    });
 }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::{Epoch, Span};
+use base::Epoch;
+use servers::paused;
 use tables::schema::{Schema, stored};
 use tables::{Backend, Db, Error, Options, Record};
 
@@ -66,59 +67,59 @@ fn shown(schema: &Schema) -> Vec<String> {
         .collect()
 }
 
-fn short() -> Options {
-    Options { timeout: Span::millis(200), ..Options::default() }
-}
-
-#[tokio::test]
-async fn tables_of_two_versions_are_registered_and_those_of_memory_are_not() {
-    let backend = backend();
-    let (old, new) = (alone(&backend, 1), alone(&backend, 2));
-    let (_purses, _seen) = (old.table::<u64, Purse>().unwrap(), old.table::<u64, Seen>().unwrap());
-    old.registered().await.unwrap();
-    let (_wallets, _scores) =
-        (new.table::<u64, Wallet>().unwrap(), new.table::<(u64, String), Score>().unwrap());
-    new.registered().await.unwrap();
-    let (revision, registered) = schema(&backend).await;
-    let expected = ["1 purse/wallet 1=coins/gold 2=changes 3=note", "9 score 1=best"];
-    assert_eq!(shown(&registered), expected);
-    // Beside those of the framework.
-    let status = new.status().schema;
-    assert!(status.revision == revision && status.tables > 2, "{status:?}");
-    // The earlier one comes back, and changes nothing.
-    let again = alone(&backend, 3);
-    let purses = again.table::<u64, Purse>().unwrap();
-    again.run(|tx| purses.put(tx, &7, world::purse(5))).await.unwrap();
-    assert_eq!((schema(&backend).await.0, again.status().schema.revision), (revision, revision));
+#[test]
+fn tables_of_two_versions_are_registered_and_those_of_memory_are_not() {
+    paused(async {
+        let backend = backend();
+        let (old, new) = (alone(&backend, 1), alone(&backend, 2));
+        let (_purses, _seen) = (old.table::<u64, Purse>().unwrap(), old.table::<u64, Seen>().unwrap());
+        old.registered().await.unwrap();
+        let (_wallets, _scores) =
+            (new.table::<u64, Wallet>().unwrap(), new.table::<(u64, String), Score>().unwrap());
+        new.registered().await.unwrap();
+        let (revision, registered) = schema(&backend).await;
+        let expected = ["1 purse/wallet 1=coins/gold 2=changes 3=note", "9 score 1=best"];
+        assert_eq!(shown(&registered), expected);
+        // Beside those of the framework.
+        let status = new.status().schema;
+        assert!(status.revision == revision && status.tables > 2, "{status:?}");
+        // The earlier one comes back, and changes nothing.
+        let again = alone(&backend, 3);
+        let purses = again.table::<u64, Purse>().unwrap();
+        again.run(|tx| purses.put(tx, &7, world::purse(5))).await.unwrap();
+        assert_eq!((schema(&backend).await.0, again.status().schema.revision), (revision, revision));
+    });
 }
 
 /// All incompatibilities are reported together, and again on use. Other tables are unaffected.
-#[tokio::test]
-async fn incompatible_tables_are_rejected_with_reasons() {
-    let backend = backend();
-    let old = alone(&backend, 1);
-    let (_purses, _scores) =
-        (old.table::<u64, Purse>().unwrap(), old.table::<(u64, String), Score>().unwrap());
-    old.registered().await.unwrap();
-    let before = schema(&backend).await;
+#[test]
+fn incompatible_tables_are_rejected_with_reasons() {
+    paused(async {
+        let backend = backend();
+        let old = alone(&backend, 1);
+        let (_purses, _scores) =
+            (old.table::<u64, Purse>().unwrap(), old.table::<(u64, String), Score>().unwrap());
+        old.registered().await.unwrap();
+        let before = schema(&backend).await;
 
-    let new = alone(&backend, 2);
-    let bags = new.table::<u64, Bag>().unwrap();
-    let scores = new.table::<(u64, String), BadScore>().unwrap();
-    let error = new.registered().await.unwrap_err();
-    let bag = "table `bag`: id 1 is registered to table `purse`; give the new table its own id, or add `was = \
-         \"purse\"` if `purse` was renamed";
-    let score = "table `score`, field `best`: tag 1 cannot change from string to uint64; leave tag 1 to `best` \
-         and use a new tag";
-    assert_eq!(error, Error::Schema(format!("{bag}\n{score}")));
-    assert_eq!(new.run(|tx| bags.get(tx, &7)).await, Err(Error::Schema(bag.to_owned())));
-    let (blame, retry) = (error.blame(), error.retry());
-    assert_eq!((error.code().name, blame, retry), ("EXCEPTION", base::Blame::Us, base::Retry::Never));
-    // Even if the code ignores the error.
-    let ignored = new.run(|tx| Ok::<_, Error>(scores.get(tx, &(1, String::new())).is_err())).await;
-    assert_eq!(ignored, Err(Error::Schema(score.to_owned())));
-    assert_eq!(schema(&backend).await, before);
-    assert_eq!(new.run(|tx| new.auto_key("offers").next(tx)).await, Ok(1));
+        let new = alone(&backend, 2);
+        let bags = new.table::<u64, Bag>().unwrap();
+        let scores = new.table::<(u64, String), BadScore>().unwrap();
+        let error = new.registered().await.unwrap_err();
+        let bag = "table `bag`: id 1 is registered to table `purse`; give the new table its own id, or add `was = \
+             \"purse\"` if `purse` was renamed";
+        let score = "table `score`, field `best`: tag 1 cannot change from string to uint64; leave tag 1 to `best` \
+             and use a new tag";
+        assert_eq!(error, Error::Schema(format!("{bag}\n{score}")));
+        assert_eq!(new.run(|tx| bags.get(tx, &7)).await, Err(Error::Schema(bag.to_owned())));
+        let (blame, retry) = (error.blame(), error.retry());
+        assert_eq!((error.code().name, blame, retry), ("EXCEPTION", base::Blame::Us, base::Retry::Never));
+        // Even if the code ignores the error.
+        let ignored = new.run(|tx| Ok::<_, Error>(scores.get(tx, &(1, String::new())).is_err())).await;
+        assert_eq!(ignored, Err(Error::Schema(score.to_owned())));
+        assert_eq!(schema(&backend).await, before);
+        assert_eq!(new.run(|tx| new.auto_key("offers").next(tx)).await, Ok(1));
+    });
 }
 
 /// The schema guide quotes the real messages.
@@ -134,97 +135,109 @@ fn guide_quotes_the_real_messages() {
 }
 
 /// An unregistered table is neither read nor written. Waiting transactions proceed when the storage recovers.
-#[tokio::test]
-async fn table_is_unusable_until_registered() {
-    let over = backend();
-    let backend = Stopping::new(&over, 0, Fate::Away);
-    let db = alone(&(backend.clone() as Arc<dyn Backend>), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    let seen = db.table::<u64, Seen>().unwrap();
-    backend.met().await;
-    let waited = db.run_with(short(), |tx| purses.put(tx, &7, world::purse(5))).await;
-    assert_eq!((waited, backend.loads()), (Err(Error::Timeout(Span::millis(200))), 0));
-    assert!(tokio::time::timeout(Duration::from_millis(20), db.registered()).await.is_err());
-    // Memory tables need no storage.
-    db.run_with(short(), |tx| seen.put(tx, &7, Seen { times: 1 })).await.unwrap();
-    let waiting = tokio::spawn({
-        let (db, purses) = (db.clone(), purses.clone());
-        async move { db.run(|tx| purses.put(tx, &7, world::purse(6))).await }
+#[test]
+fn table_is_unusable_until_registered() {
+    paused(async {
+        let over = backend();
+        let backend = Stopping::new(&over, 0, Fate::Away);
+        let db = alone(&(backend.clone() as Arc<dyn Backend>), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        let seen = db.table::<u64, Seen>().unwrap();
+        backend.met().await;
+        let waited = db.run(|tx| purses.put(tx, &7, world::purse(5))).await;
+        assert_eq!((waited, backend.loads()), (Err(Error::Timeout(Options::default().timeout)), 0));
+        assert!(tokio::time::timeout(Duration::from_millis(20), db.registered()).await.is_err());
+        // Memory tables need no storage.
+        db.run(|tx| seen.put(tx, &7, Seen { times: 1 })).await.unwrap();
+        let waiting = tokio::spawn({
+            let (db, purses) = (db.clone(), purses.clone());
+            async move { db.run(|tx| purses.put(tx, &7, world::purse(6))).await }
+        });
+        backend.recover();
+        waiting.await.unwrap().unwrap();
+        db.registered().await.unwrap();
+        assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap().unwrap().coins, 6);
+        // The framework's tables come with the game's, or just before them.
+        assert!(schema(&over).await.0 <= 2);
     });
-    backend.recover();
-    waiting.await.unwrap().unwrap();
-    db.registered().await.unwrap();
-    assert_eq!(db.run(|tx| purses.get(tx, &7)).await.unwrap().unwrap().coins, 6);
-    // The framework's tables come with the game's, or just before them.
-    assert!(schema(&over).await.0 <= 2);
 }
 
 /// Callers waiting on an unavailable storage fail when the provider stops.
-#[tokio::test]
-async fn a_stop_ends_the_wait() {
-    let backend = Stopping::new(&backend(), 0, Fate::DiesBefore);
-    let db = alone(&(backend.clone() as Arc<dyn Backend>), 1);
-    let purses = db.table::<u64, Purse>().unwrap();
-    backend.met().await;
-    let (waits, runs) = (db.registered(), db.run(|tx| purses.get(tx, &7)));
-    let (waited, ran, ()) = tokio::join!(waits, runs, db.stop());
-    assert_eq!((waited, ran), (Err(Error::Stopping), Err(Error::Stopping)));
+#[test]
+fn a_stop_ends_the_wait() {
+    paused(async {
+        let backend = Stopping::new(&backend(), 0, Fate::DiesBefore);
+        let db = alone(&(backend.clone() as Arc<dyn Backend>), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        backend.met().await;
+        let (waits, runs) = (db.registered(), db.run(|tx| purses.get(tx, &7)));
+        let (waited, ran, ()) = tokio::join!(waits, runs, db.stop());
+        assert_eq!((waited, ran), (Err(Error::Stopping), Err(Error::Stopping)));
+    });
 }
 
 /// Wherever a provider dies while it registers, the storage has the old schema or the new one; then a provider of another version
 /// registers, and the first one again.
-#[tokio::test]
-async fn a_crash_leaves_the_old_schema_or_the_new_one() {
-    let (read, write) = (0, 1);
-    for (at, fate, tables) in [
-        (read, Fate::DiesBefore, 1),
-        (read, Fate::DiesAfter, 1),
-        (write, Fate::DiesBefore, 1),
-        (write, Fate::DiesAfter, 2),
-    ] {
-        let over = backend();
-        let first = alone(&over, 1);
-        let _purses = first.table::<u64, Purse>().unwrap();
-        first.registered().await.unwrap();
-        {
-            let backend =
-                if at == write { Stopping::at_write(&over, fate) } else { Stopping::new(&over, at, fate) };
-            let dying = alone(&(backend.clone() as Arc<dyn Backend>), 2);
-            let _scores = dying.table::<(u64, String), Score>().unwrap();
-            backend.met().await;
+#[test]
+fn a_crash_leaves_the_old_schema_or_the_new_one() {
+    paused(async {
+        let (read, write) = (0, 1);
+        for (at, fate, tables) in [
+            (read, Fate::DiesBefore, 1),
+            (read, Fate::DiesAfter, 1),
+            (write, Fate::DiesBefore, 1),
+            (write, Fate::DiesAfter, 2),
+        ] {
+            let over = backend();
+            let first = alone(&over, 1);
+            let _purses = first.table::<u64, Purse>().unwrap();
+            first.registered().await.unwrap();
+            {
+                let backend = if at == write {
+                    Stopping::at_write(&over, fate)
+                } else {
+                    Stopping::new(&over, at, fate)
+                };
+                let dying = alone(&(backend.clone() as Arc<dyn Backend>), 2);
+                let _scores = dying.table::<(u64, String), Score>().unwrap();
+                backend.met().await;
+            }
+            assert_eq!(schema(&over).await.1.tables.len(), tables, "{at} {fate:?}");
+            let other = alone(&over, 3);
+            let _wallets = other.table::<u64, Wallet>().unwrap();
+            other.registered().await.unwrap();
+            let again = alone(&over, 4);
+            let (scores, purses) =
+                (again.table::<(u64, String), Score>().unwrap(), again.table::<u64, Purse>().unwrap());
+            again.registered().await.unwrap();
+            let key = (1, "a".to_owned());
+            let both = |tx: &mut _| {
+                purses.put(tx, &7, world::purse(1))?;
+                scores.put(tx, &key, Score { best: "b".into() })
+            };
+            again.run(both).await.unwrap();
+            let (_, registered) = schema(&over).await;
+            let expected = ["1 purse/wallet 1=coins/gold 2=changes 3=note", "9 score 1=best"];
+            assert_eq!(shown(&registered), expected);
         }
-        assert_eq!(schema(&over).await.1.tables.len(), tables, "{at} {fate:?}");
-        let other = alone(&over, 3);
-        let _wallets = other.table::<u64, Wallet>().unwrap();
-        other.registered().await.unwrap();
-        let again = alone(&over, 4);
-        let (scores, purses) =
-            (again.table::<(u64, String), Score>().unwrap(), again.table::<u64, Purse>().unwrap());
-        again.registered().await.unwrap();
-        let key = (1, "a".to_owned());
-        let both = |tx: &mut _| {
-            purses.put(tx, &7, world::purse(1))?;
-            scores.put(tx, &key, Score { best: "b".into() })
-        };
-        again.run(both).await.unwrap();
-        let (_, registered) = schema(&over).await;
-        let expected = ["1 purse/wallet 1=coins/gold 2=changes 3=note", "9 score 1=best"];
-        assert_eq!(shown(&registered), expected);
-    }
+    });
 }
 
 /// After a lost response or a backend panic, the provider rereads the schema and registers only once.
-#[tokio::test]
-async fn a_lost_answer_registers_nothing_twice() {
-    for (at, fate) in [(0, Fate::AnswerLost), (1, Fate::AnswerLost), (0, Fate::Panics), (1, Fate::Panics)] {
-        let over = backend();
-        let db = alone(&(Stopping::new(&over, at, fate) as Arc<dyn Backend>), 1);
-        let _purses = db.table::<u64, Purse>().unwrap();
-        db.registered().await.unwrap();
-        // The framework's tables come with the game's, or just before them.
-        let (revision, seen) = (schema(&over).await.0, db.status().schema.revision);
-        assert!((1..=2).contains(&revision) && seen == revision, "{at} {fate:?}: {revision}, {seen}");
-    }
+#[test]
+fn a_lost_answer_registers_nothing_twice() {
+    paused(async {
+        for (at, fate) in [(0, Fate::AnswerLost), (1, Fate::AnswerLost), (0, Fate::Panics), (1, Fate::Panics)]
+        {
+            let over = backend();
+            let db = alone(&(Stopping::new(&over, at, fate) as Arc<dyn Backend>), 1);
+            let _purses = db.table::<u64, Purse>().unwrap();
+            db.registered().await.unwrap();
+            // The framework's tables come with the game's, or just before them.
+            let (revision, seen) = (schema(&over).await.0, db.status().schema.revision);
+            assert!((1..=2).contains(&revision) && seen == revision, "{at} {fate:?}: {revision}, {seen}");
+        }
+    });
 }
 
 /// Many providers of two versions register concurrently, and no table is lost.
@@ -255,14 +268,16 @@ async fn many_register_at_once() {
 }
 
 /// A schema in an unknown newer format is left unchanged.
-#[tokio::test]
-async fn a_schema_of_a_later_release_is_not_written_over() {
-    let backend = backend();
-    let later = bytes::Bytes::from_static(&[8, 3]);
-    assert!(backend.register(0, later.clone()).await.unwrap());
-    let db = alone(&backend, 1);
-    let _purses = db.table::<u64, Purse>().unwrap();
-    let error = db.registered().await.unwrap_err();
-    assert!(error.to_string().contains("a later release has written it in format 3"), "{error}");
-    assert_eq!(backend.schema().await.unwrap(), (1, later));
+#[test]
+fn a_schema_of_a_later_release_is_not_written_over() {
+    paused(async {
+        let backend = backend();
+        let later = bytes::Bytes::from_static(&[8, 3]);
+        assert!(backend.register(0, later.clone()).await.unwrap());
+        let db = alone(&backend, 1);
+        let _purses = db.table::<u64, Purse>().unwrap();
+        let error = db.registered().await.unwrap_err();
+        assert!(error.to_string().contains("a later release has written it in format 3"), "{error}");
+        assert_eq!(backend.schema().await.unwrap(), (1, later));
+    });
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use base::{Epoch, Fence, Mono, NodeId, Span};
 use bytes::Bytes;
 use prost::Message;
+use servers::paused;
 use tables::backend::{BackendError, Batch, Change, Csn, Granted};
 use tables::global_cache_client::Evicted;
 use tables::{Error, FromArbiter, Mode, Options, ToArbiter};
@@ -13,100 +14,105 @@ use crate::faulty::{grant, provider, say};
 use crate::world::{Purse, backend, pair, purse};
 
 /// A `must_reload` grant reloads even a cached record.
-#[tokio::test]
-async fn upgrade_reloads_a_possibly_stale_record() {
-    let backend = backend();
-    let (other, _) = pair(&backend);
-    let theirs = other.table::<u64, Purse>().unwrap();
-    other.run(|tx| theirs.put(tx, &1, purse(1))).await.unwrap();
-    other.stop().await;
-    let (db, global_cache, listener) = provider(&backend);
-    let purses = db.table::<u64, Purse>().unwrap();
-    let reading = db.run(|tx| purses.get(tx, &1));
-    let granting = async {
-        let (request, have) = global_cache.asked(Mode::Share).await;
-        assert_eq!(have, 0);
-        say(&listener, grant(request, Mode::Share, 3, true));
-    };
-    let (read, ()) = tokio::join!(reading, granting);
-    assert_eq!(read.unwrap().unwrap().coins, 1);
-    // Another provider changes it, which only the global cache knows.
-    let (other, _) = crate::world::pair_at(&backend, 6);
-    let theirs = other.table::<u64, Purse>().unwrap();
-    other.run(|tx| theirs.put(tx, &1, purse(50))).await.unwrap();
-    other.stop().await;
-    let mut seen = Vec::new();
-    let writing = db.run(|tx| {
-        let purse = purses.get_or_default(tx, &1)?;
-        seen.push(purse.coins);
-        purse.coins += 1;
-        Ok::<_, Error>(purse.coins)
+#[test]
+fn upgrade_reloads_a_possibly_stale_record() {
+    paused(async {
+        let backend = backend();
+        let (other, _) = pair(&backend);
+        let theirs = other.table::<u64, Purse>().unwrap();
+        other.run(|tx| theirs.put(tx, &1, purse(1))).await.unwrap();
+        other.stop().await;
+        let (db, global_cache, listener) = provider(&backend);
+        let purses = db.table::<u64, Purse>().unwrap();
+        let reading = db.run(|tx| purses.get(tx, &1));
+        let granting = async {
+            let (request, have) = global_cache.asked(Mode::Share).await;
+            assert_eq!(have, 0);
+            say(&listener, grant(request, Mode::Share, 3, true));
+        };
+        let (read, ()) = tokio::join!(reading, granting);
+        assert_eq!(read.unwrap().unwrap().coins, 1);
+        // Another provider changes it, which only the global cache knows.
+        let (other, _) = crate::world::pair_at(&backend, 6);
+        let theirs = other.table::<u64, Purse>().unwrap();
+        other.run(|tx| theirs.put(tx, &1, purse(50))).await.unwrap();
+        other.stop().await;
+        let mut seen = Vec::new();
+        let writing = db.run(|tx| {
+            let purse = purses.get_or_default(tx, &1)?;
+            seen.push(purse.coins);
+            purse.coins += 1;
+            Ok::<_, Error>(purse.coins)
+        });
+        let granting = async {
+            let (request, have) = global_cache.asked(Mode::Modify).await;
+            assert_eq!(have, 3);
+            say(&listener, grant(request, Mode::Modify, 9, true));
+        };
+        let (written, ()) = tokio::join!(writing, granting);
+        assert_eq!(written.unwrap(), 51);
     });
-    let granting = async {
-        let (request, have) = global_cache.asked(Mode::Modify).await;
-        assert_eq!(have, 3);
-        say(&listener, grant(request, Mode::Modify, 9, true));
-    };
-    let (written, ()) = tokio::join!(writing, granting);
-    assert_eq!(written.unwrap(), 51);
 }
 
 /// A denied acquire is retried until the deadline and does not block other records.
-#[tokio::test]
-async fn denied_acquire_is_retried_independently() {
-    let (db, global_cache, listener) = provider(&backend());
-    let purses = db.table::<u64, Purse>().unwrap();
-    let stuck = tokio::spawn({
-        let (db, purses) = (db.clone(), purses.clone());
-        async move { db.run(|tx| purses.get(tx, &1)).await }
-    });
-    let (request, _) = global_cache.asked(Mode::Share).await;
-    let denied = |request| FromArbiter::Denied {
-        request,
-        code: wire::code::TIMEOUT.number,
-        retry_after: Span::millis(1),
-    };
-    say(&listener, denied(request));
-    let (request, _) = global_cache.asked(Mode::Share).await;
-    let other = async {
+#[test]
+fn denied_acquire_is_retried_independently() {
+    paused(async {
+        let (db, global_cache, listener) = provider(&backend());
+        let purses = db.table::<u64, Purse>().unwrap();
+        let stuck = tokio::spawn({
+            let (db, purses) = (db.clone(), purses.clone());
+            async move { db.run(|tx| purses.get(tx, &1)).await }
+        });
         let (request, _) = global_cache.asked(Mode::Share).await;
-        say(&listener, grant(request, Mode::Share, 1, true));
-    };
-    let (read, ()) = tokio::join!(db.run(|tx| purses.get(tx, &2)), other);
-    assert_eq!(read.unwrap(), None);
-    say(&listener, grant(request, Mode::Share, 2, true));
-    assert_eq!(stuck.await.unwrap().unwrap(), None);
+        let denied = |request| FromArbiter::Denied {
+            request,
+            code: wire::code::TIMEOUT.number,
+            retry_after: Span::millis(1),
+        };
+        say(&listener, denied(request));
+        let (request, _) = global_cache.asked(Mode::Share).await;
+        let other = async {
+            let (request, _) = global_cache.asked(Mode::Share).await;
+            say(&listener, grant(request, Mode::Share, 1, true));
+        };
+        let (read, ()) = tokio::join!(db.run(|tx| purses.get(tx, &2)), other);
+        assert_eq!(read.unwrap(), None);
+        say(&listener, grant(request, Mode::Share, 2, true));
+        assert_eq!(stuck.await.unwrap().unwrap(), None);
+    });
 }
 
 /// A reduce for an earlier grant does not affect a later one, and each reduce gets one response.
-#[tokio::test]
-async fn late_reduces_are_ignored_or_confirmed_once() {
-    let (db, global_cache, listener) = provider(&backend());
-    let purses = db.table::<u64, Purse>().unwrap();
-    let writing = async {
-        let (request, _) = global_cache.asked(Mode::Modify).await;
-        say(&listener, grant(request, Mode::Modify, 5, true));
-    };
-    let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), writing);
-    put.unwrap();
-    let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
-    let reduce = |seq, to| FromArbiter::Reduce { record, seq, to, within: Span::secs(2) };
-    say(&listener, reduce(4, Mode::Invalid));
-    db.run(|tx| purses.put(tx, &1, purse(2))).await.unwrap();
-    assert!(global_cache.is_silent());
-    say(&listener, reduce(5, Mode::Share));
-    let flushed = ToArbiter::Reduced { record, seq: 5, to: Mode::Share, flushed: 2 };
-    assert_eq!(global_cache.word().await, flushed);
-    say(&listener, reduce(5, Mode::Share));
-    assert_eq!(global_cache.word().await, flushed);
-    // Nothing of it is usable when the session is over.
-    listener.lost();
-    assert!(!db.status().leased);
-    let options = Options { timeout: Span::millis(50), ..Options::default() };
-    assert!(db.run_with(options, |tx| purses.get(tx, &1)).await.is_err());
-    let unknown = reduce(1, Mode::Invalid);
-    say(&listener, unknown);
-    while !matches!(global_cache.word().await, ToArbiter::Reduced { to: Mode::Invalid, .. }) {}
+#[test]
+fn late_reduces_are_ignored_or_confirmed_once() {
+    paused(async {
+        let (db, global_cache, listener) = provider(&backend());
+        let purses = db.table::<u64, Purse>().unwrap();
+        let writing = async {
+            let (request, _) = global_cache.asked(Mode::Modify).await;
+            say(&listener, grant(request, Mode::Modify, 5, true));
+        };
+        let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), writing);
+        put.unwrap();
+        let record = base::hash::wide(&[&1_u32.to_be_bytes()[..], &1_u64.to_be_bytes()].concat());
+        let reduce = |seq, to| FromArbiter::Reduce { record, seq, to, within: Span::secs(2) };
+        say(&listener, reduce(4, Mode::Invalid));
+        db.run(|tx| purses.put(tx, &1, purse(2))).await.unwrap();
+        assert!(global_cache.is_silent());
+        say(&listener, reduce(5, Mode::Share));
+        let flushed = ToArbiter::Reduced { record, seq: 5, to: Mode::Share, flushed: 2 };
+        assert_eq!(global_cache.word().await, flushed);
+        say(&listener, reduce(5, Mode::Share));
+        assert_eq!(global_cache.word().await, flushed);
+        // Nothing of it is usable when the session is over.
+        listener.lost();
+        assert!(!db.status().leased);
+        assert!(db.run(|tx| purses.get(tx, &1)).await.is_err());
+        let unknown = reduce(1, Mode::Invalid);
+        say(&listener, unknown);
+        while !matches!(global_cache.word().await, ToArbiter::Reduced { to: Mode::Invalid, .. }) {}
+    });
 }
 
 /// Another provider wants the record before it is loaded here. Giving it up unused would let both wait forever.
@@ -131,28 +137,31 @@ async fn grant_serves_its_hold_before_a_reduce() {
 /// Without a lease nothing is committed, and nothing is answered that was only read; with the next one all goes on.
 ///
 /// Holds: Z-59.
-#[tokio::test]
-async fn without_a_lease_nothing_is_committed() {
-    let (db, global_cache, listener) = provider(&backend());
-    let purses = db.table::<u64, Purse>().unwrap();
-    let granting = async {
-        let (request, _) = global_cache.asked(Mode::Modify).await;
-        say(&listener, grant(request, Mode::Modify, 1, true));
-    };
-    let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), granting);
-    put.unwrap();
-    listener.extended(Mono(1));
-    listener.released();
-    let options = Options { timeout: Span::millis(100), ..Options::default() };
-    assert_eq!(db.run_with(options, |tx| purses.put(tx, &1, purse(2))).await, Err(Error::NoLease));
-    assert_eq!(db.run_with(options, |tx| purses.get(tx, &1)).await, Err(Error::NoLease));
-    let waiting = tokio::spawn({
-        let (db, purses) = (db.clone(), purses.clone());
-        async move { db.run(|tx| purses.get(tx, &1)).await }
+#[test]
+fn without_a_lease_nothing_is_committed() {
+    paused(async {
+        let (db, global_cache, listener) = provider(&backend());
+        let purses = db.table::<u64, Purse>().unwrap();
+        let granting = async {
+            let (request, _) = global_cache.asked(Mode::Modify).await;
+            say(&listener, grant(request, Mode::Modify, 1, true));
+        };
+        let (put, ()) = tokio::join!(db.run(|tx| purses.put(tx, &1, purse(1))), granting);
+        put.unwrap();
+        // Sleep: the paused clock is still at zero, and must pass the end of the lease.
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        listener.extended(Mono(1));
+        listener.released();
+        assert_eq!(db.run(|tx| purses.put(tx, &1, purse(2))).await, Err(Error::NoLease));
+        assert_eq!(db.run(|tx| purses.get(tx, &1)).await, Err(Error::NoLease));
+        let waiting = tokio::spawn({
+            let (db, purses) = (db.clone(), purses.clone());
+            async move { db.run(|tx| purses.get(tx, &1)).await }
+        });
+        tokio::time::timeout(Duration::from_millis(1), std::future::pending::<()>()).await.unwrap_err();
+        listener.extended(Mono(u64::MAX));
+        assert_eq!(waiting.await.unwrap().unwrap().unwrap().coins, 1);
     });
-    tokio::time::timeout(Duration::from_millis(1), std::future::pending::<()>()).await.unwrap_err();
-    listener.extended(Mono(u64::MAX));
-    assert_eq!(waiting.await.unwrap().unwrap().unwrap().coins, 1);
 }
 
 /// An evicted holder's fence is raised before the next holder loads the record.

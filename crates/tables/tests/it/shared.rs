@@ -1,5 +1,6 @@
 //! Two providers over one storage.
 
+use servers::paused;
 use tables::{Db, Error, Table};
 
 use crate::world::{Account, Purse, backend, pair, pair_at, purse};
@@ -7,47 +8,51 @@ use crate::world::{Account, Purse, backend, pair, pair_at, purse};
 /// Each provider immediately sees the other's writes.
 ///
 /// Holds: Z-50.
-#[tokio::test]
-async fn record_moves_between_providers() {
-    let backend = backend();
-    let (a, b) = pair(&backend);
-    let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
-    for n in 0..50 {
-        a.run(|tx| of_a.put(tx, &1, purse(n))).await.unwrap();
-        assert_eq!(b.run(|tx| of_b.get(tx, &1)).await.unwrap().unwrap().coins, n);
-        b.run(|tx| {
-            of_b.get_mut(tx, &1)?.unwrap().coins += 1_000;
-            Ok::<_, Error>(())
-        })
-        .await
-        .unwrap();
-        assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, n + 1_000);
-    }
-    // Removals and reinsertions are seen as well.
-    a.run(|tx| of_a.remove(tx, &1)).await.unwrap();
-    assert_eq!(b.run(|tx| of_b.get(tx, &1)).await.unwrap(), None);
-    b.run(|tx| of_b.put(tx, &1, purse(3))).await.unwrap();
-    assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 3);
+#[test]
+fn record_moves_between_providers() {
+    paused(async {
+        let backend = backend();
+        let (a, b) = pair(&backend);
+        let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
+        for n in 0..50 {
+            a.run(|tx| of_a.put(tx, &1, purse(n))).await.unwrap();
+            assert_eq!(b.run(|tx| of_b.get(tx, &1)).await.unwrap().unwrap().coins, n);
+            b.run(|tx| {
+                of_b.get_mut(tx, &1)?.unwrap().coins += 1_000;
+                Ok::<_, Error>(())
+            })
+            .await
+            .unwrap();
+            assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, n + 1_000);
+        }
+        // Removals and reinsertions are seen as well.
+        a.run(|tx| of_a.remove(tx, &1)).await.unwrap();
+        assert_eq!(b.run(|tx| of_b.get(tx, &1)).await.unwrap(), None);
+        b.run(|tx| of_b.put(tx, &1, purse(3))).await.unwrap();
+        assert_eq!(a.run(|tx| of_a.get(tx, &1)).await.unwrap().unwrap().coins, 3);
+    });
 }
 
 /// The failing code has changed the first purse, which is now shared and newer. It has seen the two purses differ,
 /// which they never did, so its error must not be the result.
-#[tokio::test]
-async fn error_from_inconsistent_reads_is_retried() {
-    let (a, b) = pair(&backend());
-    let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
-    a.run(|tx| [1, 2].iter().try_for_each(|key| of_a.put(tx, key, purse(10)))).await.unwrap();
-    let mut attempt = a.attempt(tables::Options::default());
-    let mut failing = attempt.begin();
-    let first = of_a.get_or_default(&mut failing, &1).unwrap().coins;
+#[test]
+fn error_from_inconsistent_reads_is_retried() {
+    paused(async {
+        let (a, b) = pair(&backend());
+        let (of_a, of_b) = (a.table::<u64, Purse>().unwrap(), b.table::<u64, Purse>().unwrap());
+        a.run(|tx| [1, 2].iter().try_for_each(|key| of_a.put(tx, key, purse(10)))).await.unwrap();
+        let mut attempt = a.attempt(tables::Options::default());
+        let mut failing = attempt.begin();
+        let first = of_a.get_or_default(&mut failing, &1).unwrap().coins;
 
-    b.run(|tx| [1, 2].iter().try_for_each(|key| of_b.put(tx, key, purse(20)))).await.unwrap();
-    a.run(|tx| [1, 2].iter().try_for_each(|key| of_a.get(tx, key).map(drop))).await.unwrap();
-    let second = of_a.get(&mut failing, &2).unwrap().unwrap().coins;
+        b.run(|tx| [1, 2].iter().try_for_each(|key| of_b.put(tx, key, purse(20)))).await.unwrap();
+        a.run(|tx| [1, 2].iter().try_for_each(|key| of_a.get(tx, key).map(drop))).await.unwrap();
+        let second = of_a.get(&mut failing, &2).unwrap().unwrap().coins;
 
-    assert_eq!((first, second), (10, 20));
-    let ended = attempt.end(failing, false).await;
-    assert!(ended.is_none(), "{ended:?}");
+        assert_eq!((first, second), (10, 20));
+        let ended = attempt.end(failing, false).await;
+        assert!(ended.is_none(), "{ended:?}");
+    });
 }
 
 /// Coins go to and fro between accounts by both providers; none is made and none is lost.
@@ -142,19 +147,21 @@ async fn a_sync_commit_is_durable_before_its_answer() {
 }
 
 /// Two providers give out numbers; none is given twice, also not after a crash that took everything that was not durable.
-#[tokio::test]
-async fn a_number_is_given_once() {
-    let backend = backend();
-    let mut given = std::collections::BTreeSet::new();
-    for epoch in 5..8 {
-        let (a, b) = pair_at(&backend, epoch);
-        let keys = [(a.clone(), a.auto_key("offer")), (b.clone(), b.auto_key("offer"))];
-        for n in 0..100 {
-            let (db, key) = &keys[n % 2];
-            let number = db.run(|tx| key.next(tx)).await.unwrap();
-            assert!(number > 0 && given.insert(number), "{number} is given twice");
+#[test]
+fn a_number_is_given_once() {
+    paused(async {
+        let backend = backend();
+        let mut given = std::collections::BTreeSet::new();
+        for epoch in 5..8 {
+            let (a, b) = pair_at(&backend, epoch);
+            let keys = [(a.clone(), a.auto_key("offer")), (b.clone(), b.auto_key("offer"))];
+            for n in 0..100 {
+                let (db, key) = &keys[n % 2];
+                let number = db.run(|tx| key.next(tx)).await.unwrap();
+                assert!(number > 0 && given.insert(number), "{number} is given twice");
+            }
+            assert_eq!(a.run(|tx| a.auto_key("other").next(tx)).await.unwrap() % 16, 1);
+            // Dropped without a stop.
         }
-        assert_eq!(a.run(|tx| a.auto_key("other").next(tx)).await.unwrap() % 16, 1);
-        // Dropped without a stop.
-    }
+    });
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use base::{Fence, NodeId, Span};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use servers::paused;
 use store::StoreError;
 use tables::backend::{Answer, Backend, BackendError, Over, Stored, TableId};
 use tables::global_cache_client::Evicted;
@@ -95,7 +96,7 @@ impl World {
         write.await.unwrap_err().0
     }
 
-    /// Repeats a write until its error contains `text`, since the storage's thread may lag behind.
+    /// Repeats a write until its error contains `text`, since the storage's calls run in the background.
     async fn times_out_with(&self, key: u64, text: &str) {
         let check = async || {
             let error = self.failed_write(key, SHORT).await;
@@ -105,76 +106,87 @@ impl World {
     }
 }
 
-#[tokio::test]
-async fn timeout_names_the_global_cache() {
-    let world = World::new(backend()).await;
-    assert_eq!(
-        world.failed_write(1, SHORT).await,
-        "timed out after 50ms waiting for the global cache to grant a record of table purse; try again"
-    );
-}
-
-#[tokio::test]
-async fn timeout_names_another_providers_flush() {
-    let world = World::new(backend()).await;
-    let denying = async {
-        let (request, _) = world.global_cache.asked(Mode::Modify).await;
-        let code = code::TIMEOUT.number;
-        say(&world.listener, FromArbiter::Denied { request, code, retry_after: Span::ZERO });
-    };
-    let (error, ()) = tokio::join!(world.failed_write(1, Span::secs(1)), denying);
-    assert!(error.contains("waiting for another provider to flush and release a record"), "{error}");
-}
-
-#[tokio::test]
-async fn timeout_names_a_load_a_fence_or_a_commit_log() {
-    for (fault, cause) in [
-        (Fault::LoadsHang, "the storage to load a record of table purse; try again"),
-        (Fault::FencesFail, "raise a fence before loading a record of table purse (last storage error, 0 s"),
-        (
-            Fault::SchemaIsDamaged,
-            "recovery of a commit log before loading a record of table purse (last storage",
-        ),
-    ] {
-        let backend = Arc::new(Troubled { over: backend(), fault: Mutex::default() });
-        let world = World::new(backend.clone()).await;
-        *backend.fault.lock() = Some(fault);
-        if fault == Fault::SchemaIsDamaged {
-            world.db.registered().await.unwrap();
-            let damaged = Bytes::from([b"\xff", tables::backend::HAS_LOGS].concat());
-            let (revision, _) = backend.over.schema().await.unwrap();
-            assert!(backend.over.register(revision, damaged).await.unwrap());
-        }
-
-        world.failed_write(1, SHORT).await;
-        let (request, _) = world.global_cache.asked(Mode::Modify).await;
-        let evicted = vec![Evicted { node: NodeId::new("game-2").ok(), below: Fence::default().next() }];
-        let (mode, seq) = (Mode::Modify, 2);
-        say(
-            &world.listener,
-            FromArbiter::Granted { request, mode, seq, must_reload: true, version_min: 0, evicted },
+#[test]
+fn timeout_names_the_global_cache() {
+    paused(async {
+        let world = World::new(backend()).await;
+        assert_eq!(
+            world.failed_write(1, SHORT).await,
+            "timed out after 50ms waiting for the global cache to grant a record of table purse; try again"
         );
+    });
+}
 
-        world.times_out_with(1, cause).await;
-    }
+#[test]
+fn timeout_names_another_providers_flush() {
+    paused(async {
+        let world = World::new(backend()).await;
+        let denying = async {
+            let (request, _) = world.global_cache.asked(Mode::Modify).await;
+            let code = code::TIMEOUT.number;
+            say(&world.listener, FromArbiter::Denied { request, code, retry_after: Span::ZERO });
+        };
+        let (error, ()) = tokio::join!(world.failed_write(1, Span::secs(1)), denying);
+        assert!(error.contains("waiting for another provider to flush and release a record"), "{error}");
+    });
+}
+
+#[test]
+fn timeout_names_a_load_a_fence_or_a_commit_log() {
+    paused(async {
+        for (fault, cause) in [
+            (Fault::LoadsHang, "the storage to load a record of table purse; try again"),
+            (
+                Fault::FencesFail,
+                "raise a fence before loading a record of table purse (last storage error, 0 s",
+            ),
+            (
+                Fault::SchemaIsDamaged,
+                "recovery of a commit log before loading a record of table purse (last storage",
+            ),
+        ] {
+            let backend = Arc::new(Troubled { over: backend(), fault: Mutex::default() });
+            let world = World::new(backend.clone()).await;
+            *backend.fault.lock() = Some(fault);
+            if fault == Fault::SchemaIsDamaged {
+                world.db.registered().await.unwrap();
+                let damaged = Bytes::from([b"\xff", tables::backend::HAS_LOGS].concat());
+                let (revision, _) = backend.over.schema().await.unwrap();
+                assert!(backend.over.register(revision, damaged).await.unwrap());
+            }
+
+            world.failed_write(1, SHORT).await;
+            let (request, _) = world.global_cache.asked(Mode::Modify).await;
+            let evicted = vec![Evicted { node: NodeId::new("game-2").ok(), below: Fence::default().next() }];
+            let (mode, seq) = (Mode::Modify, 2);
+            say(
+                &world.listener,
+                FromArbiter::Granted { request, mode, seq, must_reload: true, version_min: 0, evicted },
+            );
+
+            world.times_out_with(1, cause).await;
+        }
+    });
 }
 
 /// A stop at this moment must count the commit as unsaved.
-#[tokio::test]
-async fn timeout_names_the_own_flush_and_its_error() {
-    let faulty = Faulty::new(backend());
-    let world = World::new(faulty.clone()).await;
-    servers::Poll::every_ms(1).until("the first write", async || world.db.unsaved().pending == 0).await;
-    faulty.set_broken(true);
-    world.db.run(|tx| world.purses.put(tx, &0, purse(3))).await.unwrap();
+#[test]
+fn timeout_names_the_own_flush_and_its_error() {
+    paused(async {
+        let faulty = Faulty::new(backend());
+        let world = World::new(faulty.clone()).await;
+        servers::Poll::every_ms(1).until("the first write", async || world.db.unsaved().pending == 0).await;
+        faulty.set_broken(true);
+        world.db.run(|tx| world.purses.put(tx, &0, purse(3))).await.unwrap();
 
-    let record = base::hash::wide(&tables::cache::arbiter_key(TableId(1), &0u64.to_be_bytes()));
-    say(&world.listener, FromArbiter::Reduce { record, seq: 1, to: Mode::Invalid, within: Span::ZERO });
+        let record = base::hash::wide(&tables::cache::arbiter_key(TableId(1), &0u64.to_be_bytes()));
+        say(&world.listener, FromArbiter::Reduce { record, seq: 1, to: Mode::Invalid, within: Span::ZERO });
 
-    world.times_out_with(0, "this provider's flush of a record of table purse (last storage error").await;
-    assert!(world.failed_write(0, SHORT).await.contains("planned"));
-    assert_eq!(world.db.unsaved().pending, 1);
-    faulty.set_broken(false);
+        world.times_out_with(0, "this provider's flush of a record of table purse (last storage error").await;
+        assert!(world.failed_write(0, SHORT).await.contains("planned"));
+        assert_eq!(world.db.unsaved().pending, 1);
+        faulty.set_broken(false);
+    });
 }
 
 /// Games match and compare the variant, so the cause must not change it.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base::Epoch;
 use node::Clock;
 use prost::Message;
+use servers::paused;
 use tables::backend::RECORD_BYTES_MAX;
 use tables::global_cache_client::embedded::Embedded;
 use tables::operator::{RecordFailure, RecordOperation, RecordRequest};
@@ -174,136 +175,148 @@ async fn unknown_fields_survive_an_earlier_version() {
 }
 
 /// A put after a read preserves unknown fields. A blind put, or a remove and insert, drops them.
-#[tokio::test]
-async fn replaced_record_drops_unknown_fields() {
-    let world = World::new().await;
-    let again = async || world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
-    let bare = || New { level: 9, ..New::default() };
-    let old = || Old { level: 9, ..Old::default() };
-    again().await;
-    world
-        .old(|table, tx| {
-            let was = table.get(tx, &7)?.unwrap();
-            table.put(tx, &7, Old { level: 9, ..was.as_ref().clone() })
-        })
-        .await
-        .unwrap();
-    assert_eq!(world.seen().await, New { level: 9, ..hero() });
-    again().await;
-    world.old(|table, tx| table.put(tx, &7, old())).await.unwrap();
-    assert_eq!(world.seen().await, bare());
-    again().await;
-    world
-        .old(|table, tx| {
-            assert!(table.remove(tx, &7)?);
-            table.get_or_default(tx, &7)?.level = 9;
-            Ok(())
-        })
-        .await
-        .unwrap();
-    assert_eq!(world.seen().await, bare());
-    again().await;
-    world.old(|table, tx| table.remove(tx, &7)).await.unwrap();
-    world.old(|table, tx| table.put(tx, &7, old())).await.unwrap();
-    assert_eq!(world.seen().await, bare());
-}
-
-/// A rolled-back replacement does not drop unknown fields.
-#[tokio::test]
-async fn rollback_restores_unknown_fields() {
-    let world = World::new().await;
-    world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
-    for part in [0, 1] {
+#[test]
+fn replaced_record_drops_unknown_fields() {
+    paused(async {
+        let world = World::new().await;
+        let again = async || world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
+        let bare = || New { level: 9, ..New::default() };
+        let old = || Old { level: 9, ..Old::default() };
+        again().await;
         world
             .old(|table, tx| {
-                let undone: Result<(), Error> = tx.nested(|tx| {
-                    match part {
-                        0 => table.put(tx, &7, Old::default())?,
-                        _ => drop(table.remove(tx, &7)?),
-                    }
-                    Err(Error::Stopping)
-                });
-                if let Err(error @ Error::NotYet) = undone {
-                    return Err(error);
-                }
-                table.get_mut(tx, &7)?.unwrap().level += 1;
+                let was = table.get(tx, &7)?.unwrap();
+                table.put(tx, &7, Old { level: 9, ..was.as_ref().clone() })
+            })
+            .await
+            .unwrap();
+        assert_eq!(world.seen().await, New { level: 9, ..hero() });
+        again().await;
+        world.old(|table, tx| table.put(tx, &7, old())).await.unwrap();
+        assert_eq!(world.seen().await, bare());
+        again().await;
+        world
+            .old(|table, tx| {
+                assert!(table.remove(tx, &7)?);
+                table.get_or_default(tx, &7)?.level = 9;
                 Ok(())
             })
             .await
             .unwrap();
-    }
-    assert_eq!(world.seen().await, New { level: 3, ..hero() });
+        assert_eq!(world.seen().await, bare());
+        again().await;
+        world.old(|table, tx| table.remove(tx, &7)).await.unwrap();
+        world.old(|table, tx| table.put(tx, &7, old())).await.unwrap();
+        assert_eq!(world.seen().await, bare());
+    });
+}
+
+/// A rolled-back replacement does not drop unknown fields.
+#[test]
+fn rollback_restores_unknown_fields() {
+    paused(async {
+        let world = World::new().await;
+        world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
+        for part in [0, 1] {
+            world
+                .old(|table, tx| {
+                    let undone: Result<(), Error> = tx.nested(|tx| {
+                        match part {
+                            0 => table.put(tx, &7, Old::default())?,
+                            _ => drop(table.remove(tx, &7)?),
+                        }
+                        Err(Error::Stopping)
+                    });
+                    if let Err(error @ Error::NotYet) = undone {
+                        return Err(error);
+                    }
+                    table.get_mut(tx, &7)?.unwrap().level += 1;
+                    Ok(())
+                })
+                .await
+                .unwrap();
+        }
+        assert_eq!(world.seen().await, New { level: 3, ..hero() });
+    });
 }
 
 /// Unknown fields can push a record over the size limit. That fails the commit, not the batch.
-#[tokio::test]
-async fn unknown_fields_count_toward_record_size() {
-    let world = World::new().await;
-    let large = || New { face: vec![7; RECORD_BYTES_MAX - 1_000], ..hero() };
-    world.new_(|table, tx| table.put(tx, &7, large())).await.unwrap();
-    let town = |length: usize| {
-        world.old(move |table, tx| {
-            table.get_mut(tx, &7)?.unwrap().home.as_mut().unwrap().town = "t".repeat(length);
-            Ok(())
-        })
-    };
-    let refused = town(2_000).await.unwrap_err();
-    assert!(
-        matches!(refused, Error::TooLarge { table: "hero", bytes } if bytes > RECORD_BYTES_MAX),
-        "{refused}"
-    );
-    town(100).await.unwrap();
-    let home = Some(NewHome { town: "t".repeat(100), floor: -1 });
-    assert_eq!(world.seen().await, New { home, ..large() });
-    // And for the memory that it takes.
-    assert!(world.old.0.status().bytes > RECORD_BYTES_MAX - 1_000);
-    world.old(|table, tx| table.remove(tx, &7)).await.unwrap();
+#[test]
+fn unknown_fields_count_toward_record_size() {
+    paused(async {
+        let world = World::new().await;
+        let large = || New { face: vec![7; RECORD_BYTES_MAX - 1_000], ..hero() };
+        world.new_(|table, tx| table.put(tx, &7, large())).await.unwrap();
+        let town = |length: usize| {
+            world.old(move |table, tx| {
+                table.get_mut(tx, &7)?.unwrap().home.as_mut().unwrap().town = "t".repeat(length);
+                Ok(())
+            })
+        };
+        let refused = town(2_000).await.unwrap_err();
+        assert!(
+            matches!(refused, Error::TooLarge { table: "hero", bytes } if bytes > RECORD_BYTES_MAX),
+            "{refused}"
+        );
+        town(100).await.unwrap();
+        let home = Some(NewHome { town: "t".repeat(100), floor: -1 });
+        assert_eq!(world.seen().await, New { home, ..large() });
+        // And for the memory that it takes.
+        assert!(world.old.0.status().bytes > RECORD_BYTES_MAX - 1_000);
+        world.old(|table, tx| table.remove(tx, &7)).await.unwrap();
+    });
 }
 
 /// Unknown fields of list elements that cannot be matched are dropped and counted.
-#[tokio::test]
-async fn unmatched_list_elements_are_counted() {
-    let world = World::new().await;
-    world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
-    world
-        .old(|table, tx| {
-            let hero = table.get_mut(tx, &7)?.unwrap();
-            hero.items = vec![OldItem { kind: "axe".into() }];
-            Ok(())
-        })
-        .await
-        .unwrap();
-    assert_eq!(world.seen().await, New { items: vec![item("axe", 0)], ..hero() });
-    assert_eq!(world.old.0.status().unknown_dropped, 2);
+#[test]
+fn unmatched_list_elements_are_counted() {
+    paused(async {
+        let world = World::new().await;
+        world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
+        world
+            .old(|table, tx| {
+                let hero = table.get_mut(tx, &7)?.unwrap();
+                hero.items = vec![OldItem { kind: "axe".into() }];
+                Ok(())
+            })
+            .await
+            .unwrap();
+        assert_eq!(world.seen().await, New { items: vec![item("axe", 0)], ..hero() });
+        assert_eq!(world.old.0.status().unknown_dropped, 2);
+    });
 }
 
 /// A record without anything that is new is written as it is.
-#[tokio::test]
-async fn record_without_unknown_fields_is_unchanged() {
-    let world = World::new().await;
-    world.old(|table, tx| table.put(tx, &7, Old { level: 1, ..Old::default() })).await.unwrap();
-    let level = |level| New { level, ..New::default() };
-    world.new_(|table, tx| table.put(tx, &7, level(2))).await.unwrap();
-    world.old(|table, tx| Ok(table.get_mut(tx, &7)?.map(|hero| hero.level += 1))).await.unwrap();
-    world.old.0.stop().await;
-    let stored = world.backend.load(TableId(1), &7_u64.to_be_bytes()).await.unwrap().unwrap();
-    assert_eq!(stored.value, Old { level: 3, ..Old::default() }.encode_to_vec());
+#[test]
+fn record_without_unknown_fields_is_unchanged() {
+    paused(async {
+        let world = World::new().await;
+        world.old(|table, tx| table.put(tx, &7, Old { level: 1, ..Old::default() })).await.unwrap();
+        let level = |level| New { level, ..New::default() };
+        world.new_(|table, tx| table.put(tx, &7, level(2))).await.unwrap();
+        world.old(|table, tx| Ok(table.get_mut(tx, &7)?.map(|hero| hero.level += 1))).await.unwrap();
+        world.old.0.stop().await;
+        let stored = world.backend.load(TableId(1), &7_u64.to_be_bytes()).await.unwrap().unwrap();
+        assert_eq!(stored.value, Old { level: 3, ..Old::default() }.encode_to_vec());
+    });
 }
 
 /// A write that would lose a list element's newer fields is rejected.
-#[tokio::test]
-async fn operator_write_preserves_unknown_fields() {
-    let world = World::new().await;
-    world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
-    let mut request = RecordRequest::new(RecordOperation::Get, "hero");
-    (request.key, request.reason) = (Some("7".into()), "a test".into());
-    let mut value = world.old.0.operate(&request).await.unwrap()["value"].take();
-    value["level"] = 2.into();
-    (request.operation, request.value) = (RecordOperation::Set, value.to_string());
-    world.old.0.operate(&request).await.unwrap();
-    assert_eq!(world.seen().await, New { level: 2, ..hero() });
-    (request.value, request.merge) = (r#"{"items":[{"kind":"axe"}]}"#.into(), true);
-    let refused = world.old.0.operate(&request).await;
-    assert!(matches!(refused, Err(RecordFailure::Invalid(why)) if why.contains("newer game version")));
-    assert_eq!(world.seen().await, New { level: 2, ..hero() });
+#[test]
+fn operator_write_preserves_unknown_fields() {
+    paused(async {
+        let world = World::new().await;
+        world.new_(|table, tx| table.put(tx, &7, hero())).await.unwrap();
+        let mut request = RecordRequest::new(RecordOperation::Get, "hero");
+        (request.key, request.reason) = (Some("7".into()), "a test".into());
+        let mut value = world.old.0.operate(&request).await.unwrap()["value"].take();
+        value["level"] = 2.into();
+        (request.operation, request.value) = (RecordOperation::Set, value.to_string());
+        world.old.0.operate(&request).await.unwrap();
+        assert_eq!(world.seen().await, New { level: 2, ..hero() });
+        (request.value, request.merge) = (r#"{"items":[{"kind":"axe"}]}"#.into(), true);
+        let refused = world.old.0.operate(&request).await;
+        assert!(matches!(refused, Err(RecordFailure::Invalid(why)) if why.contains("newer game version")));
+        assert_eq!(world.seen().await, New { level: 2, ..hero() });
+    });
 }

@@ -1,6 +1,7 @@
 //! A database, and the records that the tests keep in it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use base::{Epoch, NodeId};
 use node::Clock;
@@ -44,6 +45,11 @@ pub fn backend() -> Arc<dyn Backend> {
 
 pub fn settings(node: &str) -> Settings {
     Settings::new(NodeId::new(node).unwrap())
+}
+
+/// Shortens the interval of the background work, unless the test runs in virtual time.
+pub fn quick_settings(node: &str, background_interval: Duration) -> Settings {
+    if servers::is_paused() { settings(node) } else { Settings { background_interval, ..settings(node) } }
 }
 
 pub fn alone(backend: &Arc<dyn Backend>, epoch: u64) -> Db {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
+use servers::paused;
 use tables::backend::{Batch, Change, Csn, Granted};
 use tables::{Backend, TableId};
 
@@ -33,30 +34,34 @@ async fn storage_with(rows: &str) -> Arc<dyn Backend> {
     storage
 }
 
-#[tokio::test]
-async fn format_1_stays_usable() {
-    let storage = storage_with(FIXTURE).await;
-    let db = alone(&storage, 2);
-    let items: Items = db.ordered_map().unwrap();
-    let lines: Lines = db.queue().unwrap();
-    for (owner, len) in [("ann", 70), ("bob", 2), ("eve", 0)] {
-        let owner = owner.to_owned();
-        let all = db.run(|tx| items.page(tx, &owner, None, 100)).await.unwrap();
-        assert_eq!(all.entries, Vec::from_iter((0..len).map(|n| (2 * n, item(n)))));
-        assert_eq!(db.run(|tx| items.len(tx, &owner)).await, Ok(len));
-    }
-    assert_eq!(db.run(|tx| lines.push(tx, &7, line("fourth"))).await, Ok(4));
-    until_pages::<Item>(&storage, 5).await;
-    until_pages::<Line>(&storage, 1).await;
+#[test]
+fn format_1_stays_usable() {
+    paused(async {
+        let storage = storage_with(FIXTURE).await;
+        let db = alone(&storage, 2);
+        let items: Items = db.ordered_map().unwrap();
+        let lines: Lines = db.queue().unwrap();
+        for (owner, len) in [("ann", 70), ("bob", 2), ("eve", 0)] {
+            let owner = owner.to_owned();
+            let all = db.run(|tx| items.page(tx, &owner, None, 100)).await.unwrap();
+            assert_eq!(all.entries, Vec::from_iter((0..len).map(|n| (2 * n, item(n)))));
+            assert_eq!(db.run(|tx| items.len(tx, &owner)).await, Ok(len));
+        }
+        assert_eq!(db.run(|tx| lines.push(tx, &7, line("fourth"))).await, Ok(4));
+        until_pages::<Item>(&storage, 5).await;
+        until_pages::<Line>(&storage, 1).await;
+    });
 }
 
 /// The root of the map has format 2, or offsets beyond its data.
-#[tokio::test]
-async fn later_format_and_damage_are_reported() {
-    for page in ["0802", "080122020105"] {
-        let db = alone(&storage_with(&format!("20 616e6e00010000000000000000 {page}")).await, 2);
-        let items: Items = db.ordered_map().unwrap();
-        let error = db.run(|tx| items.insert(tx, &ann(), &1, item(1))).await.unwrap_err();
-        assert!(error.to_string().contains("malformed, or has the format of a later release"), "{error}");
-    }
+#[test]
+fn later_format_and_damage_are_reported() {
+    paused(async {
+        for page in ["0802", "080122020105"] {
+            let db = alone(&storage_with(&format!("20 616e6e00010000000000000000 {page}")).await, 2);
+            let items: Items = db.ordered_map().unwrap();
+            let error = db.run(|tx| items.insert(tx, &ann(), &1, item(1))).await.unwrap_err();
+            assert!(error.to_string().contains("malformed, or has the format of a later release"), "{error}");
+        }
+    });
 }

@@ -7,7 +7,7 @@ mod operator;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
 
-use servers::Poll;
+use servers::{Poll, paused};
 use tables::collections::{ENTRY_BYTES_MAX, OrderedMap, Queue};
 use tables::tx::End;
 use tables::{Backend, Db, Error, Level, OpenError, Options, Record, Tx};
@@ -103,18 +103,22 @@ async fn commits_after_insert(entries: u64, key: u64, is_remote: bool) -> bool {
 }
 
 /// The range lies in an absent map, in a single page, and at the end of a full leaf.
-#[tokio::test]
-async fn range_read_admits_no_phantom() {
-    for entries in [0, 10, 500] {
-        assert!(!commits_after_insert(entries, 127, false).await, "{entries} entries");
-        assert!(!commits_after_insert(entries, 127, true).await, "{entries} entries");
-    }
+#[test]
+fn range_read_admits_no_phantom() {
+    paused(async {
+        for entries in [0, 10, 500] {
+            assert!(!commits_after_insert(entries, 127, false).await, "{entries} entries");
+            assert!(!commits_after_insert(entries, 127, true).await, "{entries} entries");
+        }
+    });
 }
 
-#[tokio::test]
-async fn insert_into_another_leaf_does_not_conflict() {
-    assert!(commits_after_insert(500, 999, false).await);
-    assert!(commits_after_insert(500, 999, true).await);
+#[test]
+fn insert_into_another_leaf_does_not_conflict() {
+    paused(async {
+        assert!(commits_after_insert(500, 999, false).await);
+        assert!(commits_after_insert(500, 999, true).await);
+    });
 }
 
 /// Each transaction adds a member only if a range read counts fewer than the limit, while pages split.
@@ -145,145 +149,164 @@ async fn limit_holds_under_concurrent_inserts() {
 }
 
 /// On a cold provider, each operation on 10,000 entries loads a few of the 160 pages.
-#[tokio::test]
-async fn operations_load_few_pages() {
-    let (a, b) = pair(&backend());
-    fill(&a, "ann", 0..10_000).await;
-    let items: Items = b.ordered_map().unwrap();
-    let loads = async |operation: &(dyn Fn(&mut Tx) -> Result<(), Error> + Sync)| {
-        let before = b.status().loads;
-        b.run(operation).await.unwrap();
-        b.status().loads - before
-    };
-    assert!(loads(&|tx| items.get(tx, &ann(), &5_000).map(drop)).await <= 4);
-    assert!(loads(&|tx| items.len(tx, &ann()).map(drop)).await <= 1);
-    assert!(loads(&|tx| items.page_rev(tx, &ann(), Some(&19_000), 50).map(drop)).await <= 4);
-    assert!(loads(&|tx| items.insert(tx, &ann(), &9_001, item(1)).map(drop)).await <= 8);
-    assert!(loads(&|tx| items.remove(tx, &ann(), &12_000).map(drop)).await <= 4);
+#[test]
+fn operations_load_few_pages() {
+    paused(async {
+        let (a, b) = pair(&backend());
+        fill(&a, "ann", 0..10_000).await;
+        let items: Items = b.ordered_map().unwrap();
+        let loads = async |operation: &(dyn Fn(&mut Tx) -> Result<(), Error> + Sync)| {
+            let before = b.status().loads;
+            b.run(operation).await.unwrap();
+            b.status().loads - before
+        };
+        assert!(loads(&|tx| items.get(tx, &ann(), &5_000).map(drop)).await <= 4);
+        assert!(loads(&|tx| items.len(tx, &ann()).map(drop)).await <= 1);
+        assert!(loads(&|tx| items.page_rev(tx, &ann(), Some(&19_000), 50).map(drop)).await <= 4);
+        assert!(loads(&|tx| items.insert(tx, &ann(), &9_001, item(1)).map(drop)).await <= 8);
+        assert!(loads(&|tx| items.remove(tx, &ann(), &12_000).map(drop)).await <= 4);
+    });
 }
 
-#[tokio::test]
-async fn removals_merge_pages_down_to_one() {
-    let storage = backend();
-    let db = alone(&storage, 1);
-    let items = fill(&db, "ann", 0..2_000).await;
-    let remove = |tx: &mut Tx| {
-        (0..2_000).filter(|n| n % 100 > 0).try_for_each(|n| items.remove(tx, &ann(), &(2 * n)).map(drop))
-    };
-    db.run(remove).await.unwrap();
-    db.stop().await;
-    assert_eq!(stored_pages::<Item>(&storage).await, 1);
+#[test]
+fn removals_merge_pages_down_to_one() {
+    paused(async {
+        let storage = backend();
+        let db = alone(&storage, 1);
+        let items = fill(&db, "ann", 0..2_000).await;
+        let remove = |tx: &mut Tx| {
+            (0..2_000).filter(|n| n % 100 > 0).try_for_each(|n| items.remove(tx, &ann(), &(2 * n)).map(drop))
+        };
+        db.run(remove).await.unwrap();
+        db.stop().await;
+        assert_eq!(stored_pages::<Item>(&storage).await, 1);
+    });
 }
 
 /// The provider crashes at one of its storage calls. The next one finds all entries or none, and in the second
 /// case frees every page of the old tree, but not the entry that was inserted after the clear.
-#[tokio::test]
-async fn clear_is_atomic_and_frees_pages_after_a_crash() {
-    let mut outcomes = Vec::new();
-    for call in [6, 16, 40, 80] {
-        let storage = backend();
-        let first = alone(&storage, 1);
-        fill(&first, "ann", 0..5_000).await;
-        first.stop().await;
-        let stops = Stops::new(&storage, call, true);
-        let crashing = alone(&(stops.clone() as Arc<dyn Backend>), 2);
-        let items: Items = crashing.ordered_map().unwrap();
-        let clearing = async {
-            let clear =
-                |tx: &mut Tx| items.clear(tx, &ann()).and_then(|()| items.insert(tx, &ann(), &1, item(1)));
-            crashing.run(clear).await.unwrap();
-            std::future::pending().await
-        };
-        tokio::select! {
-            biased;
-            () = stops.stopped() => {}
-            () = clearing => {}
+#[test]
+fn clear_is_atomic_and_frees_pages_after_a_crash() {
+    paused(async {
+        let mut outcomes = Vec::new();
+        for call in [6, 16, 40, 80] {
+            let storage = backend();
+            let first = alone(&storage, 1);
+            fill(&first, "ann", 0..5_000).await;
+            first.stop().await;
+            let stops = Stops::new(&storage, call, true);
+            let crashing = alone(&(stops.clone() as Arc<dyn Backend>), 2);
+            let items: Items = crashing.ordered_map().unwrap();
+            let clearing = async {
+                let clear = |tx: &mut Tx| {
+                    items.clear(tx, &ann()).and_then(|()| items.insert(tx, &ann(), &1, item(1)))
+                };
+                crashing.run(clear).await.unwrap();
+                std::future::pending().await
+            };
+            tokio::select! {
+                biased;
+                () = stops.stopped() => {}
+                () = clearing => {}
+            }
+            drop(crashing);
+            assert!(stored_pages::<Item>(&storage).await > 1, "the crash at call {call} came too late");
+            let db = alone(&storage, 3);
+            let items: Items = db.ordered_map().unwrap();
+            let len = db.run(|tx| items.len(tx, &ann())).await.unwrap();
+            if len == 1 {
+                until_pages::<Item>(&storage, 1).await;
+                assert_eq!(db.run(|tx| items.last(tx, &ann())).await, Ok(Some((1, item(1)))));
+            }
+            outcomes.push(len);
         }
-        drop(crashing);
-        assert!(stored_pages::<Item>(&storage).await > 1, "the crash at call {call} came too late");
-        let db = alone(&storage, 3);
-        let items: Items = db.ordered_map().unwrap();
-        let len = db.run(|tx| items.len(tx, &ann())).await.unwrap();
-        if len == 1 {
-            until_pages::<Item>(&storage, 1).await;
-            assert_eq!(db.run(|tx| items.last(tx, &ann())).await, Ok(Some((1, item(1)))));
-        }
-        outcomes.push(len);
-    }
-    outcomes.dedup();
-    assert_eq!(outcomes, [5_000, 1]);
+        outcomes.dedup();
+        assert_eq!(outcomes, [5_000, 1]);
+    });
 }
 
 /// The older version changes one entry, replaces another and splits their page.
-#[tokio::test]
-async fn entries_keep_unknown_fields() {
-    let (new, old) = pair(&backend());
-    let items: Items = new.ordered_map().unwrap();
-    let named = |count| Item { count, text: "new".to_owned() };
-    new.run(|tx| (0..60).try_for_each(|key| items.insert(tx, &ann(), &key, named(0)).map(drop)))
-        .await
-        .unwrap();
-    let old_items: OrderedMap<String, u64, OldItem> = old.ordered_map().unwrap();
-    let change = old.run(|tx| {
-        old_items.update(tx, &ann(), &1, |item| item.count = 5)?;
-        (59..200).try_for_each(|key| old_items.insert(tx, &ann(), &key, OldItem { count: 6 }).map(drop))
+#[test]
+fn entries_keep_unknown_fields() {
+    paused(async {
+        let (new, old) = pair(&backend());
+        let items: Items = new.ordered_map().unwrap();
+        let named = |count| Item { count, text: "new".to_owned() };
+        new.run(|tx| (0..60).try_for_each(|key| items.insert(tx, &ann(), &key, named(0)).map(drop)))
+            .await
+            .unwrap();
+        let old_items: OrderedMap<String, u64, OldItem> = old.ordered_map().unwrap();
+        let change = old.run(|tx| {
+            old_items.update(tx, &ann(), &1, |item| item.count = 5)?;
+            (59..200).try_for_each(|key| old_items.insert(tx, &ann(), &key, OldItem { count: 6 }).map(drop))
+        });
+        change.await.unwrap();
+        for (key, expected) in [(1, named(5)), (58, named(0)), (59, named(6)), (60, item(6))] {
+            assert_eq!(new.run(|tx| items.get(tx, &ann(), &key)).await, Ok(Some(expected)));
+        }
     });
-    change.await.unwrap();
-    for (key, expected) in [(1, named(5)), (58, named(0)), (59, named(6)), (60, item(6))] {
-        assert_eq!(new.run(|tx| items.get(tx, &ann(), &key)).await, Ok(Some(expected)));
-    }
 }
 
-#[tokio::test]
-async fn incompatible_declarations_are_refused() {
-    #[derive(Clone, PartialEq, prost::Message, Record)]
-    #[record(crate = "tables", table = "item", id = 20, key = (String, u64))]
-    struct Retyped {
-        #[prost(string, tag = "1")]
-        count: String,
-    }
-    let storage = backend();
-    let db = alone(&storage, 1);
-    fill(&db, "ann", 0..1).await;
-    assert!(matches!(db.table::<_, Item>(), Err(OpenError::Table { .. })));
-    assert!(matches!(db.queue::<_, Item>(), Err(OpenError::Table { .. })));
-    let refusal = async |open: fn(&Db) -> Result<(), OpenError>| {
-        let db = alone(&storage, 2);
-        open(&db).unwrap();
-        db.registered().await.unwrap_err().to_string()
-    };
-    assert!(refusal(|db| db.ordered_map::<_, _, Retyped>().map(drop)).await.contains("field `count`"));
-    assert!(refusal(|db| db.table::<_, Item>().map(drop)).await.contains("from `map of u64 per text`"));
-    assert!(refusal(|db| db.queue::<_, Item>().map(drop)).await.contains("to `queue per text`"));
+#[test]
+fn incompatible_declarations_are_refused() {
+    paused(async {
+        #[derive(Clone, PartialEq, prost::Message, Record)]
+        #[record(crate = "tables", table = "item", id = 20, key = (String, u64))]
+        struct Retyped {
+            #[prost(string, tag = "1")]
+            count: String,
+        }
+        let storage = backend();
+        let db = alone(&storage, 1);
+        fill(&db, "ann", 0..1).await;
+        assert!(matches!(db.table::<_, Item>(), Err(OpenError::Table { .. })));
+        assert!(matches!(db.queue::<_, Item>(), Err(OpenError::Table { .. })));
+        let refusal = async |open: fn(&Db) -> Result<(), OpenError>| {
+            let db = alone(&storage, 2);
+            open(&db).unwrap();
+            db.registered().await.unwrap_err().to_string()
+        };
+        assert!(refusal(|db| db.ordered_map::<_, _, Retyped>().map(drop)).await.contains("field `count`"));
+        assert!(refusal(|db| db.table::<_, Item>().map(drop)).await.contains("from `map of u64 per text`"));
+        assert!(refusal(|db| db.queue::<_, Item>().map(drop)).await.contains("to `queue per text`"));
+    });
 }
 
-#[tokio::test]
-async fn limits_have_errors_that_name_them() {
-    let db = alone(&backend(), 1);
-    let items = fill(&db, "ann", 0..1).await;
-    let failure = async |level, operation: &(dyn Fn(&mut Tx) -> Result<(), Error> + Sync)| {
-        db.run_with(Options { level, ..Options::default() }, operation).await.unwrap_err().to_string()
-    };
-    let large = Item { count: 0, text: "x".repeat(ENTRY_BYTES_MAX) };
-    let level = Level::Serializable;
-    assert!(
-        failure(level, &|tx| items.insert(tx, &ann(), &1, large.clone()).map(drop)).await.contains("256 KiB")
-    );
-    assert!(failure(level, &|tx| items.len(tx, &"x".repeat(1_020)).map(drop)).await.contains("1,024"));
-    assert!(failure(level, &|tx| items.page(tx, &ann(), None, 1_001).map(drop)).await.contains("1,000"));
-    assert!(failure(Level::Snapshot, &|tx| items.clear(tx, &ann())).await.contains("read-only"));
-    assert!(failure(Level::ReadCommitted, &|tx| items.len(tx, &ann()).map(drop)).await.contains("isolation"));
+#[test]
+fn limits_have_errors_that_name_them() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let items = fill(&db, "ann", 0..1).await;
+        let failure = async |level, operation: &(dyn Fn(&mut Tx) -> Result<(), Error> + Sync)| {
+            db.run_with(Options { level, ..Options::default() }, operation).await.unwrap_err().to_string()
+        };
+        let large = Item { count: 0, text: "x".repeat(ENTRY_BYTES_MAX) };
+        let level = Level::Serializable;
+        assert!(
+            failure(level, &|tx| items.insert(tx, &ann(), &1, large.clone()).map(drop))
+                .await
+                .contains("256 KiB")
+        );
+        assert!(failure(level, &|tx| items.len(tx, &"x".repeat(1_020)).map(drop)).await.contains("1,024"));
+        assert!(failure(level, &|tx| items.page(tx, &ann(), None, 1_001).map(drop)).await.contains("1,000"));
+        assert!(failure(Level::Snapshot, &|tx| items.clear(tx, &ann())).await.contains("read-only"));
+        assert!(
+            failure(Level::ReadCommitted, &|tx| items.len(tx, &ann()).map(drop)).await.contains("isolation")
+        );
+    });
 }
 
 /// The entries have nearly the maximum size and arrive out of order.
-#[tokio::test]
-async fn range_of_large_entries_ends_early() {
-    let db = alone(&backend(), 1);
-    let items: Items = db.ordered_map().unwrap();
-    let large = Item { count: 0, text: "x".repeat(ENTRY_BYTES_MAX - 4) };
-    for n in 0..20 {
-        db.run(|tx| items.insert(tx, &ann(), &(n * 7 % 20), large.clone())).await.unwrap();
-    }
-    let page = db.run(|tx| items.page(tx, &ann(), None, 100)).await.unwrap();
-    assert_eq!((page.entries.len(), page.next), (16, Some(15)));
+#[test]
+fn range_of_large_entries_ends_early() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let items: Items = db.ordered_map().unwrap();
+        let large = Item { count: 0, text: "x".repeat(ENTRY_BYTES_MAX - 4) };
+        for n in 0..20 {
+            db.run(|tx| items.insert(tx, &ann(), &(n * 7 % 20), large.clone())).await.unwrap();
+        }
+        let page = db.run(|tx| items.page(tx, &ann(), None, 100)).await.unwrap();
+        assert_eq!((page.entries.len(), page.next), (16, Some(15)));
+    });
 }

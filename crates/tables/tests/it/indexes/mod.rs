@@ -16,9 +16,9 @@ use tables::global_cache_client::embedded::Embedded;
 use tables::jobs::{JobState, JobStatus};
 use tables::operator::{RecordFailure, RecordOperation, RecordRequest};
 use tables::sim::INDEX_ENTRIES as ENTRIES;
-use tables::{Backend, Db, Error, Record, Settings, Table};
+use tables::{Backend, Db, Error, Record, Table};
 
-use crate::world::{backend, settings};
+use crate::world::{backend, quick_settings};
 
 macro_rules! version {
     ($name:ident $(, $($argument:tt)*)?) => {
@@ -61,7 +61,7 @@ impl Cluster {
     }
 
     fn join<V: Record<Key = u64>>(&self, node: &str) -> (Db, Table<u64, V>) {
-        let quick = Settings { background_interval: Duration::from_millis(40), ..settings(node) };
+        let quick = quick_settings(node, Duration::from_millis(40));
         let db = Db::beside(quick, self.backend.clone(), &self.global_cache, Epoch(5)).unwrap();
         let table = db.table().unwrap();
         (db, table)

@@ -24,15 +24,18 @@ struct Machine {
     random: Cell<u64>,
 }
 
+/// Runs `test` in virtual time, which advances only while every task waits: a loop that yields never sees a timer.
 pub fn paused(test: impl Future<Output = ()>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+    let runtime = runtime.expect("a runtime without I/O needs no resources");
     #[expect(clippy::arc_with_non_send_sync, reason = "`simulate` takes an `Arc`")]
     let machine = Arc::new(Machine { started_at: Instant::now(), random: Cell::new(0) });
     let test = async { timeout(DURATION_MAX, Box::pin(test)).await.expect("the test ends in time") };
 
-    machine::simulate(machine, || LocalSet::new().block_on(&runtime.unwrap(), test));
+    machine::simulate(machine, || LocalSet::new().block_on(&runtime, test));
 }
 
+/// Returns whether the caller runs in virtual time.
 pub fn is_paused() -> bool {
     machine::simulator().is_some()
 }
