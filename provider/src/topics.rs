@@ -27,7 +27,8 @@ pub mod transactions {
     pub use tables::index::{IndexPage, IndexPrefix, Query};
     pub use tables::jobs::{Duplicate, JobKind, JobState, JobStatus};
     pub use tables::scan::Prefix;
-    pub use tables::tx::{Attempt, Committed, Invalidation, Random, Savepoint, Watch};
+    pub use tables::tx::Random as TxRandom;
+    pub use tables::tx::{Attempt, Committed, Invalidation, Savepoint, Watch};
     pub use tables::{AutoKey, Changed, Db, Durability, EntryId, Key, Outbox, Record, Shape, Table, TableId};
     pub use tables::{Error as DbError, Level as Isolation, Options as TxOptions, Tx as DbTx};
 

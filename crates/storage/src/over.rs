@@ -72,7 +72,8 @@ pub trait Over: Send + Sync + Debug {
         self.over().scan(table, from, count)
     }
 
-    fn scan_reverse<'a>(
+    /// [`Backend::scan_reverse`]. The same name would make the calls of earlier programs ambiguous.
+    fn scan_descending<'a>(
         &'a self,
         table: TableId,
         from: Bound<&'a [u8]>,
@@ -163,6 +164,6 @@ impl<T: Over> Backend for T {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
-        Over::scan_reverse(self, table, from, count)
+        Over::scan_descending(self, table, from, count)
     }
 }

@@ -156,15 +156,24 @@ impl Cluster {
     }
 
     /// Runs `work` with a provider's clock: in a simulation on its machine, and otherwise in the caller.
-    pub(super) async fn on_provider<T: Send + 'static, F: Future<Output = Result<T>> + 'static>(
+    pub(super) fn on_provider<T, F, W>(
         &self,
         index: usize,
-        work: impl FnOnce(Arc<Parts>) -> F + Send + 'static,
-    ) -> Result<T> {
-        let parts = self.provider(index)?.parts.clone();
-        let Ok(simulation) = self.simulation() else { return work(parts).await };
+        work: W,
+    ) -> impl Future<Output = Result<T>> + use<T, F, W>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T>> + 'static,
+        W: FnOnce(Arc<Parts>) -> F + Send + 'static,
+    {
+        let parts = self.provider(index).map(|provider| provider.parts.clone());
+        let simulation = self.services().plan().simulation.clone();
+        async move {
+            let parts = parts?;
+            let Some(simulation) = simulation else { return work(parts).await };
 
-        let name = ProviderPlan::name(u16::try_from(index)?);
-        simulation.on(&name, || Box::pin(work(parts))).await?
+            let name = ProviderPlan::name(u16::try_from(index)?);
+            simulation.on_running(&name, || Box::pin(work(parts))).await?
+        }
     }
 }

@@ -66,6 +66,7 @@ fn unusable_flags_exit_with_2() {
     for (flags, cause) in [
         (["--seeds", "0..3", "--scenario", "nope"], "this game has no scenario"),
         (["--seeds", "0..3", "--set", "provider.nope=1"], "provider.nope"),
+        (["--seeds", "0..3", "--faults", "none"], "cannot be used with"),
         (["--seed", "1", "--faults", "99"], "this run has no fault 99"),
     ] {
         let (code, text) = run(&mut rewards(&flags));

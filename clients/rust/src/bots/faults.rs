@@ -8,6 +8,7 @@ use std::time::Duration;
 use base::TypeId;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio_util::task::TaskTracker;
 
 use super::run::{Rounds, Run};
 use super::{Bot, Failure};
@@ -16,6 +17,10 @@ use crate::subscription::Subscription;
 
 /// The wait after a failed round or login, and between two comparisons of a view.
 const PAUSE: Duration = Duration::from_millis(250);
+/// A round that lasts this long after the faults has hung.
+const ROUND_MAX: Duration = Duration::from_secs(600);
+/// A view depends on the time if it changes in this many comparisons in a row, and sends no update.
+const TIME_CHANGES_MIN: u32 = 5;
 /// One bot in this many subscribes to the views.
 const BOTS_PER_SUBSCRIBER: u32 = 4;
 
@@ -30,6 +35,8 @@ pub struct Faults {
 pub(super) struct Recovery {
     faults: Faults,
     run: Arc<Run>,
+    /// The bots that still play. Views are compared once there are none.
+    playing: TaskTracker,
 }
 
 /// A bot, and its subscriptions in the order of [`Faults::views`].
@@ -40,42 +47,60 @@ struct Player {
 
 impl Recovery {
     pub fn new(faults: Faults, run: Arc<Run>) -> Self {
-        Self { faults, run }
+        let playing = TaskTracker::new();
+        playing.close();
+        Self { faults, run, playing }
     }
 
     /// Runs one bot from its first login to its disconnect.
     pub async fn play(self: Arc<Self>, index: u32, starts: Instant, scenario: Arc<dyn Rounds>) {
+        let playing = self.playing.token();
         sleep_until(starts).await;
-        let Run { plan, tally, ends, .. } = &*self.run;
         let mut player = None;
-        let mut last_error = None;
+        let mut played = self.rounds(index, &mut player, &*scenario).await;
 
-        let rounds = async {
-            loop {
-                let is_last = Instant::now() >= *ends;
-                match self.round(index, &mut player, &*scenario).await {
-                    Ok(()) if is_last => return Ok(()),
-                    Ok(()) => last_error = None,
-                    Err(failure @ (Failure::Check(_) | Failure::BadPush { .. })) => return Err(failure),
-                    Err(failure) => {
-                        tracing::debug!(target: "client", index, %failure, "a bot's round failed");
-                        last_error = Some(failure);
-                        sleep(PAUSE).await;
-                    }
-                }
-            }
-        };
-        let played = timeout_at(*ends + plan.grace, rounds).await;
-        let mut played = played.unwrap_or_else(|_| Err(last_error.unwrap_or(Failure::Overdue(plan.grace))));
-
+        drop(playing);
+        self.playing.wait().await;
         if let (Ok(()), Some(player)) = (&played, &player) {
             played = self.check_views(player).await;
         }
+
+        let Run { plan, tally, .. } = &*self.run;
         if let Err(failure) = played {
             tally.failed(&self.run.account(index).unwrap_or_else(|| plan.account(index)), &failure);
         }
         if let Some(Player { bot, .. }) = player {
             bot.leave().await;
+        }
+    }
+
+    /// Plays until a round that began after the faults has succeeded.
+    async fn rounds(
+        &self,
+        index: u32,
+        player: &mut Option<Player>,
+        scenario: &dyn Rounds,
+    ) -> Result<(), Failure> {
+        let mut give_up = None;
+        loop {
+            if Instant::now() >= self.run.ends {
+                give_up.get_or_insert(Instant::now() + self.run.plan.grace);
+            }
+
+            let round = timeout_at(
+                Instant::now().max(self.run.ends) + ROUND_MAX,
+                self.round(index, player, scenario),
+            );
+            match round.await.map_err(|_| Failure::Overdue(ROUND_MAX))? {
+                Ok(()) if give_up.is_some() => return Ok(()),
+                Ok(()) => {}
+                Err(failure @ (Failure::Check(_) | Failure::BadPush { .. })) => return Err(failure),
+                Err(failure) if give_up.is_some_and(|at| Instant::now() >= at) => return Err(failure),
+                Err(failure) => {
+                    tracing::info!(target: "client", index, %failure, "a bot's round failed");
+                    sleep(PAUSE).await;
+                }
+            }
         }
     }
 
@@ -115,7 +140,7 @@ impl Recovery {
         views.map(|(view, name)| Subscription::start(bot.client(), *view, name, Bytes::new())).collect()
     }
 
-    /// Waits until each view has had the value of a new subscription. Other bots may still change it.
+    /// Waits until each view has had the value of a new subscription. Timers may still change it.
     async fn check_views(&self, player: &Player) -> Result<(), Failure> {
         let within = self.run.plan.grace;
         for (kept, (view, name)) in player.views.iter().zip(&self.faults.views) {
@@ -128,19 +153,22 @@ impl Recovery {
     }
 }
 
-/// Returns once `kept` is current. A view that has ended, or that changes with the time alone, has no value to compare.
+/// Returns once `kept` is current. A view that the game refuses, or that depends on the time, has no value to compare.
 async fn is_current(client: Client, view: TypeId, name: &'static str, kept: &Subscription<()>) {
-    let mut previous: Option<(Bytes, Option<Bytes>)> = None;
-    loop {
+    let mut previous = None;
+    let mut changes = 0;
+    while changes < TIME_CHANGES_MIN {
         let mut fresh = Subscription::<()>::start(client.clone(), view, name, Bytes::new());
         let Ok(fresh) = fresh.next_encoded().await else { return };
-        let Ok(kept) = kept.encoded().transpose() else { return };
+        let kept = match kept.encoded() {
+            Some(Err(error)) if error.game_code().is_some() => return,
+            Some(Ok(kept)) if kept == fresh => return,
+            kept => kept.and_then(Result::ok),
+        };
 
-        let follows_time = previous.is_some_and(|(before, was_kept)| before != fresh && was_kept == kept);
-        if kept.as_ref() == Some(&fresh) || follows_time && kept.is_some() {
-            return;
-        }
-        previous = Some((fresh, kept));
+        let has_changed = kept.is_some() && previous.is_some_and(|previous| previous != fresh);
+        changes = if has_changed { changes + 1 } else { 0 };
+        previous = Some(fresh);
         sleep(PAUSE * 8).await;
     }
 }

@@ -171,7 +171,7 @@ impl Over for Connection {
         self.delayed(move || self.storage.scan(table, from, count))
     }
 
-    fn scan_reverse<'a>(
+    fn scan_descending<'a>(
         &'a self,
         table: TableId,
         from: Bound<&'a [u8]>,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use net::machine::Simulator;
 use tokio::sync::oneshot;
 
-use super::machine::{Handle, Job};
+use super::machine::Job;
 use super::world::World;
 use super::{CURRENT, LATENCY_TICKS_MAX, Local, PLAYERS};
 use crate::Error;
@@ -77,16 +77,28 @@ impl Simulation {
         name: &str,
         work: impl FnOnce() -> Local<'static, T> + Send + 'static,
     ) -> Result<T, Error> {
+        if self.world.find(&self.host(name)).is_err() {
+            self.boot(self.host(name));
+        }
+        self.on_running(name, work).await
+    }
+
+    /// Like [`on`](Self::on), but fails if the machine is off.
+    #[doc(hidden)]
+    pub async fn on_running<T: Send + 'static>(
+        &self,
+        name: &str,
+        work: impl FnOnce() -> Local<'static, T> + Send + 'static,
+    ) -> Result<T, Error> {
         let (sender, result) = oneshot::channel();
-        let machine = self.world.find(&self.host(name)).unwrap_or_else(|_| self.boot(self.host(name)));
+        let machine = self.world.find(&self.host(name))?;
         machine.send(Job::Task(Box::new(|| Box::pin(async { drop(sender.send(work().await)) }))));
 
         result.await.map_err(|_| Error::Failed(format!("{name} has panicked or crashed")))
     }
 
-    fn boot(&self, host: String) -> Handle {
+    fn boot(&self, host: String) {
         let machine = self.world.add(&host);
-        let handle = machine.handle();
         let world = self.world.clone();
 
         self.world.order(Box::new(move |sim| {
@@ -106,7 +118,6 @@ impl Simulation {
                 }
             });
         }));
-        handle
     }
 
     /// Ends all of a machine's tasks at once, if it is running. Its peers see its connections close.
@@ -198,7 +209,7 @@ impl Simulation {
     ///
     /// Fails if the machine is not running.
     pub fn freeze(&self, name: &str, duration: Duration) -> Result<(), Error> {
-        self.world.find(&self.host(name))?.send(Job::Freeze(duration));
+        self.world.find(&self.host(name))?.send(Job::Freeze(self.elapsed().saturating_add(duration)));
         Ok(())
     }
 

@@ -1,4 +1,5 @@
-//! Applies a plan's faults of the network, the storage and the clocks. The caller stops and starts the nodes.
+//! Applies a plan's faults of the network, the storage and the clocks. The caller stops and starts the nodes, and causes
+//! the contention.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use super::plan::{Fault, Nodes, Planned};
 use super::{PLAYERS, Simulation, StorageFault};
 use crate::Error;
 
-/// The combined effect of the faults at one time. Of two that conflict, the later wins.
+/// The combined effect of the faults at one time. A partition or a stall wins, and otherwise the later fault.
 #[derive(Default)]
 struct Conditions<'a> {
     /// By the sorted names of two machines. `None` is a partition.
@@ -97,18 +98,25 @@ impl<'a> Conditions<'a> {
                         .filter(|other| other != node)
                         .for_each(|other| conditions.set_link(node, other, None));
                 }
-                Fault::Freeze(node) => drop(conditions.storage.insert(node, StorageFault::Stalled)),
+                Fault::Freeze(node) => conditions.set_storage(node, StorageFault::Stalled),
                 Fault::Storage(nodes, fault) => {
-                    conditions.storage.extend(nodes.iter().map(|node| (node.as_str(), *fault)));
+                    nodes.iter().for_each(|node| conditions.set_storage(node, *fault));
                 }
                 Fault::ClockSkew(node, seconds) => drop(conditions.skews.insert(node, *seconds)),
-                Fault::Crash(_) | Fault::RollingRestart(_) | Fault::Resets(..) => {}
+                Fault::Crash(_) | Fault::RollingRestart(_) | Fault::Resets(..) | Fault::Contention => {}
             }
         }
         conditions
     }
 
     fn set_link(&mut self, one: &'a str, other: &'a str, delay_max: Option<Duration>) {
-        self.links.insert([one.min(other), one.max(other)], delay_max);
+        let link = self.links.entry([one.min(other), one.max(other)]).or_insert(delay_max);
+        *link = link.and(delay_max);
+    }
+
+    fn set_storage(&mut self, node: &'a str, fault: StorageFault) {
+        if self.storage.get(node) != Some(&StorageFault::Stalled) {
+            self.storage.insert(node, fault);
+        }
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use net::machine::Simulator;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::LocalSet;
@@ -37,6 +38,7 @@ pub enum Job {
     /// Carries a connection that a listener has accepted.
     Relay(TcpStream, DuplexStream),
     Reset,
+    /// Until this time of the simulation.
     Freeze(Duration),
 }
 
@@ -94,7 +96,7 @@ impl Machine {
                 Job::Relay(socket, pipe) => connections.push(Box::pin(relay(world, socket, pipe))),
                 Job::Reset => connections.clear(),
                 // Sleep: the freeze itself, in virtual time.
-                Job::Freeze(duration) => tokio::time::sleep(duration).await,
+                Job::Freeze(until) => tokio::time::sleep(until.saturating_sub(world.elapsed())).await,
             }
         }
     }

@@ -49,6 +49,8 @@ pub enum Fault {
     Storage(Vec<String>, StorageFault),
     /// Seconds.
     ClockSkew(String, i32),
+    /// The providers acquire the same records at once, as operators' and other players' requests make them do.
+    Contention,
 }
 
 /// A fault and its time, counted from the start of the bots.
@@ -97,6 +99,14 @@ pub fn draw(seed: u64, nodes: &Nodes, duration: Duration) -> Vec<Planned> {
         if from < until {
             windows.push((from, until, dice.fault(nodes)));
         }
+    }
+
+    let from = dice.below(end_ms);
+    let until = (from + 2_000 + dice.below(6_000)).min(end_ms);
+    match dice.below(4) {
+        0 => windows.extend(dice.storm(nodes).into_iter().map(|fault| (from, until, fault))),
+        1 => windows.extend(dice.crash_with_unsaved_commits(nodes, from..until)),
+        _ => {}
     }
 
     windows.sort_by_key(|(from, ..)| *from);
@@ -167,7 +177,7 @@ impl Dice {
     }
 
     fn fault(&mut self, nodes: &Nodes) -> Fault {
-        match self.below(16) {
+        match self.below(17) {
             0 | 1 => Fault::Crash(self.node(nodes)),
             2 => Fault::PowerLoss(self.node(nodes)),
             3 => Fault::RollingRestart(self.pick(&[&nodes.providers, &nodes.linkds]).clone()),
@@ -186,8 +196,35 @@ impl Dice {
                 Fault::Delay(one, other, Duration::from_millis(50 + self.below(3_000)))
             }
             12..=14 => self.storage_fault(nodes),
+            15 => Fault::Contention,
             _ => Fault::ClockSkew(self.node(nodes), self.pick(&[-3_600, -60, -2, 2, 60, 3_600])),
         }
+    }
+
+    /// Returns faults that together make the messages and the loads of one record overtake each other.
+    fn storm(&mut self, nodes: &Nodes) -> Vec<Fault> {
+        let cache = self.pick(&nodes.global_caches);
+        let mut millis = |min: u64| Duration::from_millis(min + self.below(3 * min));
+
+        let mut faults =
+            vec![Fault::Contention, Fault::Storage(nodes.providers.clone(), StorageFault::Slow(millis(100)))];
+        for provider in nodes.providers.iter().take(2) {
+            faults.push(Fault::Delay(provider.clone(), cache.clone(), millis(100)));
+        }
+        faults.push(Fault::Resets(cache, millis(250)));
+        faults
+    }
+
+    /// Returns a short crash of the global cache or of a provider, while the storage holds commits back.
+    fn crash_with_unsaved_commits(&mut self, nodes: &Nodes, time: Range<u64>) -> [(u64, u64, Fault); 3] {
+        let kind = self.pick(&[&nodes.global_caches, &nodes.global_caches, &nodes.providers]);
+        let crash = Fault::Crash(self.pick(kind));
+        let from = time.start + self.below((time.end - time.start) / 2);
+        let until = (from + 1 + self.below(300)).min(time.end);
+
+        let slow = StorageFault::Slow(Duration::from_millis(500 + self.below(2_000)));
+        let storage = Fault::Storage(nodes.providers.clone(), self.pick(&[slow, StorageFault::Stalled]));
+        [(time.start, time.end, Fault::Contention), (time.start, time.end, storage), (from, until, crash)]
     }
 
     fn storage_fault(&mut self, nodes: &Nodes) -> Fault {
@@ -221,6 +258,7 @@ impl fmt::Display for Fault {
             }
             Self::Delay(one, other, max) => write!(f, "packets between {one} and {other} take up to {max:?}"),
             Self::ClockSkew(node, seconds) => write!(f, "the clock of {node} is off by {seconds:+} s"),
+            Self::Contention => f.write_str("the providers take records from each other"),
             Self::Storage(nodes, fault) => {
                 write!(f, "for {} the storage ", nodes.join(", "))?;
                 match fault {
@@ -257,7 +295,7 @@ mod tests {
         assert!(all.iter().all(|planned| planned.from < planned.until && planned.until <= duration));
 
         let kinds: HashSet<_> = all.iter().map(|planned| std::mem::discriminant(&planned.fault)).collect();
-        assert_eq!(kinds.len(), 10);
+        assert_eq!(kinds.len(), 11);
         assert!(nodes().all().all(|node| outages(&all, node).iter().any(|outage| !outage.is_graceful)));
     }
 

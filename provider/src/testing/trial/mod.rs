@@ -3,9 +3,11 @@
 //! | module | purpose |
 //! |---|---|
 //! | `supervisor` | stops nodes as planned, and restarts every node that has ended |
+//! | `contention` | makes providers take records from each other |
 //! | `progress` | checks that records, matches and sessions work again |
 //! | `invariants` | checks the game's own conditions |
 
+mod contention;
 mod invariants;
 mod progress;
 mod supervisor;
@@ -50,10 +52,19 @@ impl Trial {
     ///
     /// Fails if the game cannot be simulated. A failed check is in the report.
     pub fn run(self, builder: ClusterBuilder) -> Result<Report> {
-        run_to_end(self.seed, TICK, async move {
-            let cluster = builder.with_game_logins().start().await?;
+        let seed = self.seed;
+        let ran = run_to_end(seed, TICK, async move {
+            let started = builder.with_game_logins().start().await;
+            let cluster = started
+                .map_err(|cause| Failure(format!("failed to start the cluster of seed {seed}: {cause}")))?;
             boxed_local(self.play(cluster)).await
-        })?
+        });
+
+        ran.unwrap_or_else(|cause| {
+            let mut report = Report::new(seed, &[]);
+            report.failure = Some(Violation::new("the run ends", cause));
+            Ok(report)
+        })
     }
 
     async fn play(self, cluster: Cluster) -> Result<Report> {
@@ -130,7 +141,9 @@ async fn under_faults(
     let supervising =
         join_all(supervisors.iter().map(|it| boxed_local(it.run(plan::outages(plan, it.name), start))));
     let recovering = async {
-        let (injected, summary) = tokio::join!(simulation.inject(plan, &nodes, start), playing);
+        let contending = boxed_local(contention::cause(cluster, plan, start));
+        let (injected, (), summary) =
+            tokio::join!(simulation.inject(plan, &nodes, start), contending, playing);
         injected?;
 
         let serving = async || supervisors.iter().try_for_each(Supervisor::check_serves);

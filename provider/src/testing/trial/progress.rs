@@ -8,6 +8,7 @@ use arena::host::Host;
 use bytes::Bytes;
 use dev::simulation::search::Violation;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use node::task::boxed_local;
 use serde_json::Value;
 use tables::{Db, Mode, TableId};
 use tokio::time::sleep;
@@ -74,6 +75,24 @@ async fn all_keys(cluster: &Cluster, db: &Db) -> Result<BTreeSet<(TableId, Bytes
     Ok(keys)
 }
 
+impl Cluster {
+    /// Acquires a record at one provider, and returns its encoding.
+    pub(super) fn probe(
+        &self,
+        index: usize,
+        table: TableId,
+        key: Bytes,
+        mode: Mode,
+    ) -> impl Future<Output = Result<Option<Bytes>>> + use<> {
+        boxed_local(self.on_provider(index, move |parts: Arc<Parts>| {
+            boxed_local(async move {
+                let db = parts.common.db.get().ok_or_else(|| Failure::new("it has no records"))?;
+                Ok(db.probe(table, &key, mode).await?)
+            })
+        }))
+    }
+}
+
 /// One record to check.
 struct Probe<'a> {
     cluster: &'a Cluster,
@@ -113,12 +132,7 @@ impl Probe<'_> {
     }
 
     async fn read(&self, index: usize, mode: Mode) -> Result<Option<Bytes>> {
-        let table = self.table;
-        let key = self.key.clone();
-        let read = self.cluster.on_provider(index, async move |parts: Arc<Parts>| {
-            let db = parts.common.db.get().ok_or_else(|| Failure::new("it has no records"))?;
-            Ok(db.probe(table, &key, mode).await?)
-        });
+        let read = self.cluster.probe(index, self.table, self.key.clone(), mode);
         read.await.map_err(|cause| Failure(format!("provider {index} cannot use {}: {cause}", self.name)))
     }
 }
@@ -130,16 +144,18 @@ async fn check_matches_advance(parts: Arc<Parts>) -> Result {
             continue;
         }
 
+        let began_ms = node::clock::unix_micros() / 1_000;
         // Longer than the slowest tick, and than the interval of its commits.
         sleep(POLL_INTERVAL * 30).await;
         for head in open_matches(host).await? {
             let id = head["id"].as_u64().unwrap_or_default();
             let Some(earlier) = before.iter().find(|earlier| earlier["id"] == id) else { continue };
             let advances = match head["state"].as_str() {
-                Some("unloaded") => true,
+                Some("unloaded") => head["wake_ms"].as_u64().is_none_or(|wake_ms| wake_ms >= began_ms),
                 Some("running") if host.game().is_event_driven() => host.entities(id, None).await.is_ok(),
                 Some("running") => head["tick"] != earlier["tick"] || has_ticked(host, id).await,
-                state => state != earlier["state"].as_str() && state != Some("damaged"),
+                Some("settling") => earlier["state"] != "settling",
+                _ => false,
             };
             if !advances {
                 return Err(Failure(format!("match {id} of {} does not advance: {head}", host.game().name)));

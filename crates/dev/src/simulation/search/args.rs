@@ -2,6 +2,9 @@
 
 use std::ops::RangeInclusive;
 
+/// clap does not require a flag that conflicts with a given one, so each flag of one seed lists these.
+const OF_MANY_SEEDS: [&str; 5] = ["seeds", "keep_going", "twice", "jobs", "timeout"];
+
 /// Flags of `simulate`.
 #[derive(Debug, Clone, clap::Args)]
 #[non_exhaustive]
@@ -10,16 +13,16 @@ pub struct SimulateArgs {
     #[arg(long, value_name = "FROM..TO", default_value = "0..100", value_parser = parse_seeds)]
     pub seeds: RangeInclusive<u64>,
     /// Run only this seed, in this process, and print its faults.
-    #[arg(long, conflicts_with_all = ["seeds", "keep_going", "twice", "jobs", "timeout"])]
+    #[arg(long, conflicts_with_all = OF_MANY_SEEDS)]
     pub seed: Option<u64>,
     /// Inject only these faults of the seed, such as 1,4; or `none`.
-    #[arg(long, value_name = "NUMBERS", requires = "seed", value_parser = parse_faults)]
+    #[arg(long, value_name = "NUMBERS", requires = "seed", conflicts_with_all = OF_MANY_SEEDS, value_parser = parse_faults)]
     pub faults: Option<FaultNumbers>,
     /// Print the logs of all nodes [default filter: info].
-    #[arg(long, value_name = "FILTER", requires = "seed", num_args = 0..=1, default_missing_value = "info")]
+    #[arg(long, value_name = "FILTER", requires = "seed", conflicts_with_all = OF_MANY_SEEDS, num_args = 0..=1, default_missing_value = "info")]
     pub log: Option<String>,
     /// Print the seed's result as one JSON object.
-    #[arg(long, requires = "seed")]
+    #[arg(long, requires = "seed", conflicts_with_all = OF_MANY_SEEDS)]
     pub json: bool,
     /// Number of bots.
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u32).range(1..=1_000))]

@@ -1,0 +1,57 @@
+//! Makes providers take records from each other. It changes none, so it suits every game.
+
+use std::cell::RefCell;
+use std::time::Duration;
+
+use bytes::Bytes;
+use dev::simulation::plan::{Fault, Planned};
+use futures_util::future::join_all;
+use net::machine::random_number;
+use tables::{Mode, TableId};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use crate::testing::Cluster;
+
+/// The records that are contested at once.
+const RECORDS_AT_ONCE: usize = 12;
+/// The longest wait before a request, so that it may arrive during any step of another.
+const DELAY_MS_MAX: u64 = 400;
+
+/// Returns when the plan's last contention has ended.
+pub(super) async fn cause(cluster: &RefCell<Cluster>, plan: &[Planned], start: Instant) {
+    for planned in plan.iter().filter(|planned| planned.fault == Fault::Contention) {
+        sleep_until(start + planned.from).await;
+
+        let repeat = async || loop {
+            contest_one(cluster).await;
+        };
+        // It ends only by the timeout.
+        let _ = timeout_at(start + planned.until, join_all((0..RECORDS_AT_ONCE).map(|_| repeat()))).await;
+    }
+}
+
+/// One provider takes a record, and then two others want it, for a write and for a read.
+async fn contest_one(cluster: &RefCell<Cluster>) {
+    let count = cluster.borrow().providers.len();
+    let first = below(count);
+    let record = pick_record(&cluster.borrow(), first);
+
+    let request = async |turn: usize, mode: Mode| {
+        sleep(Duration::from_millis(1 + random_number() % DELAY_MS_MAX)).await;
+        let Some((table, key)) = record.clone() else { return };
+        let probing = cluster.borrow().probe((first + turn) % count, table, key, mode);
+        // Under faults it may fail.
+        let _ = probing.await;
+    };
+    request(0, Mode::Modify).await;
+    tokio::join!(request(1, Mode::Modify), request(2, Mode::Share));
+}
+
+fn pick_record(cluster: &Cluster, provider: usize) -> Option<(TableId, Bytes)> {
+    let keys = cluster.provider(provider).ok()?.parts.common.db.get()?.cached_keys();
+    keys.get(below(keys.len())).cloned()
+}
+
+fn below(bound: usize) -> usize {
+    (random_number() as usize).checked_rem(bound).unwrap_or(0)
+}
