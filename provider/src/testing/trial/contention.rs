@@ -13,19 +13,23 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use crate::testing::Cluster;
 
 /// The records that are contested at once.
-const RECORDS_AT_ONCE: usize = 12;
+const RECORDS_AT_ONCE: usize = 64;
+/// Bounds the cost of a long contention.
+const ROUNDS: usize = 5;
 /// The longest wait before a request, so that it may arrive during any step of another.
-const DELAY_MS_MAX: u64 = 400;
+const DELAY_MS_MAX: u64 = 800;
 
 /// Returns when the plan's last contention has ended.
 pub(super) async fn cause(cluster: &RefCell<Cluster>, plan: &[Planned], start: Instant) {
     for planned in plan.iter().filter(|planned| planned.fault == Fault::Contention) {
         sleep_until(start + planned.from).await;
 
-        let repeat = async || loop {
-            contest_one(cluster).await;
+        let repeat = async || {
+            for _ in 0..ROUNDS {
+                contest_one(cluster).await;
+            }
         };
-        // It ends only by the timeout.
+        // The fault may end first.
         let _ = timeout_at(start + planned.until, join_all((0..RECORDS_AT_ONCE).map(|_| repeat()))).await;
     }
 }
@@ -47,9 +51,12 @@ async fn contest_one(cluster: &RefCell<Cluster>) {
     tokio::join!(request(1, Mode::Modify), request(2, Mode::Share));
 }
 
+/// Mostly returns a record that does not exist. The game's next write would repair a stuck one of its own.
 fn pick_record(cluster: &Cluster, provider: usize) -> Option<(TableId, Bytes)> {
     let keys = cluster.provider(provider).ok()?.parts.common.db.get()?.cached_keys();
-    keys.get(below(keys.len())).cloned()
+    let (table, key) = keys.get(below(keys.len()))?;
+    let key = if below(5) == 0 { key.clone() } else { net::machine::random::<16>().to_vec().into() };
+    Some((*table, key))
 }
 
 fn below(bound: usize) -> usize {
