@@ -26,6 +26,7 @@ impl Db {
         let is_collection = self.shared.collections.open.lock().contains_key(&table);
         match self.shared.registrar.catalog().get(table) {
             Some(entry) if is_collection => format!("a page of {}", entry.info.name),
+            Some(entry) if !(entry.is_key)(key) => format!("an unused key of {}", entry.info.name),
             Some(entry) => format!("{} {}", entry.info.name, (entry.describe_key)(key)),
             None => format!("a record of table {}", table.0),
         }
