@@ -101,7 +101,7 @@ impl Host {
         stopped
     }
 
-    /// Does what a provider's process does before it exits.
+    /// Stops the provider and deregisters it, as its process does before it exits.
     pub async fn stop_and_leave(&self) -> Result {
         let stopped = self.provider.running.stop().await;
         self.provider.member.leave().await;

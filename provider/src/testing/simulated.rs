@@ -74,7 +74,7 @@ impl SimulatedCluster {
         ran.flatten().map_err(|failure| Failure(format!("seed {seed}: {failure}")))
     }
 
-    /// Does what `simulate --seed` does: runs `count` of the game's [bots](crate::Builder::bots) for `seconds` under
+    /// Like `simulate --seed`: runs `count` of the game's [bots](crate::Builder::bots) for `seconds` under
     /// the seed's faults, and then checks the cluster and the game's [invariants](crate::Builder::invariant).
     ///
     /// # Errors

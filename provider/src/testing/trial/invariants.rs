@@ -1,4 +1,4 @@
-//! Checks a game's invariants on what its providers have saved.
+//! Checks a game's invariants on its saved records.
 
 use std::sync::Arc;
 use std::time::Duration;

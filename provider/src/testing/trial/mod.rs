@@ -90,7 +90,7 @@ impl Trial {
         };
         let checked = boxed_local(checks).await;
 
-        // A panic is the cause of whatever else has failed.
+        // A panic is the likely cause of any other failure.
         let panic = simulation.first_panic().map(|text| Violation::new("nothing panics", text));
         report.failure = panic.or(checked.err());
         report.requests = summary.requests;

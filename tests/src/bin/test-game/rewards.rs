@@ -43,7 +43,7 @@ impl Rewards {
     }
 }
 
-/// Claims each level twice, as a player does who has seen an error.
+/// Claims each level twice, as a player does after an error.
 pub struct Claimer;
 
 impl Scenario for Claimer {
