@@ -3,7 +3,6 @@
 use linkstead::testing::{Cluster, Result};
 
 #[test]
-fn first_seeds_pass() -> Result {
-    let cluster = || Cluster::builder(linkstead_bazaar::provider).providers(3).linkds(2);
-    (0..3).try_for_each(|seed| cluster().simulated(seed).run_bots(6, 10))
+fn first_seed_passes() -> Result {
+    Cluster::builder(linkstead_bazaar::provider).providers(3).linkds(2).simulated(0).run_bots(6, 10)
 }

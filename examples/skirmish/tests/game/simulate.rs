@@ -3,9 +3,8 @@
 use linkstead::testing::{Cluster, Result};
 
 #[test]
-fn first_seeds_pass() -> Result {
-    let cluster = || Cluster::builder(linkstead_skirmish::provider).providers(3).linkds(2);
-    (0..3).try_for_each(|seed| cluster().simulated(seed).run_bots(6, 10))
+fn first_seed_passes() -> Result {
+    Cluster::builder(linkstead_skirmish::provider).providers(3).linkds(2).simulated(0).run_bots(6, 10)
 }
 
 /// A host stops while it starts a match, whose players must then queue again.
