@@ -106,10 +106,17 @@ impl Tx {
     }
 
     /// Queues the commit callbacks in commit order.
+    #[inline]
     fn call(&mut self) {
         if !self.calls.is_quiet() {
-            self.cache.calls.push(self.calls.committed());
+            self.queue_calls();
         }
+    }
+
+    /// Out of line, so that a commit without callbacks saves no registers for it.
+    #[inline(never)]
+    fn queue_calls(&mut self) {
+        self.cache.calls.push(self.calls.committed());
     }
 
     fn stopped(&mut self, at: usize, stop: Stop) -> Finish {
@@ -152,6 +159,8 @@ impl Tx {
         Finish::Committed(committed)
     }
 
+    /// Out of line, so that a read does not pay for its frame.
+    #[inline(never)]
     fn finish_write(&mut self) -> Finish {
         for entry in self.set.entries.iter_mut().filter(|entry| entry.written) {
             let bytes = entry.value.as_ref().map_or(0, |value| value.bytes());
