@@ -30,6 +30,7 @@ fn double_payment_is_found_and_replayed() {
     assert_eq!(code, 1, "{found}");
     let failure =
         found.lines().find(|line| line.contains("failed the check \"no reward is paid twice\"")).unwrap();
+    assert!(failure.ends_with(" twice (after 30 s)"), "{failure}");
     let faults = found.lines().filter(|line| line.contains(" s to ")).count();
     assert!((1..=3).contains(&faults), "{found}");
 

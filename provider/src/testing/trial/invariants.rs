@@ -38,7 +38,11 @@ async fn check_once(cluster: &Cluster, invariant: Invariant) -> Result {
     let check = async move |parts: Arc<Parts>| {
         let db = parts.common.db.get().cloned().ok_or_else(|| Failure::new("the game has no records"))?;
         let checked = (invariant.check)(Records { common: parts.common.clone(), db, storage }).await;
-        Ok(checked?)
+        checked.map_err(|error| match error {
+            // The code and its remedy are for a handler's client.
+            crate::Error::Framework { text, .. } => Failure(text),
+            error => error.into(),
+        })
     };
     cluster.on_provider(0, check).await
 }
