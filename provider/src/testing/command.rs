@@ -24,6 +24,14 @@ impl Builder {
             );
         };
 
+        if args.until_input_closes {
+            std::thread::spawn(|| {
+                // An error also means that the search has ended.
+                let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+                std::process::exit(1)
+            });
+        }
+
         Box::pin(async move {
             let ended = match args.seed {
                 Some(seed) => {
@@ -68,6 +76,10 @@ fn run_seed(game: Factory, seed: u64, args: &SimulateArgs, mut sources: SourceAr
 
     let report = trial.run(builder).map_err(Error::usage)?;
     node::telemetry::flush();
+    if args.until_input_closes {
+        // The game may have left a line unfinished.
+        print_line("");
+    }
     print_line(&match args.json {
         true => serde_json::to_string(&report).map_err(Error::failed_to("print the result"))?,
         false => report.to_string(),

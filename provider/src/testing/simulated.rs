@@ -94,8 +94,12 @@ impl SimulatedCluster {
 
 /// The expansion of [`#[simulated]`](macro@super::simulated).
 #[doc(hidden)]
+#[allow(clippy::print_stderr, reason = "the test harness shows it if the test fails")]
 pub fn simulate<T: 'static, F: Future<Output = T> + 'static>(seed: Option<u64>, test: fn() -> F) -> T {
-    let ran = run_to_end(seed.unwrap_or_else(default_seed), TICK, async move { Box::pin(test()).await });
+    let seed = seed.unwrap_or_else(default_seed);
+    eprintln!("simulating seed {seed}");
+
+    let ran = run_to_end(seed, TICK, async move { Box::pin(test()).await });
     ran.unwrap_or_else(|failure| panic!("{failure}"))
 }
 

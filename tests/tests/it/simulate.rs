@@ -60,6 +60,20 @@ fn seed_that_does_not_replay_is_reported() {
 fn blocked_seed_is_killed() {
     let (code, text) = run(rewards(&["--seeds", "0..1", "--timeout", "1"]).env("REWARDS_BOT", "blocked"));
     assert!(code == 1 && text.contains("seed 0 failed the check \"the process ends\""), "{text}");
+    assert!(!text.contains("faults: none"), "{text}");
+}
+
+#[test]
+fn output_of_the_game_does_not_hide_the_result() {
+    let (code, text) =
+        run(rewards(&["--seeds", "0..1", "--bots", "1", "--seconds", "1"]).env("REWARDS_BOT", "printing"));
+    assert!(code == 0 && text.starts_with("1 of 1 seeds passed"), "{text}");
+}
+
+#[test]
+fn blocked_seed_ends_with_its_search() {
+    let (code, text) = run(rewards(&["--seed", "0", "--until-input-closes"]).env("REWARDS_BOT", "blocked"));
+    assert_eq!((code, &*text), (1, ""));
 }
 
 #[test]

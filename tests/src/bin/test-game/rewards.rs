@@ -1,5 +1,5 @@
 //! The faulty game of the guide to simulation, which can pay a reward twice. The variable `REWARDS_BOT` makes its bot
-//! `unseeded` or `blocked`.
+//! `unseeded`, `blocked` or `printing`.
 
 use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::prelude::*;
@@ -24,7 +24,7 @@ pub struct Rewards {
     paid: Table<(String, u64), Paid>,
 }
 
-#[module(id = 2)]
+#[module(id = 2, choice = "hash_account")]
 impl Rewards {
     #[handler]
     async fn claim(&self, cx: &Cx, level: u64) -> Result<()> {
@@ -53,6 +53,10 @@ impl Scenario for Claimer {
             Ok("blocked") => loop {
                 std::thread::park();
             },
+            Ok("printing") => {
+                std::io::Write::write_all(&mut std::io::stdout(), b"no line end").ok();
+                0
+            }
             _ => bot.round / 2,
         };
         bot.request(Rewards::CLAIM, level).await?;

@@ -24,6 +24,9 @@ pub struct SimulateArgs {
     /// Print the seed's result as one JSON object.
     #[arg(long, requires = "seed", conflicts_with_all = OF_MANY_SEEDS)]
     pub json: bool,
+    /// Exit when standard input closes, so that a hung seed does not outlive its search.
+    #[arg(long, hide = true, requires = "seed")]
+    pub until_input_closes: bool,
     /// Number of bots.
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub bots: u32,

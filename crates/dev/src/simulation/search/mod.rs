@@ -95,10 +95,8 @@ impl Search {
         let report = if self.program.args.twice { report } else { self.run_again(report).await? };
 
         if replays(&report) {
-            error_line(&format!(
-                "seed {seed} failed; looking for the fewest of its {} faults",
-                report.faults.len()
-            ));
+            let check = check_of(&report).unwrap_or_default();
+            error_line(&format!("seed {seed} failed the check \"{check}\"; shortening its plan"));
             let shortest = self.shorten(report).await?;
             print_line(&self.describe(&shortest, Some(&numbers(&shortest))));
         } else {
@@ -193,7 +191,7 @@ impl Progress {
         drop(bar);
 
         print_line(&format!(
-            "{} of {total} seeds passed: {faults} faults, {requests} requests, {} s of virtual time in {:.1} s",
+            "{} of {total} seeds passed; faults: {faults}, requests: {requests}, virtual time: {} s, real time: {:.1} s",
             total - failed,
             milliseconds / 1_000,
             began.elapsed().as_secs_f64(),

@@ -29,8 +29,14 @@ impl Program {
         // A program may select its game by its name, and the path above has lost that of a link.
         #[cfg(unix)]
         command.arg0(std::env::args_os().next().unwrap_or_default());
-        command.args(["simulate", "--json"]).args(self.args.replay(seed, faults)).args(&self.sources);
-        let output = command.stdin(Stdio::null()).kill_on_drop(true).output();
+        command
+            .args(["simulate", "--json", "--until-input-closes"])
+            .args(self.args.replay(seed, faults))
+            .args(&self.sources);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        let mut child = command.spawn().map_err(Error::failed_to("start this program again"))?;
+        let _input = child.stdin.take();
+        let output = child.wait_with_output();
 
         let limit = self.args.timeout;
         let failed =
@@ -41,7 +47,7 @@ impl Program {
             return Ok(failed("the process ends", cause));
         };
         let Output { status, stdout, stderr } =
-            output.map_err(Error::failed_to("start this program again"))?;
+            output.map_err(Error::failed_to("read the result of a seed"))?;
 
         // The game may print lines of its own.
         let stdout = String::from_utf8_lossy(&stdout);

@@ -62,6 +62,11 @@ impl fmt::Display for Report {
             }
         }
 
+        // A run that has not ended has reported no plan.
+        if digest.is_empty() {
+            return Ok(());
+        }
+
         f.write_str(if self.faults.is_empty() { "\nfaults: none" } else { "\nfaults:" })?;
         self.faults.iter().try_for_each(|fault| write!(f, "\n  {}", fault.text))
     }
