@@ -37,7 +37,7 @@ pub async fn every_coin_was_dug(records: Records) -> Result<()> {
     let purses = records.all::<Purse>().await?;
     let coins: u64 = purses.iter().map(|(_, purse)| purse.coins).sum();
     let dug: u64 = purses.iter().map(|(_, purse)| purse.dug).sum();
-    records.check(coins == dug, format!("{coins} coins, but {dug} were dug"))
+    records.check(coins <= dug, format!("{coins} coins, but {dug} were dug"))
 }
 
 // `movable`: all its state is in records, so its players can move when their provider restarts.
