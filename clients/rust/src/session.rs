@@ -30,7 +30,7 @@
 //! - logs out when it is closed or dropped.
 //!
 //! [`Client::request_once`](crate::Client::request_once) resends an unanswered request after a resume. Other
-//! requests in flight fail with [`Error::Lost`].
+//! requests in flight fail with [`Error::Lost`](crate::Error::Lost).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
