@@ -11,15 +11,16 @@ impl Scenario for Miner {
     /// Plays one round. Rounds repeat until the time is up.
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
         // An overloaded provider replies BUSY, so a client retries.
-        let balance = bot.request_with_retry(Mine::DIG, Dig {}, 20).await?;
-        bot.check(balance.coins > 0, "a dig finds coins")?;
+        let before = bot.request_with_retry(Mine::DIG, Dig {}, 20).await?;
         bot.think().await;
+        let after = bot.request_with_retry(Mine::DIG, Dig {}, 20).await?;
+        bot.check(after.coins >= before.coins, "digging loses no coins")?;
 
         if bot.random.below(20) == 0 {
             let receiver = bot.random.below(bot.bots().into()) as u32;
             let give = Give {
                 to: bot.account_of(receiver),
-                coins: balance.coins / 2,
+                coins: after.coins / 2,
                 ..Give::default()
             };
             bot.request_once(Mine::GIVE, give).await?;

@@ -8,7 +8,14 @@ use linkstead::transactions::Records;
 use crate::Settings;
 use crate::messages::{Balance, Dig, Gift, Give, Purse};
 
-impl_record!(Purse, table = "purse", id = 1, key = String);
+// `sync`: a reply waits until the change is stored, so a crash loses no coins.
+impl_record!(
+    Purse,
+    table = "purse",
+    id = 1,
+    key = String,
+    durability = "sync"
+);
 
 #[derive(Debug, Clone, Copy, PartialEq, ErrorCode)]
 pub enum MineError {
