@@ -1,5 +1,9 @@
 //! `skirmish` runs the provider; `skirmish dev` runs a whole cluster.
 
+/// Faster than the system's allocator at the small allocations of requests.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[tokio::main]
 async fn main() -> linkstead::Result<()> {
     linkstead::run(skirmish::provider).await
