@@ -272,4 +272,13 @@ impl<M: Match> Arena<M> {
         let stored = self.shared.store.results(after, count.min(RESULTS_MAX)).await?;
         stored.iter().map(|stored| Outcome::of(&stored.result)).collect()
     }
+
+    /// Returns the IDs of the matches that have started and are not settled, except unloaded ones. It scans the storage.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage does.
+    pub async fn unsettled(&self) -> Result<Vec<u64>, Error> {
+        Ok(self.shared.store.heads().await?.iter().map(|head| head.id).collect())
+    }
 }

@@ -1,12 +1,15 @@
 //! Purses and the leaderboard of wins. The framework runs each hook exactly once per event or result, in a
 //! transaction.
 
+use std::collections::BTreeMap;
+
 use linkstead::arena::{Arena, Hooks, Outcome};
 use linkstead::named_services::Service;
 use linkstead::prelude::*;
 use linkstead::ranks::{Leaderboard, LeaderboardConfig, Scored};
+use linkstead::transactions::Records;
 
-use crate::messages::Row;
+use crate::messages::{Row, Summary};
 use crate::rules::Skirmish;
 
 /// Results that a rebuild reads at once.
@@ -42,6 +45,9 @@ struct CountedWin {
 /// Returns the hooks that pay coins and count wins, and offers the rebuild to operators.
 pub(crate) fn hooks(setup: &Setup) -> Result<Hooks<Skirmish>> {
     let (purses, wins) = (setup.table::<_, Purse>()?, Wins::open(setup)?);
+    let audited = wins.clone();
+    setup.invariant("coins and wins match the results", async move |records| audited.audit(&records).await);
+
     let rebuilt = wins.clone();
     let service = Service::new().operable("rebuild", move |(): ()| {
         let wins = rebuilt.clone();
@@ -123,5 +129,47 @@ impl Wins {
             (after, total) = (last.match_id, total + page.len());
             progress(total);
         }
+    }
+
+    /// Compares every purse and the leaderboard with the stored results.
+    async fn audit(&self, records: &Records) -> Result<()> {
+        // A match pays while it runs, and only a summary has its totals.
+        let mut has_all_summaries = self.arena.unsettled().await?.is_empty();
+        let mut earned = BTreeMap::<String, Earnings>::new();
+        let mut page = self.arena.results(0, PAGE).await?;
+        while let Some(last) = page.last() {
+            has_all_summaries &= page.iter().all(|outcome| outcome.summary.is_ok());
+            page.iter().flat_map(|outcome| &outcome.summary).for_each(|summary| add(&mut earned, summary));
+            page = self.arena.results(last.match_id, PAGE).await?;
+        }
+
+        for (account, _) in records.all::<Purse>().await? {
+            earned.entry(account).or_default();
+        }
+
+        for (account, earned) in earned {
+            let coins = records.get::<Purse>(account.clone()).await?.map_or(0, |purse| purse.coins);
+            let wins = self.db.run(|tx| self.of(tx, &account)).await?;
+            let is_paid = if has_all_summaries { coins == earned.coins } else { coins >= earned.coins };
+            let text =
+                format!("{account} has {coins} coins and {wins} wins, but the results show {earned:?}");
+            records.check(is_paid && wins == earned.wins, text)?;
+        }
+        Ok(())
+    }
+}
+
+/// An account's totals in the stored results.
+#[derive(Debug, Default)]
+struct Earnings {
+    coins: u64,
+    wins: u64,
+}
+
+fn add(earned: &mut BTreeMap<String, Earnings>, summary: &Summary) {
+    for standing in summary.standings.iter().filter(|it| !it.computer) {
+        let earned = earned.entry(standing.name.clone()).or_default();
+        earned.coins += u64::from(standing.coins);
+        earned.wins += u64::from(standing.name == summary.winner);
     }
 }
