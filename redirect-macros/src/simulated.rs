@@ -29,8 +29,9 @@ pub fn expand(args: Tokens, item: Tokens) -> syn::Result<Tokens> {
         #[::core::prelude::v1::test]
         #(#attrs)*
         #vis fn #ident() #output {
-            async fn test() #output #block
-            ::linkstead::testing::simulate(#seed, test)
+            // With the test's own name, it hides nothing that the body could call.
+            async fn #ident() #output #block
+            ::linkstead::testing::simulate(#seed, #ident)
         }
     })
 }

@@ -22,8 +22,6 @@ pub struct Member {
     pub cancel: CancellationToken,
     pub(crate) readiness: Readiness,
     pub(crate) metrics: Option<Metrics>,
-    /// Fires when an operator has stopped the node.
-    pub(crate) stopped: CancellationToken,
     /// `None` until the node has started.
     pub(crate) shutdown: Option<Shutdown>,
     /// `None` once it is served.
@@ -35,9 +33,16 @@ impl Member {
     pub fn serve_ops<O: Operate>(&mut self, shutdown: Shutdown, operator: O) {
         self.shutdown = Some(shutdown.clone());
         let Some(listener) = self.ops_listener.take() else { return };
-        self.stopped = shutdown.closed();
         let ops = Ops { shutdown, readiness: self.readiness.clone(), metrics: self.metrics.clone() };
         node::task::spawn(ops::serve(listener, ops, Arc::new(operator), self.cancel.clone()));
+    }
+
+    /// Waits until an operator has stopped the node.
+    pub(crate) async fn stopped(&self) {
+        match &self.shutdown {
+            Some(shutdown) => shutdown.closed().cancelled().await,
+            None => std::future::pending().await,
+        }
     }
 
     /// Deregisters from the service manager and closes the ops port.

@@ -19,6 +19,9 @@ use crate::{NetIo, Tcp};
 /// The connections that arrive at a simulated port, with their peers' addresses.
 pub type Arrivals = mpsc::Receiver<(DuplexStream, SocketAddr)>;
 
+/// The wall clock at the start of a simulation: noon of 1 June 2026, UTC.
+pub const START: Duration = Duration::from_secs(1_780_315_200);
+
 /// A simulator. Each call concerns the machine whose task makes it.
 pub trait Simulator {
     /// Returns the bound address. The port closes when its arrivals are dropped.

@@ -129,6 +129,12 @@ pub fn logs(log: &Log) -> Result<(), TelemetryError> {
     Ok(())
 }
 
+/// Returns the mistake in a log filter, if it has one.
+pub fn level_mistake(level: &str) -> Option<String> {
+    let Err(TelemetryError::Level { why, .. }) = filter::parse(level) else { return None };
+    Some(why)
+}
+
 /// Returns a warning for each part of the level that probably does not do what was meant.
 pub fn level_warnings(log: &Log) -> Vec<String> {
     filter::parse(&log.level).map(|filter| filter.warnings).unwrap_or_default()

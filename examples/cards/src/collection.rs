@@ -88,8 +88,8 @@ impl Cards {
 }
 
 fn draw(tx: &mut Tx, cards: &[CardRow]) -> Result<String> {
-    let random = tx.random().number() as usize;
     let mut draws = cards.iter().flat_map(|card| std::iter::repeat_n(&card.name, card.weight.into()));
-    let name = random.checked_rem(draws.clone().count()).and_then(|at| draws.nth(at));
+    let at = tx.random().below(draws.clone().count() as u64);
+    let name = draws.nth(at as usize);
     Ok(name.ok_or_else(|| std::io::Error::other("the table of cards is empty"))?.clone())
 }

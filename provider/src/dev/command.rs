@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use dev::playground::{Playground, Records};
 use dev::web::{Page, PageListener, Web};
-use dev::{Auth, DevArgs, Error, Ports, Progress, Services, interrupted};
+use dev::{DevArgs, Error, Ports, Progress, Services, interrupted};
 use game_program::bots;
 use game_program::output::exit;
 use game_program::sources::{DATA_DIR, SourceArgs};
@@ -42,9 +42,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
     let progress = Progress::unless_json(args.json);
     let mut config =
         ClusterConfig::load(&mut game, sources.sources(), ports, progress).map_err(Error::usage)?;
-    if game.program.has_guests && !config.loaded.is_set("linkd.auth") {
-        config.services.linkd.auth = Auth::Module;
-    }
+    config.use_game_logins(&game);
     let has_guests = config.has_guests(&game);
 
     start_tracing(config.loaded.tracing(), &game.name, "dev").map_err(Error::usage)?;

@@ -28,6 +28,13 @@ impl ClusterConfig {
         game.program.has_guests && self.services.linkd.auth == Auth::Module
     }
 
+    /// Makes a game with guests verify logins, unless `linkd.auth` is set.
+    pub fn use_game_logins(&mut self, game: &Builder) {
+        if game.program.has_guests && !self.loaded.is_set("linkd.auth") {
+            self.services.linkd.auth = Auth::Module;
+        }
+    }
+
     /// Reads the configuration, and stores the game's settings in `game`.
     pub fn load(
         game: &mut Builder,

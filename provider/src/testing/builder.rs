@@ -105,9 +105,6 @@ impl ClusterBuilder {
             // The recorder is global, and a test program may have its own.
             services.metrics = false;
             services.simulation = Simulation::for_new_cluster();
-            if self.has_game_logins && first.program.has_guests && !config.loaded.is_set("linkd.auth") {
-                services.linkd.auth = dev::Auth::Module;
-            }
             services.linkds = self.linkds;
             if !config.loaded.is_set("linkd.workers") {
                 services.linkd.workers = 1;
@@ -115,6 +112,9 @@ impl ClusterBuilder {
 
             if services.simulation.is_none() {
                 lengthen_leases(&mut config, &mut first);
+            }
+            if self.has_game_logins {
+                config.use_game_logins(&first);
             }
 
             boxed_local(Cluster::launch(self.game, first, config, self.providers)).await

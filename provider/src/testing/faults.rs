@@ -16,7 +16,9 @@ impl Cluster {
     pub fn kill_provider(&mut self, index: usize) -> impl Future<Output = Result> + Send {
         boxed(async move {
             self.take_host(index)?.kill().await?;
-            self.services().poll_linkds().await;
+            if self.simulation().is_err() {
+                self.services().poll_linkds().await;
+            }
             Ok(())
         })
     }

@@ -67,9 +67,15 @@ impl SimulatedCluster {
     /// # Errors
     ///
     /// Returns the test's error, with the seed. Also fails if the cluster does not start, or the test does not end
-    /// within an hour of virtual time.
+    /// within an hour of virtual time, or after [`faults`](Self::faults).
     pub fn run(self, test: impl AsyncFnOnce(Cluster) -> Result + 'static) -> Result {
-        let Self { builder, seed, .. } = self;
+        let Self { builder, seed, faults } = self;
+        if faults.is_some() {
+            return Err(Failure::new(
+                "`faults` applies only to `run_bots`; in `run`, use `cluster.simulation()`",
+            ));
+        }
+
         let ran = run_to_end(seed, TICK, async move { test(builder.start().await?).await });
         ran.flatten().map_err(|failure| Failure(format!("seed {seed}: {failure}")))
     }

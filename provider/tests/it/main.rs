@@ -6,6 +6,7 @@ mod auth;
 mod clusters;
 mod everything;
 mod exports;
+mod faulty_games;
 mod game;
 mod lifecycle;
 mod linkd;

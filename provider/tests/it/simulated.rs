@@ -437,4 +437,29 @@ fn failure_names_the_seed_and_the_machines() {
 async fn simulation_refuses_to_run_inside_a_runtime() {
     let failure = Cluster::builder(casino).simulated(1).run(async |_| Ok(())).unwrap_err();
     assert!(failure.to_string().contains("use #[test]"), "{failure}");
+
+    let of_bots = Cluster::builder(casino).simulated(1).run_bots(1, 1).unwrap_err();
+    assert!(of_bots.to_string().starts_with("a simulation has its own runtimes"), "{of_bots}");
+}
+
+#[test]
+fn faults_are_refused_without_bots() {
+    let failure = Cluster::builder(casino).simulated(1).faults(&[1]).run(async |_| Ok(())).unwrap_err();
+    assert!(failure.to_string().contains("only to `run_bots`"), "{failure}");
+}
+
+fn test() -> u64 {
+    7
+}
+
+#[simulated]
+async fn body_can_call_a_function_named_test() {
+    assert_eq!(test(), 7);
+}
+
+#[simulated]
+async fn kill_does_not_wait_for_a_dead_linkd() -> testing::Result {
+    let mut cluster = Cluster::start(casino).await?;
+    cluster.kill_service("linkd-1").await?;
+    timeout(SECOND / 10, cluster.kill_provider(0)).await?
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use net::machine::{self, Arrivals, Simulator};
+use net::machine::{self, Arrivals, START, Simulator};
 use tokio::io::DuplexStream;
 use tokio::sync::oneshot;
 use tokio::task::LocalSet;
@@ -15,8 +15,6 @@ use tokio::time::{Instant, timeout};
 
 /// Ends a test that waits for ever.
 const DURATION_MAX: Duration = Duration::from_secs(600);
-/// The wall clock at the start: noon of 1 June 2026, UTC.
-const START: Duration = Duration::from_secs(1_780_315_200);
 
 /// A machine without a network, whose wall clock follows tokio's.
 struct Machine {

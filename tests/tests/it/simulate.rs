@@ -83,6 +83,7 @@ fn unusable_flags_exit_with_2() {
         (["--seeds", "0..3", "--set", "provider.nope=1"], "provider.nope"),
         (["--seeds", "0..3", "--faults", "none"], "cannot be used with"),
         (["--seed", "1", "--faults", "99"], "this run has no fault 99"),
+        (["--seed", "1", "--log", "tables=loud"], "for '--log [<FILTER>]'"),
     ] {
         let (code, text) = run(&mut rewards(&flags));
         assert!(code == 2 && text.contains(cause), "{text}");

@@ -12,8 +12,8 @@ use tokio_util::task::TaskTracker;
 
 use super::run::{Rounds, Run};
 use super::{Bot, Failure};
-use crate::Client;
 use crate::subscription::Subscription;
+use crate::{Client, Error};
 
 /// The wait after a failed round or login, and between two comparisons of a view.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -61,7 +61,7 @@ impl Recovery {
 
         drop(playing);
         self.playing.wait().await;
-        if let (Ok(()), Some(player)) = (&played, &player) {
+        if let (Ok(()), Some(player)) = (&played, &mut player) {
             played = self.check_views(player).await;
         }
 
@@ -94,7 +94,7 @@ impl Recovery {
             match round.await.map_err(|_| Failure::Overdue(ROUND_MAX))? {
                 Ok(()) if give_up.is_some() => return Ok(()),
                 Ok(()) => {}
-                Err(failure @ (Failure::Check(_) | Failure::BadPush { .. })) => return Err(failure),
+                Err(failure) if is_wrong_result(&failure) => return Err(failure),
                 Err(failure) if give_up.is_some_and(|at| Instant::now() >= at) => return Err(failure),
                 Err(failure) => {
                     tracing::info!(target: "client", index, %failure, "a bot's round failed");
@@ -118,10 +118,7 @@ impl Recovery {
                 player.insert(Player { views: self.subscribe(&bot), bot })
             }
         };
-        if player.bot.client().closed().is_some() {
-            player.bot.reconnect().await?;
-            player.views = self.subscribe(&player.bot);
-        }
+        self.reconnect_if_closed(player).await?;
 
         let began = Instant::now();
         let played = scenario.play(&mut player.bot).await;
@@ -135,17 +132,29 @@ impl Recovery {
         unserved.map_or(Ok(()), Err)
     }
 
+    async fn reconnect_if_closed(&self, player: &mut Player) -> Result<(), Failure> {
+        if player.bot.client().closed().is_some() {
+            player.bot.reconnect().await?;
+            player.views = self.subscribe(&player.bot);
+        }
+        Ok(())
+    }
+
     fn subscribe(&self, bot: &Bot) -> Vec<Subscription<()>> {
         let views = self.faults.views.iter().filter(|_| bot.index.is_multiple_of(BOTS_PER_SUBSCRIBER));
         views.map(|(view, name)| Subscription::start(bot.client(), *view, name, Bytes::new())).collect()
     }
 
-    /// Waits until each view has had the value of a new subscription. Timers may still change it.
-    async fn check_views(&self, player: &Player) -> Result<(), Failure> {
+    /// Waits until each view has had the value that a request returns. Timers may still change it.
+    async fn check_views(&self, player: &mut Player) -> Result<(), Failure> {
+        // A round may end with a logout.
+        if !player.views.is_empty() {
+            self.reconnect_if_closed(player).await?;
+        }
+
         let within = self.run.plan.grace;
         for (kept, (view, name)) in player.views.iter().zip(&self.faults.views) {
-            let compared =
-                timeout_at(Instant::now() + within, is_current(player.bot.client(), *view, name, kept));
+            let compared = timeout_at(Instant::now() + within, is_current(player.bot.client(), *view, kept));
             let stale = |_| format!("the view {name} is not current {within:?} after the bot's last round");
             compared.await.map_err(stale).map_err(Failure::Check)?;
         }
@@ -153,22 +162,34 @@ impl Recovery {
     }
 }
 
-/// Returns once `kept` is current. A view that the game refuses, or that depends on the time, has no value to compare.
-async fn is_current(client: Client, view: TypeId, name: &'static str, kept: &Subscription<()>) {
+/// No fault explains these failures.
+fn is_wrong_result(failure: &Failure) -> bool {
+    matches!(
+        failure,
+        Failure::Check(_) | Failure::BadPush { .. } | Failure::Request { error: Error::BadReply { .. }, .. }
+    )
+}
+
+/// Returns once `kept` is current. A view that has been refused, or that depends on the time, has no value to compare.
+async fn is_current(client: Client, view: TypeId, kept: &Subscription<()>) {
     let mut previous = None;
     let mut changes = 0;
     while changes < TIME_CHANGES_MIN {
-        let mut fresh = Subscription::<()>::start(client.clone(), view, name, Bytes::new());
-        let Ok(fresh) = fresh.next_encoded().await else { return };
-        let kept = match kept.encoded() {
-            Some(Err(error)) if error.game_code().is_some() => return,
-            Some(Ok(kept)) if kept == fresh => return,
-            kept => kept.and_then(Result::ok),
-        };
+        // Not a new subscription, which would share a stale evaluation with the kept one.
+        let fresh = client.call(view, &(), client.options().deadline).await;
+        let kept = kept.encoded();
+        match (&kept, &fresh) {
+            (Some(Ok(kept)), Ok(fresh)) if kept == fresh => return,
+            (Some(Err(error)), _) if error.game_code().is_some() => return,
+            (Some(Err(Error::Refused { .. })), Err(Error::Refused { .. })) => return,
+            _ => {}
+        }
 
-        let has_changed = kept.is_some() && previous.is_some_and(|previous| previous != fresh);
+        let fresh = fresh.ok();
+        let has_changed =
+            matches!((&kept, &previous, &fresh), (Some(Ok(_)), Some(old), Some(new)) if old != new);
         changes = if has_changed { changes + 1 } else { 0 };
-        previous = Some(fresh);
+        previous = fresh;
         sleep(PAUSE * 8).await;
     }
 }

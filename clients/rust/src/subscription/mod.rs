@@ -75,7 +75,7 @@ impl<A: Message + Default> Subscription<A> {
     }
 
     /// `Closed` means that the task has ended with its runtime.
-    pub(crate) async fn next_encoded(&mut self) -> Result<Bytes, Error> {
+    async fn next_encoded(&mut self) -> Result<Bytes, Error> {
         let is_running = self.latest.changed().in_order().await.is_ok();
         let latest = self.latest.borrow_and_update().clone();
         latest.filter(|latest| is_running || latest.is_err()).unwrap_or(Err(Error::Closed(Cause::ByUs)))

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use wire::arena::message::State;
 use wire::arena::{Refusal, delta};
 
+use super::upkeep::HOSTS_MAX;
 use super::{Host, MatchType, Shared};
+use crate::AllocationState;
 use crate::environment::PeerAction;
 use crate::error::Error;
 use crate::recording::{Archive, replayable};
@@ -48,6 +50,17 @@ impl Host {
             "type": name, "module": module, "hosts": hosts, "queues": queues, "total": heads.len(),
             "matches": matches,
         }))
+    }
+
+    /// Returns the matches that are allocated and have not started.
+    pub async fn starting(&self) -> Result<Vec<u64>, Error> {
+        let allocator = &self.0.allocator;
+        let hosts = allocator.tables.reservations.scan_prefix(&(allocator.module,), None, HOSTS_MAX).await?;
+        let reserved = hosts.iter().flat_map(|(_, host)| &host.matches);
+        Ok(reserved
+            .filter(|it| it.state == AllocationState::Allocated as u32)
+            .map(|it| it.match_id)
+            .collect())
     }
 
     /// Returns whether a match of this type has this id.

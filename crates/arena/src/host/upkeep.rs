@@ -15,7 +15,7 @@ use crate::running::{self, Beginning};
 
 /// The record is cached until another provider changes it, so this poll costs no I/O.
 const RESERVATIONS_INTERVAL: Duration = Duration::from_millis(25);
-const HOSTS_MAX: usize = 10_000;
+pub(super) const HOSTS_MAX: usize = 10_000;
 
 /// Starts the matches that are allocated to this host, and passes cancellations on to the running ones.
 pub(super) async fn follow_reservations(shared: Arc<Shared>) {

@@ -158,6 +158,21 @@ fn cancel_racing_a_start_leaves_nothing_behind() {
     });
 }
 
+#[test]
+fn match_is_listed_as_starting_until_it_is_ready() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.start("a");
+        let gate = world.pause("a").await;
+        let id = world.allocate(&host, &request("r", 1)).await.id;
+        assert_eq!(host.starting().await.unwrap(), [id]);
+
+        drop(gate);
+        eventually(async || (state(&world, &host, id).await == Ready).then_some(())).await;
+        assert_eq!(host.starting().await.unwrap(), [0u64; 0]);
+    });
+}
+
 /// Holds: M-11.
 #[test]
 fn failed_init_releases_its_reservation() {

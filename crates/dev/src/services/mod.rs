@@ -146,7 +146,7 @@ impl Services {
     /// Waits until every gateway and one service manager have stopped, which is how `stop --all` ends.
     pub async fn stopped_by_operator(&self) {
         for gateway in self.linkds.all() {
-            gateway.member.stopped.cancelled().await;
+            gateway.member.stopped().await;
         }
         let managers = self.service_managers.all().map(|manager| manager.ended.clone().cancelled_owned());
         managers.collect::<tokio::task::JoinSet<()>>().join_next().await;

@@ -83,10 +83,15 @@ impl Services {
 
     /// Waits until the service's process would exit by itself, because the service manager has given it a new epoch.
     pub async fn superseded(&self, name: &str) {
-        match self.with_member(name, |member| member.directory.clone()) {
+        match self.directory_of(name) {
             Some(directory) => directory.outlived().await,
             None => std::future::pending().await,
         }
+    }
+
+    /// Returns a service's own connection to the service manager.
+    pub fn directory_of(&self, name: &str) -> Option<node::Directory> {
+        self.with_member(name, |member| member.directory.clone())
     }
 
     /// Returns the number of clients at all gateways.

@@ -53,7 +53,6 @@ impl Setup {
             Join::new(&self.config, node.clone(), role.as_str(), ops_addr.to_string(), security.clone());
         let service_manager = node::discovery::join(join, cancel.clone());
         let metrics = self.metrics.clone();
-        let stopped = CancellationToken::new();
         Ok(Member {
             node,
             directory: service_manager,
@@ -62,7 +61,6 @@ impl Setup {
             cancel,
             readiness,
             metrics,
-            stopped,
             shutdown: None,
             ops_listener,
         })

@@ -6,12 +6,14 @@
 //! | `controls` | starts machines, and injects single faults |
 //! | `machine` | one machine's tasks and connections |
 //! | `world` | the ports, clocks and random numbers of all machines |
+//! | `dice` | a seeded stream of numbers |
 //! | `wakers` | a fixed order for tasks that tokio wakes in a random one |
 //! | [`plan`] | the faults of a seed |
 //! | `inject` | applies a plan to the network, the storage and the clocks |
 //! | [`search`] | `simulate`: runs many seeds, and shortens a failing plan |
 
 mod controls;
+mod dice;
 mod inject;
 mod machine;
 pub mod plan;
@@ -27,6 +29,7 @@ use std::sync::{Arc, Once};
 use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt;
+use net::machine::START;
 
 pub use self::controls::{Simulation, StorageFault};
 use self::world::World;
@@ -40,8 +43,6 @@ const LATENCY_TICKS_MAX: u32 = 5;
 const PACKETS_MAX: usize = 4_096;
 /// Ends a test that waits for ever.
 const DURATION_MAX: Duration = Duration::from_secs(3_600);
-/// The wall clock at the start: noon of 1 June 2026, UTC.
-const START: Duration = Duration::from_secs(1_780_315_200);
 
 /// A future that stays on its thread.
 pub type Local<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
@@ -61,11 +62,7 @@ thread_local! {
 ///
 /// Passes on a panic of `test`.
 pub fn run(seed: u64, tick: Duration, test: Local<'static, ()>) -> Result<(), Error> {
-    if tokio::runtime::Handle::try_current().is_ok() {
-        return Err(Error::usage(
-            "a simulation has its own runtimes; use #[test] in place of #[tokio::test]",
-        ));
-    }
+    check_outside_runtime()?;
 
     record_panics();
     let world = Arc::new(World::new(seed, tick));
@@ -79,6 +76,16 @@ pub fn run(seed: u64, tick: Duration, test: Local<'static, ()>) -> Result<(), Er
     world.clear();
 
     test_panic.take().map_or(ran, |payload| panic::resume_unwind(payload))
+}
+
+/// Checks that this thread can run a simulation.
+pub fn check_outside_runtime() -> Result<(), Error> {
+    if tokio::runtime::Handle::try_current().is_ok() {
+        return Err(Error::usage(
+            "a simulation has its own runtimes; use #[test] in place of #[tokio::test]",
+        ));
+    }
+    Ok(())
 }
 
 fn step_until_done(seed: u64, world: &Arc<World>, test: Local<'static, ()>) -> Result<(), Error> {

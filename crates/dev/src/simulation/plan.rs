@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base::hash;
 
+use super::dice::Dice;
 use super::{PLAYERS, StorageFault};
 
 /// A run has about one fault in this many milliseconds.
@@ -82,7 +83,7 @@ pub struct Outage {
 
 /// Returns the faults of a seed, in the order of their starts. All end within `duration`.
 pub fn draw(seed: u64, nodes: &Nodes, duration: Duration) -> Vec<Planned> {
-    let mut dice = Dice(hash::mix(seed ^ hash::bytes(b"faults")));
+    let mut dice = Dice::new(seed ^ hash::bytes(b"faults"));
     let end_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
 
     let mut windows: Vec<(u64, u64, Fault)> = Vec::new();
@@ -140,20 +141,7 @@ pub fn outages(plan: &[Planned], node: &str) -> Vec<Outage> {
     outages
 }
 
-/// SplitMix64.
-struct Dice(u64);
-
 impl Dice {
-    /// Returns 0 if `bound` is 0.
-    fn below(&mut self, bound: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        hash::mix(self.0).checked_rem(bound).unwrap_or(0)
-    }
-
-    fn pick<T: Clone>(&mut self, items: &[T]) -> T {
-        items[self.below(items.len() as u64) as usize].clone()
-    }
-
     /// Providers have most of the state, so they get half of the faults.
     fn node(&mut self, nodes: &Nodes) -> String {
         let Nodes { providers, linkds, global_caches, service_managers } = nodes;

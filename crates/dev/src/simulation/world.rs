@@ -9,16 +9,17 @@ use std::task::Waker;
 use std::time::Duration;
 
 use base::hash;
-use net::machine::{Arrivals, Simulator};
+use net::machine::{Arrivals, START, Simulator};
 use parking_lot::Mutex;
 use tokio::io::DuplexStream;
 use tokio::runtime;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+use super::dice::Dice;
 use super::machine::{Handle, Job, Machine};
 use super::wakers::Wakers;
-use super::{PACKETS_MAX, PLAYERS, START, StorageFault};
+use super::{PACKETS_MAX, PLAYERS, StorageFault};
 use crate::Error;
 
 /// The ports that are assigned for port 0. turmoil's own, for outgoing connections, follow them.
@@ -48,7 +49,7 @@ struct State {
     clusters: u32,
     /// As of the last step.
     elapsed: Duration,
-    random: u64,
+    random: Dice,
     digest: u64,
 }
 
@@ -78,7 +79,7 @@ struct Started {
 
 impl World {
     pub fn new(seed: u64, tick: Duration) -> Self {
-        let state = Mutex::new(State { random: hash::mix(seed), ..State::default() });
+        let state = Mutex::new(State { random: Dice::new(seed), ..State::default() });
         Self { tick, first_panic: OnceLock::new(), wakers: Arc::default(), state }
     }
 
@@ -180,8 +181,8 @@ impl World {
     /// Adds a packet to the digest.
     pub fn record(&self, bytes: &[u8]) {
         let mut state = self.state.lock();
-        state.digest =
-            hash::parts([&state.digest.to_le_bytes()[..], &state.elapsed.as_millis().to_le_bytes(), bytes]);
+        let time = hash::mix(state.digest ^ state.elapsed.as_millis() as u64);
+        state.digest = hash::mix(time ^ hash::wide(bytes) as u64);
     }
 
     pub fn digest(&self) -> u64 {
@@ -248,12 +249,10 @@ impl Simulator for World {
         self.wakers.wrap(waker)
     }
 
-    /// SplitMix64.
     fn fill_random(&self, bytes: &mut [u8]) {
         let mut state = self.state.lock();
         for chunk in bytes.chunks_mut(8) {
-            state.random = state.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-            chunk.copy_from_slice(&hash::mix(state.random).to_le_bytes()[..chunk.len()]);
+            chunk.copy_from_slice(&state.random.number().to_le_bytes()[..chunk.len()]);
         }
     }
 }

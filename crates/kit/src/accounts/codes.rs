@@ -115,7 +115,7 @@ impl Passwords {
         purpose: CodePurpose,
     ) -> Result<StoredCode> {
         let common = &self.accounts.common;
-        let code = format!("{:08}", u64::from_le_bytes(secrets::random()) % 100_000_000);
+        let code = format!("{:08}", linkstead::random_number() % 100_000_000);
         let stored = StoredCode {
             code_hash: secrets::hash(&code),
             expires_ms: after_ms(tx, common.settings.accounts.code_life.0),

@@ -8,12 +8,12 @@ use std::time::Duration;
 use argon2::password_hash::phc::{Output, ParamsString, PasswordHash, Salt};
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use crossbeam::channel::{Receiver, Sender, bounded};
+use linkstead::crates::net::machine::random;
 use linkstead::crates::node::Placement;
 use linkstead::{Error, Result, code};
 use tokio::sync::oneshot;
 use unicode_normalization::UnicodeNormalization;
 
-use super::secrets;
 use crate::settings::AccountSettings;
 
 /// The time that an idle thread gets for one hash: several times what it needs on a free core.
@@ -95,7 +95,7 @@ fn new_recipe() -> PasswordHash {
         algorithm: Algorithm::Argon2id.ident(),
         version: Some(Version::V0x13.into()),
         params: ParamsString::try_from(Params::default()).expect("the default parameters are valid"),
-        salt: Some(Salt::new(&secrets::random::<16>()).expect("a salt may have 16 bytes")),
+        salt: Some(Salt::new(&random::<16>()).expect("a salt may have 16 bytes")),
         hash: None,
     }
 }

@@ -1,5 +1,6 @@
 //! Account IDs, device secrets and refresh tokens. A new secret is the account ID, a dot and 256 random bits.
 
+use linkstead::crates::net::machine::random;
 use linkstead::prelude::Account;
 use ring::{digest, hmac};
 
@@ -32,8 +33,4 @@ pub(super) fn account_of(secret: &str) -> Option<Account> {
 /// The time that a comparison of two hashes takes reveals nothing about a random secret.
 pub(super) fn hash(secret: &str) -> String {
     hex::encode(digest::digest(&digest::SHA256, secret.as_bytes()))
-}
-
-pub(super) fn random<const N: usize>() -> [u8; N] {
-    linkstead::crates::net::machine::random()
 }

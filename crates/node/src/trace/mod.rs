@@ -161,6 +161,10 @@ fn random() -> NonZeroU64 {
     thread_local! {
         static STATE: Cell<u64> = Cell::new(getrandom::u64().unwrap_or_else(|_| crate::clock::unix_micros()));
     }
+    if net::machine::simulator().is_some() {
+        STATE.set(net::machine::random_number());
+    }
+
     STATE.set(STATE.get().wrapping_add(0x9e37_79b9_7f4a_7c15));
     NonZeroU64::new(mix(STATE.get())).unwrap_or(NonZeroU64::MIN)
 }

@@ -11,6 +11,8 @@ mod contention;
 mod invariants;
 mod progress;
 mod supervisor;
+#[cfg(test)]
+mod tests;
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -52,6 +54,8 @@ impl Trial {
     ///
     /// Fails if the game cannot be simulated. A failed check is in the report.
     pub fn run(self, builder: ClusterBuilder) -> Result<Report> {
+        dev::simulation::check_outside_runtime()?;
+
         let seed = self.seed;
         let ran = run_to_end(seed, TICK, async move {
             let started = builder.with_game_logins().start().await;
@@ -80,7 +84,7 @@ impl Trial {
         let playing = play(bots, Some(conditions(&game)));
 
         let cluster = RefCell::new(cluster);
-        let (summary, recovered) = under_faults(&cluster, &simulation, &plan, playing).await?;
+        let (summary, recovered) = under_faults(&cluster, &simulation, &nodes, &plan, playing).await?;
         let mut cluster = cluster.into_inner();
         let checks = async {
             recovered?;
@@ -131,10 +135,10 @@ fn conditions(game: &Builder) -> Faults {
 async fn under_faults(
     cluster: &RefCell<Cluster>,
     simulation: &Simulation,
+    nodes: &Nodes,
     plan: &[Planned],
     playing: impl Future<Output = Summary>,
 ) -> Result<(Summary, Checked)> {
-    let nodes = cluster.borrow().nodes();
     let start = Instant::now();
     let supervisors: Vec<_> = nodes.all().map(|name| Supervisor::new(cluster, simulation, name)).collect();
 
@@ -143,7 +147,7 @@ async fn under_faults(
     let recovering = async {
         let contending = boxed_local(contention::cause(cluster, plan, start));
         let (injected, (), summary) =
-            tokio::join!(simulation.inject(plan, &nodes, start), contending, playing);
+            tokio::join!(simulation.inject(plan, nodes, start), contending, playing);
         injected?;
 
         let serving = async || supervisors.iter().try_for_each(Supervisor::check_serves);

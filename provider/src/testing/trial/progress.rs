@@ -123,7 +123,7 @@ impl Probe<'_> {
         })
     }
 
-    async fn read_everywhere(&self, mode: Mode) -> Result<Vec<Option<Bytes>>> {
+    async fn read_everywhere(&self, mode: Mode) -> Result<Vec<Option<Vec<u8>>>> {
         let mut values = Vec::new();
         for index in 0..self.cluster.providers.len() {
             values.push(self.read(index, mode).await?);
@@ -131,22 +131,33 @@ impl Probe<'_> {
         Ok(values)
     }
 
-    async fn read(&self, index: usize, mode: Mode) -> Result<Option<Bytes>> {
-        let read = self.cluster.probe(index, self.table, self.key.clone(), mode);
-        read.await.map_err(|cause| Failure(format!("provider {index} cannot use {}: {cause}", self.name)))
+    /// Returns the record's bytes sorted, because equal copies encode a `HashMap` in different orders.
+    async fn read(&self, index: usize, mode: Mode) -> Result<Option<Vec<u8>>> {
+        let read = self.cluster.probe(index, self.table, self.key.clone(), mode).await;
+        let value =
+            read.map_err(|cause| Failure(format!("provider {index} cannot use {}: {cause}", self.name)))?;
+
+        let mut bytes = value.map(Vec::from);
+        bytes.iter_mut().for_each(|bytes| bytes.sort_unstable());
+        Ok(bytes)
     }
 }
 
 async fn check_matches_advance(parts: Arc<Parts>) -> Result {
     for host in parts.matches.hosts() {
         let before = open_matches(host).await?;
-        if before.is_empty() {
+        let starting = host.starting().await?;
+        if before.is_empty() && starting.is_empty() {
             continue;
         }
 
         let began_ms = node::clock::unix_micros() / 1_000;
         // Longer than the slowest tick, and than the interval of its commits.
         sleep(POLL_INTERVAL * 30).await;
+        if let Some(id) = host.starting().await?.iter().find(|id| starting.contains(id)) {
+            return Err(Failure(format!("match {id} of {} does not start", host.game().name)));
+        }
+
         for head in open_matches(host).await? {
             let id = head["id"].as_u64().unwrap_or_default();
             let Some(earlier) = before.iter().find(|earlier| earlier["id"] == id) else { continue };

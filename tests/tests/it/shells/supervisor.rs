@@ -124,8 +124,12 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Checks that each provider sees every node and is connected to every linkd, and records the new epochs.
+    /// Checks that each node sees every other and each provider has every linkd, and records the new epochs.
     async fn inspect(&self) -> testing::Result {
+        for linkd in LINKDS {
+            self.inspect_linkd(linkd).await?;
+        }
+
         let cluster = self.cluster.lock().await;
         for (index, game) in GAMES.into_iter().enumerate() {
             let running = cluster.provider(index)?;
@@ -152,6 +156,23 @@ impl<'a> Supervisor<'a> {
             }
         }
         Ok(())
+    }
+
+    async fn inspect_linkd(&self, linkd: &str) -> testing::Result {
+        let Some(directory) = self.services.directory_of(linkd).filter(|it| it.connected()) else {
+            return Err(testing::Failure::new(format_args!(
+                "{linkd} has not reconnected to the service manager"
+            )));
+        };
+
+        let nodes = directory.nodes().await;
+        let missing =
+            LINKDS.into_iter().chain(GAMES).find(|name| nodes.iter().all(|it| it.node.as_str() != *name));
+        missing.map_or(Ok(()), |name| {
+            Err(testing::Failure::new(format_args!(
+                "{linkd} does not see {name} in the service manager's list"
+            )))
+        })
     }
 }
 

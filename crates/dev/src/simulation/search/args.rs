@@ -19,7 +19,7 @@ pub struct SimulateArgs {
     #[arg(long, value_name = "NUMBERS", requires = "seed", conflicts_with_all = OF_MANY_SEEDS, value_parser = parse_faults)]
     pub faults: Option<FaultNumbers>,
     /// Print the logs of all nodes [default filter: info].
-    #[arg(long, value_name = "FILTER", requires = "seed", conflicts_with_all = OF_MANY_SEEDS, num_args = 0..=1, default_missing_value = "info")]
+    #[arg(long, value_name = "FILTER", requires = "seed", conflicts_with_all = OF_MANY_SEEDS, num_args = 0..=1, default_missing_value = "info", value_parser = parse_log)]
     pub log: Option<String>,
     /// Print the seed's result as one JSON object.
     #[arg(long, requires = "seed", conflicts_with_all = OF_MANY_SEEDS)]
@@ -93,6 +93,13 @@ fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
     };
     let last = last.filter(|last| first <= *last).ok_or("the range has no seed; its end is not included")?;
     Ok(first..=last)
+}
+
+fn parse_log(text: &str) -> Result<String, String> {
+    match node::telemetry::level_mistake(text) {
+        Some(mistake) => Err(format!("{mistake}; use a level, or directives such as info,linkd=debug")),
+        None => Ok(text.to_owned()),
+    }
 }
 
 fn parse_faults(text: &str) -> Result<FaultNumbers, String> {

@@ -196,6 +196,12 @@ impl Progress {
             milliseconds / 1_000,
             began.elapsed().as_secs_f64(),
         ));
+        if requests == 0 {
+            error_line(
+                "warning: the bots have sent no request with `bot.request`, so the seeds have tested little",
+            );
+        }
+
         if failed == 0 { Ok(()) } else { Err(Error::Failed(format!("{failed} of {total} seeds failed"))) }
     }
 }
