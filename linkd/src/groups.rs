@@ -33,6 +33,12 @@ impl Group {
         }
         changed.is_ok()
     }
+
+    /// Returns `None` while all its providers are down. A linkd that has started meanwhile would otherwise report their
+    /// modules as unknown, and clients give up after that error.
+    fn known_modules(&self) -> Option<&BTreeSet<ModuleId>> {
+        self.modules.as_ref().filter(|modules| !modules.is_empty())
+    }
 }
 
 /// Parses a module id from a service name. Other nodes choose the names, so they may be anything.
@@ -41,8 +47,7 @@ fn module(prefix: &str, name: &str) -> Option<ModuleId> {
 }
 
 /// Maintains the registered modules of every configured or ever-connected provider group. No module is
-/// reported as unknown before each group's first list has arrived, or while the service manager is
-/// unreachable or warming up.
+/// reported as unknown while a group lists none, or while the service manager is unreachable or warming up.
 pub async fn watch(service_manager: Directory, prefixes: Vec<String>, shared: Shared) {
     let mut known: BTreeSet<String> = prefixes.into_iter().collect();
     let mut groups: BTreeMap<String, Group> = BTreeMap::new();
@@ -62,7 +67,7 @@ pub async fn watch(service_manager: Directory, prefixes: Vec<String>, shared: Sh
                 return;
             }
         }
-        let listed: Option<Vec<_>> = groups.values().map(|group| group.modules.as_ref()).collect();
+        let listed: Option<Vec<_>> = groups.values().map(Group::known_modules).collect();
         let sure = service_manager.connected() && !service_manager.warming() && known.len() <= GROUPS_MAX;
         let ids: Option<BTreeSet<ModuleId>> =
             listed.filter(|_| sure).map(|lists| lists.into_iter().flatten().copied().collect());

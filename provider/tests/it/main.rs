@@ -4,6 +4,7 @@ mod alone;
 mod auth;
 #[cfg(feature = "dev")]
 mod clusters;
+mod double_payment;
 mod everything;
 mod exports;
 mod faulty_games;

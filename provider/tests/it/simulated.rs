@@ -6,7 +6,6 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use linkstead::client::bots::{self, Bot, Scenario};
 use linkstead::prelude::*;
 use linkstead::testing::{self, Cluster, Player, StorageFault, simulated};
 use parking_lot::Mutex;
@@ -320,84 +319,6 @@ async fn advance_passes_a_day_without_virtual_time() -> testing::Result {
     Ok(())
 }
 
-#[derive(Clone, PartialEq, prost::Message, Record)]
-#[record(table = "purse", id = 3, key = String, durability = "sync")]
-struct Purse {
-    #[prost(uint64, tag = "1")]
-    coins: u64,
-    /// Rewards are numbered from 0, and each is one coin.
-    #[prost(uint64, tag = "2")]
-    rewards_paid: u64,
-}
-
-struct Rewards {
-    db: Db,
-    purses: Table<String, Purse>,
-    is_atomic: bool,
-}
-
-#[module(id = 2, choice = "hash_account")]
-impl Rewards {
-    #[handler]
-    async fn next(&self, tx: &mut Tx, _request: ()) -> Result<u64> {
-        let account = tx.account().to_string();
-        Ok(self.purses.get(tx, &account)?.map_or(0, |purse| purse.rewards_paid))
-    }
-
-    #[handler]
-    async fn claim(&self, cx: &Cx, reward: u64) -> Result<()> {
-        let account = cx.account().to_string();
-        let mark = |purse: &mut Purse| purse.rewards_paid = purse.rewards_paid.max(reward + 1);
-        let paying = self.db.transact(|tx| {
-            let purse = self.purses.get_or_default(tx, &account)?;
-            purse.coins += u64::from(purse.rewards_paid == reward);
-            if self.is_atomic {
-                mark(purse);
-            }
-            Ok(())
-        });
-        paying.await?;
-
-        // Sleep: a call to another service, in virtual time.
-        sleep(SECOND / 2).await;
-        self.db.transact(|tx| Ok(self.purses.get_or_default(tx, &account).map(mark)?)).await
-    }
-}
-
-struct Claimant;
-
-impl Scenario for Claimant {
-    async fn run(&self, bot: &mut Bot) -> Result<(), bots::Failure> {
-        let reward = bot.request(Rewards::NEXT, ()).await?;
-        bot.request(Rewards::CLAIM, reward).await
-    }
-}
-
-fn claim_rewards(seed: u64, is_atomic: bool) -> testing::Result {
-    let game = move || {
-        linkstead::provider("rewards")
-            .module(move |setup| Ok(Rewards { db: setup.db()?, purses: setup.table()?, is_atomic }))
-            .bots(|| Claimant)
-            .invariant("each reward is paid once", async |records| {
-                for (account, purse) in records.all::<Purse>().await? {
-                    records.check(purse.coins == purse.rewards_paid, format!("{account} has {purse:?}"))?;
-                }
-                Ok(())
-            })
-    };
-    Cluster::builder(game).providers(2).simulated(seed).run_bots(5, 10)
-}
-
-/// The same seed passes if one transaction both pays and marks the reward.
-#[test]
-fn run_bots_finds_a_double_payment_and_accepts_its_fix() -> testing::Result {
-    let failed = (0..20).find_map(|seed| Some((seed, claim_rewards(seed, false).err()?)));
-    let (seed, failure) = failed.expect("a fault interrupts a claim");
-    assert!(failure.to_string().contains("each reward is paid once"), "{failure}");
-
-    claim_rewards(seed, true)
-}
-
 /// Returns a random number of a handler, and the digest of a run with contention and a crash.
 fn play(seed: u64) -> (u64, u64) {
     let result = Rc::new(Cell::new((0, 0)));
@@ -455,6 +376,21 @@ fn test() -> u64 {
 #[simulated]
 async fn body_can_call_a_function_named_test() {
     assert_eq!(test(), 7);
+}
+
+/// The permanent UNKNOWN_MODULE would end every subscription. Seed 1342 of bazaar has found this.
+#[simulated]
+async fn linkd_that_starts_in_an_outage_replies_no_provider() -> testing::Result {
+    let mut cluster = Cluster::start(casino).await?;
+    cluster.stop_provider(0).await?;
+    cluster.restart_service("linkd-1").await?;
+    // Sleep: the linkd receives the empty list of providers, in virtual time.
+    sleep(SECOND * 2).await;
+
+    let ann = linkstead::client::Client::connect(cluster.options("ann")).await?;
+    let refusal = ann.request(Casino::ADD, 1).await.unwrap_err();
+    assert_eq!(refusal.code(), Some(&linkstead::code::NO_PROVIDER), "{refusal}");
+    Ok(())
 }
 
 #[simulated]
