@@ -102,7 +102,16 @@ impl HandlerList {
     ) {
         let metrics = ViewMetrics::new(protocol.name);
         let module = ModuleId(self.module_id);
-        let view = Arc::new(View { module, protocol, codes: self.codes, compute, authorize, metrics });
+        let first_read_of_time = std::sync::Once::new();
+        let view = Arc::new(View {
+            module,
+            protocol,
+            codes: self.codes,
+            compute,
+            authorize,
+            metrics,
+            first_read_of_time,
+        });
         let served =
             Arc::new(ServedView { view, feeds: Arc::default(), validate, replier: self.replier(protocol) });
 

@@ -1,7 +1,7 @@
 //! State that all parts of a provider share.
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -74,6 +74,8 @@ pub(crate) struct Common {
     pub route_tags: OnceLock<BTreeMap<(i32, i32), u32>>,
     /// No new work is accepted.
     pub draining: AtomicBool,
+    /// The views that have read the time. Their subscribers may be behind without any change of a record.
+    pub timed_views: Mutex<BTreeSet<&'static str>>,
     /// The open tables, one per record type.
     tables: Mutex<Vec<Box<dyn Any + Send>>, { lock_order::DECLARATIONS }>,
     generations: Mutex<Generations>,
@@ -100,6 +102,7 @@ impl Common {
             scheduler: Scheduler::new(thresholds, config.worker_count()),
             config,
             game,
+            timed_views: Mutex::default(),
             clock: Clock::start(),
             metrics: Metrics::new(),
             db: OnceLock::new(),

@@ -1,7 +1,7 @@
 //! One view without its types: runs the game's code in a watched transaction, and paces the repetitions.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use base::fault::panic_text;
 use base::{ModuleId, Mono, Retry, Span};
@@ -43,6 +43,7 @@ pub(crate) struct View {
     pub compute: Compute,
     pub authorize: Option<PerSubscriber<()>>,
     pub metrics: ViewMetrics,
+    pub first_read_of_time: Once,
 }
 
 /// The metrics of one view. The game's code bounds the label's values.
@@ -102,7 +103,16 @@ impl View {
         code: &(dyn Fn(&mut Tx) -> Result<Vec<u8>> + Sync),
     ) -> (Result<Bytes>, Reads) {
         self.metrics.evaluations.increment(1);
-        let (value, reads) = run(common, code).await;
+        let noting_time = |tx: &mut Tx| {
+            let value = code(tx);
+            if tx.has_read_time() {
+                self.first_read_of_time
+                    .call_once(|| _ = common.timed_views.lock().insert(self.protocol.name));
+            }
+            value
+        };
+
+        let (value, reads) = run(common, &noting_time).await;
         (value.and_then(|value| self.check_size(value)), reads)
     }
 

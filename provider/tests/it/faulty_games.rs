@@ -94,6 +94,12 @@ impl Track {
     fn visitors(&self, _tx: &mut DbTx, _: ()) -> Result<u64> {
         Ok(self.visits.load(Ordering::Relaxed))
     }
+
+    /// It is correct, although its subscribers get no update.
+    #[view]
+    fn lap(&self, tx: &mut DbTx, _: ()) -> Result<u64> {
+        Ok(tx.now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs())
+    }
 }
 
 struct Racer(Mistake);
@@ -108,6 +114,9 @@ impl Scenario for Racer {
 
         bot.request(Track::RACE, ()).await?;
         bot.think().await;
+        if self.0 == Mistake::None {
+            bot.reconnect().await?;
+        }
         Ok(())
     }
 }
@@ -133,6 +142,7 @@ fn assert_found(mistake: Mistake, text: &str) {
     assert!(failure.contains(text), "{failure}");
 }
 
+/// Its bot also reconnects after each round.
 #[test]
 fn game_without_a_mistake_passes() {
     assert_eq!(failure(Mistake::None), None);
@@ -140,7 +150,7 @@ fn game_without_a_mistake_passes() {
 
 #[test]
 fn stale_view_is_found() {
-    assert_found(Mistake::ViewOutsideRecords, "the view Track.visitors is not current");
+    assert_found(Mistake::ViewOutsideRecords, "a subscription to Track.visitors differs");
 }
 
 #[test]

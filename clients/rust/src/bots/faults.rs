@@ -1,13 +1,16 @@
 //! Bots in a cluster with faults. A failed request only ends a round; after the faults, every bot must be served
 //! again, and its views must be current. It injects no fault itself.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::TypeId;
 use bytes::Bytes;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 
 use super::run::{Rounds, Run};
@@ -19,8 +22,6 @@ use crate::{Client, Error};
 const PAUSE: Duration = Duration::from_millis(250);
 /// A round that lasts this long after the faults has hung.
 const ROUND_MAX: Duration = Duration::from_secs(600);
-/// A view depends on the time if it changes in this many comparisons in a row, and sends no update.
-const TIME_CHANGES_MIN: u32 = 5;
 /// One bot in this many subscribes to the views.
 const BOTS_PER_SUBSCRIBER: u32 = 4;
 
@@ -30,6 +31,14 @@ const BOTS_PER_SUBSCRIBER: u32 = 4;
 pub struct Faults {
     /// The views to follow throughout the run, with empty arguments, and their names.
     pub views: Vec<(TypeId, &'static str)>,
+    stale_views: Arc<Mutex<BTreeSet<&'static str>>>,
+}
+
+impl Faults {
+    /// Returns the views of which a subscription has not become current after a run with a clone of these conditions.
+    pub fn stale_views(&self) -> Vec<&'static str> {
+        self.stale_views.lock().iter().copied().collect()
+    }
 }
 
 pub(super) struct Recovery {
@@ -137,6 +146,11 @@ impl Recovery {
             player.bot.reconnect().await?;
             player.views = self.subscribe(&player.bot);
         }
+
+        // The scenario itself may have replaced the client.
+        if player.views.iter().any(|view| matches!(view.encoded(), Some(Err(Error::Closed(_))))) {
+            player.views = self.subscribe(&player.bot);
+        }
         Ok(())
     }
 
@@ -147,17 +161,20 @@ impl Recovery {
 
     /// Waits until each view has had the value that a request returns. Timers may still change it.
     async fn check_views(&self, player: &mut Player) -> Result<(), Failure> {
-        // A round may end with a logout.
+        // A round may end with a logout, which the subscriptions notice a moment later.
         if !player.views.is_empty() {
+            sleep(PAUSE).await;
             self.reconnect_if_closed(player).await?;
         }
 
-        let within = self.run.plan.grace;
-        for (kept, (view, name)) in player.views.iter().zip(&self.faults.views) {
-            let compared = timeout_at(Instant::now() + within, is_current(player.bot.client(), *view, kept));
-            let stale = |_| format!("the view {name} is not current {within:?} after the bot's last round");
-            compared.await.map_err(stale).map_err(Failure::Check)?;
+        let mut comparisons = JoinSet::new();
+        for (kept, &(view, name)) in player.views.iter().zip(&self.faults.views) {
+            let comparing = timeout(self.run.plan.grace, is_current(player.bot.client(), view, kept.clone()));
+            comparisons.spawn(async move { comparing.await.err().map(|_| name) });
         }
+
+        let stale = comparisons.join_all().await;
+        self.faults.stale_views.lock().extend(stale.into_iter().flatten());
         Ok(())
     }
 }
@@ -170,26 +187,16 @@ fn is_wrong_result(failure: &Failure) -> bool {
     )
 }
 
-/// Returns once `kept` is current. A view that has been refused, or that depends on the time, has no value to compare.
-async fn is_current(client: Client, view: TypeId, kept: &Subscription<()>) {
-    let mut previous = None;
-    let mut changes = 0;
-    while changes < TIME_CHANGES_MIN {
+/// Returns once `kept` is current. A view that has been refused has no value to compare.
+async fn is_current(client: Client, view: TypeId, kept: Subscription<()>) {
+    loop {
         // Not a new subscription, which would share a stale evaluation with the kept one.
         let fresh = client.call(view, &(), client.options().deadline).await;
-        let kept = kept.encoded();
-        match (&kept, &fresh) {
+        match (kept.encoded(), fresh) {
             (Some(Ok(kept)), Ok(fresh)) if kept == fresh => return,
             (Some(Err(error)), _) if error.game_code().is_some() => return,
             (Some(Err(Error::Refused { .. })), Err(Error::Refused { .. })) => return,
-            _ => {}
+            _ => sleep(PAUSE * 8).await,
         }
-
-        let fresh = fresh.ok();
-        let has_changed =
-            matches!((&kept, &previous, &fresh), (Some(Ok(_)), Some(old), Some(new)) if old != new);
-        changes = if has_changed { changes + 1 } else { 0 };
-        previous = fresh;
-        sleep(PAUSE * 8).await;
     }
 }

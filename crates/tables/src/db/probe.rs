@@ -32,13 +32,13 @@ impl Db {
         }
     }
 
-    /// Acquires a record or a collection's page in `mode`, and returns its encoding.
+    /// Acquires a record or a collection's page in `mode`, and returns its version and its encoding.
     ///
     /// # Errors
     ///
     /// Fails if the table is not open, and as a transaction does.
     #[doc(hidden)]
-    pub async fn probe(&self, table: TableId, key: &[u8], mode: Mode) -> Result<Option<Bytes>, Error> {
+    pub async fn probe(&self, table: TableId, key: &[u8], mode: Mode) -> Result<Option<(u64, Bytes)>, Error> {
         let pages =
             self.shared.collections.open.lock().get(&table).map(|collection| collection.pages.clone());
         let erased = pages.or_else(|| Some(self.shared.registrar.catalog().get(table)?.erased.clone()));
@@ -46,8 +46,9 @@ impl Db {
             erased.ok_or(Error::Unfit { table: "a table", what: "this provider has not opened it" })?;
 
         self.run(|tx| {
-            let at = tx.read_in_mode(self.shared.cache.cell(&erased, key), mode)?;
-            Ok(tx.value(at).as_ref().map(|value| value.encode()))
+            let cell = self.shared.cache.cell(&erased, key);
+            let at = tx.read_in_mode(cell.clone(), mode)?;
+            Ok(tx.value(at).as_ref().map(|value| (cell.locked().version, value.encode())))
         })
         .await
     }

@@ -177,6 +177,12 @@ impl Tx {
         self.inputs().random.get_or_insert_with(|| Box::new(Random::new()))
     }
 
+    /// Returns whether [`now`](Self::now) was called.
+    #[doc(hidden)]
+    pub fn has_read_time(&self) -> bool {
+        self.inputs.get().is_some_and(|inputs| inputs.now.get().is_some())
+    }
+
     pub(crate) fn now_unix_micros(&self) -> u64 {
         *self.inputs.get_or_init(Box::default).now.get_or_init(|| self.cache.game_unix_micros())
     }

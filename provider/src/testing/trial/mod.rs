@@ -81,7 +81,8 @@ impl Trial {
         let play = game.program.bots.find(self.scenario.as_deref()).map_err(Failure)?;
         let mut bots = cluster.bot_plan(self.bots, self.seconds, self.seed).resumable();
         bots.grace = RECOVERY;
-        let playing = play(bots, Some(conditions(&game)));
+        let conditions = conditions(&game);
+        let playing = play(bots, Some(conditions.clone()));
 
         let cluster = RefCell::new(cluster);
         let (summary, recovered) = under_faults(&cluster, &simulation, &nodes, &plan, playing).await?;
@@ -89,6 +90,7 @@ impl Trial {
         let checks = async {
             recovered?;
             check_bots(&summary)?;
+            check_views(&cluster, &conditions)?;
             progress::check(&cluster).await?;
             invariants::check(&mut cluster, &game.program.invariants).await
         };
@@ -167,6 +169,19 @@ fn check_bots(summary: &Summary) -> Checked {
 
     let check = if summary.failed_assertions > 0 { "the bots' checks hold" } else { "every bot is served" };
     Err(Violation::new(check, summary.failures.join("; ")))
+}
+
+/// A view that reads the time is not sent again when time passes, so it may differ from a request.
+fn check_views(cluster: &Cluster, conditions: &Faults) -> Checked {
+    let providers = || cluster.running().map(|host| &host.provider.running.parts.common);
+    let is_timed = |view: &str| providers().any(|common| common.timed_views.lock().contains(view));
+    let Some(view) = conditions.stale_views().into_iter().find(|view| !is_timed(view)) else { return Ok(()) };
+
+    let cause = format!(
+        "a subscription to {view} differs from the reply to a request (after {} s)",
+        RECOVERY.as_secs()
+    );
+    Err(Violation::new("every view is current", cause))
 }
 
 /// Repeats a check until it passes. After `within` it fails with the last cause.

@@ -76,14 +76,14 @@ async fn all_keys(cluster: &Cluster, db: &Db) -> Result<BTreeSet<(TableId, Bytes
 }
 
 impl Cluster {
-    /// Acquires a record at one provider, and returns its encoding.
+    /// Acquires a record at one provider, and returns its version and its encoding.
     pub(super) fn probe(
         &self,
         index: usize,
         table: TableId,
         key: Bytes,
         mode: Mode,
-    ) -> impl Future<Output = Result<Option<Bytes>>> + use<> {
+    ) -> impl Future<Output = Result<Option<(u64, Bytes)>>> + use<> {
         boxed_local(self.on_provider(index, move |parts: Arc<Parts>| {
             boxed_local(async move {
                 let db = parts.common.db.get().ok_or_else(|| Failure::new("it has no records"))?;
@@ -92,6 +92,9 @@ impl Cluster {
         }))
     }
 }
+
+/// A record's version and its bytes. Those are sorted, because equal copies encode a `HashMap` in different orders.
+type Fingerprint = Option<(u64, Vec<u8>)>;
 
 /// One record to check.
 struct Probe<'a> {
@@ -123,7 +126,7 @@ impl Probe<'_> {
         })
     }
 
-    async fn read_everywhere(&self, mode: Mode) -> Result<Vec<Option<Vec<u8>>>> {
+    async fn read_everywhere(&self, mode: Mode) -> Result<Vec<Fingerprint>> {
         let mut values = Vec::new();
         for index in 0..self.cluster.providers.len() {
             values.push(self.read(index, mode).await?);
@@ -131,15 +134,16 @@ impl Probe<'_> {
         Ok(values)
     }
 
-    /// Returns the record's bytes sorted, because equal copies encode a `HashMap` in different orders.
-    async fn read(&self, index: usize, mode: Mode) -> Result<Option<Vec<u8>>> {
+    async fn read(&self, index: usize, mode: Mode) -> Result<Fingerprint> {
         let read = self.cluster.probe(index, self.table, self.key.clone(), mode).await;
         let value =
             read.map_err(|cause| Failure(format!("provider {index} cannot use {}: {cause}", self.name)))?;
 
-        let mut bytes = value.map(Vec::from);
-        bytes.iter_mut().for_each(|bytes| bytes.sort_unstable());
-        Ok(bytes)
+        Ok(value.map(|(version, bytes)| {
+            let mut bytes = Vec::from(bytes);
+            bytes.sort_unstable();
+            (version, bytes)
+        }))
     }
 }
 
