@@ -84,6 +84,8 @@ impl Ledger {
         let reason = text::prose(&entry.reason, &(1..=LABEL_CHARACTERS_MAX))?;
         let mut valid = Entry::new(&reason, text::prose(&entry.reference, &(0..=LABEL_CHARACTERS_MAX))?);
         ensure((1..=moves_max).contains(&entry.moves.len()), LedgerError::InvalidMoveCount)?;
+        self.prefetch(tx, &entry.moves)?;
+
         for Move { from, to, goods } in &entry.moves {
             ensure(from != to && from.kind() != "sink" && to.kind() != "source", LedgerError::InvalidHolder)?;
             self.check_holder(tx, from)?;
@@ -101,6 +103,18 @@ impl Ledger {
             ensure(valid.moves.len() <= moves_max, LedgerError::InvalidMoveCount)?;
         }
         Ok(valid)
+    }
+
+    /// Fetches the records of all holders in one batch. Each cache miss would otherwise repeat the transaction.
+    fn prefetch(&self, tx: &mut DbTx, moves: &[Move]) -> Result<()> {
+        // The validation reports the others.
+        let holders = || moves.iter().flat_map(|it| [&it.from, &it.to]).filter(|it| it.check().is_ok());
+        let accounts: Vec<_> = holders().filter_map(Holder::account).collect();
+        let books: Vec<_> = holders().map(|holder| self.book(holder)).collect();
+
+        let profiles = self.profiles.table.prefetch(tx, &accounts);
+        let balances = self.balances.prefetch_owners_mut(tx, &books);
+        Ok(profiles.and(balances).and(self.books.prefetch_mut(tx, &books))?)
     }
 
     /// Returns the asset's kind, which its first entry makes permanent.

@@ -2,7 +2,7 @@
 
 mod audits;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::UNIX_EPOCH;
 
 use linkstead::client::Error;
@@ -74,6 +74,28 @@ pub async fn audit(world: &World) -> Result<AuditReport> {
     let report = world.game().auditor.run().await?;
     assert_eq!(report.mismatches, []);
     Ok(report)
+}
+
+#[simulated]
+async fn attempts_do_not_grow_with_an_entry() -> Result {
+    let world = World::open(&[]).await?;
+    let [first, players @ ..] = world.players::<13>().await?;
+    // The records that all entries share are then cached.
+    grant(&world, &first, gems(1)).await?;
+
+    let source = Holder::source("quests");
+    let entry =
+        players.iter().fold(Entry::new("test", ""), |it, to| it.transfer(&source, &holder(to), [gems(1)]));
+    let attempts = AtomicU32::new(0);
+    let posting = world.transact(|game, tx| {
+        attempts.fetch_add(1, Ordering::Relaxed);
+        game.ledger.post(tx, &entry)
+    });
+    posting.await?;
+
+    assert!(attempts.load(Ordering::Relaxed) <= 3, "{attempts:?}");
+    assert_eq!(wallet(&players[11]).await?, "1 gems");
+    Ok(())
 }
 
 #[simulated]

@@ -115,6 +115,15 @@ impl<O: Key, K: Key, V: Record<Key = (O, K)>> OrderedMap<O, K, V> {
         Ok(maps)
     }
 
+    /// Prefetches the maps of owners that the transaction will modify, so that their cache misses are fetched in one
+    /// batch. For a large map that covers only its first page.
+    pub fn prefetch_owners_mut(&self, tx: &mut Tx, owners: &[O]) -> Result<(), Error> {
+        for owner in owners {
+            self.tree(owner).want_root(tx)?;
+        }
+        tx.all_cached()
+    }
+
     /// Returns the exact number of entries.
     pub fn len(&self, tx: &mut Tx, owner: &O) -> Result<u64, Error> {
         Ok(self.tree(owner).totals(tx)?.total)

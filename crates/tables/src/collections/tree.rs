@@ -152,12 +152,24 @@ impl<'a> Tree<'a> {
     /// Writers also request the root for reading only. They would otherwise take it from each other, although
     /// most of them do not change it.
     pub(super) fn root(&self, tx: &mut Tx) -> Result<Slot, Error> {
+        self.admit(tx)?;
+        self.read(tx, ROOT, Mode::Share)
+    }
+
+    /// Prefetches the root for writing.
+    pub fn want_root(&self, tx: &mut Tx) -> Result<(), Error> {
+        self.admit(tx)?;
+        tx.want(self.collection.cell(&self.owner, ROOT), Mode::Modify);
+        Ok(())
+    }
+
+    fn admit(&self, tx: &mut Tx) -> Result<(), Error> {
         self.collection.admit(tx)?;
         let bytes = self.owner.len() + size_of_val(&ROOT);
         if bytes > KEY_BYTES_MAX {
             return Err(tx.refuse(Error::Key { table: self.collection.meta.name, bytes }));
         }
-        self.read(tx, ROOT, Mode::Share)
+        Ok(())
     }
 
     pub(super) fn child(
