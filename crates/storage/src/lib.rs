@@ -11,6 +11,7 @@
 //! `tables::backend`. All backends pass one suite, alone and under transactions: `crates/tables/tests/it/backends/`.
 
 mod conditional;
+mod count;
 #[cfg_attr(
     not(any(feature = "postgres", feature = "mysql")),
     allow(dead_code, unused_imports, reason = "much of it serves only the SQL drivers")
@@ -24,7 +25,7 @@ mod over;
 mod readers;
 mod writer_check;
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -282,6 +283,11 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
         let _ = (table, from);
         let what = format!("a reverse scan of {count} records; backend {} supports none", self.name());
         Box::pin(async { Err(BackendError::Bounds { what }) })
+    }
+
+    /// Returns the number of a table's records in a range of keys, but at most `count_max`. The default reads them.
+    fn count_keys(&self, table: TableId, keys: Range<Bytes>, count_max: usize) -> Answer<'_, usize> {
+        Box::pin(count::by_scans(self, table, keys, count_max))
     }
 }
 

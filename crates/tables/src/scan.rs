@@ -2,7 +2,7 @@
 //!
 //! Scans are not transactional: they acquire no records, and may or may not see concurrent commits.
 
-use std::ops::{Bound, ControlFlow, RangeBounds};
+use std::ops::{Bound, ControlFlow, Range, RangeBounds};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -10,10 +10,10 @@ use futures_util::future::BoxFuture;
 use storage::{BackendError, KEY_BYTES_MAX, TableId};
 use tokio::sync::oneshot;
 
-use crate::cache::Cache;
 pub(crate) use crate::cache::io::Order;
 pub use crate::cache::io::{Page, Rows};
 use crate::cache::timeouts::Awaited;
+use crate::cache::{Cache, Count};
 use crate::cell::Meta;
 use crate::error::Error;
 use crate::key::Key;
@@ -146,6 +146,17 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
             .await
     }
 
+    /// Returns the number of records that a [`scan`](Self::scan) of `keys` would find, but at most `count_max`.
+    /// PostgreSQL counts them without sending them.
+    ///
+    /// # Errors
+    ///
+    /// As for `scan`.
+    pub async fn count_range(&self, keys: Range<K>, count_max: usize) -> Result<usize, Error> {
+        let keys = self.bytes(&keys.start)?.into()..self.bytes(&keys.end)?.into();
+        count_keys(self.cache(), self.erased().meta(), keys, count_max).await
+    }
+
     fn bytes(&self, key: &impl Key) -> Result<Vec<u8>, Error> {
         let mut bytes = Vec::with_capacity(16);
         key.encode(&mut bytes);
@@ -192,17 +203,7 @@ struct Scan<'a> {
 impl<'a> Scan<'a> {
     fn run(self, cache: &'a Cache, take: &'a mut TakeRow<'a>) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let refused = |what| Err(Error::Unfit { table: self.table.name, what });
-            if self.table.durability == Durability::Memory {
-                return refused("it is in memory only and cannot be scanned");
-            }
-            if !(1..=SCAN_RECORDS_MAX).contains(&self.count) {
-                return refused("a scan must request 1 to 10,000 records");
-            }
-
-            if cache.log.defers(self.table.id) {
-                apply_logs(cache).await?;
-            }
+            prepare(cache, self.table, self.count).await?;
             admitted(cache, READ, self.read(cache, take)).await
         })
     }
@@ -236,6 +237,40 @@ impl<'a> Scan<'a> {
             next = ((SCAN_BYTES_MAX - bytes) / mean).clamp(1, NEXT_MAX);
         }
     }
+}
+
+/// Checks that a scan is possible, and that the storage has the table's rows.
+async fn prepare(cache: &Cache, table: &Meta, count: usize) -> Result<(), Error> {
+    let refused = |what| Err(Error::Unfit { table: table.name, what });
+    if table.durability == Durability::Memory {
+        return refused("it is in memory only and cannot be scanned");
+    }
+    if !(1..=SCAN_RECORDS_MAX).contains(&count) {
+        return refused("a scan must request 1 to 10,000 records");
+    }
+
+    if cache.log.defers(table.id) {
+        apply_logs(cache).await?;
+    }
+    Ok(())
+}
+
+fn count_keys<'a>(
+    cache: &'a Cache,
+    table: &'a Meta,
+    keys: Range<Bytes>,
+    count_max: usize,
+) -> BoxFuture<'a, Result<usize, Error>> {
+    Box::pin(async move {
+        prepare(cache, table, count_max).await?;
+
+        let counting = async {
+            let (answer, count) = oneshot::channel();
+            cache.io.count_keys(Count { table: table.id, keys, count_max, answer });
+            Ok(count.await.map_err(|_| Error::Stopping)??)
+        };
+        admitted(cache, READ, counting).await
+    })
 }
 
 fn invalid_key(key: &[u8]) -> String {

@@ -14,11 +14,11 @@ use base::{Mono, Span};
 use futures_util::FutureExt;
 use node::lock::Mutex;
 use node::watchdog::essential;
-use storage::{Backend, BackendError, StoreError};
+use storage::{Answer, Backend, BackendError, StoreError};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 
-use crate::cache::io::{Order, Page};
+use crate::cache::io::{Count, Order, Page};
 use crate::cache::{Cache, CacheIo, Load};
 use crate::global_cache_client::{Arbiter, Evicted};
 use crate::schema::Registered;
@@ -104,8 +104,14 @@ enum Job {
     Raise(Vec<Evicted>),
     /// Registers all tables that are pending by then.
     Register,
-    Scan(Page, Order),
+    Read(Read),
     ApplyLogs(oneshot::Sender<Result<(), BackendError>>),
+}
+
+/// A read of the storage that bypasses the cache.
+enum Read {
+    Scan(Page, Order),
+    Count(Count),
 }
 
 impl IoHandle {
@@ -118,6 +124,14 @@ impl IoHandle {
     fn job(&self, job: Job) {
         self.shared.jobs.lock().push(job);
         self.shared.wakeup.notify_one();
+    }
+
+    /// Reads on the backend's thread, if it has one, which saves two thread wake-ups.
+    fn read(&self, read: Read) {
+        match self.backend.upgrade().and_then(|backend| Some((backend.runtime()?, backend))) {
+            Some((runtime, backend)) => drop(runtime.spawn(read.perform(backend))),
+            None => self.job(Job::Read(read)),
+        }
     }
 }
 
@@ -145,11 +159,15 @@ impl CacheIo for IoHandle {
     }
 
     fn scan(&self, page: Page) {
-        self.job(Job::Scan(page, Order::Ascending));
+        self.read(Read::Scan(page, Order::Ascending));
     }
 
     fn scan_reverse(&self, page: Page) {
-        self.job(Job::Scan(page, Order::Descending));
+        self.read(Read::Scan(page, Order::Descending));
+    }
+
+    fn count_keys(&self, count: Count) {
+        self.read(Read::Count(count));
     }
 
     fn apply_logs(&self, answer: oneshot::Sender<Result<(), BackendError>>) {
@@ -282,7 +300,7 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
             let reading = AssertUnwindSafe(backend.load(load.table, &load.key)).catch_unwind().await;
             cache.loaded(load, reading.unwrap_or_else(|_| panicked()));
         })),
-        Job::Scan(page, order) => drop(tokio::spawn(scan(backend, page, order))),
+        Job::Read(read) => drop(tokio::spawn(read.perform(backend))),
         Job::ApplyLogs(answer) => drop(tokio::spawn(write_back::apply_all(backend, answer))),
         Job::Raise(evicted) => drop(tokio::spawn(async move {
             // A new session learns of every node that was ever evicted. A global raise locks all their rows.
@@ -317,15 +335,28 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
     }
 }
 
-async fn scan(backend: Arc<dyn Backend>, page: Page, order: Order) {
-    let from = page.from.as_ref().map(Vec::as_slice);
-    let reading = match order {
-        Order::Descending => backend.scan_reverse(page.table, from, page.count),
-        Order::Ascending => backend.scan(page.table, from, page.count),
-    };
+impl Read {
+    async fn perform(self, backend: Arc<dyn Backend>) {
+        match self {
+            Self::Scan(Page { table, from, count, answer }, order) => {
+                let from = from.as_ref().map(Vec::as_slice);
+                let reading = match order {
+                    Order::Descending => backend.scan_reverse(table, from, count),
+                    Order::Ascending => backend.scan(table, from, count),
+                };
+                respond(reading, answer).await;
+            }
+            Self::Count(Count { table, keys, count_max, answer }) => {
+                respond(backend.count_keys(table, keys, count_max), answer).await;
+            }
+        }
+    }
+}
+
+async fn respond<T>(reading: Answer<'_, T>, answer: oneshot::Sender<Result<T, BackendError>>) {
     let read = AssertUnwindSafe(reading).catch_unwind().await;
     // The caller may have stopped waiting.
-    let _ = page.answer.send(read.unwrap_or_else(|_| panicked()));
+    let _ = answer.send(read.unwrap_or_else(|_| panicked()));
 }
 
 fn panicked<T>() -> Result<T, BackendError> {

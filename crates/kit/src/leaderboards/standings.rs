@@ -145,7 +145,7 @@ impl Leaderboards {
         let (best, worst) = histogram.ranks(*sort_key).into_inner();
         if best <= exact as u64 {
             let top = (division.clone(), (i64::MIN, 0, String::new()));
-            let ahead = self.store.rows.scan(top..key.clone(), exact).await?.len();
+            let ahead = self.store.rows.count_range(top..key.clone(), exact).await?;
             if ahead < exact {
                 return Ok(Estimate { rank: ahead as u64 + 1, error: 0 });
             }

@@ -1,6 +1,6 @@
 //! The interface that each database implements: connecting, and the operations on a connection.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::time::Duration;
 
 use base::{Epoch, Fence, NodeId};
@@ -89,6 +89,16 @@ pub(super) trait Session {
         order: Order,
         count: usize,
     ) -> Answers<(Bytes, Stored)>;
+
+    /// Counts records in the server. Returns `None` if the driver has no statement for that.
+    async fn count(
+        &mut self,
+        _: TableId,
+        _: &Range<Bytes>,
+        _count_max: usize,
+    ) -> Result<Option<usize>, Fault> {
+        Ok(None)
+    }
 
     /// Returns the schema revision and the schema of all tables.
     async fn schema(&mut self) -> Result<(u64, Bytes), Fault>;

@@ -37,7 +37,7 @@ pub(crate) mod transfer;
 mod url;
 mod work;
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -341,5 +341,15 @@ impl Backend for Database {
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         let from = from.map(Bytes::copy_from_slice);
         self.ask(|reply| Request::Scan { table, from, order: Order::Descending, count, reply })
+    }
+
+    fn count_keys(&self, table: TableId, keys: Range<Bytes>, count_max: usize) -> Answer<'_, usize> {
+        let counting = self.ask(|reply| Request::Count { table, keys: keys.clone(), count_max, reply });
+        Box::pin(async move {
+            match counting.await? {
+                Some(count) => Ok(count),
+                None => crate::count::by_scans(self, table, keys, count_max).await,
+            }
+        })
     }
 }

@@ -2,7 +2,7 @@
 //! succeed.
 
 use std::cell::{Cell, RefCell};
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -73,6 +73,12 @@ pub(super) enum Request {
         order: Order,
         count: usize,
         reply: Reply<Vec<(Bytes, Stored)>>,
+    },
+    Count {
+        table: TableId,
+        keys: Range<Bytes>,
+        count_max: usize,
+        reply: Reply<Option<usize>>,
     },
     Schema {
         confirmed: bool,
@@ -358,6 +364,10 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
                 .ask(async |session| -> Answers<_> { session.scan(table, from, order, count).await })
                 .await;
             let _ = reply.send(found);
+        }
+        Request::Count { table, keys, count_max, reply } => {
+            let _ = reply
+                .send(connection.ask(async |session| session.count(table, &keys, count_max).await).await);
         }
         Request::Schema { confirmed, reply } => {
             let found = connection.ask(async |session| apply::schema(session, confirmed).await).await;

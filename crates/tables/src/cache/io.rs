@@ -1,6 +1,6 @@
 //! The I/O that the record cache requests from its shell.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use base::Mono;
 use bytes::Bytes;
@@ -37,6 +37,16 @@ pub struct Page {
     pub answer: oneshot::Sender<Result<Rows, BackendError>>,
 }
 
+/// A range of a table whose records are to be counted in the storage.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Count {
+    pub table: TableId,
+    pub keys: Range<Bytes>,
+    pub count_max: usize,
+    pub answer: oneshot::Sender<Result<usize, BackendError>>,
+}
+
 /// I/O on behalf of the cache. No method calls back into the cache before it returns.
 pub trait CacheIo: Send + Sync {
     /// Loads the record and calls [`Cache::loaded`](super::Cache::loaded). After a stale read it waits first.
@@ -55,6 +65,10 @@ pub trait CacheIo: Send + Sync {
     /// Like [`scan`](Self::scan), from `page.from` down.
     fn scan_reverse(&self, page: Page) {
         drop(page);
+    }
+    /// Counts records. The default drops the request, which fails the waiting caller.
+    fn count_keys(&self, count: Count) {
+        drop(count);
     }
     /// Applies the commit logs of all providers. The default drops the request, which fails the waiting scan.
     fn apply_logs(&self, answer: oneshot::Sender<Result<(), BackendError>>) {

@@ -68,7 +68,7 @@ use watchers::{Invalidation, Watchers};
 pub use crate::cell::{self, ErasedTable, Meta, permit};
 pub use counts::Counts;
 pub use hold::Hold;
-pub use io::{CacheIo, Load};
+pub use io::{CacheIo, Count, Load};
 
 /// Scans of one database at a time; others wait.
 const SCANS_MAX: usize = 16;

@@ -32,6 +32,21 @@ fn keys(page: &[(u64, Arc<Purse>)]) -> Vec<u64> {
 }
 
 #[test]
+fn count_includes_own_commits_and_stops_at_its_limit() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        put(&db, &purses, 0..700).await;
+
+        for (keys, count_max, expected) in [(0..512, 1_000, 512), (100..900, 1_000, 600), (0..900, 300, 300)]
+        {
+            assert_eq!(purses.count_range(keys, count_max).await, Ok(expected));
+        }
+        assert!(matches!(purses.count_range(0..9, 0).await, Err(Error::Unfit { .. })));
+    });
+}
+
+#[test]
 fn own_commits_are_seen_in_the_order_of_the_keys() {
     paused(async {
         let db = alone(&backend(), 1);

@@ -1,7 +1,7 @@
 //! Prepared queries on one PostgreSQL connection.
 
 use std::cell::Cell;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -29,6 +29,8 @@ const SCAN: &str = "select key, epoch, seq, version, value from linkstead_record
     where tbl = $1 and key >= $2 and ($3 or key <> $2) order by key limit $4";
 const SCAN_REVERSE: &str = "select key, epoch, seq, version, value from linkstead_record
     where tbl = $1 and key <= $2 and ($3 or key <> $2) order by key desc limit $4";
+const COUNT: &str = "select count(*) from
+    (select 1 from linkstead_record where tbl = $1 and key >= $2 and key < $3 limit $4) as counted";
 const WRITERS: &str = "select node, below_epoch, below_session, epoch, session, csn from linkstead_writer
     where $1::text is null or node = $1 or node in ('', '*') order by node";
 /// Lists the tables that have records, with one index lookup per table.
@@ -103,6 +105,7 @@ pub(super) struct Statements {
     load_one: Statement,
     scan: Statement,
     scan_reverse: Statement,
+    count: Statement,
     writers: Statement,
     tables: Statement,
     schema: Statement,
@@ -133,6 +136,7 @@ impl Statements {
                 client.prepare(LOAD_ONE),
                 client.prepare(SCAN),
                 client.prepare(SCAN_REVERSE),
+                client.prepare(COUNT),
                 client.prepare(WRITERS),
                 client.prepare(TABLES),
                 client.prepare(SCHEMA),
@@ -151,13 +155,14 @@ impl Statements {
             batches,
             client.prepare(conditional::STATEMENT),
         )?;
-        let (load, load_one, scan, scan_reverse, writers, tables, schema, newer) = reads;
+        let (load, load_one, scan, scan_reverse, count, writers, tables, schema, newer) = reads;
         let (whole_batch, with_removals) = batches;
         Ok(Self {
             load,
             load_one,
             scan,
             scan_reverse,
+            count,
             writers,
             tables,
             schema,
@@ -321,6 +326,18 @@ impl Session for PostgresSession {
             Ok((Bytes::copy_from_slice(key), record(row, 1)?))
         };
         rows.iter().map(of).collect()
+    }
+
+    async fn count(
+        &mut self,
+        table: TableId,
+        keys: &Range<Bytes>,
+        count_max: usize,
+    ) -> Result<Option<usize>, Fault> {
+        let count_max = i64::try_from(count_max).unwrap_or(i64::MAX);
+        let params: &Params<'_> = &[&i64::from(table.0), &&keys.start[..], &&keys.end[..], &count_max];
+        let row = within(self.timeout, self.client.query_one(&self.statements.count, params)).await?;
+        Ok(usize::try_from(row.try_get::<_, i64>(0)?).ok())
     }
 
     async fn schema(&mut self) -> Result<(u64, Bytes), Fault> {

@@ -1,7 +1,7 @@
 //! A backend decorator that acknowledges no write until the global cache has confirmed that the storage is the
 //! cluster's and not a copy of it. `storage_check` performs the check.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -233,5 +233,9 @@ impl Backend for GuardedBackend {
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
         self.inner.scan_reverse(table, from, count)
+    }
+
+    fn count_keys(&self, table: TableId, keys: Range<Bytes>, count_max: usize) -> Answer<'_, usize> {
+        self.inner.count_keys(table, keys, count_max)
     }
 }

@@ -201,6 +201,13 @@ pub async fn scan_pages_through_one_table_in_order(world: &World) {
     assert_eq!(reverse(Bound::Excluded(b"b"), 1).await, ["ab"]);
     assert_eq!(reverse(Bound::Included(b"ab"), 9).await, ["ab", "a"]);
     assert!(reverse(Bound::Excluded(b"a"), 9).await.is_empty());
+
+    for (from, to, count_max, expected) in
+        [("", "z", 9, 4), ("ab", "c", 9, 2), ("a", "z", 3, 3), ("b", "b", 9, 0), ("c", "a", 9, 0)]
+    {
+        let counted = backend.count_keys(ROLES, from.into()..to.into(), count_max).await;
+        assert_eq!(counted, Ok(expected), "{from}..{to}");
+    }
 }
 
 pub async fn register_is_a_compare_and_swap(world: &World) {
