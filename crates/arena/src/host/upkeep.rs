@@ -22,21 +22,26 @@ pub(super) async fn follow_reservations(shared: Arc<Shared>) {
     let key = (shared.game.module, shared.node.to_string());
     loop {
         tokio::time::sleep(RESERVATIONS_INTERVAL).await;
+        let read = |tx: &mut Tx| shared.allocator.tables.reservations.get(tx, &key);
         // The provider reports unavailable records.
-        let Ok(Some(reserved)) =
-            shared.db().run(|tx| shared.allocator.tables.reservations.get(tx, &key)).await
-        else {
-            continue;
-        };
-        for reservation in &reserved.matches {
+        let Ok((Ok(reserved), watch)) = shared.db().watch(read).await else { continue };
+
+        let mut is_idle = true;
+        for reservation in reserved.iter().flat_map(|reserved| &reserved.matches) {
             match AllocationState::of(reservation.state) {
                 AllocationState::Allocated => running::spawn(&shared, reservation.match_id, Beginning::Start),
                 AllocationState::Draining => {
                     let inbox = shared.inbox(reservation.match_id);
                     inbox.iter().for_each(|inbox| inbox.is_cancelled.store(true, Ordering::Relaxed));
                 }
-                _ => {}
+                _ => continue,
             }
+            is_idle = false;
+        }
+
+        // A start may fail, and a cancelled match may still be loading, so both are repeated.
+        if is_idle {
+            watch.invalidated().await;
         }
     }
 }
