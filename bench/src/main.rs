@@ -21,6 +21,7 @@ mod limits;
 mod live;
 mod load;
 mod matches;
+mod nakama;
 mod nats;
 mod node_echo;
 mod overload;
@@ -120,6 +121,8 @@ enum Bench {
     Query(query::Options),
     /// Measure the kit's logins, social features, ledger and ranks, and data tables, on PostgreSQL with two providers.
     Kit(kit::Options),
+    /// Measure the example `cards` against Nakama, each on its own PostgreSQL.
+    Nakama(nakama::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -167,6 +170,7 @@ fn main() -> ExitCode {
         (Some(query::views::PROVIDER), _) => provide(query::views::provider()),
         (Some(kit::PROVIDER), _) => provide(kit::provider()),
         (Some(kit::data::PROVIDER), _) => provide(kit::data::provider()),
+        (Some(nakama::PROVIDER), _) => provide(cards::provider()),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
         (Some(matches::PROVIDER), _) => provide(skirmish::provider()),
@@ -212,6 +216,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Scale(options) => scale::run(&options),
         Bench::Query(options) => block_on(query::run(&options)),
         Bench::Kit(options) => block_on(kit::run(&options)),
+        Bench::Nakama(options) => nakama::run(&options),
         Bench::Part(part) => parts::run(part),
     }
 }

@@ -81,3 +81,10 @@ fn reaudit_compares_incremental_audits_with_a_full_one() {
     let rows = run("kit --workload reaudit --count 200 --json");
     assert_eq!(rows.iter().map(|row| &row["subject"]).collect::<Vec<_>>(), ["full audit", "linkstead"]);
 }
+
+#[test]
+fn nakama_workloads_get_right_replies_from_cards() {
+    let rows = run("nakama --players 100 --seconds 0.1 --json");
+    assert_eq!(rows.len(), 12);
+    assert!(rows.iter().all(|row| row["subject"] == "linkstead" && row["server_us"].as_f64() > Some(0.0)));
+}

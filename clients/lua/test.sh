@@ -117,7 +117,7 @@ install_tools
 blocks lua '1,/^### In LÖVE/' > "$out/guest.lua"
 { echo '-- luacheck: globals love' && blocks lua '/^### In LÖVE/,/^## A chat client/'; } > "$out/love_main.lua"
 blocks lua '/^## A chat client/,$' > "$out/guide.lua"
-luacheck --quiet --no-color --config .luacheckrc . ./*.rockspec "$out"/*.lua
+luacheck --quiet --no-color --config .luacheckrc . ../../bench/src/nakama ./*.rockspec "$out"/*.lua
 for run in luajit:tls lua5.1:tcp lua5.3:tcp lua5.4:tls; do
     lua=${run%:*}
     timeout 300 "$lua" test/run.lua

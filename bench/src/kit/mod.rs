@@ -43,7 +43,7 @@ const WORKLOADS: [&str; 12] = [
     "publication",
 ];
 /// The rate limits that are raised, because all clients share one address and each sends for many.
-const RATES: [&str; 7] = [
+pub const RATES: [&str; 7] = [
     "requests_per_minute",
     "lines_per_minute",
     "rankings_per_minute",

@@ -1,0 +1,166 @@
+//! The example `cards` in four processes, and the Rust client over TCP.
+
+use anyhow::{Context, Result};
+use cards::collection::{COINS, Cards as CardRequests};
+use cards::messages::OpenPack;
+use client::{Client, MemoryStorage, Options};
+use linkstead_kit::chat::ChatRequests;
+use linkstead_kit::economy::ShopRequests;
+use linkstead_kit::friends::FriendRequests;
+use linkstead_kit::leaderboards::BoardRequests;
+use linkstead_kit::mail::MailRequests;
+use linkstead_kit::messages::{
+    Buy, Conversation, DisplayName, Empty, Goods, LetterId, LineSent, ListFriends, Paging, PlayerId,
+    ReadAround, ReadBoard, SendLine, Standings,
+};
+use linkstead_kit::profiles::ProfileRequests;
+use servers::Server;
+
+use super::product::{BOARD, Deliveries, NEIGHBOURS, Product, TOP};
+use crate::cluster::{Cluster, Node, Plan};
+use crate::kit::RATES;
+use crate::process::free_addr;
+use crate::records::Storage;
+
+/// The program name under which this binary is a provider of `cards`.
+pub const PROVIDER: &str = "cards-provider";
+/// As in the game's table of offers.
+const EMBER_PRICE: u64 = 5;
+
+pub struct Cards {
+    linkd: Node,
+    cluster: Cluster,
+    addr: String,
+}
+
+impl Cards {
+    pub async fn start(database: Server) -> Result<Self> {
+        let rates =
+            RATES.iter().chain(&["edits_per_hour"]).map(|rate| format!("game.kit.rates.{rate}=1000000 "));
+        let plan = Plan {
+            program: PROVIDER,
+            module: "Cards",
+            providers: 1,
+            storage: Storage::Postgres,
+            node_settings: "node.log.level=error",
+            provider_settings: &(rates.collect::<String>() + "game.event.pack_price=1"),
+            provider_environment: &[],
+        };
+
+        let mut cluster = Cluster::start_on(&plan, Some(database)).await?;
+        let addr = free_addr()?;
+        let linkd = cluster.linkd("linkd", &addr, "linkd.auth=module").await?;
+        Ok(Self { linkd, cluster, addr })
+    }
+}
+
+impl Product for Cards {
+    const NAME: &str = "linkstead";
+
+    type Device = MemoryStorage;
+    type Player = Client;
+
+    fn pids(&self) -> Result<Vec<u32>> {
+        self.cluster
+            .services
+            .iter()
+            .chain(&self.cluster.providers)
+            .chain([&self.linkd])
+            .map(Node::pid)
+            .collect()
+    }
+
+    fn database(&self) -> &Server {
+        self.cluster.database.as_ref().expect("the cluster has started on one")
+    }
+
+    /// The session is not resumable, because Nakama's is not.
+    async fn log_in(&self, device: &MemoryStorage) -> Result<Client> {
+        Ok(Client::connect(Options::guest(&self.addr).storage(device.clone())).await?)
+    }
+
+    async fn log_out(&self, player: Client) {
+        player.close().await;
+    }
+
+    fn account(player: &Client) -> &str {
+        player.account()
+    }
+
+    async fn claim_coins(&self, player: &Client) -> Result<()> {
+        let letters = player.request(MailRequests::INBOX, Paging::default()).await?.letters;
+        let letter = letters.first().context("a new player has no letter")?;
+        player.request(MailRequests::CLAIM, LetterId::default().with_id(letter.id)).await?;
+
+        // A session reserves its request numbers once per module, which is not a cost of each request.
+        player.number(ShopRequests::BUY, &Buy::default()).await?;
+        player.number(ChatRequests::SEND, &SendLine::default()).await?;
+        Ok(())
+    }
+
+    async fn add_friend(&self, player: &Client, other: &str) -> Result<()> {
+        player.request(FriendRequests::REQUEST, PlayerId::default().with_account(other)).await?;
+        Ok(())
+    }
+
+    async fn join_room(&self, player: &Client, room: &str, deliveries: Deliveries) -> Result<String> {
+        let pushes = player.pushes();
+        tokio::spawn(async move {
+            while let Some(push) = pushes.next().await {
+                if let Some(Ok(LineSent { line: Some(line), .. })) = push.decode::<LineSent>() {
+                    deliveries.note(&line.text);
+                }
+            }
+        });
+        Ok(player.request(ChatRequests::JOIN_ROOM, DisplayName::default().with_name(room)).await?.id)
+    }
+
+    async fn buy_card(&self, player: &Client) -> Result<Vec<String>> {
+        let request = Buy::default().with_offer("ember").with_price(Goods::new(COINS, EMBER_PRICE));
+        Ok(player
+            .request_once(ShopRequests::BUY, request)
+            .await?
+            .goods
+            .into_iter()
+            .map(|it| it.asset)
+            .collect())
+    }
+
+    async fn open_pack(&self, player: &Client) -> Result<Vec<String>> {
+        Ok(player.request_once(CardRequests::OPEN_PACK, OpenPack::default()).await?.names)
+    }
+
+    async fn rename(&self, player: &Client, name: &str) -> Result<()> {
+        player.request(ProfileRequests::RENAME, DisplayName::default().with_name(name)).await?;
+        Ok(())
+    }
+
+    async fn send_line(&self, player: &Client, room: &str, text: &str) -> Result<()> {
+        let line = SendLine::default().with_conversation(Conversation::room(room)).with_text(text);
+        player.request_once(ChatRequests::SEND, line).await?;
+        Ok(())
+    }
+
+    async fn profile(&self, player: &Client) -> Result<String> {
+        Ok(player.request(ProfileRequests::MINE, Empty::default()).await?.account)
+    }
+
+    async fn friends(&self, player: &Client) -> Result<Vec<String>> {
+        let page = player.request(FriendRequests::LIST, ListFriends::default()).await?;
+        Ok(page.friends.into_iter().map(|friend| friend.account).collect())
+    }
+
+    async fn ranks_around(&self, player: &Client) -> Result<Vec<String>> {
+        let request = ReadAround::default().with_board(BOARD).with_neighbours(NEIGHBOURS);
+        Ok(accounts(player.request(BoardRequests::AROUND, request).await?))
+    }
+
+    async fn top_ranks(&self, player: &Client) -> Result<Vec<String>> {
+        let request = ReadBoard::default().with_board(BOARD).with_page(Paging::default().with_count(TOP));
+        Ok(accounts(player.request(BoardRequests::TOP, request).await?))
+    }
+}
+
+fn accounts(standings: Standings) -> Vec<String> {
+    standings.entries.into_iter().map(|entry| entry.account).collect()
+}
