@@ -1,5 +1,6 @@
 //! Load-test bots. Each queues, plays, and checks every reply and its purse against its own count.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use linkstead::client::Error;
 use linkstead::client::arena::{MatchClient, MatchError, MatchState};
 use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::requests::GameCode;
+use linkstead::tokio::sync::Mutex;
 use linkstead::tokio::time::timeout;
 use prost::Message;
 
@@ -33,7 +35,7 @@ const POLL_PAUSE: Range<Duration> = Duration::from_millis(100)..Duration::from_m
 
 /// The scenario for [`linkstead::client::bots::run`].
 pub fn bots() -> impl Scenario {
-    Contender
+    Contender::default()
 }
 
 /// Picks a bot's next input from its latest state and a random number: it hunts, shoots and fetches bullets.
@@ -58,11 +60,26 @@ pub fn next_input(state: Option<&MatchState>, seat: u32, random: u64) -> Input {
     situation.choose(random)
 }
 
-struct Contender;
+#[derive(Default)]
+struct Contender {
+    /// The accounts with a failed round. Its match may still pay coins that the bot has not counted.
+    interrupted: Mutex<BTreeSet<String>>,
+}
 
 impl Scenario for Contender {
-    /// Plays one match, and leaves it if the run ends first.
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
+        let was_interrupted = self.interrupted.lock().await.contains(bot.account());
+        let played = Self::round(bot, was_interrupted).await;
+        if played.is_err() {
+            self.interrupted.lock().await.insert(bot.account().to_owned());
+        }
+        played
+    }
+}
+
+impl Contender {
+    /// Plays one match, and leaves it if the run ends first.
+    async fn round(bot: &mut Bot, may_get_more: bool) -> Result<(), Failure> {
         let before = bot.request_with_retry(Lobby::PURSE, GetPurse {}, RETRIES_MAX).await?.coins;
         let Some(game) = find_match(bot).await? else { return Ok(()) };
         let expected = before + u64::from(play(bot, &game).await?);
@@ -75,7 +92,8 @@ impl Scenario for Contender {
             bot.think_for(POLL_PAUSE).await;
         }
         let id = game.match_id();
-        bot.check(coins == expected, format!("after match {id} the purse has {coins} coins, not {expected}"))
+        let is_paid = coins == expected || (may_get_more && coins > expected);
+        bot.check(is_paid, format!("after match {id} the purse has {coins} coins, not {expected}"))
     }
 }
 

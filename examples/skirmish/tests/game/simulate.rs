@@ -13,3 +13,10 @@ fn lost_start_only_ends_a_round() -> Result {
     let cluster = Cluster::builder(linkstead_skirmish::provider).providers(3).linkds(2);
     cluster.simulated(23).run_bots(12, 20)
 }
+
+/// A round fails while it waits for its reward, which then arrives during the next one.
+#[test]
+fn late_reward_is_no_double_payment() -> Result {
+    let cluster = Cluster::builder(linkstead_skirmish::provider).providers(3).linkds(2);
+    cluster.simulated(472).run_bots(12, 20)
+}
