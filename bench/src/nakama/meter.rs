@@ -1,4 +1,4 @@
-//! Runs a workload at a fixed rate and then as fast as it can, and measures what the servers and the database spend.
+//! Runs a workload at a fixed rate and then at saturation, and measures the CPU time of the servers and the database.
 
 use std::cell::Cell;
 use std::time::Duration;

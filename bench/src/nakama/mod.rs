@@ -5,7 +5,7 @@
 //! | `product` | the operations that both servers offer |
 //! | `ours`, `theirs` | each server and its client |
 //! | `messages` | the parts of Nakama's API that are used |
-//! | `workloads` | the players, and what they request |
+//! | `workloads` | the players and their requests |
 //! | `meter` | runs a workload, and measures its cost |
 
 mod messages;
@@ -49,7 +49,7 @@ pub struct Options {
     /// Only this workload; may be given more than once.
     #[arg(long)]
     workload: Vec<Workload>,
-    /// Players who stay online.
+    /// Number of online players.
     #[arg(long, default_value_t = 2_000, value_parser = value_parser!(u32).range(100..=10_000))]
     players: u32,
     /// One JSON object a line.

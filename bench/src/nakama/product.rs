@@ -34,7 +34,7 @@ pub trait Product {
 
     /// Claims the coins of a new player.
     async fn claim_coins(&self, player: &Self::Player) -> Result<()>;
-    /// Two players who add each other are friends.
+    /// Sends a friend request. Mutual requests create a friendship.
     async fn add_friend(&self, player: &Self::Player, other: &str) -> Result<()>;
     /// Returns the room's ID. Its lines go to `deliveries` from now on.
     async fn join_room(&self, player: &Self::Player, room: &str, deliveries: Deliveries) -> Result<String>;

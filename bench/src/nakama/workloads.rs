@@ -11,7 +11,7 @@ const ROOM_PLAYERS: usize = 50;
 /// The players of a circle are all friends.
 const CIRCLE_PLAYERS: usize = 21;
 const CIRCLES_MAX: usize = 10;
-/// The players who are offline between their logins. There are more than requests in flight.
+/// The accounts of returning logins. They outnumber the requests in flight.
 const VISITORS: usize = 500;
 /// A prime, so that successive requests come from different rooms and ranks.
 const STRIDE: usize = 263;
@@ -60,7 +60,7 @@ pub struct Population<P: Product> {
     online: Vec<P::Player>,
     /// The room of each leader.
     rooms: Vec<String>,
-    /// The number of players, from the first on, who are in a circle.
+    /// The number of circle members, at the start of `online`.
     with_friends: usize,
     /// A device, and its account.
     visitors: Vec<(P::Device, String)>,

@@ -13,7 +13,7 @@ use crate::config::duration;
 use crate::error::Error;
 use crate::running::{self, Beginning};
 
-/// The record is cached until another provider changes it, so this poll costs no I/O.
+/// The shortest time between two reads of the reservations, and the retry interval of a start or a cancellation.
 const RESERVATIONS_INTERVAL: Duration = Duration::from_millis(25);
 pub(super) const HOSTS_MAX: usize = 10_000;
 
