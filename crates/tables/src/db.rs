@@ -1,6 +1,7 @@
 //! A provider's database: its tables, record cache, storage backend and global-cache session.
 
 mod collections;
+mod dependents;
 mod groups;
 mod jobs;
 mod operator;
@@ -43,6 +44,7 @@ use crate::outbox::Outboxes;
 use crate::record::Record;
 use crate::shell;
 use crate::table::{Registrar, Table};
+use crate::turns::Turns;
 use crate::tx::{Attempt, CacheHandle, Committed, First, Options, Tx, first};
 
 /// Database settings.
@@ -105,7 +107,7 @@ pub struct Db {
 struct Shared {
     cache: Arc<Cache>,
     cache_handles: Box<[CacheHandle]>,
-    tables: Mutex<BTreeMap<TableId, &'static str>, { lock_order::TABLES }>,
+    tables: Mutex<BTreeMap<TableId, &'static str>>,
     /// Creates tables and registers their schema.
     registrar: Registrar,
     given: Table<String, Given>,
@@ -271,15 +273,22 @@ impl Db {
     ///
     /// Fails if a table with the same id is already open.
     pub fn table<K: Key, V: Record<Key = K>>(&self) -> Result<Table<K, V>, OpenError> {
-        let mut tables = self.shared.tables.lock();
-        if let Some(other) = tables.insert(V::ID, V::TABLE) {
-            tables.insert(V::ID, other);
-            return Err(OpenError::Table { id: V::ID, name: V::TABLE, other });
-        }
+        self.claim_id(V::ID, V::TABLE)?;
         self.select_write_back(V::ID, V::TABLE, V::DURABILITY, V::WRITE_BACK);
         let is_plain = const { V::INDEXES.is_empty() && V::REMOVED_INDEXES.is_empty() };
         let table = if is_plain { self.shared.registrar.table() } else { self.indexed_table()? };
         Ok(table.with_removals(self.shared.delayed.clone()))
+    }
+
+    fn claim_id(&self, id: TableId, name: &'static str) -> Result<(), OpenError> {
+        let mut tables = self.shared.tables.lock();
+        match tables.get(&id) {
+            Some(other) => Err(OpenError::Table { id, name, other }),
+            None => {
+                tables.insert(id, name);
+                Ok(())
+            }
+        }
     }
 
     /// Waits until all opened tables are registered in the storage, even through a storage outage.
@@ -306,6 +315,11 @@ impl Db {
     /// Fails if the storage or a record is unavailable.
     pub async fn remove_due(&self) -> Result<(), Error> {
         self.shared.delayed.remove_due().await
+    }
+
+    #[doc(hidden)]
+    pub fn turns(&self) -> &Turns {
+        &self.shared.cache.turns
     }
 
     /// Returns the cluster-wide ID sequence with this name. See [`AutoKey`].

@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | storage | [`backend`] | the crate `linkstead-storage` |
 //! | keys and schema | `error`, `key`, `game_clock` | [`Error`], [`Key`] and [`GameClock`] |
+//! | | `turns` | which providers scan the whole cluster's data |
 //! | | `lock_order` | the ranks of the locks |
 //! | | `index_spec` | the compiled description of an index |
 //! | | [`schema`] | schema evolution across game versions |
@@ -25,6 +26,7 @@
 //! | | [`collections`] | large maps and queues |
 //! | | [`rank`] | leaderboards |
 //! | | [`jobs`] | passes over a table beside live traffic |
+//! | | `dependents` | records that their parents' grants cover |
 //! | | [`index`], `migration` | secondary indexes and data migrations |
 //! | | [`operator`] | operators' access to records, as JSON |
 //! | assembly | `db` | [`Db`], which connects all of these |
@@ -36,6 +38,7 @@ pub mod collections;
 pub mod commit_log;
 mod db;
 pub mod delayed;
+mod dependents;
 mod error;
 pub mod flush;
 mod game_clock;
@@ -58,11 +61,14 @@ mod shell;
 #[doc(hidden)]
 pub mod sim;
 mod table;
+mod turns;
 pub mod tx;
 
 pub use auto_key::AutoKey;
 pub use cache::Hold;
 pub use db::{Db, Opening, Settings, Status, Unsaved};
+#[doc(hidden)]
+pub use dependents::Dependents;
 pub use error::{Error, OpenError};
 pub use game_clock::GameClock;
 pub use global_cache::slots;
@@ -79,6 +85,8 @@ pub use schema::Shape;
 pub use storage as backend;
 pub use storage::{Backend, BackendError, Local, TableId};
 pub use table::{Changed, Table};
+#[doc(hidden)]
+pub use turns::Turns;
 pub use tx::{Level, Options, Tx};
 
 /// Support for generated code. Not part of the game API.

@@ -5,11 +5,11 @@ use node::lock::Rank;
 
 /// The open collections, while one is opened with its table and its outbox.
 pub const COLLECTIONS: Rank = 500;
-/// The open tables, while one is opened.
-pub const TABLES: Rank = 510;
+/// The tables of all indexes, while they are opened.
+pub const INDEX_TABLES: Rank = 510;
 /// The thread of the table jobs, while it starts.
 pub const JOB_THREAD: Rank = 520;
-/// The lists of migrations, index tables, ID sequences, group sets and outboxes, while an entry is created.
+/// The lists of migrations, ID sequences, group sets and outboxes, while an entry is created.
 pub const DECLARATIONS: Rank = 530;
 /// The list of the jobs' statuses, while they are read.
 pub const JOB_STATUSES: Rank = 540;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
+use storage::Stored;
 
 use crate::cell::Held;
 use crate::error::Error;
@@ -111,7 +112,7 @@ impl Migration {
             state: JobState::Running,
             guard: &|_| Ok(true),
             declaration: Some(self.declaration()),
-            visit: &|tx, key| Ok(matches!(self.apply(tx, key)?, Outcome::Changed { .. })),
+            visit: &|tx, key, _| Ok(matches!(self.apply(tx, key)?, Outcome::Changed { .. })),
         };
         self.job.walk(&pass).await?;
         let listed = (pass.keys.table, self.declaration().to_owned());
@@ -142,8 +143,8 @@ impl Migration {
             scan::apply_logs(&self.job.jobs.cache).await?;
         }
         let keys = Keys { table: self.job.table.info.id, prefix: &[] };
-        let keys = self.job.next_keys(&keys, after, DRY_RUN_RECORDS_MAX).await?;
-        let try_one = |tx: &mut Tx, key: &[u8]| {
+        let keys = self.job.next_rows(&keys, after, DRY_RUN_RECORDS_MAX).await?;
+        let try_one = |tx: &mut Tx, key: &[u8], _: &Stored| {
             let savepoint = tx.savepoint();
             let outcome = catch_panic(|| self.apply(tx, key))
                 .and_then(|outcome| Ok(tx.apply_hooks().map(|()| outcome)?));
@@ -151,6 +152,6 @@ impl Migration {
             Ok(outcome.unwrap_or_else(|failure| Outcome::Failed(failure.to_string())))
         };
         let outcomes = self.job.transaction_uncached(|tx| visit_all(tx, &keys, &try_one)).await?;
-        Ok(keys.into_iter().zip(outcomes).collect())
+        Ok(keys.into_iter().map(|(key, _)| key).zip(outcomes).collect())
     }
 }

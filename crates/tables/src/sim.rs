@@ -12,6 +12,7 @@ pub use crate::cache::write_back::Admission;
 use crate::cache::{Cache, Counts, Load};
 use crate::cell::permit::Obstacle;
 use crate::cell::{CellRef, LockCell, Waiter};
+use crate::dependents::{Dependents, Switch};
 use crate::error::Error;
 use crate::flush::pipeline::SealedBatch;
 use crate::global_cache_client::{Evicted, Mode};
@@ -51,8 +52,25 @@ pub const INDEX_ENTRIES: TableId = Entry::ID;
 
 /// Like [`table`], with indexes that are ready. A cache can have only one such table.
 pub fn indexed_table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
-    let indexes =
-        Indexes::new::<V>(IndexTables { states: table(cache), entries: table(cache) }, Registration::open());
+    table_with_entries(cache, None)
+}
+
+/// Like [`indexed_table`], after the switch to dependent records.
+pub fn table_with_dependent_entries<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
+    table_with_entries(cache, Some(Switch::always_on()))
+}
+
+/// A table of dependent records, after its switch.
+pub fn dependents<V: Record, P: Record>(
+    cache: &Arc<Cache>,
+    parent_key: fn(&V::Key) -> Option<P::Key>,
+) -> Dependents<V::Key, V> {
+    Dependents::new(table(cache), Some(Switch::always_on()), &table::<P>(cache), parent_key)
+}
+
+fn table_with_entries<V: Record>(cache: &Arc<Cache>, switch: Option<Arc<Switch>>) -> Table<V::Key, V> {
+    let stored = IndexTables { states: table(cache), entries: table(cache), switch };
+    let indexes = Indexes::new::<V>(stored, Registration::open());
     indexes.set_original(V::INDEXES.iter().map(|index| index.name).collect());
     let indexed = table(cache);
     indexed.hook().get_or_init(|| Arc::new(indexes));
@@ -62,6 +80,10 @@ pub fn indexed_table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
 /// The cell of a record, to wait for it.
 pub fn cell<K: Key, V: Record<Key = K>>(table: &Table<K, V>, key: &K) -> Option<CellRef> {
     table.cell_of(key)
+}
+
+pub fn is_dependent(cell: &CellRef) -> bool {
+    cell.locked().permit.is_dependent()
 }
 
 /// Begins an attempt.

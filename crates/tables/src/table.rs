@@ -4,6 +4,7 @@ pub(crate) mod catalog;
 mod hold;
 mod registrar;
 mod removal;
+mod shortcuts;
 
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};

@@ -43,6 +43,9 @@ pub const ADOPT: Kind = Kind(53);
 pub const CHECK_STORAGE: Kind = Kind(54);
 pub const STORAGE_REPORT: Kind = Kind(55);
 pub const FIND_MARKS: Kind = Kind(56);
+/// Reports that the process of the incarnation in the connection's hello has exited. It has no body, and no reply other
+/// than a goodbye.
+pub const EXITED: Kind = Kind(57);
 
 /// Maximum length of a record's key. The minimum is one byte.
 pub const KEY_BYTES_MAX: usize = 1_024;

@@ -21,11 +21,15 @@ use super::world::World;
 impl World {
     fn has_logs(&self) -> bool {
         self.plan.setting == Setting::WriteBack
+            || self.plan.setting == Setting::Dependents && self.plan.seed % 3 == 2
     }
 
     /// Configures a new process. Some defer nothing, and must still apply the logs of others.
     pub fn defer_tables(&mut self, who: usize) {
         let Some(process) = self.providers[who].process.as_ref().filter(|_| self.has_logs()) else { return };
+        if self.plan.setting == Setting::Dependents {
+            super::dependents::defer(&process.cache);
+        }
         for table in [Purse::ID, Vault::ID] {
             if !self.rng.one_in(4) {
                 sim::defer(&process.cache, table);

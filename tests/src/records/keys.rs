@@ -10,6 +10,7 @@ use tables::sim::Wants;
 use tables::{Error, Hold, Key, Mode, Record, Table, TableId, Tx};
 
 use super::calls;
+use super::dependents::Counters;
 use super::indexes::{Badge, take_badge};
 
 /// Coins in a table with group commit.
@@ -135,6 +136,8 @@ pub struct Tables {
     dones: Table<(u64, u32, u64), Done>,
     /// Present if the run has indexes.
     pub badges: Option<Table<u64, Badge>>,
+    /// Present if the run has dependent records.
+    pub counters: Option<Counters>,
 }
 
 /// An exactly-once call.
@@ -163,6 +166,7 @@ impl Tables {
             locks: table(cache),
             dones: table(cache),
             badges: None,
+            counters: None,
         }
     }
 
@@ -205,6 +209,9 @@ impl Tables {
     /// Writes a record.
     pub fn put(&self, tx: &mut Tx, at: usize, coins: i64, writer: u64) -> Result<(), Error> {
         let key = at as u64;
+        if let Some(counters) = &self.counters {
+            counters.count_write(tx, key)?;
+        }
         if let Some(badges) = &self.badges {
             take_badge(badges, tx, key, coins)?;
         }

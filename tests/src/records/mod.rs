@@ -11,13 +11,14 @@
 //! (the observed history), then `invariants`. `calls` has the mesh and the calls between providers, for the
 //! settings of that name. `shard` is one global cache shard. `moves` and `second_shard` add a second shard,
 //! on the server and the provider side. `commit_log` runs write-back and recovery, as `tasks`.
-//! `views` adds subscriptions, and `indexes` an indexed table.
+//! `views` adds subscriptions, `indexes` an indexed table, and `dependents` dependent records.
 //!
 //! Not simulated: wire encoding, thread interleavings, and the waits of the transaction runner in `tables`.
 
 mod cache_server;
 mod calls;
 mod commit_log;
+mod dependents;
 mod faults;
 mod indexes;
 mod invariants;

@@ -70,13 +70,15 @@ pub enum Setting {
     Views,
     /// One of the other settings, by seed, where each write also changes an indexed table.
     Indexes,
+    /// One of the other settings, by seed, with dependent records.
+    Dependents,
     /// Connections to the global cache break often while the network and the storage are slow, so that repeated
     /// acquires cross their grants.
     Reconnects,
 }
 
 impl Setting {
-    pub const EACH: [Self; 25] = [
+    pub const EACH: [Self; 26] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -101,9 +103,10 @@ impl Setting {
         Self::WriteBack,
         Self::Views,
         Self::Indexes,
+        Self::Dependents,
         Self::Reconnects,
     ];
-    /// The settings that `WriteBack`, `Views` and `Indexes` take turns with.
+    /// The settings that `WriteBack`, `Views`, `Indexes` and `Dependents` take turns with.
     const DEFERRED: [Self; 8] = [
         Self::Crashes,
         Self::Disk,
@@ -203,7 +206,7 @@ impl Setting {
             Self::Stuck => {
                 Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 9_000) }
             }
-            Self::All | Self::Moves | Self::WriteBack | Self::Views | Self::Indexes => {
+            Self::All | Self::Moves | Self::WriteBack | Self::Views | Self::Indexes | Self::Dependents => {
                 let kind = rng.pick(&Self::WRONG).unwrap_or(Self::Pauses);
                 kind.fault(rng, providers)
             }
@@ -304,7 +307,7 @@ impl Plan {
                 let plan = borrowed();
                 Self { setting, workers: plan.workers + VIEWS, views: VIEWS, ..plan }
             }
-            Setting::Indexes => Self { setting, ..borrowed() },
+            Setting::Indexes | Setting::Dependents => Self { setting, ..borrowed() },
             _ => Self::draw_own(setting, seed),
         }
     }

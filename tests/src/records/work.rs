@@ -284,6 +284,15 @@ impl Worker {
         };
         let leased = sim::leased_until(&process.cache) > process.cache.now();
         let (finish, wants, touched) = sim::finish(&process.cache, tx, succeeded);
+        // As in the real runner, the parents stay pinned. Their next grants would make the load useless.
+        if matches!(finish, Finish::NotYet)
+            && !wants.is_empty()
+            && wants.iter().all(|(cell, _)| sim::is_dependent(cell))
+        {
+            self.turn(process, wants);
+            return (None, None);
+        }
+
         self.leave(process);
         match finish {
             Finish::Committed(committed) => {

@@ -12,7 +12,6 @@ use crate::sim::queue::Queue;
 use crate::sim::trace::Trace;
 
 use super::calls::{self, HASHES, Wires};
-use super::indexes;
 use super::invariants::{Seen, Watch};
 use super::item::{Event, Item, name};
 use super::keys::{Keys, Seen as Record};
@@ -24,6 +23,7 @@ use super::plan::{HEAL, Plan, Setting};
 use super::provider::{Clock, Process, Provider};
 use super::shard::{self, Shard};
 use super::storage::{Storage, failure};
+use super::{dependents, indexes};
 
 pub struct World {
     pub plan: Plan,
@@ -196,6 +196,10 @@ impl World {
             Ok(entries) => self.watch.tally.entries_checked += entries as u64,
             Err(why) => self.watch.fail("an index matches its table", self.now, why),
         }
+        match dependents::check(&self.storage) {
+            Ok(writes) => self.watch.tally.entries_checked += writes,
+            Err(why) => self.watch.fail("dependent records are coherent", self.now, why),
+        }
         self.say(|| {
             let (fence, first, last) = (batch.fence, batch.first.0, batch.last.0);
             format!("{pid}: batch {first}-{last} under {fence}: {result:?}")
@@ -265,6 +269,12 @@ impl World {
         let process = provider.process.insert(Process::new(pid, keys, cache_bytes, workers));
         if self.plan.setting == Setting::Indexes {
             process.tables.badges = Some(tables::sim::indexed_table(&process.cache));
+        }
+        // Badges make most transactions conflict, which would hide a counter's late flush.
+        if self.plan.setting == Setting::Dependents && self.plan.seed.is_multiple_of(3) {
+            process.tables.badges = Some(tables::sim::table_with_dependent_entries(&process.cache));
+        } else if self.plan.setting == Setting::Dependents {
+            process.tables.counters = Some(dependents::Counters::new(&process.cache));
         }
         self.say(|| format!("{pid} starts"));
         self.defer_tables(who);

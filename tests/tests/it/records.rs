@@ -191,6 +191,13 @@ fn indexes_hold_with_crashes_and_evictions() {
     assert!(tally.entries_checked > 1_000 && tally.evicted > 0, "{tally:?}");
 }
 
+#[test]
+fn dependent_records_hold_with_crashes_and_evictions() {
+    let mut tally = Tally::default();
+    (0..9).for_each(|seed| tally.add(&check_seed(Setting::Dependents, seed)));
+    assert!(tally.entries_checked > 1_000 && tally.evicted > 0, "{tally:?}");
+}
+
 /// The same seed gives the same run, byte for byte; another seed another one.
 #[test]
 fn a_seed_of_records_is_always_the_same_run() {

@@ -15,14 +15,14 @@ type Layers = &'static [&'static [&'static str]];
 
 const TABLES: Layers = &[
     // Keys and schema.
-    &["lock_order", "error", "key", "game_clock", "index_spec", "schema", "record"],
+    &["lock_order", "error", "key", "game_clock", "turns", "index_spec", "schema", "record"],
     &["global_cache_client"],
     // The engine.
     &["cell", "history", "flush", "commit_log", "cache", "tx", "shell"],
     // Typed tables.
     &["table", "scan", "auto_key", "groups"],
     // Features.
-    &["delayed", "outbox", "collections", "rank", "jobs", "index", "migration", "operator"],
+    &["delayed", "outbox", "collections", "rank", "jobs", "dependents", "index", "migration", "operator"],
     &["db", "sim"],
 ];
 

@@ -38,9 +38,11 @@ impl Cache {
         (bytes, self.index.len())
     }
 
-    /// The cells of all shared records, ordered by record id.
+    /// The cells of all records that need a grant, ordered by record id.
     pub(crate) fn cells(&self) -> Vec<CellRef> {
-        self.index.all()
+        let mut cells = self.index.all();
+        cells.retain(|cell| !cell.locked().permit.is_dependent());
+        cells
     }
 
     /// Adjusts the accounted size by `bytes`.
@@ -56,6 +58,7 @@ impl Cache {
 
     /// Catches up after records have grown without any load.
     pub(crate) fn evict_backlog(&self) {
+        self.evict_written_dependents();
         let records = self.evictor.lock().ring.len();
         self.evict_up_to(records.min(BACKLOG_STEPS));
     }
@@ -122,7 +125,7 @@ impl Cache {
     }
 
     /// Only queues the record's release, so that many share one write to the global cache.
-    fn try_evict_without_send(&self, cell: &CellRef) -> bool {
+    pub(super) fn try_evict_without_send(&self, cell: &CellRef) -> bool {
         let mut locked = cell.locked();
         // A provider-local value has no other copy.
         if std::mem::take(&mut locked.touched) || (locked.own && locked.value.is_some()) {
@@ -133,10 +136,11 @@ impl Cache {
             return false;
         }
         let bytes = locked.bytes;
+        let had_grant = !locked.permit.is_dependent();
         // A lookup that finds the cell before this sees `gone` and retries.
         forget(&self.index, cell, &locked);
         drop(locked);
-        self.counts.evicted.add(1);
+        self.counts.evicted.add(had_grant.into());
         let mut evictor = self.evictor.lock();
         evictor.bytes = evictor.bytes.saturating_sub(bytes);
         true

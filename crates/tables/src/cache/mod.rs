@@ -9,6 +9,7 @@
 //! | `hold` | records as distributed locks |
 //! | `fence_barrier` | delays loads until evicted providers are fenced |
 //! | `loading`, `passing` | obtain a value from the storage or from the previous holder |
+//! | `dependents` | the cells of records that their parents' grants cover |
 //! | `eviction` | evicts unused records |
 //! | `session` | handles global-cache messages and session events |
 //! | [`waiter`] | waiting for records and pinning them |
@@ -21,6 +22,7 @@
 
 pub(crate) mod calls;
 mod counts;
+mod dependents;
 mod effects;
 mod eviction;
 mod fence_barrier;
@@ -54,6 +56,7 @@ use crate::game_clock::GameClock;
 use crate::global_cache_client::{Arbiter, Evicted, Mode, ToArbiter};
 use crate::record::Durability;
 use crate::schema::survey::Survey;
+use crate::turns::Turns;
 use calls::Calls;
 use effects::PendingEffects;
 use eviction::Evictor;
@@ -91,9 +94,12 @@ pub struct Cache {
     /// Records to recheck after a flush or a timer.
     reducing: Mutex<Vec<CellRef>>,
     evictor: Mutex<Evictor>,
+    /// The cells of dependent records that are not in the evictor's ring yet.
+    young_dependents: Mutex<Vec<CellRef>>,
     pub(crate) calls: Calls,
     pub(crate) effects: PendingEffects,
     pub(crate) game_clock: OnceLock<GameClock>,
+    pub(crate) turns: Turns,
     pub(crate) queue: Queue,
     pub(crate) watchers: Watchers,
     /// Notified when commits are possible again: the lease is valid or the flush backlog has shrunk.
@@ -136,9 +142,11 @@ impl Cache {
             fence_barrier: Mutex::default(),
             reducing: Mutex::default(),
             evictor: Mutex::new(Evictor::new(bytes_max)),
+            young_dependents: Mutex::default(),
             calls: Calls::default(),
             effects: PendingEffects::default(),
             game_clock: OnceLock::new(),
+            turns: Turns::default(),
             queue: Queue::default(),
             watchers: Watchers::default(),
             changed: Notify::new(),
@@ -188,11 +196,6 @@ impl Cache {
         cell
     }
 
-    /// Returns the cells of all shared records.
-    pub(crate) fn all_cells(&self) -> Vec<CellRef> {
-        self.index.all()
-    }
-
     fn enter(&self, cell: &CellRef) {
         let bytes = cell.locked().bytes;
         self.evictor.lock().enter(cell.clone(), bytes);
@@ -224,7 +227,7 @@ impl Cache {
     /// As [`step_locked`](Self::step_locked). `received` replaces the load, if the event causes one.
     fn step_with_value(&self, cell: &CellRef, locked: &mut Cell, event: Event, received: Option<Decoded>) {
         let mut actions = Vec::new();
-        let facts = self.facts(locked);
+        let facts = self.facts(locked, &event);
         let was_usable = locked.usable() > Mode::Invalid;
         locked.step(facts, event, &mut actions);
         if was_usable && locked.usable() == Mode::Invalid {
@@ -259,8 +262,14 @@ impl Cache {
         }
     }
 
-    fn facts(&self, cell: &Cell) -> Facts {
-        Facts { now: self.now(), dirty: cell.cut > self.pipeline.durable() || self.log.holds(cell) }
+    fn facts(&self, cell: &Cell, event: &Event) -> Facts {
+        let dirty = self.is_unwritten(cell) || cell.permit.awaited_batch(event) > self.pipeline.durable();
+        Facts { now: self.now(), dirty }
+    }
+
+    /// Returns whether the record's row lacks a commit of this provider.
+    pub(crate) fn is_unwritten(&self, cell: &Cell) -> bool {
+        cell.cut > self.pipeline.durable() || self.log.holds(cell)
     }
 
     fn perform(&self, cell: &CellRef, locked: &mut Cell, action: Action, passed: &mut Option<Bytes>) {
@@ -357,6 +366,7 @@ impl Cache {
         self.release_effects(batch);
         self.pipeline.applied(batch);
         self.look();
+        self.evict_written_dependents();
     }
 
     /// Handles a permanently rejected batch: another provider holds this one's records.

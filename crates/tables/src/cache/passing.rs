@@ -15,8 +15,8 @@ impl Cache {
     /// Encodes the value that accompanies a confirmed reduce, if it is known to equal the stored one.
     pub(super) fn value_to_pass(&self, cell: &Cell) -> Option<Bytes> {
         // A value that was only loaded may encode differently, if another version of the game wrote it.
-        let is_own_commit = cell.cut > 0;
-        if !is_own_commit || self.facts(cell).dirty || cell.term != self.lease.current() {
+        let is_own_commit = cell.cut > 0 && !cell.permit.is_unchanged();
+        if !is_own_commit || self.is_unwritten(cell) || cell.term != self.lease.current() {
             return None;
         }
         if cell.value.as_ref().is_some_and(|value| value.bytes() > PASSED_BYTES_MAX) {

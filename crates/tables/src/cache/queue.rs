@@ -9,7 +9,10 @@ use crate::global_cache_client::Mode;
 
 /// Sorts records into the global acquisition order, without duplicates.
 pub(crate) fn in_order(mut all: Vec<(CellRef, Mode)>) -> Vec<(CellRef, Mode)> {
-    all.sort_by_key(|(cell, mode)| (cell.locked().record, std::cmp::Reverse(*mode)));
+    all.sort_by_key(|(cell, mode)| {
+        let cell = cell.locked();
+        (cell.permit.is_dependent(), cell.record, std::cmp::Reverse(*mode))
+    });
     all.dedup_by_key(|(cell, _)| address(cell));
     all
 }

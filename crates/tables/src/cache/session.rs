@@ -6,7 +6,7 @@ use base::{Epoch, Fence, Mono};
 use bytes::Bytes;
 use wire::cache::message::{LogSupport, SchemaSurvey};
 
-use super::{Cache, CellRef};
+use super::{Cache, CellRef, Decoded};
 use crate::cell::LockCell;
 use crate::cell::permit::Event;
 use crate::error::Error;
@@ -62,6 +62,9 @@ impl Cache {
                 let mut locked = cell.locked();
                 let event = Event::Granted { request, mode, seq, must_reload, version_min };
                 let value = value.and_then(|bytes| self.accept_passed(&locked, bytes, version_min));
+                // As with a passed value, the barrier for loads also applies.
+                let is_new = locked.permit.take_new() && !self.delays_loads();
+                let value = value.or_else(|| is_new.then(Decoded::default));
                 self.step_with_value(&cell, &mut locked, event, value);
                 (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
             }
@@ -91,7 +94,7 @@ impl Cache {
                 let mut locked = cell.locked();
                 if seq.is_some() {
                     (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
-                } else if self.facts(&locked).dirty {
+                } else if self.is_unwritten(&locked) {
                     // Another provider may hold it now, and its commits share a batch with others, so all
                     // must be dropped.
                     drop(locked);
@@ -138,10 +141,10 @@ impl ArbiterListener for Cache {
         self.pipeline.resume(fence);
         self.log.set_orphaned(false);
         let mut messages = Vec::new();
-        for cell in self.index.all() {
+        for cell in self.cells() {
             let mut locked = cell.locked();
             // A record that is being released stays exclusive until it is flushed.
-            let mode = if self.facts(&locked).dirty { Mode::Modify } else { locked.permit.held() };
+            let mode = if self.is_unwritten(&locked) { Mode::Modify } else { locked.permit.held() };
             if mode > Mode::Invalid {
                 messages.push(ToArbiter::Reassert { record: locked.record, mode });
             } else {

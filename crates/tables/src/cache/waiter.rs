@@ -36,8 +36,8 @@ impl Cache {
                 let request = self.requests.fetch_add(1, Ordering::Relaxed);
                 return self.step_locked(cell, &mut locked, Event::Want { mode, request });
             }
-            if locked.own {
-                // It is provider-local, so a retry finds a new cell at once.
+            if locked.own || locked.permit.is_dependent() {
+                // It has no grant to lose, so a retry finds a new cell.
                 return waiter.came();
             }
             let Cell { shelf, key, .. } = &*locked;

@@ -1,5 +1,6 @@
 //! One cached record: its value, its permit and its waiters.
 
+mod dependent;
 mod erased;
 pub mod permit;
 mod waiter;
@@ -13,6 +14,7 @@ use node::lock::{self, MutexGuard, OwnedMutexGuard};
 use parking_lot::Mutex;
 use storage::Granted;
 
+pub(crate) use self::dependent::DEPENDENT;
 pub use self::erased::{ErasedTable, Meta};
 use self::permit::{Facts, Permit};
 pub use self::waiter::Waiter;
@@ -231,6 +233,7 @@ impl Cell {
         let version = if value.is_some() { self.version + 1 } else { 0 };
         self.set(value, kept, version);
         (self.cut, self.pending) = (batch, true);
+        self.permit.set_unchanged(false);
         new
     }
 
@@ -273,6 +276,9 @@ impl Cell {
 
     /// Under which grant it is written.
     pub fn granted(&self) -> Granted {
+        if self.permit.is_dependent() {
+            return DEPENDENT;
+        }
         Granted { epoch: self.epoch, seq: self.permit.seq() }
     }
 }

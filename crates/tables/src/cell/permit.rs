@@ -9,6 +9,8 @@
 //!
 //! Waiters are only counted here; the cell stores them.
 
+mod shortcuts;
+
 use base::{Mono, Span};
 
 use crate::global_cache_client::Mode;
@@ -167,6 +169,14 @@ pub struct Permit {
     pinned_until: Mono,
     /// Number of holds.
     holds: u32,
+    /// Its parent's grant covers it, so `mode` is always Modify, and `seq` identifies that grant.
+    is_dependent: bool,
+    /// The storage has never had the record, so the next grant needs no load.
+    is_new: bool,
+    /// Its commits in the latest batch have left the stored bytes as they are.
+    is_unchanged: bool,
+    /// A batch that must be durable before the grant is reduced, although it does not have the record.
+    awaited_batch: u64,
 }
 
 impl Permit {
@@ -444,7 +454,9 @@ impl Permit {
     }
 
     fn release(&mut self, actions: &mut Vec<Action>) {
-        self.mode = Mode::Invalid;
+        if !self.is_dependent {
+            self.mode = Mode::Invalid;
+        }
         self.abandon_load();
         if std::mem::take(&mut self.loaded) {
             actions.push(Action::Drop);
@@ -454,6 +466,7 @@ impl Permit {
     fn lost(&mut self, actions: &mut Vec<Action>) {
         let asked = self.operation;
         self.release(actions);
+        self.awaited_batch = 0;
         (self.seq, self.confirmed, self.version_min, self.reduce) = (0, 0, 0, None);
         if let Operation::Acquiring { .. } = asked {
             // The acquire is resent in the next session.
@@ -469,7 +482,7 @@ impl Permit {
         }
         let (held, seq) = (self.mode, self.seq);
         self.release(actions);
-        if held > Mode::Invalid {
+        if held > Mode::Invalid && !self.is_dependent {
             actions.push(Action::Reduced { seq, to: Mode::Invalid });
         }
         actions.push(Action::Forget);

@@ -250,7 +250,8 @@ impl<'a> Tree<'a> {
         let child = root.split_off(0);
         let totals = std::mem::replace(root, Page::new(child.level + 1));
         if child.level == 0 {
-            self.overwrite(tx, TOTALS, totals)?;
+            let (slot, _) = tx.overwrite(self.collection.cell(&self.owner, TOTALS))?;
+            *self.page_mut(tx, slot)? = totals;
         }
         let number = self.create(tx, child)?;
         self.page_mut(tx, slot)?.insert(0, &[], &number.to_be_bytes());
@@ -259,14 +260,9 @@ impl<'a> Tree<'a> {
 
     fn create(&self, tx: &mut Tx, page: Page) -> Result<u64, Error> {
         let number = TOTALS + self.collection.numbers.next(tx)?;
-        self.overwrite(tx, number, page)?;
-        Ok(number)
-    }
-
-    fn overwrite(&self, tx: &mut Tx, number: u64, page: Page) -> Result<(), Error> {
-        let (slot, _) = tx.overwrite(self.collection.cell(&self.owner, number))?;
+        let slot = tx.create(self.collection.cell(&self.owner, number))?;
         *self.page_mut(tx, slot)? = page;
-        Ok(())
+        Ok(number)
     }
 
     /// Merges a child with its neighbour if both fit into one page, and returns whether they did.

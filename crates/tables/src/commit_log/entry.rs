@@ -8,6 +8,8 @@ use bytes::Bytes;
 use prost::Message;
 use storage::{Change, Granted, TableId};
 
+use crate::cell::DEPENDENT;
+
 /// The table that holds the entries of all commit logs.
 pub const TABLE: TableId = storage::COMMIT_LOG_TABLE;
 
@@ -39,7 +41,7 @@ struct StoredChange {
     table: u32,
     #[prost(bytes = "bytes", tag = "2")]
     key: Bytes,
-    /// The grant's number. Its epoch is that of the entry's fence.
+    /// The grant's number. Its epoch is that of the entry's fence. A dependent record has `u64::MAX`.
     #[prost(uint64, tag = "3")]
     seq: u64,
     #[prost(uint64, tag = "4")]
@@ -78,7 +80,7 @@ pub(crate) fn encode(changes: impl Iterator<Item = Change>) -> Vec<Bytes> {
     let changes = changes.map(|Change { table, key, granted, version, value }| StoredChange {
         table: table.0,
         key,
-        seq: granted.seq,
+        seq: if granted == DEPENDENT { u64::MAX } else { granted.seq },
         version,
         value,
     });
@@ -96,7 +98,7 @@ pub(crate) fn decode(entries: &[Entry]) -> Result<Vec<Change>, prost::DecodeErro
         changes.extend(stored.into_iter().map(|StoredChange { table, key, seq, version, value }| Change {
             table: TableId(table),
             key,
-            granted: Granted { epoch, seq },
+            granted: if seq == u64::MAX { DEPENDENT } else { Granted { epoch, seq } },
             version,
             value,
         }));

@@ -10,6 +10,7 @@ use storage::{Batch, Change, Csn, TableId};
 
 use super::Status;
 use super::entry::{self, Position};
+use crate::cell::DEPENDENT;
 use crate::flush::limit::TimedLimit;
 
 /// The age of the oldest entry at which a write-back starts.
@@ -96,7 +97,8 @@ impl Scheduler {
         let bytes = |change: &Change| change.key.len() + change.value.as_ref().map_or(0, |value| value.len());
         let cost = 1 + changes + deferred().map(bytes).sum::<usize>() / BYTES_PER_COST;
         // A grant that a restarted global cache has not confirmed needs the storage's check of the row.
-        let is_confirmed = deferred().all(|change| change.granted.epoch == batch.fence.epoch);
+        let is_confirmed =
+            deferred().all(|change| change.granted.epoch == batch.fence.epoch || change.granted == DEPENDENT);
         self.session = Some(batch.fence);
         let fits = self.cost + cost <= 2 * if self.logged.is_empty() { BUDGET_MAX } else { self.budget() };
         let bypasses = now < self.bypass_until && self.cost < BUDGET_MIN;

@@ -32,17 +32,13 @@ impl Db {
     }
 
     fn collection(&self, declared: Declaration) -> Result<Arc<Collection>, OpenError> {
-        let Shared { cache, tables, registrar, outboxes, collections, .. } = &*self.shared;
+        let Shared { cache, registrar, outboxes, collections, .. } = &*self.shared;
         let Meta { id, name, durability, .. } = declared.meta;
         let mut open = collections.open.lock();
         if let Some(collection) = open.get(&id).filter(|collection| collection.matches(&declared)) {
             return Ok(collection.clone());
         }
-        let mut tables = tables.lock();
-        if let Some(other) = tables.get(&id) {
-            return Err(OpenError::Table { id, name, other });
-        }
-        tables.insert(id, name);
+        self.claim_id(id, name)?;
         self.select_write_back(id, name, durability, declared.write_back);
         let operator_writes = collections.operator_writes.get_or_init(|| registrar.table()).clone();
         let numbers = self.auto_key("_pages");

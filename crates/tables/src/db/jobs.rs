@@ -1,6 +1,7 @@
 //! The methods of [`Db`] for indexes and migrations. Their thread and their tables exist only once one is declared.
 
 use std::fmt::Display;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -22,10 +23,11 @@ use crate::tx::Tx;
 
 pub(super) struct TableJobs {
     pub backend: Weak<dyn Backend>,
+    pub has_dependents: AtomicBool,
     interval: Duration,
     jobs: Mutex<Option<Arc<Jobs>>, { lock_order::JOB_THREAD }>,
     thread: Mutex<Option<JobThread>>,
-    index_tables: Mutex<Option<IndexTables>, { lock_order::DECLARATIONS }>,
+    index_tables: Mutex<Option<IndexTables>, { lock_order::INDEX_TABLES }>,
     pub declared: Mutex<Declared, { lock_order::DECLARATIONS }>,
 }
 
@@ -33,6 +35,7 @@ impl TableJobs {
     pub fn new(backend: &Arc<dyn Backend>, interval: Duration) -> Self {
         Self {
             backend: Arc::downgrade(backend),
+            has_dependents: AtomicBool::new(false),
             interval,
             jobs: Mutex::default(),
             thread: Mutex::default(),
@@ -127,8 +130,7 @@ impl Db {
     pub(super) fn indexed_table<K: Key, V: Record<Key = K>>(&self) -> Result<Table<K, V>, OpenError> {
         let jobs = self.start_jobs()?;
         let registrar = &self.shared.registrar;
-        let new_tables = || IndexTables { states: registrar.table(), entries: registrar.table() };
-        let stored = self.shared.table_jobs.index_tables.lock().get_or_insert_with(new_tables).clone();
+        let stored = self.index_tables()?;
         let registration = Registration::pending();
         let gate = Registration::pending();
         let indexes = Arc::new(Indexes::new::<V>(stored, gate.clone()));
@@ -144,7 +146,18 @@ impl Db {
         Ok(table)
     }
 
-    fn start_jobs(&self) -> Result<Arc<Jobs>, OpenError> {
+    fn index_tables(&self) -> Result<IndexTables, OpenError> {
+        let mut tables = self.shared.table_jobs.index_tables.lock();
+        if let Some(tables) = &*tables {
+            return Ok(tables.clone());
+        }
+
+        let states = self.shared.registrar.table();
+        let (entries, switch) = self.switching_table(None)?;
+        Ok(tables.insert(IndexTables { states, entries, switch }).clone())
+    }
+
+    pub(super) fn start_jobs(&self) -> Result<Arc<Jobs>, OpenError> {
         let TableJobs { backend, interval, jobs, thread, .. } = &self.shared.table_jobs;
         let mut jobs = jobs.lock();
         if let Some(jobs) = &*jobs {

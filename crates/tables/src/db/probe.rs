@@ -12,7 +12,7 @@ impl Db {
     /// Returns the table and the encoded key of each shared record in the cache, whether it exists or not.
     #[doc(hidden)]
     pub fn cached_keys(&self) -> Vec<(TableId, Bytes)> {
-        let cells = self.shared.cache.all_cells();
+        let cells = self.shared.cache.cells();
         let keys = cells.iter().map(|cell| {
             let cell = cell.locked();
             (cell.shelf.meta().id, Bytes::copy_from_slice(&cell.key))

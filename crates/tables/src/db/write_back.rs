@@ -44,6 +44,10 @@ impl Db {
         log.is_used().then(|| log.with(|log| log.status()))
     }
 
+    pub(super) fn supports_write_back(&self) -> bool {
+        self.shared.write_back.is_supported
+    }
+
     pub(super) fn select_write_back(&self, id: TableId, name: &str, durability: Durability, declared: bool) {
         let Selection { is_supported, names } = &self.shared.write_back;
         if durability != Durability::Memory && (names.lock().remove(name) || declared) && *is_supported {

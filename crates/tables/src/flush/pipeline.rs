@@ -208,7 +208,7 @@ impl Pipeline {
         let mut state = self.state.lock();
         let fence = state.fence.filter(|_| state.in_flight.is_none() && self.open.records() > 0)?;
         let taken = self.open.take();
-        let changes = changes(&taken);
+        let changes = changes(&taken, fence.epoch);
         let Taken { cut: batch, commits, grown, lines, .. } = taken;
         state.in_flight = Some(batch);
         state.commits_in_flight = commits;
@@ -276,11 +276,12 @@ impl Pipeline {
 }
 
 /// Collects each record's state as of the sealed batch.
-fn changes(taken: &Taken) -> Vec<Unwritten> {
+fn changes(taken: &Taken, epoch: Epoch) -> Vec<Unwritten> {
     let mut changes = Vec::with_capacity(taken.cells.len());
     for cell in &taken.cells {
         let mut cell = cell.locked();
-        if let Some(written) = cell.take(taken.cut) {
+        let needs_row = cell.needs_row(epoch);
+        if let Some(written) = cell.take(taken.cut).filter(|_| needs_row) {
             changes.push(Unwritten {
                 table: cell.shelf.meta().id,
                 key: cell.key.clone(),

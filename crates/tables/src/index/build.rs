@@ -13,9 +13,11 @@ use std::sync::Arc;
 use std::sync::OnceLock;
 
 use futures_util::FutureExt;
+use storage::Stored;
 
 use super::entry::value_of;
 use super::{Entry, EntryKey, Indexes, Phase, State};
+use crate::cell::DEPENDENT;
 use crate::error::Error;
 use crate::index_spec::IndexSpec;
 use crate::jobs::walk::{Keys, Pass, visit_all};
@@ -142,21 +144,7 @@ impl IndexJob {
     /// Waits until all providers declare the index, and keeps out those that do not.
     async fn require(&self, spec: &IndexSpec, state: State) -> Result<Next, Failure> {
         self.job.set_state(JobState::Waiting);
-        let listed = (self.indexes.id, spec.declaration.to_owned());
-        let add = |schema: &mut Document| {
-            schema.added.insert(listed.clone());
-        };
-        let require = |schema: &mut Document| {
-            add(schema);
-            let mut required = schema.required();
-            required.insert(listed.clone());
-            set_required(&mut schema.schema, &required);
-        };
-        let guard = self.is_in(state);
-        // Until the first survey ends, earlier versions may still restart. The second finds any that started between.
-        if !self.job.agree(&guard, &add, Some(spec.declaration)).await?
-            || !self.job.agree(&guard, &require, Some(spec.declaration)).await?
-        {
+        if !self.job.require(&self.is_in(state), spec.declaration).await? {
             return Ok(Next::Now);
         }
         self.advance(state, Phase::Building).await
@@ -168,7 +156,7 @@ impl IndexJob {
             state: JobState::Running,
             guard: &self.is_in(state),
             declaration: None,
-            visit: &|tx, key| Ok(self.add_entry(tx, spec, key)?),
+            visit: &|tx, key, _| Ok(self.add_entry(tx, spec, key)?),
         };
         if !self.job.walk(&pass).await? {
             return Ok(Next::Now);
@@ -176,11 +164,11 @@ impl IndexJob {
         // Writes add no duplicates, and those of the pass are durable, so the storage has all of them.
         let prefix = self.indexes.duplicate_prefix(spec);
         let keys =
-            self.job.next_keys(&Keys { table: Entry::ID, prefix: &prefix }, &[], DUPLICATES_MAX).await?;
+            self.job.next_rows(&Keys { table: Entry::ID, prefix: &prefix }, &[], DUPLICATES_MAX).await?;
         if keys.is_empty() {
             return self.advance(state, Phase::Ready).await;
         }
-        let resolve = |tx: &mut Tx, key: &[u8]| Ok(self.resolve(tx, spec, key, prefix.len())?);
+        let resolve = |tx: &mut Tx, key: &[u8], _: &Stored| Ok(self.resolve(tx, spec, key, prefix.len())?);
         let remaining = self.job.transaction(|tx| match (pass.guard)(tx)? {
             true => visit_all(tx, &keys, &resolve),
             false => Ok(Vec::new()),
@@ -203,8 +191,19 @@ impl IndexJob {
 
     /// Returns whether the record has an entry.
     fn add_entry(&self, tx: &mut Tx, spec: &IndexSpec, key: &[u8]) -> Result<bool, Error> {
-        let Some(value) = value_of(spec, &self.job.table.read(tx, key)?) else { return Ok(false) };
-        if self.indexes.claim(tx, &self.indexes.new_entry_key(spec, &value, key)?, key)?.is_some() {
+        // Before the switch too, so that the record cannot reach a provider that has switched before its entry is durable.
+        let is_parent = !spec.is_unique && self.indexes.stored.switch.is_some();
+        let cell = self.job.table.cell(tx, key)?;
+        let at = if is_parent { tx.read_to_write(cell) } else { tx.read(cell) }?;
+        let Some(value) = value_of(spec, tx.value(at)) else { return Ok(false) };
+        if is_parent {
+            tx.write_unchanged(at);
+        }
+
+        let entry = self.indexes.new_entry_key(spec, &value, key)?;
+        if self.indexes.has_dependents(tx, spec)? {
+            self.indexes.put_dependent(tx, &entry, key, at)?;
+        } else if self.indexes.claim(tx, &entry, key)?.is_some() {
             self.indexes.claim(tx, &self.indexes.duplicate_key(spec, &value, key), key)?;
         }
         Ok(true)
@@ -240,9 +239,19 @@ impl IndexJob {
             state: JobState::Removing,
             guard: &guard,
             declaration: None,
-            visit: &|tx, key| Ok(self.indexes.stored.entries.remove(tx, &EntryKey(key.to_vec()))?),
+            visit: &|tx, key, stored| Ok(self.free_entry(tx, key, stored)?),
         };
         if self.job.walk(&pass).await? { self.advance(state, Phase::Empty).await } else { Ok(Next::Now) }
+    }
+
+    fn free_entry(&self, tx: &mut Tx, key: &[u8], stored: &Stored) -> Result<bool, Error> {
+        if stored.granted != DEPENDENT {
+            return self.indexes.stored.entries.remove(tx, &EntryKey(key.to_vec()));
+        }
+
+        let record = self.job.table.cell(tx, &Entry::of_row(stored)?.record)?;
+        let parent = tx.read_to_write(record)?;
+        tx.write_dependent(self.indexes.dependent(key, parent), None).map(|()| true)
     }
 
     fn unlist(&self, schema: &mut Document) {

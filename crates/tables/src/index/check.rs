@@ -1,7 +1,9 @@
 //! Compares an index with its table, beside live traffic. Each comparison is a transaction, so there are no false
 //! alarms.
 
-use bytes::Bytes;
+use std::sync::Arc;
+
+use storage::Stored;
 
 use super::{Entry, EntryKey, IndexJob};
 use crate::error::Error;
@@ -10,6 +12,7 @@ use crate::jobs::Failure;
 use crate::jobs::walk::{Keys, visit_all};
 use crate::record::Record;
 use crate::scan;
+use crate::table::typed;
 use crate::tx::Tx;
 
 /// Records or entries per transaction.
@@ -41,17 +44,17 @@ impl IndexJob {
             RECORDS => Keys { table: self.indexes.id, prefix: &[] },
             _ => Keys { table: Entry::ID, prefix: &prefix },
         };
-        let keys = self.job.next_keys(&keys, after, CHECKED_MAX).await?;
-        let compare = |tx: &mut Tx, key: &[u8]| match part {
+        let keys = self.job.next_rows(&keys, after, CHECKED_MAX).await?;
+        let compare = |tx: &mut Tx, key: &[u8], stored: &Stored| match part {
             RECORDS => Ok(self.check_record(tx, spec, key)?),
-            _ => Ok(self.check_entry(tx, spec, key)?),
+            _ => Ok(self.check_entry(tx, spec, key, stored)?),
         };
         let compared = self.job.transaction_uncached(|tx| {
             self.indexes.ready(tx, spec)?;
             visit_all(tx, &keys, &compare)
         });
         let differences = compared.await?.into_iter().flatten().collect();
-        let next = keys.last().map(|last: &Bytes| [&[part], &last[..]].concat());
+        let next = keys.last().map(|(last, _)| [&[part], &last[..]].concat());
         Ok(match part {
             RECORDS => {
                 Checked { records: keys.len(), entries: 0, differences, next: next.or(Some(vec![ENTRIES])) }
@@ -60,10 +63,28 @@ impl IndexJob {
         })
     }
 
+    /// Reads an entry. A dependent one always belongs to the same record.
+    fn entry(
+        &self,
+        tx: &mut Tx,
+        spec: &IndexSpec,
+        key: &EntryKey,
+        record: &[u8],
+    ) -> Result<Option<Arc<Entry>>, Error> {
+        if !self.indexes.has_dependents(tx, spec)? {
+            return self.indexes.stored.entries.get(tx, key);
+        }
+
+        let record = self.job.table.cell(tx, record)?;
+        let parent = tx.read(record)?;
+        let at = tx.read_dependent(self.indexes.dependent(&key.0, parent))?;
+        Ok(tx.value(at).as_ref().and_then(typed))
+    }
+
     fn check_record(&self, tx: &mut Tx, spec: &IndexSpec, key: &[u8]) -> Result<Option<String>, Error> {
         let record = self.job.table.read(tx, key)?;
         let Some(expected) = self.indexes.expected_key(spec, key, &record) else { return Ok(None) };
-        let entry = if expected.fits() { self.indexes.stored.entries.get(tx, &expected)? } else { None };
+        let entry = if expected.fits() { self.entry(tx, spec, &expected, key)? } else { None };
         let describe = self.job.table.describe_key;
         Ok(match entry {
             Some(entry) if entry.record == key => None,
@@ -74,9 +95,17 @@ impl IndexJob {
         })
     }
 
-    fn check_entry(&self, tx: &mut Tx, spec: &IndexSpec, key: &[u8]) -> Result<Option<String>, Error> {
+    fn check_entry(
+        &self,
+        tx: &mut Tx,
+        spec: &IndexSpec,
+        key: &[u8],
+        stored: &Stored,
+    ) -> Result<Option<String>, Error> {
         let key = EntryKey(key.to_vec());
-        let Some(entry) = self.indexes.stored.entries.get(tx, &key)? else { return Ok(None) };
+        let Some(entry) = self.entry(tx, spec, &key, &Entry::of_row(stored)?.record)? else {
+            return Ok(None);
+        };
         let record = self.job.table.read(tx, &entry.record)?;
         if self.indexes.expected_key(spec, &entry.record, &record).as_ref() == Some(&key) {
             return Ok(None);

@@ -10,7 +10,7 @@
 
 use bytes::Bytes;
 use redirect_macros::Record;
-use storage::KEY_BYTES_MAX;
+use storage::{BackendError, KEY_BYTES_MAX, Stored};
 
 use super::Indexes;
 use crate::cell::Held;
@@ -44,6 +44,13 @@ impl Key for EntryKey {
 
     fn shape() -> String {
         "index entry".to_owned()
+    }
+}
+
+impl Entry {
+    pub(super) fn of_row(stored: &Stored) -> Result<Self, Error> {
+        let damaged = |error| BackendError::Damaged { what: format!("an index entry: {error}") };
+        Ok(prost::Message::decode(stored.value.clone()).map_err(damaged)?)
     }
 }
 

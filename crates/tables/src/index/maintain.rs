@@ -1,5 +1,7 @@
 //! Updates the entries of a table's indexes in the transaction that writes its records.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use storage::TableId;
 
@@ -25,7 +27,7 @@ impl WriteHook for Indexes {
         let mut removed = Vec::new();
         let mut added = Vec::new();
         for spec in self.specs {
-            for Write { key: record, before, after } in writes {
+            for Write { at, key: record, before, after } in writes {
                 let fields = [before, after].map(|held| fields_of(spec, held));
                 // Such a write does not even read the index's state.
                 if fields[0] == fields[1] {
@@ -36,6 +38,17 @@ impl WriteHook for Indexes {
                 if before == after || !matches!(phase, Phase::Building | Phase::Ready) {
                     continue;
                 }
+                if self.has_dependents(tx, spec)? {
+                    let before = before.map(|value| self.entry_key(spec, &value, record));
+                    if let Some(key) = before.filter(EntryKey::fits) {
+                        tx.write_dependent(self.dependent(&key.0, *at), None)?;
+                    }
+                    if let Some(value) = after {
+                        self.put_dependent(tx, &self.new_entry_key(spec, &value, record)?, record, *at)?;
+                    }
+                    continue;
+                }
+
                 if let Some(value) = before {
                     removed.push(EntryChange { spec, key: self.entry_key(spec, &value, record), record });
                     if spec.is_unique && phase == Phase::Building {
@@ -82,6 +95,17 @@ impl Indexes {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn put_dependent(
+        &self,
+        tx: &mut Tx,
+        key: &EntryKey,
+        record: &[u8],
+        parent: usize,
+    ) -> Result<(), Error> {
+        let entry = Entry { record: Bytes::copy_from_slice(record) };
+        tx.write_dependent(self.dependent(&key.0, parent), Some(Arc::new(entry)))
     }
 
     /// Gives an entry to a record, unless it belongs to another one, whose key is then returned.

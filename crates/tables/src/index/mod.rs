@@ -23,11 +23,12 @@ use storage::TableId;
 pub(crate) use self::build::{IndexJob, open};
 pub(crate) use self::entry::{Entry, EntryKey};
 pub use self::query::{IndexPage, IndexPrefix, PAGE_RECORDS_MAX, Query};
+use crate::dependents::Switch;
 use crate::error::{Duplicate, Error};
 use crate::index_spec::{IndexSpec, describe};
 use crate::schema::registration::Registration;
 use crate::table::Table;
-use crate::tx::Tx;
+use crate::tx::{Dependent, Tx};
 
 /// The state of an index. The key is the table's id and the index's name.
 #[derive(Clone, Copy, PartialEq, prost::Message, Record)]
@@ -56,6 +57,8 @@ enum Phase {
 pub(crate) struct IndexTables {
     pub states: Table<(u32, String), State>,
     pub entries: Table<EntryKey, Entry>,
+    /// After it, the entries of an index that is not unique depend on their records.
+    pub switch: Option<Arc<Switch>>,
 }
 
 /// The indexes of one table.
@@ -87,6 +90,22 @@ impl Indexes {
     /// Call it before the table opens.
     pub fn set_original(&self, names: Vec<&'static str>) {
         self.original.get_or_init(|| names);
+    }
+
+    /// Returns whether the entries of an index are dependent records.
+    fn has_dependents(&self, tx: &mut Tx, spec: &IndexSpec) -> Result<bool, Error> {
+        match &self.stored.switch {
+            Some(switch) if !spec.is_unique => {
+                self.stored.entries.check_open(tx)?;
+                switch.is_on(tx)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// `parent` is the index of a record in the transaction's set.
+    fn dependent<'a>(&'a self, key: &'a [u8], parent: usize) -> Dependent<'a> {
+        Dependent { table: self.stored.entries.erased(), key, parent }
     }
 
     fn describe_duplicate(&self, spec: &IndexSpec, value: &[u8], keys: [&[u8]; 2]) -> Duplicate {

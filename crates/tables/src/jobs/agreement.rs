@@ -6,6 +6,7 @@ use wire::cache::message::LogSupport;
 
 use super::{Failure, Guard, Job};
 use crate::error::Error;
+use crate::schema::declarations::set_required;
 use crate::schema::logs::Document;
 
 impl Job {
@@ -55,6 +56,25 @@ impl Job {
         let unused = (self.key.0, format!("revision {revision}"));
         self.transaction(|tx| self.jobs.progress.contains(tx, &unused)).await?;
         Ok(true)
+    }
+
+    /// Waits until all providers with the table have a declaration, and keeps out those that lack it. Returns false if
+    /// the guard fails meanwhile.
+    pub async fn require(&self, guard: Guard<'_>, declaration: &str) -> Result<bool, Failure> {
+        let listed = (self.table.info.id, declaration.to_owned());
+        let add = |schema: &mut Document| {
+            schema.added.insert(listed.clone());
+        };
+        let require = |schema: &mut Document| {
+            add(schema);
+            let mut required = schema.required();
+            required.insert(listed.clone());
+            set_required(&mut schema.schema, &required);
+        };
+
+        // Until the first survey ends, earlier versions may still restart. The second finds any that started between.
+        Ok(self.agree(guard, &add, Some(declaration)).await?
+            && self.agree(guard, &require, Some(declaration)).await?)
     }
 
     async fn survey(

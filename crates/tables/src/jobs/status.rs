@@ -31,6 +31,8 @@ pub struct JobStatus {
 pub enum JobKind {
     Index,
     Migration,
+    /// The switch of a table to dependent records.
+    Switch,
 }
 
 /// The state of a table job.
@@ -55,6 +57,7 @@ impl JobKind {
         match self {
             Self::Index => "index",
             Self::Migration => "migration",
+            Self::Switch => "switch",
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Visits the records of a table in batches. A batch and the cursor after it commit together, so no record is visited
-//! twice. The storage supplies only the keys; the visits read the records in the transaction.
+//! twice. The storage supplies the keys; the visits read the records in the transaction.
 
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use redirect_macros::Record;
-use storage::TableId;
+use storage::{Stored, TableId};
 use tokio::time::Instant;
 
 use super::{Failure, Guard, Job, JobState};
 use crate::error::Error;
-use crate::scan;
+use crate::scan::{self, Rows};
 use crate::schema::logs::Document;
 use crate::tx::Tx;
 
@@ -42,8 +42,8 @@ pub(crate) struct Progress {
     pub provider: String,
 }
 
-/// Visits the record with this key, which may be gone.
-pub(crate) type Visit<'a, T> = &'a (dyn Fn(&mut Tx, &[u8]) -> Result<T, Failure> + Send + Sync);
+/// Visits the record with this key. It may have changed since its row was read, or be gone.
+pub(crate) type Visit<'a, T> = &'a (dyn Fn(&mut Tx, &[u8], &Stored) -> Result<T, Failure> + Send + Sync);
 
 /// The keys of a table that begin with a prefix.
 pub(crate) struct Keys<'a> {
@@ -130,14 +130,14 @@ impl Job {
     /// Returns the size of the next batch.
     async fn run_batch(&self, pass: &Pass<'_>, before: &Progress, size: usize) -> Result<usize, Failure> {
         let began = Instant::now();
-        let keys = self.next_keys(&pass.keys, &before.cursor, size).await?;
+        let keys = self.next_rows(&pass.keys, &before.cursor, size).await?;
         let batch = self.transaction_uncached(|tx| {
             if !(pass.guard)(tx)? || self.jobs.progress.get(tx, &self.key)?.as_deref() != Some(before) {
                 return Ok(());
             }
             let changed = visit_all(tx, &keys, pass.visit)?.into_iter().filter(|changed| *changed).count();
             let after = Progress {
-                cursor: keys.last().cloned().unwrap_or_default(),
+                cursor: keys.last().map(|(key, _)| key.clone()).unwrap_or_default(),
                 records: before.records + keys.len() as u64,
                 changed: before.changed + changed as u64,
                 is_done: keys.is_empty(),
@@ -153,15 +153,15 @@ impl Job {
             }
             // A smaller batch conflicts less, and isolates a record that fails.
             (Err(_), [_, _, ..]) => Ok(keys.len().div_ceil(4)),
-            (Err(failure), [key]) if pass.keys.table == self.table.info.id && is_permanent(&failure) => {
+            (Err(failure), [(key, _)]) if pass.keys.table == self.table.info.id && is_permanent(&failure) => {
                 Err(Failure::Record(format!("record {}: {failure}", (self.table.describe_key)(key))))
             }
             (Err(failure), _) => Err(failure),
         }
     }
 
-    /// Returns up to `count` stored keys above `after`, and none at the end.
-    pub async fn next_keys(&self, keys: &Keys<'_>, after: &[u8], count: usize) -> Result<Vec<Bytes>, Error> {
+    /// Returns up to `count` rows above `after`, and none at the end.
+    pub async fn next_rows(&self, keys: &Keys<'_>, after: &[u8], count: usize) -> Result<Rows, Error> {
         let from = match after.max(keys.prefix) {
             [] => Bound::Unbounded,
             after => Bound::Excluded(after.to_vec()),
@@ -173,7 +173,7 @@ impl Job {
             bytes += stored.value.len();
             fits && key.starts_with(keys.prefix)
         });
-        Ok(within.map(|(key, _)| key).collect())
+        Ok(within.collect())
     }
 
     /// Runs a transaction, and then evicts the records that it had to load.
@@ -185,17 +185,10 @@ impl Job {
     }
 }
 
-/// Visits every key. It continues after a cache miss, so that all misses are fetched together.
-pub(crate) fn visit_all<T>(tx: &mut Tx, keys: &[Bytes], visit: Visit<'_, T>) -> Result<Vec<T>, Failure> {
-    let mut results = Vec::with_capacity(keys.len());
-    for key in keys {
-        match catch_panic(|| visit(tx, key)) {
-            Ok(result) => results.push(result),
-            Err(_) if tx.has_missed() => {}
-            Err(failure) => return Err(failure),
-        }
-    }
-    if tx.has_missed() { Err(Error::NotYet.into()) } else { Ok(results) }
+/// Visits every row. Its cache misses are fetched together.
+pub(crate) fn visit_all<T>(tx: &mut Tx, rows: &Rows, visit: Visit<'_, T>) -> Result<Vec<T>, Failure> {
+    let results = tx.each(rows, |tx, (key, stored)| catch_panic(|| visit(tx, key, stored)));
+    if tx.has_missed() { Err(Error::NotYet.into()) } else { results }
 }
 
 pub(crate) fn catch_panic<T>(call: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {

@@ -22,12 +22,15 @@ mod table;
 mod write;
 
 pub use node::admin::{RecordFailure, RecordOperation, RecordRequest};
+use std::ops::Bound;
+
 use serde_json::{Value, json};
 
 pub use self::key::KeyCodec;
 use self::table::JsonTable;
 use crate::collections::Collections;
 use crate::error::Error;
+use crate::scan;
 use crate::table::catalog::Catalog;
 pub use crate::table::catalog::TableInfo;
 use crate::tx::{Attempt, CacheHandle, Options};
@@ -57,6 +60,15 @@ async fn get(
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
     let key = table.key(request)?;
+    if table.entry.has_dependents {
+        scan::apply_logs(cache).await?;
+        let rows = scan::stored_rows(cache, table.entry.info.id, Bound::Included(key.clone()), 1).await?;
+        let stored = rows.first().filter(|(found, _)| *found == key).map(|(_, stored)| &stored.value[..]);
+        return Ok(
+            json!({ "key": table.key_json(&key), "value": table.value_json(&table.decode(stored)?)? }),
+        );
+    }
+
     let mut attempt = Attempt::new(cache.clone(), Options::default());
     let read = attempt.run(|tx| match &table.collection {
         Some(collection) => table.decode(entries::get(tx, collection, &key)?.as_deref()),

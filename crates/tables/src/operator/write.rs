@@ -63,7 +63,7 @@ pub(super) async fn write(
 }
 
 fn check(table: &JsonTable, request: &RecordRequest) -> Result<(), RecordFailure> {
-    let why = if table.entry.info.internal {
+    let why = if table.entry.info.internal || table.entry.has_dependents {
         "it belongs to the framework and is read-only".to_owned()
     } else if table.entry.info.durability == Durability::Memory {
         "it is in memory only, so the write could be neither durable nor recorded".to_owned()

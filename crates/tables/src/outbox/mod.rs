@@ -137,7 +137,7 @@ impl<T: prost::Message> Outbox<T> {
         let named = &self.named;
         let (number, order) = named.numbers.next_in_order(tx)?;
         let key = (named.name.clone(), named.node.clone(), number);
-        named.entries.put(tx, &key, Entry { message: message.encode_to_vec(), order })?;
+        named.entries.put_new(tx, &key, Entry { message: message.encode_to_vec(), order })?;
         let there = named.clone();
         tx.on_commit(move || there.committed(number));
         Ok(EntryId(number))

@@ -25,7 +25,10 @@ pub(super) async fn watch(outboxes: Arc<Outboxes>) {
         loop {
             // Sleep first: each outbox scans for its own entries when it opens.
             tokio::time::sleep(outboxes.interval).await;
-            if let Err(error) = look(&outboxes).await {
+            if !outboxes.cache_handle.turns.is_due(outboxes.interval) {
+                // Others scan all entries, so each outbox scans only for its own.
+                outboxes.named.lock().values().for_each(|named| named.behind.notify_one());
+            } else if let Err(error) = look(&outboxes).await {
                 tracing::debug!(%error, "failed to scan outbox entries; retrying");
             }
         }

@@ -21,14 +21,24 @@ use crate::index_spec::IndexSpec;
 const REQUIRES: &str = ", with indexes that need Linkstead 0.1.2: ";
 const SEPARATOR: &str = "; ";
 
+/// The declaration of a table with dependent records. Release 0.1.2 shows it as the name of an index.
+pub(crate) const DEPENDENTS: &str = "dependent records, which need a later release";
+
 /// Declarations with their tables.
 pub(crate) type Declarations = BTreeSet<(TableId, String)>;
 
-/// The indexes of a compiled record type.
+/// The declarations of an open table.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Declared {
     pub indexes: &'static [IndexSpec],
     pub removed: &'static [&'static str],
+    pub has_dependents: bool,
+}
+
+impl Declared {
+    pub fn all(self) -> impl Iterator<Item = &'static str> {
+        self.indexes.iter().map(|index| index.declaration).chain(self.has_dependents.then_some(DEPENDENTS))
+    }
 }
 
 #[derive(Message)]
@@ -100,10 +110,10 @@ pub(super) fn merge(
     let mut refused = Vec::new();
     for (table, declared) in mine {
         if !registered.tables.iter().any(|other| other.id == table.id) {
-            all.extend(declared.indexes.iter().map(|index| (table.id, index.declaration.to_owned())));
+            all.extend(declared.all().map(|one| (table.id, one.to_owned())));
         }
         for (_, one) in all.iter().filter(|(id, _)| *id == table.id) {
-            let is_declared = declared.indexes.iter().any(|index| index.declaration == one);
+            let is_declared = declared.all().any(|own| own == one);
             if !is_declared && !declared.removed.contains(&name_of(one)) {
                 refused.push(undeclared(table.id, table.name(), one));
             }
@@ -114,6 +124,11 @@ pub(super) fn merge(
 }
 
 pub(super) fn undeclared(id: TableId, table: &str, declaration: &str) -> Refused {
+    if declaration == DEPENDENTS {
+        let why = "it has dependent records; call `Builder::dependent_records` in every program that uses this storage";
+        return Refused { id, table: table.to_owned(), field: None, why: why.to_owned() };
+    }
+
     let name = name_of(declaration);
     let why = format!(
         "it has the index `{declaration}`, which this version of the game does not declare in that form; declare it, \

@@ -62,7 +62,7 @@ impl Survey {
         registration: Arc<Registration>,
     ) {
         let removing = declared.removed;
-        let declared = declared.indexes.iter().map(|index| index.declaration.to_owned()).collect();
+        let declared = declared.all().map(str::to_owned).collect();
         self.state
             .lock()
             .tables
@@ -177,7 +177,7 @@ mod tests {
         survey.add_table(
             HERO,
             "hero",
-            Declared { indexes: &[], removed: &["by_name"] },
+            Declared { removed: &["by_name"], ..Declared::default() },
             Registration::open(),
         );
 

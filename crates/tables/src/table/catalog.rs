@@ -43,6 +43,8 @@ pub(crate) struct CatalogEntry {
     pub is_key: fn(&[u8]) -> bool,
     /// Formats a key for messages.
     pub describe_key: fn(&[u8]) -> String,
+    /// Such a record is cached only under its parent, which the catalog does not know.
+    pub has_dependents: bool,
     registration: Arc<Registration>,
     find_cell: FindCell,
 }
@@ -52,7 +54,7 @@ pub(crate) struct CatalogEntry {
 pub(crate) struct Catalog(Mutex<BTreeMap<TableId, Arc<CatalogEntry>>>);
 
 impl Catalog {
-    pub fn add<K: Key, V: Record<Key = K>>(&self, table: Table<K, V>) {
+    pub fn add<K: Key, V: Record<Key = K>>(&self, table: Table<K, V>, has_dependents: bool) {
         let info = TableInfo {
             name: V::TABLE,
             id: V::ID,
@@ -72,6 +74,7 @@ impl Catalog {
             erased,
             is_key: |key| decode::<K>(key).is_some(),
             describe_key: describe::<K>,
+            has_dependents,
             registration,
             find_cell,
         });
@@ -112,6 +115,7 @@ impl CatalogEntry {
             erased,
             is_key,
             describe_key: |key| format!("{key:02x?}"),
+            has_dependents: false,
             registration,
             find_cell: Box::new(move |_, _| Err(refusal.clone())),
         }

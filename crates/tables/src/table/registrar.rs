@@ -52,15 +52,34 @@ impl Registrar {
         registration: Arc<Registration>,
         gate: Arc<Registration>,
     ) -> Table<K, V> {
+        let declared = Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES, has_dependents: false };
+        self.create(declared, registration, gate)
+    }
+
+    /// Like [`table`](Self::table), and declares that it has dependent records.
+    pub fn table_of_dependents<K: Key, V: Record<Key = K>>(&self) -> Table<K, V> {
+        let registration = Registration::pending();
+        self.create(
+            Declared { has_dependents: true, ..Declared::default() },
+            registration.clone(),
+            registration,
+        )
+    }
+
+    fn create<K: Key, V: Record<Key = K>>(
+        &self,
+        declared: Declared,
+        registration: Arc<Registration>,
+        gate: Arc<Registration>,
+    ) -> Table<K, V> {
         if !registration.is_open() {
-            let declared = Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES };
             self.cache.survey.add_table(V::ID, V::TABLE, declared, gate.clone());
             self.await_too(registration.clone());
             self.work
                 .register(Waiting { subject: Subject::Table(TableShape::of::<V>(), declared), registration });
         }
         let table = Table::new(self.cache.clone(), gate);
-        self.catalog.add(table.clone());
+        self.catalog.add(table.clone(), declared.has_dependents);
         table
     }
 

@@ -6,7 +6,7 @@
 use node::lock::OwnedMutexGuard;
 use storage::RECORD_BYTES_MAX;
 
-use super::set::{Entry, Set};
+use super::set::{Entry, Role, Set};
 use super::{Level, Tx};
 use crate::cache::calls::Call;
 use crate::cache::watchers::Invalidation;
@@ -49,6 +49,9 @@ impl Entry {
 
     /// Validates this record.
     fn validate(&self, cell: &Cell, level: Level, term: u64) -> Result<(), Stop> {
+        if self.role == Role::Dependent {
+            return if self.written && cell.gone { Err(Stop::Conflict) } else { Ok(()) };
+        }
         if cell.gone {
             return Err(Stop::Conflict);
         }
@@ -100,9 +103,10 @@ impl Tx {
         }
     }
 
-    /// The records that it has read or written, and how it uses each.
+    /// The records that it has read or written, and how it uses each. Their parents stand for dependent records.
     pub(crate) fn touched(&self) -> Vec<(CellRef, Mode)> {
-        self.set.entries.iter().map(|entry| (entry.cell.clone(), entry.mode())).collect()
+        let with_grants = self.set.entries.iter().filter(|entry| entry.role != Role::Dependent);
+        with_grants.map(|entry| (entry.cell.clone(), entry.mode())).collect()
     }
 
     /// Queues the commit callbacks in commit order.
@@ -265,10 +269,13 @@ impl Tx {
         let mut first = false;
         for (cell, entry) in locked.iter_mut().zip(&mut set.entries) {
             if !entry.written {
+                if let (Role::Barrier, Some(joined)) = (entry.role, &joined) {
+                    cell.permit.await_batch(joined.cut);
+                }
                 continue;
             }
             let value = std::mem::take(&mut entry.value);
-            if cell.shelf.is_listened_to() {
+            if entry.changed && cell.shelf.is_listened_to() {
                 let (shelf, key) = (cell.shelf.clone(), cell.key.clone());
                 let (before, after) = (cell.value.clone(), value.clone());
                 let notify: Call = Box::new(move || shelf.tell(&key, &before, &after));
@@ -308,7 +315,7 @@ impl Tx {
 fn add_history(locked: &[&mut Cell], set: &Set, by: By, forced: bool, joined: &mut Joined<'_>) {
     let (mut changes, mut bytes) = (Vec::new(), 0);
     for (cell, entry) in locked.iter().zip(&set.entries) {
-        if entry.written && !cell.own && (forced || cell.shelf.meta().history) {
+        if entry.changed && !cell.own && (forced || cell.shelf.meta().history) {
             bytes += cell.kept.as_ref().map_or(entry.bytes, |kept| kept.len()) + cell.key.len();
             changes.push(PendingChange::of(cell));
         }
@@ -320,9 +327,17 @@ fn add_history(locked: &[&mut Cell], set: &Set, by: By, forced: bool, joined: &m
 
 /// Returns true if this is the only unflushed record.
 fn write(cell: &mut Cell, entry: &mut Entry, value: Held, joined: &mut Joined<'_>) -> bool {
-    if !cell.commit(value, entry.kept.take(), joined.cut) {
+    if entry.role == Role::Dependent {
+        cell.overwrite(entry.stamp);
+    }
+    let is_first_in_batch = match entry.changed {
+        true => cell.commit(value, entry.kept.take(), joined.cut),
+        false => cell.commit_unchanged(value, entry.kept.take(), joined.cut),
+    };
+    if !is_first_in_batch {
         return false;
     }
+
     let grown = cell.weigh(entry.bytes);
     let bytes = cell.kept.as_ref().map_or(entry.bytes, |kept| kept.len());
     joined.add(entry.cell.clone(), bytes, grown)

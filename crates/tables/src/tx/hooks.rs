@@ -11,6 +11,8 @@ use crate::error::Error;
 
 /// A record that an attempt has written.
 pub(crate) struct Write {
+    /// Its index in the set.
+    pub at: usize,
     pub key: Box<[u8]>,
     pub before: Held,
     pub after: Held,
@@ -39,11 +41,12 @@ impl Tx {
     /// Returns the attempt's writes to a table so far. It omits records that have changed since they were read,
     /// because those prevent the commit anyway.
     pub(crate) fn writes_to(&self, table: TableId) -> Vec<Write> {
-        let written = self.set.entries.iter().filter(|entry| entry.written);
-        let writes = written.filter_map(|entry| {
+        let written = self.set.entries.iter().enumerate().filter(|(_, entry)| entry.changed);
+        let writes = written.filter_map(|(at, entry)| {
             let cell = entry.cell.locked();
             let is_wanted = cell.shelf.meta().id == table && cell.stamp == entry.stamp;
             is_wanted.then(|| Write {
+                at,
                 key: cell.key.clone(),
                 before: cell.value.clone(),
                 after: entry.value.clone(),

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `set` | the read and write set |
 //! | `savepoint` | partial rollback |
+//! | `dependents` | records that need no grant or no load |
 //! | `hooks` | further writes that a table derives from the attempt's |
 //! | `commit` | validation and atomic commit |
 //! | `inputs` | the time and the IDs that retries share |
@@ -15,6 +16,7 @@
 //! | `watch` | watching the records of a read-only transaction |
 
 mod commit;
+mod dependents;
 mod effects;
 mod fast_path;
 mod hooks;
@@ -49,6 +51,7 @@ pub use crate::cache::queue::{Queue, Queued};
 pub use crate::cache::watchers::Invalidation;
 pub use crate::flush::pipeline::Committed;
 pub use commit::Finish;
+pub(crate) use dependents::Dependent;
 pub(crate) use fast_path::{First, first};
 pub(crate) use hooks::{Write, WriteHook};
 use inputs::Inputs;
@@ -331,7 +334,7 @@ impl Tx {
         }
         self.durability = self.durability.max(meta.durability);
         self.recorded |= meta.history;
-        self.set.begin_write(at);
+        self.set.begin_write(at, true);
         Ok(())
     }
 

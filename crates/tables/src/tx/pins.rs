@@ -68,7 +68,7 @@ struct Needed {
 impl Needed {
     fn is_usable(&self) -> bool {
         let cell = self.cell.locked();
-        cell.own || cell.usable() >= self.mode
+        cell.own || cell.gone && cell.permit.is_dependent() || cell.usable() >= self.mode
     }
 
     fn request(&mut self, cache: &Arc<Cache>) -> &RecordPins {
@@ -97,6 +97,8 @@ impl Pins {
         self.needed.extend(records.into_iter().map(|(cell, mode)| {
             let record = match &*cell.locked() {
                 Cell { own: true, .. } => (0, address(&cell)),
+                // Last, because its value is useless unless the parent stays pinned during the load.
+                cell if cell.permit.is_dependent() => (u128::MAX, cell.record as usize),
                 shared => (shared.record, 0),
             };
             Needed { record, cell, mode, pin: None, extended: false }

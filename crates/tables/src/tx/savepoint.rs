@@ -1,4 +1,4 @@
-//! Savepoints for partial rollback. Creating one takes constant time.
+//! The parts of a transaction, and savepoints for partial rollback. Creating one takes constant time.
 
 use super::Tx;
 
@@ -28,6 +28,25 @@ impl Tx {
     /// Releases the savepoint. Its changes become part of the enclosing scope.
     pub fn keep(&mut self, from: Savepoint) {
         self.set.keep(from.mark);
+    }
+
+    /// Runs `part` on each item, and stops at the first error. Unlike a loop with `?`, it continues after a cache miss,
+    /// so that the records of all items are fetched together and the transaction runs only a few times.
+    pub fn each<I, T, E>(
+        &mut self,
+        items: impl IntoIterator<Item = I>,
+        mut part: impl FnMut(&mut Self, I) -> Result<T, E>,
+    ) -> Result<Vec<T>, E> {
+        let mut results = Ok(Vec::new());
+        for item in items {
+            match (part(self, item), &mut results) {
+                (Ok(result), Ok(all)) => all.push(result),
+                (Err(error), _) if !self.has_missed() => return Err(error),
+                (Err(error), Ok(_)) => results = Err(error),
+                (_, Err(_)) => {}
+            }
+        }
+        results
     }
 
     /// Runs `part`, whose changes are kept if it succeeds and undone if it fails.

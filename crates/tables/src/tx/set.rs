@@ -7,6 +7,16 @@ use crate::cell::{CellRef, Held, Kept, address};
 /// Up to this many records, a linear search is faster than the index.
 const SMALL: usize = 12;
 
+/// How a record takes part in a commit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Ordinary,
+    /// Its parent's entry validates it, and its `stamp` identifies the parent's grant.
+    Dependent,
+    /// Even if it is only read, its grant stays until the commit is durable.
+    Barrier,
+}
+
 /// One record of an attempt.
 pub(super) struct Entry {
     pub cell: CellRef,
@@ -14,7 +24,12 @@ pub(super) struct Entry {
     pub stamp: u64,
     /// The value as the attempt sees it.
     pub value: Held,
+    pub role: Role,
+    /// Whether `value` is only a placeholder unless it is written, because the record was not loaded.
+    pub is_blind: bool,
     pub written: bool,
+    /// Whether a write may have changed its encoding. A parent is also written for the sake of its dependent records.
+    pub changed: bool,
     /// Whether it replaces the old record entirely, dropping unknown fields.
     pub fresh: bool,
     /// The encoding with unknown fields, computed at commit.
@@ -30,6 +45,7 @@ struct Undo {
     at: usize,
     value: Held,
     written: bool,
+    changed: bool,
     fresh: bool,
     undo: usize,
 }
@@ -80,8 +96,19 @@ impl Set {
         if at >= SMALL {
             self.index.insert(address(&cell), at);
         }
-        let (written, fresh, kept, bytes, undo) = (false, false, None, 0, 0);
-        self.entries.push(Entry { cell, stamp, value, written, fresh, kept, bytes, undo });
+        self.entries.push(Entry {
+            cell,
+            stamp,
+            value,
+            role: Role::Ordinary,
+            is_blind: false,
+            written: false,
+            changed: false,
+            fresh: false,
+            kept: None,
+            bytes: 0,
+            undo: 0,
+        });
         at
     }
 
@@ -104,15 +131,15 @@ impl Set {
     }
 
     /// Marks a record as written, saving its old value on the first write since the last savepoint.
-    pub fn begin_write(&mut self, at: usize) {
+    pub fn begin_write(&mut self, at: usize, changes: bool) {
         let entry = &mut self.entries[at];
         if self.depth > 0 && entry.undo <= self.outer {
-            let Entry { value, written, fresh, undo, .. } = entry;
-            let undo = Undo { at, value: value.clone(), written: *written, fresh: *fresh, undo: *undo };
-            self.undo.push(undo);
+            let Entry { written, changed, fresh, undo, .. } = *entry;
+            self.undo.push(Undo { at, value: entry.value.clone(), written, changed, fresh, undo });
             entry.undo = self.undo.len();
         }
         entry.written = true;
+        entry.changed |= changes;
     }
 
     /// Discards the record's unknown fields.
@@ -135,6 +162,7 @@ impl Set {
             let entry = &mut self.entries[undo.at];
             (entry.value, entry.written) = (undo.value, undo.written);
             (entry.fresh, entry.undo) = (undo.fresh, undo.undo);
+            entry.changed = undo.changed;
         }
         self.keep((len, outer));
     }

@@ -6,6 +6,7 @@
 mod codec;
 mod connection;
 mod discovery;
+mod exit_report;
 mod groups;
 mod guard;
 mod login;
@@ -32,6 +33,7 @@ use wire::cache::KEY_BYTES_MAX;
 
 use super::{Arbiter, ArbiterListener, ToArbiter};
 pub use discovery::groups;
+pub use exit_report::report_exit;
 pub use groups::Groups;
 use groups::Shards;
 use guard::{Guard, GuardedBackend};
