@@ -10,9 +10,11 @@
 //! | [`ops`] | how a subcommand reaches a running provider |
 //! | [`output`] | a subcommand's output and exit code |
 //! | [`http`] | the port of the game's own HTTP routes |
+//! | [`exit_watcher`] | the proof that a provider's process has exited |
 //! | [`traces`] | the export of traces |
 
 pub mod bots;
+pub mod exit_watcher;
 pub mod http;
 pub mod ops;
 pub mod output;

@@ -313,6 +313,14 @@ impl Arbiter {
         }
     }
 
+    /// Evicts the session of an incarnation whose process has exited. That of any other incarnation stays.
+    pub fn exited(&mut self, now: Mono, node: &NodeId, epoch: Epoch, actions: &mut Vec<Action>) {
+        let session = self.sessions.slot(node).and_then(|slot| self.sessions.living(slot));
+        if let Some(fence) = session.filter(|session| session.epoch == epoch).map(|session| session.fence) {
+            self.abandon(now, node, fence, actions);
+        }
+    }
+
     /// Returns the nodes evicted since `cursor`, and advances it.
     pub fn evicted_since(&self, cursor: &mut u64) -> Vec<NodeId> {
         let since = std::mem::replace(cursor, self.sessions.evictions);

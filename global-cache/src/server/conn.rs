@@ -305,6 +305,10 @@ impl Handler for Inbound {
                 hub.ask(self.conn, frame.meta.call, Event::Renew { session: self.session()? });
             }
             cache::BYE => hub.ask(self.conn, frame.meta.call, Event::Bye { session: self.session()? }),
+            cache::EXITED => {
+                hub.exited(&self.link.peer.node, self.link.peer.epoch);
+                self.link.goodbye(&code::SUPERSEDED, "the incarnation has no session any more");
+            }
             cache::ACQUIRE => self.acquire(frame)?,
             cache::REDUCED => {
                 let Reduced { record, seq, to, flushed } =

@@ -56,6 +56,37 @@ impl Directory {
         self.probe(now, session, node, hello, actions);
     }
 
+    /// Removes an incarnation whose process has exited. Any other incarnation of the node stays.
+    pub(super) fn exited(
+        &mut self,
+        now: Mono,
+        session: Generation,
+        hello: msg::Hello,
+        actions: &mut Vec<Action>,
+    ) {
+        let hello = msg::Hello { proto: PROTO, ..hello };
+        let node = match limits::hello(&hello, &self.settings.cluster, &self.settings.limits) {
+            Ok(node) => node,
+            Err(refusal) => {
+                refuse(session, &refusal, actions);
+                return self.closed(now, session, actions);
+            }
+        };
+
+        let is_current = self.nodes.get(&node).is_some_and(|holder| holder.epoch == Epoch(hello.epoch));
+        if let Some(owner) = self.nodes.owner(&node).filter(|_| is_current) {
+            actions.push(Action::Count(Cause::Left));
+            if self.forget_session(owner).is_some() {
+                actions.push(Action::Close { session: owner });
+            }
+            self.drop_node(now, &node, owner, actions);
+            self.admit_waiting(now, &node, actions);
+        }
+
+        close(session, &Refusal::new(code::STALE_EPOCH, "the incarnation has no session any more"), actions);
+        self.closed(now, session, actions);
+    }
+
     /// Handles an epoch reported by a node. After a restart without a store and with the clock set back, the
     /// epochs issued so far may repeat earlier ones. Their holders are disconnected and rejoin for a larger
     /// one, but only while warming up.

@@ -185,6 +185,9 @@ impl Directory {
         // Messages of a closed session may still arrive.
         let Some(known) = self.sessions.get(&session) else { return };
         let node = match (&known.stage, message) {
+            (Stage::AwaitingHello, To::Hello(hello)) if hello.proto == node::discovery::PROTO_EXITED => {
+                return self.exited(now, session, hello, actions);
+            }
             (Stage::AwaitingHello, To::Hello(hello)) => return self.hello(now, session, hello, actions),
             (Stage::Waiting { .. } | Stage::AwaitingHello, To::Bye(_)) => {
                 actions.push(Action::Close { session });

@@ -5,13 +5,14 @@ use crate::rust::Rust;
 use crate::tree::{check_each, sample};
 
 /// `tests/` plays hostile clients, and the conformance suite a faulty server; the benches dial baselines.
-/// The socket pair to a child process is no network connection, and neither are turmoil's sockets.
+/// A socket to a child process or an exit watcher is no network connection, and neither are turmoil's sockets.
 const EXEMPT: &[&str] = &[
     "crates/net/",
     "tests/",
     "clients/conformance/",
     "bench/",
     "crates/arena/src/simulation/process.rs",
+    "crates/program/src/exit_watcher.rs",
     "crates/dev/src/simulation/machine.rs",
 ];
 

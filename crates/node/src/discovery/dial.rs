@@ -275,7 +275,7 @@ async fn once<N: NetIo>(net: &N, service_manager: &Directory, addr: &str, timeou
     }
 }
 
-async fn open<N: NetIo>(
+pub(super) async fn open<N: NetIo>(
     net: &N,
     join: &Join,
     addr: &str,

@@ -8,6 +8,7 @@
 mod claims;
 mod dial;
 mod error;
+mod exit_report;
 mod ids;
 mod load;
 mod offline;
@@ -34,6 +35,7 @@ pub use claims::{CLAIMS_KEPT_MAX, CLAIMS_WAITING_MAX, Claim, ClaimError};
 pub use dial::chain;
 pub use dial::channel;
 pub use error::JoinError;
+pub use exit_report::{PROTO_EXITED, report_exit};
 pub use ids::IdsError;
 pub use load::{Load, Loads};
 pub use offline::Offline;

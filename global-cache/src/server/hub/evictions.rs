@@ -10,6 +10,7 @@ pub(super) enum Cause {
     Expired,
     Restarted,
     Abandoned,
+    Exited,
     /// An additional shard follows the first shard, which logs the cause.
     Followed,
 }
@@ -61,6 +62,7 @@ impl Evictions {
                 Cause::Expired => "its lease expired",
                 Cause::Restarted => "it restarted without logging out",
                 Cause::Abandoned => "it dropped its records after losing its lease",
+                Cause::Exited => "its watcher reported that its process has exited",
                 Cause::Followed => continue,
             };
             tracing::warn!(%node, cause, "evicted a provider; its records are free and its late writes are fenced");

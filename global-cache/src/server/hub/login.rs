@@ -47,6 +47,14 @@ impl Hub {
         inner.apply(now, Cause::Abandoned, |core, actions| core.abandon(now, node, fence, actions));
     }
 
+    /// See [`Arbiter::exited`](crate::Arbiter::exited).
+    pub fn exited(&self, node: &NodeId, epoch: Epoch) {
+        let now = self.now();
+        self.inner
+            .borrow_mut()
+            .apply(now, Cause::Exited, |core, actions| core.exited(now, node, epoch, actions));
+    }
+
     /// Ends the grace period for storages that were never used.
     pub fn skip_grace(&self, storages: &[Storage]) {
         let (now, mut skipped) = (self.now(), false);
