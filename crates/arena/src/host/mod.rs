@@ -25,6 +25,7 @@ use crate::game::Match;
 use crate::hooks::Hooks;
 pub use crate::recording::Archive;
 pub use crate::shared::Resources;
+pub use crate::shared::membership::report_exit;
 use crate::shared::{Shared, membership};
 pub use crate::simulation::MatchType;
 pub use crate::simulation::process::{serve as serve_process, serve_with as serve_process_with};

@@ -13,10 +13,11 @@ use tables::backend::{ConditionalWrite, RecordWrite};
 use tokio::time::Instant;
 
 use super::Shared;
+use super::ring::Ring;
 use crate::config::{duration, millis};
 use crate::environment::Condition;
 use crate::storage::records::HostRecord;
-use crate::storage::{HOSTS, MatchStore, seal, unseal};
+use crate::storage::{HOSTS, MatchStore, Storage, seal, unseal};
 
 /// The heartbeat interval of a small cluster. It grows with the number of hosts, up to a fifth of the lease.
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
@@ -29,6 +30,8 @@ struct Seen {
     record: HostRecord,
     version: u64,
     changed_at: Instant,
+    /// When its latest read began.
+    read_at: Instant,
     /// A heartbeat was seen. Before that, the record may be a dead host's.
     has_changed: bool,
 }
@@ -40,6 +43,8 @@ pub(crate) struct Membership {
     hosts: BTreeMap<HostId, Seen>,
     /// When the latest scan began.
     scanned_at: Option<Instant>,
+    /// When the latest read of only a few hosts began.
+    polled_at: Option<Instant>,
     /// When this host's latest heartbeat became durable.
     written_at: Option<Instant>,
 }
@@ -56,7 +61,7 @@ impl HostRecord {
 
 impl Membership {
     pub fn new(own: HostId, lease: Duration) -> Self {
-        Self { own, lease, hosts: BTreeMap::new(), scanned_at: None, written_at: None }
+        Self { own, lease, hosts: BTreeMap::new(), scanned_at: None, polled_at: None, written_at: None }
     }
 
     /// After a gap in its own heartbeats, the storage may have been down for every host. All then get a new lease.
@@ -73,28 +78,53 @@ impl Membership {
         }
         let mut before = std::mem::take(&mut self.hosts);
         for (record, version) in rows {
-            let id = record.id();
-            let seen = match before.remove(&id) {
-                Some(seen) if seen.version == version => seen,
-                old => {
-                    Seen { record, version, changed_at: now, has_changed: old.is_some() || id == self.own }
-                }
-            };
-            self.hosts.insert(id, seen);
+            let old = before.remove(&record.id());
+            self.insert(old, Seen { record, version, changed_at: now, read_at: began, has_changed: false });
         }
         self.scanned_at = Some(began);
+    }
+
+    /// Like [`observe`](Self::observe), for a few hosts. The others stay as they are.
+    pub fn observe_some(&mut self, began: Instant, now: Instant, rows: Vec<(HostRecord, u64)>) {
+        if self.scanned_at.is_some_and(|later| later > began) {
+            return;
+        }
+        for (record, version) in rows {
+            let old = self.hosts.remove(&record.id());
+            self.insert(old, Seen { record, version, changed_at: now, read_at: began, has_changed: false });
+        }
+        self.polled_at = Some(began);
+    }
+
+    fn insert(&mut self, old: Option<Seen>, new: Seen) {
+        let id = new.record.id();
+        let seen = match old {
+            Some(old) if old.version == new.version => Seen { read_at: new.read_at, ..old },
+            old => Seen { has_changed: old.is_some() || id == self.own, ..new },
+        };
+        self.hosts.insert(id, seen);
+    }
+
+    pub fn count(&self) -> usize {
+        self.hosts.len()
+    }
+
+    /// Returns whether a host's record was read only once, or has not changed since.
+    pub fn has_unproven(&self) -> bool {
+        self.hosts.values().any(|seen| !seen.has_changed)
     }
 
     /// Returns whether this host's heartbeats arrive, so that the absence of others' means something.
     pub fn is_current(&self) -> bool {
         self.scanned_at
+            .max(self.polled_at)
             .zip(self.written_at)
             .is_some_and(|(scanned, written)| scanned <= written + self.lease / 2)
     }
 
     fn is_dead(&self, id: &HostId, seen: &Seen) -> bool {
         let expires = seen.changed_at + Duration::from_millis(seen.record.lease_ms);
-        let has_expired = self.is_current() && self.scanned_at.is_some_and(|scanned| scanned > expires);
+        let has_expired = self.is_current() && seen.read_at > expires;
         let is_predecessor = id.0 == self.own.0 && id.1 < self.own.1;
         *id != self.own && (seen.record.stopped || has_expired || is_predecessor)
     }
@@ -107,10 +137,15 @@ impl Membership {
         self.alive().map(HostRecord::id).collect()
     }
 
-    /// Returns the hosts with a heartbeat in the last half of their lease.
+    /// Returns the hosts with a heartbeat in the last half of their lease. The time in which only other hosts have read a
+    /// record does not count.
     pub fn responsive(&self, now: Instant) -> impl Iterator<Item = &HostRecord> {
-        let is_recent =
-            move |seen: &Seen| now <= seen.changed_at + Duration::from_millis(seen.record.lease_ms / 2);
+        let is_recent = move |seen: &Seen| {
+            let unread = self.polled_at.map(|polled| polled.saturating_duration_since(seen.read_at));
+            now <= seen.changed_at
+                + unread.unwrap_or_default()
+                + Duration::from_millis(seen.record.lease_ms / 2)
+        };
         let responsive = self
             .hosts
             .iter()
@@ -176,6 +211,7 @@ impl Shared {
 
 pub(crate) async fn heartbeats(shared: Arc<Shared>) {
     let (mut version, mut is_failing, mut was_late) = (0, false, false);
+    let mut ring = Ring::default();
     loop {
         let (began, record) = (Instant::now(), shared.record());
         shared.stats.running.set(record.matches);
@@ -198,7 +234,7 @@ pub(crate) async fn heartbeats(shared: Arc<Shared>) {
             shared.count_uptime(&record);
             let has_gap = shared.membership.lock().written(Instant::now());
             shared.pauses.fetch_add(has_gap.into(), Ordering::Relaxed);
-            shared.scan_hosts().await
+            ring.read(&shared, &record).await
         };
         match (beat.await, is_failing) {
             (Err(error), false) => {
@@ -231,6 +267,26 @@ async fn write(store: &MatchStore, record: &HostRecord, version: &mut u64) -> Re
 
 pub(crate) async fn mark_stopped(shared: &Shared, store: &MatchStore) -> Result<(), BackendError> {
     write(store, &HostRecord { stopped: true, available: false, ..shared.record() }, &mut 0).await
+}
+
+/// Marks the host of a process that has exited as stopped, so that the others take its matches before its lease ends.
+///
+/// # Errors
+///
+/// Fails if the storage does.
+#[doc(hidden)]
+pub async fn report_exit(
+    storage: Arc<Storage>,
+    module: i32,
+    node: &str,
+    incarnation: u64,
+) -> Result<(), BackendError> {
+    let store = MatchStore { storage, module, unloads: false };
+    let stored = store.load(HOSTS, &key(&store, &(node.to_owned(), incarnation))).await?;
+    let Some((record, mut version)) = stored.and_then(|it| Some((unseal(&it.value)?, it.version))) else {
+        return Ok(());
+    };
+    write(&store, &HostRecord { stopped: true, available: false, ..record }, &mut version).await
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ mod lag;
 pub(crate) mod load;
 pub(crate) mod membership;
 mod peers;
+mod ring;
 mod uptime;
 
 use std::collections::BTreeMap;

@@ -12,6 +12,7 @@
 //! | [`EXPIRIES`] | time, match | none; schedules the removal of a match's data |
 //! | [`UNLOADED`] | match | the [`Head`] of an unloaded match, or a copy from when it was last loaded |
 //! | [`WAKEUPS`] | time, match | none; schedules the loading of a match |
+//! | [`ALERTS`] | none | none; a new version makes every host read all of [`HOSTS`] |
 
 mod committer;
 pub(crate) mod data_use;
@@ -37,6 +38,7 @@ pub(crate) const RESULTS: TableId = TableId(0xF000_0053);
 pub(crate) const EXPIRIES: TableId = TableId(0xF000_0054);
 pub(crate) const UNLOADED: TableId = TableId(0xF000_0055);
 pub(crate) const WAKEUPS: TableId = TableId(0xF000_0056);
+pub(crate) const ALERTS: TableId = TableId(0xF000_0057);
 
 /// Records per page of a scan.
 pub(crate) const PAGE: usize = 256;

@@ -21,6 +21,29 @@ pub async fn abort_cause(host: &Host, id: u64) -> AbortCause {
     eventually(async || arena(host).result(id).await.unwrap()).await.summary.unwrap_err()
 }
 
+/// Each of so many hosts reads only the heartbeats of a few, so the others must raise an alert.
+#[test]
+fn frozen_host_of_a_large_cluster_loses_its_match() {
+    const HOSTS: usize = 24;
+    paused(async {
+        let world = World::new(|_| {});
+        world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+        let others: Vec<_> = (1..HOSTS).map(|number| world.start(&format!("host-{number}"))).collect();
+        let all_count = async |hosts| others.iter().all(|host| host.placeable() == hosts).then_some(());
+        eventually(async || all_count(HOSTS).await).await;
+        for _ in 0..100 {
+            // Sleep: several leases in all, in which no unread host may count as lost.
+            tokio::time::sleep(Duration::from_millis(150)).await;
+            assert!(all_count(HOSTS).await.is_some());
+        }
+
+        let _frozen = world.pause("a").await;
+        eventually(async || (owner(&others[0], id).await.1 == 2).then_some(())).await;
+        eventually(async || all_count(HOSTS - 1).await).await;
+    });
+}
+
 /// Holds: M-24, M-34.
 #[test]
 fn frozen_host_loses_its_match_and_returns_by_itself() {
