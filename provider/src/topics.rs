@@ -22,6 +22,8 @@ pub mod prelude {
 /// Records, their tables, and transactions over them. See [`Setup::table`](crate::Setup::table).
 pub mod transactions {
     pub use redirect_macros::impl_record;
+    #[doc(hidden)]
+    pub use tables::Dependents;
     pub use tables::Index;
     pub use tables::history;
     pub use tables::index::{IndexPage, IndexPrefix, Query};

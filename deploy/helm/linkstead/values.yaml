@@ -18,6 +18,8 @@ skipRaftCheck: false
 
 # Defaults for every role. A role or a set of providers overrides them under the same names.
 defaults:
+  # For the providers' sidecar, which takes about 45 MB.
+  exitWatcherResources: { requests: { cpu: 10m, memory: 64Mi }, limits: { cpu: "1", memory: 256Mi } }
   # The Secret with ca.pem, and POD.pem and POD.key of each pod. Empty: RELEASE-ROLE-certs.
   certificatesSecret: ""
   # Seconds per stop stage. They determine node.stop, node.grace and terminationGracePeriodSeconds.
@@ -80,6 +82,8 @@ providers: {}
 #    replicas: 3
 #    # The set uses this server id and the following ones. The ranges of two sets must not overlap.
 #    firstServerId: 1
+#    # A sidecar reports a crash at once, so that the players need not wait for the leases. It needs an image of 0.1.3.
+#    exitWatcher: true
 #    config: |
 #      [provider]
 #      app_version = "1.0"

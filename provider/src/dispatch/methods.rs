@@ -105,11 +105,11 @@ fn transaction(
     mut handler: Box<Handler<'static>>,
 ) -> Running {
     Box::pin(async move {
-        let table = cx.common().once.get().filter(|_| info.once > 0);
-        let once = table.map(|table| {
+        let results = cx.common().once.get().filter(|_| info.once > 0);
+        let once = results.map(|results| {
             let group = method.group(info.route_key).unwrap_or(info.route_key);
             let (node, epoch) = &info.caller;
-            once::of_call(table, (node, *epoch), (info.module, group), info.once, info.digest)
+            once::of_call(results, (node, *epoch), (info.module, group), info.once, info.digest)
         });
 
         let durability = if info.elsewhere { Durability::Sync } else { Durability::Memory };

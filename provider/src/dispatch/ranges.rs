@@ -27,13 +27,13 @@ static PROTOCOL: Protocol = Protocol {
 };
 
 /// Returns the protocol of a module whose `once` handlers have these ids.
-pub(super) fn entry(module: i32, protocols: Vec<i32>) -> Entry {
+pub(super) fn entry(module: i32, module_name: &'static str, protocols: Vec<i32>) -> Entry {
     let protocols: Arc<[i32]> = protocols.into();
     let start: Start = Box::new(move |cx, answer, _| {
         let protocols = protocols.to_vec();
         Ok(Box::pin(async move {
             let range = |first| IssuedRange { first, count: once::RANGE_IDS, protocols };
-            let result = issue(&cx, module).await.map(range);
+            let result = issue(&cx, module, module_name).await.map(range);
 
             let body = result.as_ref().map(|range| Body::Message(range));
             if let Some(later) = answer.finish(cx.session(), &PROTOCOL, &[], body) {
@@ -45,8 +45,8 @@ pub(super) fn entry(module: i32, protocols: Vec<i32>) -> Entry {
     Entry { type_id, protocol: &PROTOCOL, start, index: HandlerIndex::NONE }
 }
 
-async fn issue(cx: &Cx, module: i32) -> Result<u64> {
+async fn issue(cx: &Cx, module: i32, module_name: &str) -> Result<u64> {
     let db =
         cx.common().db.get().ok_or_else(|| Error::framework(&code::UNAVAILABLE, "no records are open"))?;
-    db.run(|tx| once::issue_range(cx, tx, module)).await
+    db.run(|tx| once::issue_range(cx, tx, module, module_name)).await
 }

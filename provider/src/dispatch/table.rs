@@ -107,7 +107,7 @@ impl Table {
 
         // A handler that has the reserved id replaces this entry.
         if !handlers.deduplicated.is_empty() {
-            self.insert(ranges::entry(id, handlers.deduplicated));
+            self.insert(ranges::entry(id, descriptor.name, handlers.deduplicated));
         }
         if !handlers.views.is_empty() {
             super::views::entries(id, handlers.views).into_iter().for_each(|entry| self.insert(entry));

@@ -94,18 +94,17 @@ pub(crate) fn whole(type_id: TypeId, message: &dyn Encode) -> BytesMut {
 
 /// Queues a frame for many sessions of one connection. Returns the number it was queued for.
 pub(crate) fn to_many(conn: &Conn, sids: &[LinkSid], level: Level, frame: &[u8]) -> usize {
-    let mut queued = 0;
-    let mut head = Vec::with_capacity(8 * sids.len().min(SEND_SIDS_MAX));
-    for chunk in sids.chunks(SEND_SIDS_MAX) {
-        head.clear();
-        chunk.iter().for_each(|sid| head.extend_from_slice(&sid.0.to_le_bytes()));
-        if conn.link.push(&Meta::notice(link::SEND).at(level), &head, frame).is_ok() {
-            queued += chunk.len();
-        }
-    }
+    let chunks = sids.chunks(SEND_SIDS_MAX).filter(|chunk| to_chunk(conn, chunk, level, frame).is_ok());
+    let queued = chunks.map(<[_]>::len).sum();
 
     conn.pushed();
     queued
+}
+
+/// Queues a frame for up to `SEND_SIDS_MAX` sessions. The caller then calls [`Conn::pushed`].
+pub(crate) fn to_chunk(conn: &Conn, sids: &[LinkSid], level: Level, frame: &[u8]) -> Result<(), NotQueued> {
+    let head: Vec<_> = sids.iter().flat_map(|sid| sid.0.to_le_bytes()).collect();
+    conn.link.push(&Meta::notice(link::SEND).at(level), &head, frame).map(drop)
 }
 
 /// Queues a frame for every session of a linkd with this major version; 0 means all.

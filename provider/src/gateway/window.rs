@@ -38,6 +38,11 @@ impl Window {
         self.free.available_permits() == 0
     }
 
+    /// Returns a slot that no caller of [`reserve`](Self::reserve) is waiting for.
+    pub fn try_reserve(&self) -> Option<Slot<'_>> {
+        Some(Slot { window: self, permit: self.free.try_acquire().ok()? })
+    }
+
     /// Waits for a slot. Callers are served in the order of their arrival.
     pub async fn reserve(&self) -> Slot<'_> {
         Slot { window: self, permit: self.free.acquire().await.expect("the semaphore is never closed") }

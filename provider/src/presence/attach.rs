@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use base::{Account, LinkSid};
 use node::trace::{Context, Kind, Span, fail_current};
 use prost::Message;
+use tables::Durability;
 use wire::code::{self, Code};
 use wire::hello::Refusal;
 use wire::node::Frame;
@@ -86,8 +87,12 @@ impl Service {
         }
         let mut older = Vec::new();
         for _ in 0..CONFIRMATIONS_MAX {
+            // A replaced session is kicked, so it must not come back after a crash.
+            let is_only_login = matches!(request, Request::Login { .. }) && older.is_empty();
+            let durability = if is_only_login { self.login_durability } else { Durability::Sync };
+
             let mut ban = None;
-            let transition = self.transition(|machine| {
+            let transition = self.transition_with(durability, |machine| {
                 ban = self.ban(machine, to, request)?;
                 match &ban {
                     Some(ban) => Err(Error::framework(&code::KICKED, ban.notice())),

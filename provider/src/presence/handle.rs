@@ -141,6 +141,7 @@ impl Presence {
                 continue;
             }
             let stored = StoredPush { type_id: P::TYPE_ID.0 as u64, body: push.encode_to_vec() };
+            service.note_sender(tx, account, session)?;
             let outgoing = service.queues.get_or_default(tx, &session.id)?.push(stored, service.limits);
             if matches!(outgoing.first(), Some(Outgoing::Resync(_))) {
                 tx.on_commit(|| count("overflow"));

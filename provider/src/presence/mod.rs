@@ -10,6 +10,7 @@
 //! | `service` | runs transitions in transactions |
 //! | `admission` | makes transitions wait for the pacer |
 //! | `attach` | logins, resumes and the client's own requests |
+//! | `duties` | which sessions a provider's departure affects |
 //! | `monitor` | ends lost and expired sessions, also those of dead providers |
 //! | `delivery` | sends reliable pushes and channel messages to linkds |
 //! | `hooks` | the game's hooks |
@@ -18,6 +19,7 @@
 mod admission;
 pub(crate) mod attach;
 mod delivery;
+mod duties;
 pub(crate) mod handle;
 pub(crate) mod hooks;
 mod machine;

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::Account;
@@ -14,7 +15,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use wire::code;
 
-use super::machine::{Attachment, Home};
+use super::machine::{Attachment, Home, Remaining};
 use super::pacer::Change;
 use super::records::AccountSessions;
 use super::service::Service;
@@ -28,6 +29,8 @@ const TICKS_PER_RESEND: u64 = 10;
 /// Interval between scans while no provider leaves. They find a session that a provider attached after it was
 /// removed from the list.
 const SCAN_INTERVAL: Duration = Duration::from_secs(60);
+/// The listings are read again this long after a departure, since a write of the departed provider may still arrive.
+const LATE_WRITES: Duration = Duration::from_secs(5);
 const SCAN_RETRY: Duration = Duration::from_secs(1);
 const SCAN_PAGE: usize = 1_000;
 
@@ -44,8 +47,9 @@ impl Service {
         ));
         self.spawn(node::watchdog::essential(
             "the monitor of the sessions' providers",
-            self.clone().follow_homes(homes),
+            self.clone().follow_homes(homes.clone()),
         ));
+        self.spawn(node::watchdog::essential("the scan of all sessions", self.clone().scan_in_turns(homes)));
     }
 
     fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
@@ -123,7 +127,14 @@ impl Service {
                 if service.is_superseded(&due) {
                     return;
                 }
-                let settled = service.transition(|machine| machine.settle(&due.of, loss)).await;
+                let settled = service.transition(|machine| {
+                    let remaining = machine.settle(&due.of, loss)?;
+                    if remaining == Remaining::Nothing && due.of.home != service.home {
+                        service.remove_stale_listing(machine.store.tx, &due.of)?;
+                    }
+                    Ok(remaining)
+                });
+                let settled = settled.await;
                 if let Err(error) = &settled {
                     tracing::debug!(account = %due.of.account, %error, "failed to update a disconnected session; retrying");
                 }
@@ -138,46 +149,85 @@ impl Service {
         due.needs_check() && !self.watches.lock().is_current(due)
     }
 
-    /// The first provider of the list scans. If two do so for a while, the transactions make the second one harmless.
+    /// The first provider of the list takes over the duties of those that leave. If two do so for a while, the
+    /// transactions make the second one harmless.
     async fn follow_homes(self: Arc<Self>, mut homes: watch::Receiver<Homes>) {
-        let (mut before, mut was_first, mut is_due) = (BTreeSet::new(), false, true);
-        // Where a failed scan continues. A long one might otherwise never end.
-        let mut from = Bound::Unbounded;
+        let mut before = BTreeSet::new();
+        let mut was_mixed = false;
+        // Where a failed scan of all sessions continues. An earlier release may have left some without a listing.
+        let mut full_scan = Some(Bound::Unbounded);
         loop {
             let listed = homes.borrow_and_update().clone();
             let mut wait = SCAN_INTERVAL;
             if let Some(live) = listed {
-                let (has_lost, is_first) = (!before.is_subset(&live), live.first() == Some(&self.home));
-                if has_lost {
+                let has_lost = !before.is_subset(&live);
+                if has_lost && was_mixed {
                     self.replay_all();
+                    full_scan = Some(Bound::Unbounded);
                 }
-                if has_lost || !was_first {
-                    is_due = true;
-                    from = Bound::Unbounded;
+                was_mixed = self.has_earlier_peer.load(Ordering::Relaxed);
+
+                if live.first() != Some(&self.home) {
+                    full_scan = None;
+                } else if let Err(error) = self.take_over(&homes, &mut full_scan).await {
+                    tracing::debug!(%error, "failed to scan for sessions without a provider; retrying");
+                    wait = SCAN_RETRY;
+                } else if has_lost {
+                    wait = LATE_WRITES;
                 }
-                if is_first && is_due {
-                    let adopt = |orphan| self.watches.lock().adopt(self.now(), orphan);
-                    let scanned =
-                        find_orphans(&self.accounts, &mut from, &homes, || self.game_now(), adopt).await;
-                    is_due = scanned.is_err();
-                    if let Err(error) = scanned {
-                        tracing::debug!(%error, "failed to scan for sessions without a provider; retrying");
-                        wait = SCAN_RETRY;
-                    }
-                }
-                (before, was_first) = (live, is_first);
-            } else {
-                was_first = false;
+                before = live;
             }
+
             tokio::select! {
                 biased;
                 Ok(()) = homes.changed().in_order() => {}
-                () = sleep(wait) => is_due = true,
+                () = sleep(wait) => {}
             }
         }
     }
 
-    /// A provider that died may have committed a reliable push without sending it.
+    async fn take_over(
+        self: &Arc<Self>,
+        homes: &watch::Receiver<Homes>,
+        full_scan: &mut Option<Bound<Account>>,
+    ) -> Result<()> {
+        // Read each time, or a provider that starts meanwhile would lose its sessions.
+        let is_live =
+            |home: &Home| homes.borrow().as_ref().map(|live| live.contains(home)).ok_or_else(unknown_homes);
+        self.take_over_duties(&is_live).await?;
+
+        if let Some(from) = full_scan {
+            self.scan_all(from, homes).await?;
+        }
+        *full_scan = None;
+        Ok(())
+    }
+
+    /// The providers take turns to scan all sessions, which finds those without a listing or a watch.
+    async fn scan_in_turns(self: Arc<Self>, homes: watch::Receiver<Homes>) {
+        let interval = SCAN_INTERVAL.as_micros() as u64;
+        // A failed scan continues in the next turn. A long one might otherwise never end.
+        let mut from = Bound::Unbounded;
+        loop {
+            let now = node::clock::unix_micros();
+            sleep(Duration::from_micros(interval - now % interval)).await;
+
+            let round = now / interval;
+            let is_own_turn = homes.borrow().as_ref().is_some_and(|live| {
+                live.iter().nth((round % live.len().max(1) as u64) as usize) == Some(&self.home)
+            });
+            if is_own_turn && let Err(error) = self.scan_all(&mut from, &homes).await {
+                tracing::debug!(%error, "failed to scan all sessions; continuing in the next turn");
+            }
+        }
+    }
+
+    async fn scan_all(&self, from: &mut Bound<Account>, homes: &watch::Receiver<Homes>) -> Result<()> {
+        let adopt = |orphan| self.watches.lock().adopt(self.now(), orphan);
+        find_orphans(&self.accounts, from, homes, || self.game_now(), adopt).await
+    }
+
+    /// A provider of release 0.1.2 may have committed a reliable push without sending it, and without a listing.
     fn replay_all(&self) {
         for session in self.gateways.conns.all().iter().flat_map(|conn| conn.sessions().states()) {
             self.resend_soon(session.account.clone(), session.link());
@@ -200,9 +250,7 @@ async fn find_orphans(
             return Ok(());
         };
         // Read for each page, or a provider that starts during a long scan would lose its sessions.
-        let Some(live) = homes.borrow().clone() else {
-            return Err(Error::framework(&code::UNAVAILABLE, "the list of providers is unknown"));
-        };
+        let live = homes.borrow().clone().ok_or_else(unknown_homes)?;
         *from = Bound::Excluded(last.clone());
         let game_now = game_now();
         for (account, record) in &page {
@@ -216,6 +264,10 @@ async fn find_orphans(
             }
         }
     }
+}
+
+fn unknown_homes() -> Error {
+    Error::framework(&code::UNAVAILABLE, "the list of providers is unknown")
 }
 
 #[cfg(test)]

@@ -24,7 +24,9 @@ impl Queue {
         let bytes: usize = self.pushes.iter().chain([&push]).map(|push| push.body.len()).sum();
         let mut out = Vec::new();
         if self.pushes.len() >= limits.count || bytes > limits.bytes {
-            *self = Self { base: self.last(), overflowed: true, pushes: Vec::new() };
+            self.base = self.last();
+            self.overflowed = true;
+            self.pushes = Vec::new();
             out.push(Outgoing::Resync(Resync { dropped: self.base }));
         }
         out.push(numbered(self.last() + 1, &push));

@@ -97,7 +97,33 @@ pub(crate) struct Queue {
     pub overflowed: bool,
     #[prost(message, repeated, tag = "3")]
     pub pushes: Vec<StoredPush>,
+    /// The providers that have a [`Sent`] record for this session, oldest first.
+    #[prost(message, repeated, tag = "4")]
+    pub senders: Vec<Sender>,
 }
+
+#[derive(Clone, PartialEq, prost::Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct Sender {
+    #[prost(string, tag = "1")]
+    pub node: String,
+    #[prost(uint64, tag = "2")]
+    pub epoch: u64,
+}
+
+/// A provider's or a linkd's node and epoch.
+pub(crate) type Incarnation = (String, u64);
+
+/// Lists a session under its home. The rest of the key is the account, and the linkd and number of the connection.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "_session_homes", id = 0xF000_0034, key = (Incarnation, (Account, Incarnation, u64)))]
+pub(crate) struct Homed {}
+
+/// Lists a session under a provider other than its home that has sent it reliable pushes. The rest of the key is the
+/// session's id and its account.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "_session_senders", id = 0xF000_0035, key = (Incarnation, (u64, Account)))]
+pub(crate) struct Sent {}
 
 #[derive(Clone, PartialEq, prost::Message, Shape)]
 #[record(crate = "tables")]

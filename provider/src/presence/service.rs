@@ -2,6 +2,7 @@
 //! game's hooks run.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use tokio::sync::{Semaphore, oneshot};
 use wire::code;
 
 use super::delivery::Unconfirmed;
+use super::duties::Duties;
 use super::hooks::{SessionHooks, SessionInfo};
 use super::machine::{self, Attachment, Closing, Event, Home, Machine, Rules, Store};
 use super::pacer::Pacer;
@@ -46,7 +48,12 @@ pub(crate) struct Service {
     pub(super) roles: Table<u64, RoleOwner>,
     pub(super) members: Table<(String, u64), Membership>,
     pub(super) queues: Table<u64, Queue>,
+    pub(super) duties: Duties,
+    /// Whether a listed provider runs a release that lists no duties.
+    pub has_earlier_peer: AtomicBool,
     pub(super) ids: AutoKey,
+    /// The durability of a login that replaces no session.
+    pub(super) login_durability: Durability,
     pub(super) rules: Rules,
     pub(super) limits: Limits,
     pub(super) grace_ms: u64,
@@ -83,15 +90,20 @@ impl Service {
         let common = &gateways.common;
         let config = &common.game.sessions;
         let millis = |time: &Time| Duration::from(time.span()).as_millis() as u64;
+        let accounts = common.table(&db)?;
+        let queues = common.table(&db)?;
         let service = Arc::new(Self {
             gateways: gateways.clone(),
             home: Home { node: common.identity.node.clone(), epoch: common.identity.epoch },
             hooks: OnceLock::new(),
             actions: Mutex::default(),
-            accounts: common.table(&db)?,
+            duties: Duties::open(&db, &accounts, &queues)?,
+            has_earlier_peer: AtomicBool::new(false),
+            login_durability: if config.sync_logins { Durability::Sync } else { Durability::Grouped },
+            accounts,
             roles: common.table(&db)?,
             members: common.table(&db)?,
-            queues: common.table(&db)?,
+            queues,
             ids: db.auto_key("_sessions"),
             rules: Rules {
                 protection_ms: millis(&config.protection),
@@ -159,9 +171,17 @@ impl Service {
     /// run again without the hooks that cannot refuse it, so that the session can still end.
     pub(super) async fn transition<T>(
         &self,
+        code: impl FnMut(&mut Machine<TxStore<'_>>) -> Result<T>,
+    ) -> Result<T> {
+        self.transition_with(Durability::Sync, code).await
+    }
+
+    pub(super) async fn transition_with<T>(
+        &self,
+        durability: Durability,
         mut code: impl FnMut(&mut Machine<TxStore<'_>>) -> Result<T>,
     ) -> Result<T> {
-        let options = Options { durability: Durability::Sync, ..Options::default() };
+        let options = Options { durability, ..Options::default() };
         let mut skips_hooks = false;
         loop {
             let attempt = |tx: &mut Tx| {
@@ -212,6 +232,9 @@ impl Store for TxStore<'_> {
     }
 
     fn set_sessions(&mut self, account: &Account, sessions: Vec<Session>) -> Result<()> {
+        let before = self.service.accounts.get(self.tx, account)?.unwrap_or_default();
+        self.service.duties.update_homes(self.tx, account, &before.sessions, &sessions)?;
+
         match sessions.is_empty() {
             true => drop(self.service.accounts.remove(self.tx, account)?),
             false => self.service.accounts.put(self.tx, account, AccountSessions { sessions })?,
@@ -246,7 +269,7 @@ impl Store for TxStore<'_> {
                 self.notify("role_logout", |hooks, tx| hooks.role_logout(tx, info, Role(role)));
             }
             Event::Logout(reason) => {
-                self.remove_dependents(session)?;
+                self.remove_dependents(account, session)?;
                 self.notify("logout", |hooks, tx| hooks.logout(tx, info, reason));
             }
             Event::Close(why) => self.close(session, why),
@@ -284,13 +307,17 @@ impl TxStore<'_> {
         }
     }
 
-    fn remove_dependents(&mut self, session: &Session) -> Result<()> {
+    fn remove_dependents(&mut self, account: &Account, session: &Session) -> Result<()> {
         let keys: Vec<_> = session.channels.iter().map(|channel| (channel.clone(), session.id)).collect();
         self.service.members.prefetch_mut(self.tx, &keys)?;
         for key in &keys {
             self.service.members.remove(self.tx, key)?;
         }
-        if session.is_resumable() {
+        if session.is_resumable()
+            && let Some(queue) = self.service.queues.get_mut(self.tx, &session.id)?
+        {
+            let senders = std::mem::take(&mut queue.senders);
+            self.service.duties.remove_senders(self.tx, account, session.id, &senders)?;
             self.service.queues.remove(self.tx, &session.id)?;
         }
         Ok(())

@@ -83,6 +83,11 @@ enum Command {
     Data(publishing::DataArgs),
     /// Export matches, and replay them under this program's rules.
     Match(match_commands::MatchArgs),
+    /// Report the exits of the providers that connect to provider.exit_watcher.socket.
+    WatchExit,
+    /// Report the exit of the provider that started this process.
+    #[command(hide = true)]
+    ReportExit { incarnation: String },
     /// Print the version.
     Version,
     /// Simulate one match for the provider that started this process.
@@ -97,7 +102,7 @@ enum Command {
 
 /// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
 /// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `simulate`, `bots`,
-/// `check-config`, `print-config`, `protocols`, `types`, `data`, `match`, `version`.
+/// `check-config`, `print-config`, `protocols`, `types`, `data`, `match`, `watch-exit`, `version`.
 ///
 /// `game` is called once for each provider in the process. Tests start their cluster from the same function.
 ///
@@ -180,6 +185,8 @@ impl Builder {
             Command::Match(args) => {
                 args.run(Box::new(self), sources).await.unwrap_or_else(|error| exit(1, &error))
             }
+            Command::WatchExit => self.watch_exits(&sources).await,
+            Command::ReportExit { incarnation } => self.report_once(&sources, &incarnation).await,
             Command::Version => print_line(&format!("{} {}", self.name, telemetry::VERSION_TEXT)),
             Command::MatchProcess { module, instance } => self.run_match_process(module, instance),
         }

@@ -36,6 +36,7 @@ pub(crate) struct Start {
     pub reload: Reload,
     pub tracing: config::Tracing,
     pub watchdog: config::Watchdog,
+    pub flags: Vec<std::ffi::OsString>,
 }
 
 impl Builder {
@@ -74,6 +75,7 @@ impl Builder {
         self.game.sessions = extra.sessions;
         self.game.overload = extra.overload;
         self.game.records = extra.records;
+        self.game.exit_watcher = extra.exit_watcher;
 
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         if !problems.is_empty() {
@@ -189,7 +191,18 @@ impl Builder {
                 let reload = Reload { sources: args.sources(), sections: self.game_sections()? };
                 let tracing = loaded.tracing().clone();
                 let watchdog = loaded.watchdog().clone();
-                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload, tracing, watchdog })
+                let flags = args.to_flags();
+                Ok(Start {
+                    root: loaded.config,
+                    http,
+                    prepared,
+                    probes,
+                    warnings,
+                    reload,
+                    tracing,
+                    watchdog,
+                    flags,
+                })
             }
             prepared => {
                 // An ignored variable may be the cause.

@@ -8,12 +8,14 @@
 //! | `settings` | the game's own settings |
 //! | `production` | the checks for a live game |
 //! | `serve` | telemetry, the ops port and signal handling |
+//! | `exit_report` | ends the leases of a provider whose process has exited |
 //! | `reload` | reloads the overload thresholds |
 //! | `http` | the game's own HTTP routes |
 //! | `bots`, `types`, `matches` | the builder's side of these subcommands |
 
 mod bots;
 pub(crate) mod command_line;
+mod exit_report;
 pub(crate) mod http;
 pub(crate) mod load;
 mod matches;

@@ -13,6 +13,7 @@ use node::watchdog::{Runs, watch_pool, watch_thread};
 use node::{Clock, Join, Shutdown, ops, output, signal, telemetry};
 use tokio_util::sync::CancellationToken;
 
+use super::exit_report::Watcher;
 use super::load::{OPS_PORT, Start};
 use super::reload::Reload;
 use crate::runtime::handle::Running;
@@ -35,7 +36,7 @@ impl Builder {
     /// Joins the cluster and serves until a signal or an operator stops the provider. Returns the commits that
     /// call for an exit code of their own.
     pub(crate) async fn serve(self, start: Start) -> Result<Option<UnsavedCommits>> {
-        let Start { root, http, prepared, probes, warnings, reload, watchdog, .. } = start;
+        let Start { root, http, prepared, probes, warnings, reload, watchdog, flags, .. } = start;
         let Root { node: settings, provider } = root;
         let Prepared { node, security: proven, .. } = prepared;
         startup::begin(&settings, &warnings).map_err(StartError::from)?;
@@ -74,6 +75,7 @@ impl Builder {
         let serving =
             node::task::spawn(ops::serve_secured(listener, shown, late.clone(), security, cancel.clone()));
 
+        let watcher = Watcher::start(&self.game.exit_watcher, &provider, flags, &node, &service_manager);
         let starting = self.program.starting.clone();
         let running = tokio::select! {
             biased;
@@ -99,6 +101,9 @@ impl Builder {
         };
 
         cancel.cancel();
+        if let Some(watcher) = watcher.filter(|_| stopped.is_ok() && running.unsaved_for_exit().is_none()) {
+            watcher.stop().await;
+        }
         if let Some(keeping) = keeping {
             keeping.abort();
         }

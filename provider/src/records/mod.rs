@@ -21,6 +21,7 @@ mod discovery;
 mod metrics;
 mod open;
 
+pub(crate) use discovery::global_caches;
 pub(crate) use open::shared;
 
 /// A provider's database and its global-cache client.

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
 use base::Account;
-use tables::{Db, Key, Record, Table, Tx};
+use tables::{Db, Key, Record, Tx};
 use wire::code;
 
 use super::parts::Parts;
@@ -15,7 +15,7 @@ use crate::api::db::DbExt;
 use crate::presence::handle::Presence;
 use crate::shared::ban::{Ban, Bans};
 use crate::shared::error::Result;
-use crate::shared::stored_result::Done;
+use crate::shared::stored_result::{Done, Results};
 use crate::tx::once::slot_ranges;
 
 /// Stored replies per transaction.
@@ -198,24 +198,26 @@ impl PersonalData {
         self.blank_replies(parts.common.once.get().ok_or(tables::Error::Stopping)?, account).await
     }
 
-    async fn blank_replies(&self, replies: &Table<(String, u64), Done>, account: &Account) -> Result<()> {
+    async fn blank_replies(&self, results: &Results, account: &Account) -> Result<()> {
+        let replies = &results.slots;
         for range in slot_ranges(account) {
             let mut from = Bound::Included(range.start);
             loop {
-                let page =
-                    replies.scan((from, Bound::Excluded(range.end.clone())), BATCH_REPLIES_MAX).await?;
+                let page = replies
+                    .table()
+                    .scan((from, Bound::Excluded(range.end.clone())), BATCH_REPLIES_MAX)
+                    .await?;
                 let Some((last, _)) = page.last() else { break };
                 from = Bound::Excluded(last.clone());
                 let filled = page.into_iter().filter(|(_, done)| !done.reply.is_empty());
                 let slots: Vec<_> = filled.map(|(slot, _)| slot).collect();
                 let blank = self.db.transact(|tx| {
                     replies.prefetch_mut(tx, &slots)?;
-                    for slot in &slots {
-                        if let Some(done) = replies.get_mut(tx, slot)? {
-                            done.reply.clear();
-                        }
-                    }
-                    Ok(())
+                    let blank_one = |tx: &mut Tx, slot| match replies.get(tx, slot)? {
+                        Some(done) => replies.put(tx, slot, Done { reply: Vec::new(), ..*done }),
+                        None => Ok(()),
+                    };
+                    Ok(tx.each(&slots, blank_one)?)
                 });
                 blank.await?;
             }

@@ -19,6 +19,7 @@ use crate::redirect::{Owner, Owners};
 use crate::shared::error::Error;
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
+use crate::tx::once;
 
 /// Builds a module or another part of a provider, and adds it to the table.
 pub(crate) type Make = Box<dyn FnOnce(&Setup, &mut Table) -> Result<(), StartError> + Send>;
@@ -73,6 +74,10 @@ pub(super) async fn prepare<N: NetIo>(
     }
     parts.timers.start(&CallContext::without_client(&parts.gateways));
     parts.jobs.start(&parts.common);
+    if let Some(age_max) = parts.common.game.storage.reply_age_max {
+        let expiry = once::expiry::run(parts.common.clone(), age_max);
+        parts.common.pool().spawn(parts.gateways.goodbye.clone().run_until_cancelled_owned(expiry));
+    }
     Ok(table)
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::NodeId;
@@ -27,6 +28,8 @@ use crate::shared::start_error::StartError;
 
 /// Metadata key of a provider whose records no other provider can use.
 const EXTRA_PRIVATE: &str = "private_records";
+/// Metadata key of a provider that lists the sessions which depend on it. Release 0.1.2 does not.
+const EXTRA_DUTIES: &str = "lists_duties";
 /// Interval between looks at the list of providers.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -188,8 +191,11 @@ pub(super) fn start(
 ) {
     let config = &parts.common.config;
     let name = service_name(config);
-    for listing in listings.iter_mut().filter(|listing| listing.name == name && is_private(config)) {
-        listing.extra.insert(EXTRA_PRIVATE.to_owned(), "true".to_owned());
+    for listing in listings.iter_mut().filter(|listing| listing.name == name) {
+        listing.extra.insert(EXTRA_DUTIES.to_owned(), "true".to_owned());
+        if is_private(config) {
+            listing.extra.insert(EXTRA_PRIVATE.to_owned(), "true".to_owned());
+        }
     }
     let service_manager = parts.common.service_manager.clone();
     let (homes, receiver) =
@@ -220,6 +226,11 @@ async fn follow(
             tracing::error!(%error, "failed to share sessions with another provider; stopping");
             return stop.hurry();
         }
+        if let Some(service) = Service::find(&parts.gateways) {
+            let has_earlier = listed.values().any(|other| !other.service.extra.contains_key(EXTRA_DUTIES));
+            service.has_earlier_peer.store(has_earlier, Ordering::Relaxed);
+        }
+
         let usable = listed.values().filter(|other| !other.service.extra.contains_key(EXTRA_UNAVAILABLE));
         let live: BTreeSet<_> =
             usable.map(|other| Home { node: other.node.clone(), epoch: other.epoch }).collect();

@@ -74,6 +74,17 @@ impl Setup {
         self.parts.common.table(&db).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
     }
 
+    /// Opens a table of dependent records. Each may be opened once.
+    #[doc(hidden)]
+    pub fn dependents<V: Record, P: Record>(
+        &self,
+        parents: &tables::Table<P::Key, P>,
+        parent_key: fn(&V::Key) -> Option<P::Key>,
+    ) -> Result<tables::Dependents<V::Key, V>> {
+        let opened = self.db()?.dependents(parents, parent_key);
+        opened.map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
+    }
+
     /// Returns a generator of record keys that are unique across the cluster and never reused.
     ///
     /// # Errors
@@ -95,8 +106,12 @@ impl Setup {
         }
         let begun = Arc::new(Records::begin(&self.parts.common, self.storage.clone())?);
         let db = begun.db().clone();
-        db.set_write_back(&self.parts.common.game.records.write_back);
-        let once = db.table().map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
+        let game = &self.parts.common.game;
+        if game.storage.has_dependents {
+            db.enable_dependents();
+        }
+        let once = crate::tx::once::open(&db, &game.records.write_back)
+            .map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
         // These are only set here, under the lock.
         let _ = (
             self.parts.common.db.set(db.clone()),

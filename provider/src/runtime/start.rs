@@ -261,6 +261,7 @@ impl Builder {
         let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
         let mut services = discovery::services(&parts.common.config, &table.modules);
         table.presence.iter().for_each(|service| presence::start(service, &parts, &mut services, &shutdown));
+        super::turns::follow(&parts, &services);
         let linkds = list(&services, service_manager.as_ref(), linkds);
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
         let io =

@@ -8,7 +8,7 @@ use super::setup::Setup;
 use crate::dispatch::table::Table;
 use crate::shared::error::{Error, Result};
 use crate::shared::start_error::StartError;
-use crate::timers::durable::{Fired, Timer};
+use crate::timers::durable::{Fired, Tables, Timer};
 use crate::timers::recurring::Recurring;
 use crate::tx::Tx;
 
@@ -24,8 +24,7 @@ impl Setup {
         name: &'static str,
         handler: impl Fn(&mut Tx, Fired<T>) -> Result<()> + Send + Sync + 'static,
     ) -> Result<Timer<T>> {
-        let records = (self.table()?, self.auto_key("_timers")?);
-        let (timer, kind) = Timer::open(name, self.node().clone(), records, handler)?;
+        let (timer, kind) = Timer::open(name, self.node().clone(), self.timer_tables()?, handler)?;
         let mut kinds = self.parts.timers.kinds.lock();
         if kinds.iter().any(|other| other.name == name) {
             let text = format!("timer {name:?} is declared twice; clone the first handle");
@@ -33,6 +32,13 @@ impl Setup {
         }
         kinds.push(kind);
         Ok(timer)
+    }
+
+    fn timer_tables(&self) -> Result<Tables> {
+        self.shared(|| {
+            let opened = Tables::open(&self.db()?, self.table()?);
+            opened.map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
+        })
     }
 }
 

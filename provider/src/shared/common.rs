@@ -27,7 +27,7 @@ use super::overload::scheduler::Scheduler;
 use super::records_config::RecordsExtra;
 use super::sessions_config::SessionsConfig;
 use super::settings::GameSettings;
-use super::stored_result::Done;
+use super::stored_result::Results;
 use crate::shared::lock_order;
 
 /// The identity of this provider.
@@ -49,7 +49,16 @@ pub(crate) struct GameInputs {
     pub records: RecordsExtra,
     pub matches: arena::Config,
     pub control: ControlConfig,
+    pub exit_watcher: super::http_config::ExitWatcherConfig,
     pub codes: AllCodes,
+    pub storage: StorageChoices,
+}
+
+/// The game's choices of how records are stored. They belong to its version, not to its configuration.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct StorageChoices {
+    pub has_dependents: bool,
+    pub reply_age_max: Option<std::time::Duration>,
 }
 
 /// Identity, configuration, metrics and the worker pool.
@@ -67,7 +76,7 @@ pub(crate) struct Common {
     pub scheduler: Scheduler,
     /// The database, set when a module first requests a table.
     pub db: OnceLock<Db>,
-    pub once: OnceLock<Table<(String, u64), Done>>,
+    pub once: OnceLock<Results>,
     /// Set before anything is served, if this provider enforces bans.
     pub bans: OnceLock<Bans>,
     /// The tags of `route_by` fields that are given by name, by module and protocol id.

@@ -29,12 +29,30 @@ pub struct ProviderExtra {
     pub(crate) matches: arena::Config,
     /// The connection to the control plane.
     pub(crate) control: ControlConfig,
+    /// The process that reports this one's exit, so that its players need not wait for its leases.
+    pub(crate) exit_watcher: ExitWatcherConfig,
 }
 
 impl ProviderExtra {
     pub(crate) fn new(http: &HttpConfig, game: &GameInputs) -> Self {
-        let GameInputs { sessions, overload, records, matches, control, .. } = game.clone();
-        Self { http: http.clone(), sessions, overload, records, matches, control }
+        let GameInputs { sessions, overload, records, matches, control, exit_watcher, .. } = game.clone();
+        Self { http: http.clone(), sessions, overload, records, matches, control, exit_watcher }
+    }
+}
+
+/// The process that reports this one's exit.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct ExitWatcherConfig {
+    /// Whether a provider with a mesh or a global cache has a watcher.
+    pub enabled: bool,
+    /// The socket of a `watch-exit` process on this machine. Empty: the watcher is a child process.
+    pub socket: std::path::PathBuf,
+}
+
+impl Default for ExitWatcherConfig {
+    fn default() -> Self {
+        Self { enabled: true, socket: std::path::PathBuf::new() }
     }
 }
 

@@ -29,6 +29,9 @@ pub(crate) struct SessionsConfig {
     /// Route each request of a static `hash_role` module by the session's role. Otherwise such a module is bound at
     /// the login, where no role exists.
     pub route_by_role: bool,
+    /// Whether a login waits until its session is stored. Otherwise a provider's crash ends the sessions of its last
+    /// milliseconds, and their clients log in again. A login that replaces a session or writes a `sync` table always waits.
+    pub sync_logins: bool,
 }
 
 impl Default for SessionsConfig {
@@ -41,6 +44,7 @@ impl Default for SessionsConfig {
             reliable_max: 256,
             reliable_bytes_max: Size::kib(128),
             route_by_role: false,
+            sync_logins: true,
         }
     }
 }

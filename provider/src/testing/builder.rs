@@ -17,7 +17,7 @@ use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
 
 /// The most providers of one cluster.
-const PROVIDERS_MAX: usize = 64;
+const PROVIDERS_MAX: usize = 256;
 const LINKDS_MAX: u16 = 8;
 
 /// Configures a [`Cluster`]. Create it with [`Cluster::builder`].
@@ -46,7 +46,7 @@ impl ClusterBuilder {
         Self { has_game_logins: true, ..self }
     }
 
-    /// Sets the number of providers, from 1 (the default) to 64.
+    /// Sets the number of providers, from 1 (the default) to 256.
     pub fn providers(self, providers: usize) -> Self {
         Self { providers, ..self }
     }

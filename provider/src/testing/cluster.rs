@@ -119,6 +119,7 @@ impl Cluster {
         // A restart may bring a version of the game with further settings.
         let own = std::mem::replace(&mut game.game, self.inputs.clone());
         game.game.settings.fill_from(own.settings);
+        game.game.storage = own.storage;
 
         let storage = self.storage.clone();
         let paused = self.paused.subscribe();

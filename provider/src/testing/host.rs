@@ -26,7 +26,7 @@ pub(super) struct Host {
     // Dropped first, so that dropping the provider starts no graceful stop.
     place: Place,
     pub provider: Provider,
-    database: Arc<Connection>,
+    pub database: Arc<Connection>,
 }
 
 /// Where a provider runs.

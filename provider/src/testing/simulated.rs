@@ -161,6 +161,12 @@ impl Cluster {
         Ok(Box::pin(self.services().start_again(name)).await?)
     }
 
+    /// Returns for each running provider how many rows of each table it has read from the storage.
+    #[doc(hidden)]
+    pub fn rows_read(&self) -> Vec<std::collections::BTreeMap<tables::TableId, u64>> {
+        self.running().map(|host| host.database.rows_read()).collect()
+    }
+
     pub(super) fn nodes(&self) -> Nodes {
         self.services().nodes((0..).take(self.providers.len()).map(ProviderPlan::name).collect())
     }

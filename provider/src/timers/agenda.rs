@@ -22,7 +22,7 @@ pub(super) const QUEUED_MAX: usize = 16_384;
 /// Transactions of one kind at a time.
 const RUNNING_MAX: usize = 256;
 /// How overdue another provider's timer must be before this one fires it.
-const TAKEOVER_MS: u64 = 2_000;
+pub(super) const TAKEOVER_MS: u64 = 2_000;
 /// How long a provider counts as absent after a takeover of one of its timers.
 const ABSENCE_MS: u64 = 30_000;
 
@@ -80,6 +80,11 @@ impl Agenda {
         let Some(entry) = self.entries.get_mut(&id) else { return };
         self.waiting.insert((now + backoff(entry.failures).as_millis() as u64, id));
         entry.failures += 1;
+    }
+
+    /// Returns the providers whose timers are fired here.
+    pub fn absent(&self, now: u64) -> Vec<String> {
+        self.absent.iter().filter(|(_, until)| **until > now).map(|(node, _)| node.clone()).collect()
     }
 
     pub fn is_full(&self) -> bool {

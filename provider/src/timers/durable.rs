@@ -9,7 +9,7 @@ use base::NodeId;
 use node::lock::Mutex;
 use prost::Message;
 use tables::tx::RUN_TIMEOUT;
-use tables::{AutoKey, Record, Shape, Table};
+use tables::{AutoKey, Db, Dependents, OpenError, Record, Shape, Table};
 use tokio::sync::mpsc;
 use wire::code;
 
@@ -33,6 +33,35 @@ pub(crate) struct Pending {
     /// The provider that scheduled it, which gets the first chance to fire it.
     #[prost(string, tag = "2")]
     pub node: String,
+    /// Whether it has an [`Owned`] record. A small cluster needs none.
+    #[prost(bool, tag = "3")]
+    pub is_listed: bool,
+}
+
+/// The kind, the provider, the due time and the number of a timer.
+pub(super) type OwnedKey = (String, String, u64, u64);
+
+/// Lists a timer under the provider that scheduled it, which then need not read the timers of all others.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "_timer_owners", id = 0xF000_0043, key = (String, String, u64, u64))]
+pub(crate) struct Owned {}
+
+/// The records of all kinds of timers.
+#[derive(Clone)]
+pub(crate) struct Tables {
+    db: Db,
+    pending: Table<(String, u64, u64), Pending>,
+    owned: Dependents<OwnedKey, Owned>,
+    numbers: AutoKey,
+}
+
+impl Tables {
+    pub fn open(db: &Db, pending: Table<(String, u64, u64), Pending>) -> Result<Self, OpenError> {
+        let owned = db.always_dependents::<Owned, _>(&pending, |(kind, _, due_ms, number)| {
+            Some((kind.clone(), *due_ms, *number))
+        })?;
+        Ok(Self { db: db.clone(), pending, owned, numbers: db.auto_key("_timers") })
+    }
 }
 
 /// Identifies one scheduled timer in the cluster. It is a message, so a record can hold it in order to cancel the
@@ -78,6 +107,8 @@ pub(crate) struct Kind {
     pub name: &'static str,
     pub(super) node: NodeId,
     pub(super) pending: Table<(String, u64, u64), Pending>,
+    pub(super) owned: Dependents<OwnedKey, Owned>,
+    pub(super) db: Db,
     numbers: AutoKey,
     handler: Handler,
     /// Committed timers that may be due before the next scan would find them.
@@ -102,7 +133,7 @@ impl<T: Message + Default + 'static> Timer<T> {
     pub(crate) fn open(
         name: &'static str,
         node: NodeId,
-        (pending, numbers): (Table<(String, u64, u64), Pending>, AutoKey),
+        tables: Tables,
         handler: impl Fn(&mut Tx, Fired<T>) -> Result<()> + Send + Sync + 'static,
     ) -> Result<(Self, Arc<Kind>)> {
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
@@ -118,7 +149,8 @@ impl<T: Message + Default + 'static> Timer<T> {
         });
         let (soon, receiver) = mpsc::channel(QUEUED_MAX);
         let soon_receiver = Mutex::new(Some(receiver));
-        let kind = Arc::new(Kind { name, node, pending, numbers, handler, soon, soon_receiver });
+        let Tables { db, pending, owned, numbers } = tables;
+        let kind = Arc::new(Kind { name, node, pending, owned, db, numbers, handler, soon, soon_receiver });
         Ok((Self { kind: kind.clone(), message: PhantomData }, kind))
     }
 
@@ -149,8 +181,7 @@ impl<T: Message + Default + 'static> Timer<T> {
             return Err(Error::framework(&code::LIMIT, text));
         }
         let id = TimerId { due_ms, number: kind.numbers.next(tx)? };
-        let pending = Pending { message: message.encode_to_vec(), node: kind.node.to_string() };
-        kind.pending.put(tx, &kind.key(id), pending)?;
+        kind.insert(tx, id, message.encode_to_vec())?;
         // Retries keep the time of the first attempt, so the commit may be that much later.
         if due_ms <= unix_millis(tx.now() + Duration::from(RUN_TIMEOUT)) + HORIZON_MS {
             let soon = kind.soon.clone();
@@ -166,7 +197,7 @@ impl<T: Message + Default + 'static> Timer<T> {
     ///
     /// Those of table operations.
     pub fn cancel(&self, tx: &mut tables::Tx, id: TimerId) -> Result<bool> {
-        Ok(self.kind.pending.remove(tx, &self.kind.key(id))?)
+        Ok(self.kind.remove(tx, id)?.is_some())
     }
 }
 
@@ -175,14 +206,45 @@ impl Kind {
         (self.name.to_owned(), id.due_ms, id.number)
     }
 
+    pub(super) fn owned_key(&self, node: &str, id: TimerId) -> OwnedKey {
+        (self.name.to_owned(), node.to_owned(), id.due_ms, id.number)
+    }
+
+    fn insert(&self, tx: &mut tables::Tx, id: TimerId, message: Vec<u8>) -> Result<(), tables::Error> {
+        let is_listed = self.db.turns().are_taken();
+        self.pending.put_new(
+            tx,
+            &self.key(id),
+            Pending { message, node: self.node.to_string(), is_listed },
+        )?;
+        if is_listed {
+            self.owned.put(tx, &self.owned_key(self.node.as_str(), id), Owned {})?;
+        }
+        Ok(())
+    }
+
+    /// Removes a timer and returns it, if it exists.
+    fn remove(&self, tx: &mut tables::Tx, id: TimerId) -> Result<Option<Arc<Pending>>, tables::Error> {
+        let key = self.key(id);
+        // A cache miss acquires it for writing at once.
+        if self.pending.get_mut(tx, &key)?.is_none() {
+            return Ok(None);
+        }
+
+        let pending = self.pending.get(tx, &key)?;
+        self.pending.remove(tx, &key)?;
+        if let Some(listed) = pending.as_ref().filter(|pending| pending.is_listed) {
+            self.owned.remove(tx, &self.owned_key(&listed.node, id))?;
+        }
+        Ok(pending)
+    }
+
     /// Fires a timer. Returns false if it no longer exists.
     pub(super) async fn fire(self: &Arc<Self>, cx: &Cx, id: TimerId) -> Result<bool> {
         let attempt = |mut tx: Tx| -> Running<Option<u64>> {
-            let (kind, key) = (self.clone(), self.key(id));
+            let kind = self.clone();
             Box::pin(async move {
-                kind.pending.prefetch_mut(&mut tx, std::slice::from_ref(&key))?;
-                let Some(pending) = kind.pending.get(&mut tx, &key)? else { return Ok(None) };
-                kind.pending.remove(&mut tx, &key)?;
+                let Some(pending) = kind.remove(&mut tx, id)? else { return Ok(None) };
                 (kind.handler)(&mut tx, kind.clone(), id, &pending.message).map(|()| Some(id.due_ms))
             })
         };

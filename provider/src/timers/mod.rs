@@ -16,6 +16,7 @@ pub(crate) mod calendar;
 pub(crate) mod durable;
 mod pump;
 pub(crate) mod recurring;
+mod scan;
 pub(crate) mod schedule;
 mod session;
 

@@ -1,23 +1,18 @@
 //! The task of one kind of durable timer: it scans the storage for timers that are due soon, and fires them.
 
-use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::agenda::{Agenda, HORIZON_MS, IDLE_SCAN_INTERVAL_MS, LOOKAHEAD_MS, QUEUED_MAX, SCAN_INTERVAL_MS};
-use super::durable::{Kind, Pending, TimerId};
+use super::agenda::{Agenda, HORIZON_MS, IDLE_SCAN_INTERVAL_MS, SCAN_INTERVAL_MS};
+use super::durable::Kind;
+use super::scan::{self, Found, is_near};
 use super::{SLEEP_MAX, failures, is_stopping, now_millis};
 use crate::api::cx::Cx;
 use crate::shared::common::Common;
 use crate::shared::error::Result;
-
-/// Timers per read of the storage.
-const PAGE: usize = 1_024;
-
-type Found = Vec<(TimerId, Arc<Pending>)>;
 
 /// Runs until the provider drains.
 pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
@@ -26,8 +21,8 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
     let failed_scans = metrics::counter!("linkstead_timer_scan_failures_total", "timer" => kind.name);
     let mut running = JoinSet::new();
     let hurry = Notify::new();
-    let scan_after = |delay_ms| Box::pin(scan_after(&kind, common, delay_ms, &hurry));
-    let mut scanning = scan_after(0);
+    let scan_after = |delay_ms, absent| Box::pin(scan_after(&kind, common, delay_ms, absent, &hurry));
+    let mut scanning = scan_after(0, Vec::new());
     let mut advanced = Box::pin(common.game.clock.advanced());
     while !is_stopping(common) {
         let now = now_millis(common);
@@ -52,10 +47,11 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
                 });
                 let now = now_millis(common);
                 let is_idle = found.as_ref().is_ok_and(Vec::is_empty);
-                for (id, pending) in found.into_iter().flatten().filter(|(id, _)| is_near(*id, now)) {
-                    agenda.found(now, id, Some(pending.node.as_str()).filter(|node| *node != kind.node.as_str()));
+                for (id, node) in found.into_iter().flatten().filter(|(id, _)| is_near(*id, now)) {
+                    agenda.found(now, id, Some(node.as_str()).filter(|node| *node != kind.node.as_str()));
                 }
-                scanning = scan_after(if is_idle { IDLE_SCAN_INTERVAL_MS } else { SCAN_INTERVAL_MS });
+                let delay_ms = if is_idle { IDLE_SCAN_INTERVAL_MS } else { SCAN_INTERVAL_MS };
+                scanning = scan_after(delay_ms, agenda.absent(now));
             }
             () = &mut advanced => {
                 advanced.set(common.game.clock.advanced());
@@ -73,15 +69,16 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
     }
 }
 
-/// Returns whether a timer belongs in the agenda yet.
-fn is_near(id: TimerId, now: u64) -> bool {
-    id.due_ms <= now + LOOKAHEAD_MS
-}
-
-async fn scan_after(kind: &Kind, common: &Common, delay_ms: u64, hurry: &Notify) -> Result<Found> {
+async fn scan_after(
+    kind: &Kind,
+    common: &Common,
+    delay_ms: u64,
+    absent: Vec<String>,
+    hurry: &Notify,
+) -> Result<Found> {
     pause(delay_ms, hurry).await;
     let now = now_millis(common);
-    scan(kind, now, now + HORIZON_MS).await
+    scan::share(kind, absent, now, now + HORIZON_MS).await
 }
 
 /// Waits for a delay, which `hurry` shortens to the usual interval.
@@ -92,27 +89,11 @@ async fn pause(delay_ms: u64, hurry: &Notify) {
     }
 }
 
-/// Returns the earliest timers that are due by `until`. It stops after a page whose last timer the agenda would not take.
-async fn scan(kind: &Kind, now: u64, until: u64) -> Result<Found> {
-    let mut found = Found::new();
-    let mut from = Bound::Included(kind.key(TimerId::default()));
-    while found.len() < QUEUED_MAX && found.last().is_none_or(|(id, _)| is_near(*id, now)) {
-        let to = Bound::Included(kind.key(TimerId { due_ms: until, number: u64::MAX }));
-        let page = kind.pending.scan((from, to), PAGE).await?;
-        let Some((last, _)) = page.last() else { break };
-        from = Bound::Excluded(last.clone());
-        found.extend(
-            page.into_iter().map(|((_, due_ms, number), pending)| (TimerId { due_ms, number }, pending)),
-        );
-    }
-    Ok(found)
-}
-
 /// Fires the timers that are due, in order. Returns whether there were any.
 #[cfg(feature = "dev")]
 pub(super) async fn fire_due(kind: &Arc<Kind>, cx: &Cx) -> Result<bool> {
     let now = now_millis(cx.common());
-    let due = scan(kind, now, now).await?;
+    let due = scan::all(kind, now, now).await?;
     for (id, _) in &due {
         kind.fire(cx, *id).await?;
     }

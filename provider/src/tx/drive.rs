@@ -38,7 +38,7 @@ pub(crate) struct RunOptions<'a> {
     pub protocol: &'static str,
     pub handler: HandlerIndex,
     /// The request's identity, if it is deduplicated.
-    pub once: Option<Once>,
+    pub once: Option<Once<'a>>,
     /// The minimum durability before the reply.
     pub durability: Durability,
     /// Set for a client's request, whose effects follow the replies to its session's earlier requests.
@@ -285,7 +285,7 @@ fn actor(cx: &Cx, protocol: &str) -> By {
 }
 
 /// Checks the session's fence, and returns the stored reply if the request is a duplicate.
-fn prior_result(cx: &Cx, once: Option<&Once>, tx: &mut tables::Tx) -> Result<Option<Vec<u8>>> {
+fn prior_result(cx: &Cx, once: Option<&Once<'_>>, tx: &mut tables::Tx) -> Result<Option<Vec<u8>>> {
     if let Some((service, session)) = Service::find(cx.gateways()).zip(cx.session()) {
         service.fence(tx, &session.account, &session.link())?;
     }

@@ -9,18 +9,23 @@
 //! own, divided into blocks. Consecutive ranges use different blocks, so that clients of one account do not replace
 //! each other's results.
 
+pub(crate) mod expiry;
+mod used_ids;
+
 use std::cmp::Ordering;
 use std::ops::Range;
 
 use base::{Account, Epoch, NodeId};
 use client::once::NUMBER_TAG;
-use tables::Table;
 use wire::{code, skim};
 
+use self::used_ids::BlockKey;
+pub(crate) use self::used_ids::open;
 use crate::api::cx::Cx;
 use crate::redirect::CALLS_KEPT;
 use crate::shared::error::{Error, Result};
-use crate::shared::stored_result::Done;
+use crate::shared::stored_result::{Done, Results, SlotKey};
+use crate::shared::unix_time::unix_millis;
 
 /// Results stored per account.
 const RESULTS_MAX: u64 = base::request::RESULTS_MAX as u64;
@@ -60,22 +65,39 @@ impl Body {
 
 /// Reserves the account's next range for a module, and returns its first id. The table is `sync`, so the
 /// reservation is durable before the client receives it.
-pub(crate) fn issue_range(cx: &Cx, tx: &mut tables::Tx, module: i32) -> Result<u64> {
-    let table = cx.common().once.get().ok_or(tables::Error::Stopping)?;
-    let key = (format!("\u{3}{}\u{0}{module}", cx.account().as_str()), 0);
-    let last = table.get_or_default(tx, &key)?;
+pub(crate) fn issue_range(cx: &Cx, tx: &mut tables::Tx, module: i32, module_name: &str) -> Result<u64> {
+    let Results { slots, used } = cx.common().once.get().ok_or(tables::Error::Stopping)?;
+    let account = cx.account().as_str();
+    let parent = format!("\u{2}{account}\u{0}{module_name}");
+
+    // Both cache misses are fetched in one batch.
+    let fetched = used.iter().try_for_each(|used| used.prefetch_mut(tx, std::slice::from_ref(&parent)));
+    let last = slots.table().get_or_default(tx, &(format!("\u{3}{account}\u{0}{module}"), 0))?;
+    fetched?;
     if last.request >= u64::from(u32::MAX) {
         return Err(Error::framework(&code::LIMIT, "the account has used all ranges of request ids"));
     }
 
     last.request += 1;
-    Ok(ISSUED | (last.request << POSITION_BITS))
+    let first = ISSUED | (last.request << POSITION_BITS);
+    if let Some(used) = used {
+        // The range's first requests then find their bound in the row.
+        BlockKey { parent, index: block_of(first) as usize }.note_used(used, tx, first - 1)?;
+    }
+    Ok(first)
+}
+
+fn block_of(issued_id: u64) -> u64 {
+    (issued_id >> POSITION_BITS) % BLOCKS
 }
 
 /// A deduplicated request.
-pub(crate) struct Once {
-    table: Table<(String, u64), Done>,
-    slot: (String, u64),
+pub(crate) struct Once<'a> {
+    results: &'a Results,
+    slot: SlotKey,
+    /// Present if the slot has a parent.
+    block: Option<BlockKey>,
+    has_age_limit: bool,
     epoch: u64,
     request: u64,
     digest: u64,
@@ -89,12 +111,12 @@ pub(crate) enum PriorRun {
 
 /// Reads a client request's id from `field`. Returns `None` if the handler is not deduplicated, and an error
 /// if the id is missing.
-pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &Body) -> Result<Option<Once>> {
+pub(crate) fn of<'a>(protocol: &str, field: u32, cx: &'a Cx, body: &Body) -> Result<Option<Once<'a>>> {
     if field == 0 {
         return Ok(None);
     }
 
-    let (Ok(Some(skim::Key::Number(request @ 1..))), Some(table)) =
+    let (Ok(Some(skim::Key::Number(request @ 1..))), Some(results)) =
         (skim::field(&body.bytes, field), cx.common().once.get())
     else {
         let text = format!("field {field} of {protocol} must hold a request id of 1 or more");
@@ -104,13 +126,14 @@ pub(crate) fn of(protocol: &str, field: u32, cx: &Cx, body: &Body) -> Result<Opt
     let account = cx.account().as_str();
     let digest = base::hash::parts([protocol.as_bytes(), &body.bytes]);
     let slot = if body.issued {
-        let block = (request >> POSITION_BITS) % BLOCKS;
-        (format!("\u{2}{account}\u{0}{protocol}"), block * BLOCK_SLOTS + request % BLOCK_SLOTS)
+        (format!("\u{2}{account}\u{0}{protocol}"), block_of(request) * BLOCK_SLOTS + request % BLOCK_SLOTS)
     } else {
         (format!("{account}\u{0}{protocol}"), request % RESULTS_MAX)
     };
 
-    Ok(Some(Once { table: table.clone(), slot, epoch: 0, request, digest }))
+    let block = results.used.as_ref().and_then(|_| BlockKey::of(&slot));
+    let has_age_limit = cx.common().game.storage.reply_age_max.is_some();
+    Ok(Some(Once { results, slot, block, has_age_limit, epoch: 0, request, digest }))
 }
 
 /// Returns the ranges of keys that hold the slots of an account's requests, as [`of`] names them.
@@ -120,16 +143,16 @@ pub(crate) fn slot_ranges(account: &Account) -> [Range<(String, u64)>; 2] {
 }
 
 /// Identifies a redirect call. `request` is its number for this group in the caller's incarnation.
-pub(crate) fn of_call(
-    table: &Table<(String, u64), Done>,
+pub(crate) fn of_call<'a>(
+    results: &'a Results,
     (node, epoch): (&NodeId, Epoch),
     (module, group): (i32, u32),
     request: u64,
     digest: u64,
-) -> Once {
+) -> Once<'a> {
     // Accounts and node ids contain no control characters, so this key cannot collide with a client's.
     let slot = (format!("\u{1}{node}\u{0}{module}\u{0}{group}"), request % CALLS_KEPT);
-    Once { table: table.clone(), slot, epoch: epoch.0, request, digest }
+    Once { results, slot, block: None, has_age_limit: false, epoch: epoch.0, request, digest }
 }
 
 /// A request's identity in its slot: caller epoch, request id and digest.
@@ -159,14 +182,33 @@ pub fn compare_stored(there: RequestKey, here: RequestKey) -> StoredMatch {
     }
 }
 
-impl Once {
+impl Once<'_> {
     pub(super) fn lookup(&self, tx: &mut tables::Tx) -> Result<PriorRun> {
-        let done = match self.table.get(tx, &self.slot) {
+        let Some((used, key)) = self.results.used.as_ref().zip(self.block.as_ref()) else {
+            return self.lookup_slot(tx);
+        };
+
+        let block = key.read(used, tx)?;
+        if self.request > block.highest_possible() && self.results.slots.has_switched(tx)? {
+            return Ok(PriorRun::New);
+        }
+        match self.lookup_slot(tx)? {
+            PriorRun::New if self.request <= block.expired => {
+                let text = format!("request {} is not newer than one whose reply has expired", self.request);
+                Err(Error::framework(&code::RESYNC_REQUIRED, text))
+            }
+            prior => Ok(prior),
+        }
+    }
+
+    fn lookup_slot(&self, tx: &mut tables::Tx) -> Result<PriorRun> {
+        let slots = &self.results.slots;
+        let done = match slots.get(tx, &self.slot) {
             Ok(Some(done)) => done,
             Ok(None) => return Ok(PriorRun::New),
             Err(error) => {
                 // A new request writes the slot, so it is acquired in that mode at once instead of being upgraded.
-                self.table.prefetch_mut(tx, std::slice::from_ref(&self.slot))?;
+                slots.prefetch_mut(tx, std::slice::from_ref(&self.slot))?;
                 return Err(error.into());
             }
         };
@@ -188,7 +230,11 @@ impl Once {
 
     pub fn record(&self, tx: &mut tables::Tx, reply: Vec<u8>) -> Result<()> {
         let Self { epoch, request, digest, .. } = *self;
-        let done = Done { request, digest, reply, epoch };
-        Ok(self.table.put(tx, &self.slot, done)?)
+        if let Some((used, key)) = self.results.used.as_ref().zip(self.block.as_ref()) {
+            key.note_used(used, tx, request)?;
+        }
+
+        let stored_ms = if self.has_age_limit { unix_millis(tx.now()) } else { 0 };
+        Ok(self.results.slots.put(tx, &self.slot, Done { request, digest, reply, epoch, stored_ms })?)
     }
 }

@@ -10,8 +10,10 @@ use node::lock::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 
+use super::group::Group;
 use super::updates::Value;
 use super::view::{Compute, Reads, View};
+use crate::gateway::connection::Conn;
 use crate::shared::common::Common;
 use crate::shared::error::Result;
 use crate::shared::lock_order;
@@ -35,6 +37,7 @@ pub(super) struct Feed {
     feeds: Arc<Feeds>,
     arguments: Bytes,
     state: Arc<State>,
+    groups: Mutex<Vec<Weak<Group>>, { lock_order::FEEDS }>,
     task: AbortHandle,
 }
 
@@ -62,8 +65,13 @@ impl Feeds {
         let state = Arc::<State>::default();
         let task =
             common.pool().spawn(publish(state.clone(), view.clone(), common.clone(), arguments.clone()));
-        let feed =
-            Feed { feeds: self.clone(), arguments: arguments.clone(), state, task: task.abort_handle() };
+        let feed = Feed {
+            feeds: self.clone(),
+            arguments: arguments.clone(),
+            state,
+            groups: Mutex::default(),
+            task: task.abort_handle(),
+        };
         let feed = Arc::new(feed);
         feeds.insert(arguments.clone(), Arc::downgrade(&feed));
         feed
@@ -71,6 +79,19 @@ impl Feeds {
 }
 
 impl Feed {
+    /// Returns the group of a connection's subscribers, and starts it if necessary.
+    pub fn group(&self, conn: &Arc<Conn>) -> Arc<Group> {
+        let mut groups = self.groups.lock();
+        groups.retain(|group| group.strong_count() > 0);
+        if let Some(group) = groups.iter().filter_map(Weak::upgrade).find(|group| group.is_for(conn)) {
+            return group;
+        }
+
+        let group = Group::start(conn, self.state.latest.subscribe());
+        groups.push(Arc::downgrade(&group));
+        group
+    }
+
     /// Waits until the latest snapshot includes every commit before this call, and returns the receiver of that one
     /// and all later ones. The client may have seen those commits at another provider.
     pub async fn current(&self) -> Snapshots {

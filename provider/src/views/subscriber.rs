@@ -1,5 +1,8 @@
 //! The client for which a view is computed or authorised.
 
+use std::sync::OnceLock;
+use std::time::Duration;
+
 use base::{Account, AppVersion, Role};
 
 use crate::gateway::session::Session;
@@ -24,11 +27,17 @@ pub struct Subscriber {
     account: Account,
     role: Option<Role>,
     app_version: AppVersion,
+    pub(super) interval: OnceLock<Duration>,
 }
 
 impl Subscriber {
     pub(crate) fn of(session: &Session) -> Self {
-        Self { account: session.account.clone(), role: session.role(), app_version: session.app_version }
+        Self {
+            account: session.account.clone(),
+            role: session.role(),
+            app_version: session.app_version,
+            interval: OnceLock::new(),
+        }
     }
 
     /// Returns the account logged in on the session.
@@ -44,5 +53,11 @@ impl Subscriber {
     /// Returns the client's version; 0.0.0.0 if it sent none.
     pub fn app_version(&self) -> AppVersion {
         self.app_version
+    }
+
+    /// Makes a view that is not shared wait at least this long before it runs again, up to one minute. Use it for a value
+    /// that changes more often than the player needs to see, such as a count of unread messages.
+    pub fn limit_rate(&self, interval: Duration) {
+        self.interval.get_or_init(|| interval.min(Duration::from_secs(60)));
     }
 }

@@ -36,7 +36,7 @@ impl Subscription {
     pub(super) async fn run(&self, mut updates: Updates) -> Error {
         let Err(error) = match self.view.compute {
             Compute::PerSubscriber(_) => self.evaluate(&mut updates).await,
-            Compute::Shared(_) => self.follow_feed(&mut updates).await,
+            Compute::Shared(_) => self.follow_feed(updates).await,
         };
         error
     }
@@ -57,16 +57,23 @@ impl Subscription {
             } else {
                 drop(slot);
             }
+
+            let interval = subscriber.interval.get().filter(|interval| !interval.is_zero());
+            let earliest = interval.map(|interval| tokio::time::Instant::now() + *interval);
             self.outdated(Some(&Inputs { reads, role: subscriber.role() })).await;
+            if let Some(earliest) = earliest {
+                tokio::time::sleep_until(earliest).await;
+            }
         }
     }
 
     /// The value and the authorisation are separate transactions. The subscriber is therefore authorised both before
     /// a value is read and after it, and sees nothing from before joining or after leaving.
-    async fn follow_feed(&self, updates: &mut Updates) -> Result<Infallible> {
+    async fn follow_feed(&self, mut updates: Updates) -> Result<Infallible> {
         let mut authorized = self.authorize().await?;
         let feed = self.feeds.join(&self.view, self.session.conn.provider(), &self.arguments);
         let mut snapshots = feed.current().await;
+        let group = self.view.authorize.is_none().then(|| feed.group(&self.session.conn));
         loop {
             updates.ready().await;
             let slot = self.reserve().await;
@@ -80,6 +87,11 @@ impl Subscription {
             } else {
                 drop(slot);
             }
+
+            if let Some(group) = &group {
+                updates = group.serve(updates).await;
+                continue;
+            }
             tokio::select! {
                 biased;
                 () = self.outdated(authorized.as_ref()) => authorized = self.authorize().await?,
@@ -90,7 +102,7 @@ impl Subscription {
     }
 
     async fn reserve(&self) -> Slot<'_> {
-        updates::reserve(&self.session, &self.view).await
+        updates::reserve(&self.session.conn, &self.view).await
     }
 
     /// Runs a transaction. One that waits gives up its slot and queues for another afterwards, so that an

@@ -15,6 +15,7 @@ use wire::view::{self, Ended, Piece, Update, delta};
 
 use super::view::View;
 use crate::gateway::backpressure::{self, PAUSE_BYTES};
+use crate::gateway::connection::Conn;
 use crate::gateway::send::{self, Body};
 use crate::gateway::session::Session;
 use crate::gateway::window::Slot;
@@ -39,6 +40,15 @@ impl Value {
     pub fn after(previous: &Bytes, bytes: Bytes) -> Self {
         Self { pieces: delta::encode(previous, &bytes), previous: previous.clone(), bytes }
     }
+}
+
+/// See [`Updates::step`].
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Step {
+    subscription: u64,
+    sequence: u64,
+    /// `None` if it is the value before the new one.
+    sent: Option<Bytes>,
 }
 
 /// The sending side of one subscription.
@@ -85,55 +95,111 @@ impl Updates {
         }
     }
 
+    pub fn is_ready(&self) -> bool {
+        *self.acknowledged.borrow() >= self.requested[0]
+    }
+
+    pub fn has_ended(&self) -> bool {
+        self.acknowledged.has_changed().is_err()
+    }
+
+    pub async fn reserve<'a>(&self, conn: &'a Conn) -> Slot<'a> {
+        reserve(conn, &self.view).await
+    }
+
+    /// Returns a key that subscriptions share if their updates to `value` are equal, apart from the request for an
+    /// acknowledgement.
+    pub fn step(&self, value: &Value) -> Step {
+        let sent = (!is_same(&self.sent, &value.previous)).then(|| self.sent.clone());
+        Step { subscription: self.subscription, sequence: self.sequence, sent }
+    }
+
     /// Returns whether the client lacks this value.
     pub fn is_new(&self, bytes: &Bytes) -> bool {
         self.sequence == 0 || !is_same(&self.sent, bytes) && self.sent != *bytes
     }
 
-    /// Sends a value of a feed. Its delta fits unless this client has skipped a value.
     pub async fn send_shared(&mut self, value: &Value) {
-        if is_same(&self.sent, &value.previous) {
-            self.send_pieces(value.bytes.clone(), value.pieces.clone()).await;
-        } else {
-            self.send(value.bytes.clone()).await;
-        }
+        self.send_update(value.bytes.clone(), self.next_update(self.pieces_for(value))).await;
     }
 
     pub async fn send(&mut self, bytes: Bytes) {
-        let pieces = delta::encode(&self.sent, &bytes);
-        self.send_pieces(bytes, pieces).await;
+        let update = self.next_update(delta::encode(&self.sent, &bytes));
+        self.send_update(bytes, update).await;
     }
 
-    async fn send_pieces(&mut self, bytes: Bytes, pieces: Vec<Piece>) {
-        self.sent = bytes;
-        self.sequence += 1;
-        let mut update =
-            Update { subscription: self.subscription, sequence: self.sequence, pieces, acknowledge: false };
-        let size = update.encoded_len();
-        self.bytes_since_request += size;
-        if self.bytes_since_request >= WINDOW_BYTES || self.sequence - self.requested[1] >= WINDOW_UPDATES {
-            update.acknowledge = true;
-            self.requested = [self.requested[1], self.sequence];
-            self.bytes_since_request = 0;
+    /// The delta of a feed's value fits unless this client has skipped a value.
+    fn pieces_for(&self, value: &Value) -> Vec<Piece> {
+        match is_same(&self.sent, &value.previous) {
+            true => value.pieces.clone(),
+            false => delta::encode(&self.sent, &value.bytes),
         }
-        self.view.metrics.updates.increment(1);
-        self.view.metrics.update_bytes.increment(size as u64);
+    }
+
+    fn next_update(&self, pieces: Vec<Piece>) -> Update {
+        Update { subscription: self.subscription, sequence: self.sequence + 1, pieces, acknowledge: false }
+    }
+
+    async fn send_update(&mut self, bytes: Bytes, mut update: Update) {
+        update.acknowledge = self.advance(bytes, update.encoded_len());
+
         let conn = &self.session.conn;
         let push = || push(&self.session, &self.view, view::UPDATE, &update);
         if backpressure::retry(&conn.link.outbox, push).await.is_err() {
             conn.metrics().dropped(Drop::PushNoLink);
         }
     }
+
+    /// Counts an update of this size as sent, and returns whether it requests an acknowledgement.
+    fn advance(&mut self, bytes: Bytes, size: usize) -> bool {
+        self.sent = bytes;
+        self.sequence += 1;
+        self.bytes_since_request += size;
+        self.view.metrics.updates.increment(1);
+        self.view.metrics.update_bytes.increment(size as u64);
+
+        let is_due =
+            self.bytes_since_request >= WINDOW_BYTES || self.sequence - self.requested[1] >= WINDOW_UPDATES;
+        if is_due {
+            self.requested = [self.requested[1], self.sequence];
+            self.bytes_since_request = 0;
+        }
+        is_due
+    }
 }
 
-/// Waits until the session's linkd can take another update.
-pub(super) async fn reserve<'a>(session: &'a Session, view: &View) -> Slot<'a> {
-    let outbox = &session.conn.link.outbox;
+/// Sends a value to subscriptions of one connection that have the same [`Step`].
+pub(super) async fn send_in_step(all: Vec<&mut Updates>, value: &Value) {
+    let Some(first) = all.first() else { return };
+    let conn = first.session.conn.clone();
+    let type_id = TypeId::new(first.view.module, ProtocolId(view::UPDATE));
+    let mut update = first.next_update(first.pieces_for(value));
+
+    let size = update.encoded_len();
+    let mut sids = [Vec::new(), Vec::new()];
+    for updates in all {
+        sids[usize::from(updates.advance(value.bytes.clone(), size))].push(updates.session.sid);
+    }
+
+    for (acknowledge, sids) in [false, true].into_iter().zip(sids).filter(|(_, sids)| !sids.is_empty()) {
+        update.acknowledge = acknowledge;
+        let frame = send::whole(type_id, &update);
+        let push = || send::to_chunk(&conn, &sids, Level::Critical, &frame);
+        if backpressure::retry(&conn.link.outbox, push).await.is_err() {
+            conn.metrics().dropped(Drop::PushNoLink);
+        }
+    }
+    conn.pushed();
+}
+
+/// Waits until the linkd can take another update.
+pub(super) async fn reserve<'a>(conn: &'a Conn, view: &View) -> Slot<'a> {
+    let outbox = &conn.link.outbox;
     let is_congested = || outbox.queued() >= LINK_QUEUED_BYTES_MAX;
-    if session.conn.window.is_full() || is_congested() {
+    if conn.window.is_full() || is_congested() {
         view.metrics.stalls.increment(1);
     }
-    let slot = session.conn.window.reserve().await;
+    let slot = conn.window.reserve().await;
     if is_congested() {
         outbox.wake();
         outbox.below(LINK_QUEUED_BYTES_MAX).await;

@@ -62,7 +62,8 @@ impl Observer {
             // The values are too short to refer to their predecessors.
             let value =
                 delta::apply(&[], &sent.message::<Update>().pieces).expect("a small value is sent whole");
-            self.values.push(u64::decode(value).expect("the value is a number"));
+            let value = u64::decode(value).expect("the value is a number");
+            self.values.extend(sent.sids.iter().map(|_| value));
         }
         sent.sids == [LinkSid(WRITER)]
     }

@@ -30,6 +30,8 @@ pub fn provider() -> linkstead::Builder {
     linkstead::provider("my-game")
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))
         .settings::<Settings>("game")
+        // A resend of a `once` request gets its stored reply for a week, and RESYNC_REQUIRED after that.
+        .keep_replies_for(std::time::Duration::from_secs(7 * 24 * 3_600))
         // One login per account in the cluster, pushes to any player, and resume.
         .sessions(|_| Ok(()))
         .module(mine::Mine::new)

@@ -1,17 +1,21 @@
 //! One provider's connection to the storage of a test cluster, which the test can pause or cut.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use base::{Fence, NodeId};
 use bytes::Bytes;
 use net::InOrder;
+use node::lock::Mutex;
 use tables::backend::{Answer, Applied, Batch, ConditionalWrite, Csn, Over, Stored};
 use tables::{Backend, BackendError, TableId};
 use tokio::sync::{RwLock, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::storage_link::StorageLink;
+
+type Rows = Vec<(Bytes, Stored)>;
 
 #[derive(Debug)]
 pub struct Connection {
@@ -24,6 +28,7 @@ pub struct Connection {
     writes: RwLock<()>,
     /// Only in a simulation.
     link: Option<StorageLink>,
+    rows_read: Mutex<BTreeMap<TableId, u64>>,
 }
 
 impl Connection {
@@ -39,11 +44,25 @@ impl Connection {
             rejecting: CancellationToken::new(),
             writes: RwLock::new(()),
             link,
+            rows_read: Mutex::default(),
         })
     }
 
     pub fn storage(&self) -> &Arc<dyn Backend> {
         &self.storage
+    }
+
+    /// Returns the rows of each table that were read so far. A read that finds nothing counts as one.
+    pub fn rows_read(&self) -> BTreeMap<TableId, u64> {
+        self.rows_read.lock().clone()
+    }
+
+    fn count_rows(&self, table: TableId, rows: usize) {
+        *self.rows_read.lock().entry(table).or_default() += rows.max(1) as u64;
+    }
+
+    fn counted<'a>(&'a self, table: TableId, scan: Answer<'a, Rows>) -> Answer<'a, Rows> {
+        Box::pin(async move { scan.await.inspect(|rows| self.count_rows(table, rows.len())) })
     }
 
     /// Waits for a write that has reached the storage, runs `log_out`, and then rejects all further writes. An earlier
@@ -95,6 +114,7 @@ impl Over for Connection {
     }
 
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {
+        self.count_rows(table, 1);
         self.delayed(move || self.storage.load(table, key))
     }
 
@@ -168,7 +188,7 @@ impl Over for Connection {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
-        self.delayed(move || self.storage.scan(table, from, count))
+        self.counted(table, self.delayed(move || self.storage.scan(table, from, count)))
     }
 
     fn scan_descending<'a>(
@@ -177,6 +197,6 @@ impl Over for Connection {
         from: Bound<&'a [u8]>,
         count: usize,
     ) -> Answer<'a, Vec<(Bytes, Stored)>> {
-        self.delayed(move || self.storage.scan_reverse(table, from, count))
+        self.counted(table, self.delayed(move || self.storage.scan_reverse(table, from, count)))
     }
 }

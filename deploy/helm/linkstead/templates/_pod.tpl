@@ -28,18 +28,19 @@ spec:
     runAsGroup: 65532
     fsGroup: 65532
     seccompProfile: { type: RuntimeDefault }
+  {{- if .exitWatcher }}
+  # A watcher in the provider's container would end with it.
+  initContainers:
+    - name: exit-watcher
+      restartPolicy: Always
+      {{- include "linkstead.container" . | nindent 6 }}
+      args: [watch-exit, --config, /etc/linkstead/config/values.toml, --config, /etc/linkstead/config/chart.toml]
+      resources: {{ toJson $values.exitWatcherResources }}
+  {{- end }}
   containers:
     - name: node
-      image: {{ include "linkstead.image" (dict "root" $root "component" .component "image" ($values.image | default $root.Values.image)) | quote }}
+      {{- include "linkstead.container" . | nindent 6 }}
       args: [{{ .command }}, --config, /etc/linkstead/config/values.toml, --config, /etc/linkstead/config/chart.toml]
-      env:
-        - name: LINKSTEAD_NODE__ID
-          valueFrom: { fieldRef: { fieldPath: metadata.name } }
-        - name: LINKSTEAD_NODE__HOST
-          valueFrom: { fieldRef: { fieldPath: status.podIP } }
-        {{- range concat (.env | default list) $values.env }}
-        - {{ toJson . }}
-        {{- end }}
       ports:
         - { name: probes, containerPort: 7792 }
         {{- range $port, $number := .ports }}
@@ -67,21 +68,6 @@ spec:
         successThreshold: {{ max 1 (int $values.minReadySeconds) }}
         {{- end }}
       resources: {{ toJson $values.resources }}
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: { drop: [ALL] }
-      volumeMounts:
-        - { name: config, mountPath: /etc/linkstead/config }
-        {{- range $dir, $_ := .secrets }}
-        - { name: {{ $dir }}, mountPath: /etc/linkstead/{{ $dir }} }
-        {{- end }}
-        {{- if $values.storage }}
-        - { name: data, mountPath: /var/lib/linkstead }
-        {{- end }}
-        {{- range $values.volumeMounts }}
-        - {{ toJson . }}
-        {{- end }}
   volumes:
     - name: config
       configMap: { name: {{ .name }} }
@@ -90,7 +76,43 @@ spec:
     - name: {{ $dir }}
       secret: { secretName: {{ $secret | quote }}, defaultMode: 288 }
     {{- end }}
+    {{- if .exitWatcher }}
+    - { name: exits, emptyDir: {} }
+    {{- end }}
     {{- range $values.volumes }}
     - {{ toJson . }}
     {{- end }}
+{{- end }}
+
+{{/* What the containers of a pod have in common. */}}
+{{- define "linkstead.container" -}}
+{{- $root := .root }}
+{{- $values := .values -}}
+image: {{ include "linkstead.image" (dict "root" $root "component" .component "image" ($values.image | default $root.Values.image)) | quote }}
+env:
+  - name: LINKSTEAD_NODE__ID
+    valueFrom: { fieldRef: { fieldPath: metadata.name } }
+  - name: LINKSTEAD_NODE__HOST
+    valueFrom: { fieldRef: { fieldPath: status.podIP } }
+  {{- range concat (.env | default list) $values.env }}
+  - {{ toJson . }}
+  {{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+volumeMounts:
+  - { name: config, mountPath: /etc/linkstead/config }
+  {{- range $dir, $_ := .secrets }}
+  - { name: {{ $dir }}, mountPath: /etc/linkstead/{{ $dir }} }
+  {{- end }}
+  {{- if $values.storage }}
+  - { name: data, mountPath: /var/lib/linkstead }
+  {{- end }}
+  {{- if .exitWatcher }}
+  - { name: exits, mountPath: /run/linkstead }
+  {{- end }}
+  {{- range $values.volumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
 {{- end }}

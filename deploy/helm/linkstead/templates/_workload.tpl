@@ -6,6 +6,7 @@ because a pod's name is its node id and is in its certificate.
   values     the role's values              ports    the container's ports by name, including `ops`
   settings   the role's TOML                secrets  further Secrets, by their directory under /etc/linkstead
   env        further variables              raft     whether the pods are a Raft group
+  exitWatcher  whether the pods have that sidecar
 */}}
 {{- define "linkstead.workload" -}}
 {{- $root := .root }}
@@ -19,7 +20,7 @@ because a pod's name is its node id and is in its certificate.
 {{- $secrets := merge (dict "certs" ($values.certificatesSecret | default (printf "%s-certs" $name))) (.secrets | default dict) }}
 {{- $pod := include "linkstead.pod" (dict
   "root" $root "component" .component "command" .command "ports" .ports "env" .env
-  "name" $name "values" $values "settings" $settings "secrets" $secrets "grace" $grace) }}
+  "name" $name "values" $values "settings" $settings "secrets" $secrets "grace" $grace "exitWatcher" .exitWatcher) }}
 {{- if and .raft (eq $values.updateStrategy "RollingUpdate") (not $root.Values.skipRaftCheck) }}
 {{- include "linkstead.checkRaftUpgrade" (dict "namespace" $root.Release.Namespace "name" $name "checksum" (sha256sum $pod)) }}
 {{- end }}

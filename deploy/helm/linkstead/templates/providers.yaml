@@ -35,8 +35,13 @@ env = {{ toJson . }}
 {{- fail (printf "the providers %s and %s both have server id %d; change a firstServerId" $name $otherName $first) }}
 {{- end }}
 {{- end }}
+{{- $settings := include "linkstead.providerConfig" $ }}
+{{- $exitWatcher := dig "exitWatcher" $.Values.defaults.exitWatcher $set }}
+{{- if $exitWatcher }}
+{{- $settings = print $settings "\n\n[provider.exit_watcher]\nsocket = \"/run/linkstead/exits\"" }}
+{{- end }}
 {{- include "linkstead.workload" (dict
   "root" $ "component" $name "command" "run" "values" $set "env" $env
   "ports" (dict "ops" 7703 "mesh" 7740)
-  "settings" (include "linkstead.providerConfig" $)) }}
+  "settings" $settings "exitWatcher" $exitWatcher) }}
 {{- end }}

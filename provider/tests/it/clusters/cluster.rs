@@ -82,7 +82,7 @@ async fn mistakes_name_their_cause() -> testing::Result {
     let error = Cluster::start(broken).await.err().unwrap().to_string();
     assert!(error.contains("failed to build module Empty") && error.contains("no map file"), "{error}");
     let error = Cluster::builder(provider).providers(0).start().await.err().unwrap();
-    assert_eq!(error.to_string(), "a test cluster has 1 to 64 providers");
+    assert_eq!(error.to_string(), "a test cluster has 1 to 256 providers");
 
     let mut cluster = Cluster::start(|| linkstead::provider("empty").module(|_| Ok(Empty))).await?;
     assert_eq!(cluster.record::<Vault>("guild").await.unwrap_err().to_string(), "the game has no records");

@@ -5,12 +5,14 @@
 mod api;
 mod cluster;
 mod credentials;
+mod dependents;
 mod faults;
 mod functions;
 mod generated;
 mod guild;
 mod http;
 mod indexes;
+mod large;
 mod login_queue;
 mod matches;
 mod pairs;

@@ -193,6 +193,7 @@ async fn low_latency_frees_records_within_one_request() {
     let (_server, url) = database();
     let mut cluster = Deployment::new();
     cluster.profile = "low-latency";
+    cluster.game_environment = &[("LINKSTEAD_PROVIDER__EXIT_WATCHER__ENABLED", "false")];
     let (_manager, mut cache, linkd) =
         (cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd());
     let mut holder = cluster.provider(1, &url).ready();

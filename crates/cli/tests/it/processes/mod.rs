@@ -8,6 +8,7 @@ mod configs;
 mod database;
 mod deployment;
 mod discovery;
+mod exit_watcher;
 mod global_cache;
 mod hosting;
 mod late_messages;

@@ -11,8 +11,8 @@ use super::checker::assert_detects_forgeries;
 use super::players::Players;
 use super::site::{POLL, SHORT_LEASE, Site};
 
-async fn other_provider_takes_over(kind: Kind) {
-    let mut site = Site::shared(kind, &[SHORT_LEASE]).await;
+async fn other_provider_takes_over(kind: Kind, settings: &[&str]) {
+    let mut site = Site::shared(kind, settings).await;
     let mut players = Players::seat(&site).await;
     let (owner, other) = site.owner(players.id);
     players.hit().await;
@@ -25,12 +25,18 @@ async fn other_provider_takes_over(kind: Kind) {
 /// Holds: M-29, M-39, M-48, M-49, M-50.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn match_survives_kill_on_postgres() {
-    other_provider_takes_over(Kind::Postgres).await;
+    other_provider_takes_over(Kind::Postgres, &[SHORT_LEASE, "provider.exit_watcher.enabled=false"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn match_survives_kill_on_mariadb() {
-    other_provider_takes_over(Kind::Mariadb).await;
+    other_provider_takes_over(Kind::Mariadb, &[SHORT_LEASE]).await;
+}
+
+/// Only the report of the exit can end this lease in time.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn match_of_a_killed_host_moves_before_its_lease_ends() {
+    other_provider_takes_over(Kind::Postgres, &["provider.matches.lease=60s"]).await;
 }
 
 /// The provider is killed twice, each time right after a hit.
@@ -109,7 +115,7 @@ async fn freeze_owner(kind: Kind) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn match_survives_kill_and_freeze_needs_mongodb() {
-    other_provider_takes_over(Kind::SHARDED).await;
+    other_provider_takes_over(Kind::SHARDED, &[SHORT_LEASE]).await;
     freeze_owner(Kind::SHARDED).await;
 }
 

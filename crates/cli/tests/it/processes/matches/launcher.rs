@@ -19,7 +19,7 @@ fn stdout(program: &str, args: &[&str]) -> String {
 /// Returns the process ids of the provider's children.
 fn children(site: &Site) -> Vec<String> {
     let parent = site.games["game-1"].process.id().to_string();
-    stdout("pgrep", &["-P", &parent]).lines().map(str::to_owned).collect()
+    stdout("pgrep", &["-P", &parent, "-f", "match-process"]).lines().map(str::to_owned).collect()
 }
 
 /// An orphan that has exited stays a zombie if the machine's first process does not reap it.
