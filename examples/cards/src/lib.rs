@@ -32,6 +32,7 @@ pub fn provider_with<M: Match<Setup = DuelSetup, Summary = DuelSummary>>() -> li
     let kit = ranking::add_to(kit);
     linkstead::provider("cards")
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/cards.bin")))
+        .keep_replies_for(std::time::Duration::from_secs(7 * 24 * 3_600))
         .settings::<web::Settings>("game.web")
         .data(design::PATH, design::schema())
         .live_settings::<design::Event>("game.event")

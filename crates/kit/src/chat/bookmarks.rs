@@ -72,10 +72,9 @@ impl Chat {
         for ((kind, id), _) in page.entries {
             logs.push(Log::new(player, known(kind.into())?, id));
         }
-        // All are tried before an error is returned, so that their cache misses are fetched together.
-        let summaries: Vec<_> = logs.iter().map(|log| self.summary(tx, player, log)).collect();
+        let conversations = tx.each(&logs, |tx, log| self.summary(tx, player, log))?;
         let next = page.next.map(|(kind, id)| format!("{kind}.{id}")).unwrap_or_default();
-        Ok(ConversationPage { conversations: summaries.into_iter().collect::<Result<_>>()?, next })
+        Ok(ConversationPage { conversations, next })
     }
 
     fn summary(&self, tx: &mut DbTx, player: &Account, log: &Log) -> Result<ConversationSummary> {

@@ -58,6 +58,11 @@ pub(super) struct Authorship {
     pub last_number: u64,
 }
 
+/// Marks a log that has a daily timer.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "kit_chat_swept", id = 0xF100_0056, key = LogKey, durability = "sync")]
+pub(super) struct Swept {}
+
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_mute", id = 0xF100_0053, key = Account, durability = "sync")]
 pub(super) struct MuteRecord {

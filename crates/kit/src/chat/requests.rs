@@ -28,6 +28,7 @@ impl ChatRequests {
 impl ChatRequests {
     #[view]
     fn conversations(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<ConversationPage> {
+        player.limit_rate(self.0.common.settings.chat.unread_interval.0);
         self.0.conversations(tx, player.account(), &page)
     }
 

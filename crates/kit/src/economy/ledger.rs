@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use linkstead::collections::OrderedMap;
 use linkstead::prelude::*;
-use linkstead::transactions::AutoKey;
+use linkstead::transactions::{AutoKey, Dependents};
 
 use super::catalog::{AssetKind, Catalog, MakeCatalog};
 use super::records::{
@@ -42,7 +42,7 @@ pub struct Ledger {
     pub(super) server: u32,
     pub(super) assets: Table<String, Asset>,
     pub(super) books: Table<BookKey, Book>,
-    pub(super) segments: Table<(BookKey, u64), Segment>,
+    pub(super) segments: Dependents<(BookKey, u64), Segment>,
     pub(super) balances: OrderedMap<BookKey, String, Balance>,
     pub(super) checkpoints: OrderedMap<BookKey, String, Checkpoint>,
     pub(super) items: Table<u64, Item>,
@@ -58,6 +58,7 @@ impl Ledger {
     /// Returns the handle. Fails without [`Kit::economy`](crate::Kit::economy).
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
+            let books = setup.table()?;
             Ok(Self {
                 common: Common::open_for(setup, "economy")?,
                 profiles: Profiles::open(setup)?,
@@ -69,8 +70,8 @@ impl Ledger {
                 catalog: setup.settings::<MakeCatalog>()?(setup)?,
                 server: setup.server_id().0,
                 assets: setup.table()?,
-                books: setup.table()?,
-                segments: setup.table()?,
+                segments: setup.dependents(&books, |(book, _): &(BookKey, u64)| Some(book.clone()))?,
+                books,
                 balances: setup.ordered_map()?,
                 checkpoints: setup.ordered_map()?,
                 items: setup.table()?,

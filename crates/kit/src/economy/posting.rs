@@ -149,10 +149,9 @@ impl Ledger {
     fn create_items(&self, tx: &mut DbTx, source: &Holder, goods: &Goods) -> Result<Vec<Goods>> {
         self.common.check_data(&goods.data)?;
         let ids = (0..goods.amount).map(|_| self.item_ids.next(tx)).collect::<Result<Vec<_>, _>>()?;
-        self.items.prefetch_mut(tx, &ids)?;
         let item =
             Item { asset: goods.asset.clone(), data: goods.data.clone(), owner: PostingId::new(source, 0) };
-        ids.iter().try_for_each(|id| self.items.put(tx, id, item.clone()))?;
+        tx.each(&ids, |tx, id| self.items.put_new(tx, id, item.clone()))?;
         Ok(ids.iter().map(|id| Goods::new(&goods.asset, 1).with_item(*id)).collect())
     }
 
@@ -198,9 +197,9 @@ impl Ledger {
     /// Fetches the books and items, and returns the positions that the postings will get.
     fn number(&self, tx: &mut DbTx, moves: &[Move]) -> Result<Vec<Sides>> {
         let books: Vec<_> = moves.iter().flat_map(|it| [self.book(&it.from), self.book(&it.to)]).collect();
-        self.books.prefetch_mut(tx, &books)?;
         let items: Vec<_> = moves.iter().map(|it| it.goods.item).filter(|id| *id != 0).collect();
-        self.items.prefetch_mut(tx, &items)?;
+        self.books.prefetch_mut(tx, &books).and(self.items.prefetch_mut(tx, &items))?;
+
         let mut added = BTreeMap::new();
         let mut next = |book| -> Result<PostingId> {
             let count = added.entry(book).and_modify(|count| *count += 1).or_insert(1);
@@ -257,17 +256,26 @@ impl Ledger {
             let flow = self.flows.get_or_default(tx, &flow)?;
             flow.amount = flow.amount.saturating_add(posting.amount);
         }
+
+        let has_switched = self.segments.has_switched(tx)?;
         let book = self.books.get_or_default(tx, &key)?;
         book.last_number += 1;
         book.dated_number = book.last_number;
         book.dated_period = posting.period;
         posting.number = book.last_number;
         // Concatenated protobuf messages decode as one, with their repeated fields joined.
-        book.tail.extend(Segment { postings: vec![posting] }.encode_to_vec());
+        let encoded = Segment { postings: vec![posting] }.encode_to_vec();
+        if has_switched {
+            book.recent.splice(..0, encoded);
+        } else {
+            book.tail.extend(encoded);
+        }
+
         if book.last_number.is_multiple_of(SEGMENT_POSTINGS) {
             let index = book.last_number / SEGMENT_POSTINGS - 1;
             let segment = book.decode_tail()?;
             book.tail = Vec::new();
+            book.recent = Vec::new();
             self.segments.put(tx, &(key, index), segment)?;
         }
         Ok(())

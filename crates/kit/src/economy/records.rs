@@ -8,7 +8,7 @@ use crate::messages::Change;
 /// The holder, and the provider's server id or 0.
 pub(super) type BookKey = (String, u32);
 
-/// A new record costs a round trip to the global cache and the storage, so one is created only for this many postings.
+/// A new row costs more than a longer one, so one is created only for this many postings.
 pub(super) const SEGMENT_POSTINGS: u64 = 16;
 
 /// The key of the tables that have one record.
@@ -86,6 +86,10 @@ pub(super) struct Book {
     pub dated_number: u64,
     #[prost(uint64, tag = "6")]
     pub dated_period: u64,
+    /// The encoded postings after the tail, newest first. It is used only with dependent records, since release 0.1.2
+    /// does not read it. PostgreSQL logs an update without the unchanged end of its row, which is here the older postings.
+    #[prost(bytes = "vec", tag = "7")]
+    pub recent: Vec<u8>,
 }
 
 /// Never changes. The last part of the key counts from 0.
@@ -185,8 +189,14 @@ impl Book {
     pub fn decode_tail(&self) -> Result<Segment> {
         let damaged =
             |error| format!("failed to decode a record of kit_book: {error}; restore it from a backup");
-        let segment = prost::Message::decode(self.tail.as_slice());
-        segment.map_err(|error| Error::framework(&linkstead::code::EXCEPTION, damaged(error)))
+        let decode = |bytes: &[u8]| {
+            <Segment as prost::Message>::decode(bytes)
+                .map_err(|error| Error::framework(&linkstead::code::EXCEPTION, damaged(error)))
+        };
+
+        let mut segment = decode(&self.tail)?;
+        segment.postings.extend(decode(&self.recent)?.postings.into_iter().rev());
+        Ok(segment)
     }
 }
 

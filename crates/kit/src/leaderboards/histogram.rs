@@ -84,7 +84,9 @@ impl Histogram {
         let mut counts = BTreeMap::new();
         let (_, _, bracket) = division;
         if *bracket > 0 {
-            for ((_, (sort_key, ..)), _) in store.rows.scan_prefix(&prefix, None, BRACKET_SIZE_MAX).await? {
+            for ((_, (sort_key, ..)), _) in
+                store.rows.table().scan_prefix(&prefix, None, BRACKET_SIZE_MAX).await?
+            {
                 *counts.entry(bucket(sort_key)).or_default() += 1;
             }
             return Ok(Self::accumulate(counts));

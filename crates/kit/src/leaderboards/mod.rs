@@ -9,6 +9,7 @@ pub(crate) mod records;
 mod requests;
 mod standings;
 mod store;
+mod top;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -7,6 +7,7 @@ use linkstead::prelude::*;
 
 use super::histogram::Histogram;
 use super::records::{Division, Entry, Position, Row, RowKey, UNRANKED};
+use super::top::{Round, Rows, Top};
 use super::{BRACKET_SIZE_MAX, BoardError, Leaderboards};
 use crate::common::error::{KitError, ensure};
 use crate::common::{account, now_ms};
@@ -14,8 +15,6 @@ use crate::messages::{ReadAround, ReadBoard, Standing, Standings};
 
 /// The longest friends list and its owner.
 const GROUP_MAX: usize = 5_001;
-
-type Rows = Vec<(RowKey, Arc<Row>)>;
 
 struct Estimate {
     rank: u64,
@@ -28,16 +27,31 @@ impl Leaderboards {
         let page = request.page.clone().unwrap_or_default();
         let count = self.store.common.page_size(page.count)?;
         ensure(request.bracket != UNRANKED, KitError::UnknownValue)?;
-        let select =
-            self.store.common.db.transact(|tx| Ok((self.division(tx, viewer, request)?, now_ms(tx))));
-        let (division, now) = select.await?;
+        let select = self.store.common.db.transact(|tx| {
+            let division = self.division(tx, viewer, request)?;
+            Ok((self.round(tx, &division)?, division, now_ms(tx)))
+        });
+        let (round, division, now) = select.await?;
         let cursor = Cursor::parse(&page.after)?;
         let first_rank = cursor.as_ref().and_then(|it| it.rank).map(|rank| u64::from(rank) + 1);
         let after = cursor.map(|it| (division.clone(), it.position));
-        let mut rows = self.store.rows.scan_prefix(&(division.clone(),), after.as_ref(), count + 1).await?;
+
+        let cached = self.cached_top(&division, round, now).await?.and_then(|top| {
+            let start = after.as_ref().map_or(0, |after| top.find(after).map_or_else(|at| at, |at| at + 1));
+            Some((top.slice(start, count + 1)?, Some(start as u64)))
+        });
+        let (mut rows, ahead) = match cached {
+            Some(cached) => cached,
+            None => {
+                let prefix = (division.clone(),);
+                let rows = self.store.rows.table().scan_prefix(&prefix, after.as_ref(), count + 1).await?;
+                (rows, after.is_none().then_some(0))
+            }
+        };
+
         let has_more = rows.len() > count;
         rows.truncate(count);
-        self.rank_rows(Excerpt { division, rows, is_first: after.is_none(), first_rank, has_more }, now).await
+        self.rank_rows(Excerpt { division, rows, ahead, first_rank, has_more }, now).await
     }
 
     /// Returns a player's entry between its neighbours, or no entries if the player has no rank. The player is `viewer`
@@ -48,25 +62,38 @@ impl Leaderboards {
         let player = if request.account.is_empty() { viewer.clone() } else { account(&request.account)? };
         let select = self.store.common.db.transact(|tx| {
             let season = self.resolve(tx, &request.board, request.season)?;
-            Ok((season, self.store.entry(tx, &player, &request.board, season)?, now_ms(tx)))
+            let entry = self.store.entry(tx, &player, &request.board, season)?;
+            let division = (request.board.clone(), season, entry.as_ref().map_or(0, |entry| entry.bracket));
+            Ok((self.round(tx, &division)?, division, entry, now_ms(tx)))
         });
-        let (season, entry, now) = select.await?;
-        let division = (request.board.clone(), season, entry.as_ref().map_or(0, |entry| entry.bracket));
+        let (round, division, entry, now) = select.await?;
         let Some(entry) = entry.filter(Entry::is_ranked) else {
             return self.rank_rows(Excerpt { division, ..Excerpt::default() }, now).await;
         };
+
         let own = entry.row_key(&player);
+        if let Some(top) = self.cached_top(&division, round, now).await?
+            && let Ok(at) = top.find(&own)
+            && let start = at.saturating_sub(count)
+            && let Some(mut rows) = top.slice(start, at - start + count + 2)
+        {
+            let has_more = rows.len() > at - start + count + 1;
+            rows.truncate(at - start + count + 1);
+            let excerpt = Excerpt { division, rows, ahead: Some(start as u64), first_rank: None, has_more };
+            return self.rank_rows(excerpt, now).await;
+        }
+
         let prefix = (division.clone(),);
         let (above, below) = tokio::try_join!(
-            self.store.rows.scan_prefix_reverse(&prefix, Some(&own), count + 1),
-            self.store.rows.scan_prefix(&prefix, Some(&own), count + 1),
+            self.store.rows.table().scan_prefix_reverse(&prefix, Some(&own), count + 1),
+            self.store.rows.table().scan_prefix(&prefix, Some(&own), count + 1),
         )?;
-        let is_first = above.len() <= count;
+        let ahead = (above.len() <= count).then_some(0);
         let has_more = below.len() > count;
         let mut rows: Rows = above.into_iter().take(count).rev().collect();
         rows.push((own, Arc::new(entry.row())));
         rows.extend(below.into_iter().take(count));
-        self.rank_rows(Excerpt { division, rows, is_first, first_rank: None, has_more }, now).await
+        self.rank_rows(Excerpt { division, rows, ahead, first_rank: None, has_more }, now).await
     }
 
     /// Ranks up to 5,001 players against each other, exactly and across brackets, and returns one page.
@@ -107,8 +134,24 @@ impl Leaderboards {
         Ok((board.clone(), season, bracket))
     }
 
+    fn round(&self, tx: &mut DbTx, division: &Division) -> Result<Option<Arc<Round>>> {
+        self.store.tops.as_ref().map_or(Ok(None), |tops| tops.round(tx, division))
+    }
+
+    async fn cached_top(
+        &self,
+        division: &Division,
+        round: Option<Arc<Round>>,
+        now_ms: u64,
+    ) -> Result<Option<Arc<Top>>> {
+        match self.store.tops.as_ref().zip(round) {
+            Some((tops, round)) => tops.get(division, &round, now_ms).await,
+            None => Ok(None),
+        }
+    }
+
     async fn rank_rows(&self, excerpt: Excerpt, now_ms: u64) -> Result<Standings> {
-        let Excerpt { division, mut rows, is_first, first_rank, has_more } = excerpt;
+        let Excerpt { division, mut rows, ahead, first_rank, has_more } = excerpt;
         let last = rows.last().filter(|_| has_more).map(|((_, position), _)| position.clone());
         // A player who scores during the scans can appear at both positions.
         let mut seen = BTreeSet::new();
@@ -117,15 +160,16 @@ impl Leaderboards {
             self.histograms.get(&self.store, &division, now_ms),
             self.store.common.db.transact(|tx| self.describe(tx, &rows, 0)),
         )?;
-        let Estimate { rank, error } = match rows.first().filter(|_| !is_first) {
+        let Estimate { rank, error } = match rows.first().filter(|_| ahead.is_none()) {
             Some((first, _)) => self.estimate(&histogram, first, rows.len() as u64 - 1, first_rank).await?,
-            None => Estimate { rank: 1, error: 0 },
+            None => Estimate { rank: ahead.unwrap_or(0) + 1, error: 0 },
         };
         entries.iter_mut().for_each(|entry| entry.rank += rank);
         let last_rank = entries.last().map_or(0, |last| last.rank);
         let next = last.map(|position| Cursor::format(last_rank, &position)).unwrap_or_default();
         let total_min = last_rank.saturating_sub(error);
-        let total = if is_first && !has_more { last_rank } else { histogram.total().max(total_min) };
+        let is_last = !has_more && ahead.is_some_and(|ahead| ahead == 0 || !entries.is_empty());
+        let total = if is_last { last_rank } else { histogram.total().max(total_min) };
         let (_, season, bracket) = division;
         Ok(Standings { entries, rank_error: error, total, next, season, bracket })
     }
@@ -145,7 +189,7 @@ impl Leaderboards {
         let (best, worst) = histogram.ranks(*sort_key).into_inner();
         if best <= exact as u64 {
             let top = (division.clone(), (i64::MIN, 0, String::new()));
-            let ahead = self.store.rows.count_range(top..key.clone(), exact).await?;
+            let ahead = self.store.rows.table().count_range(top..key.clone(), exact).await?;
             if ahead < exact {
                 return Ok(Estimate { rank: ahead as u64 + 1, error: 0 });
             }
@@ -180,8 +224,8 @@ impl Leaderboards {
 struct Excerpt {
     division: Division,
     rows: Rows,
-    /// No row precedes them.
-    is_first: bool,
+    /// The number of rows that precede them, if it is known.
+    ahead: Option<u64>,
     /// The rank that follows the previous page.
     first_rank: Option<u64>,
     has_more: bool,

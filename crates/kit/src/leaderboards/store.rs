@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use linkstead::prelude::*;
+use linkstead::transactions::Dependents;
 use serde_json::{Value, json};
 
 use super::BoardError;
 use super::records::{Counts, CountsKey, Entry, Row, RowKey, Scores};
+use super::top::Tops;
 use crate::common::error::ensure;
 use crate::common::{Common, PlayerData};
 use crate::profiles::Profiles;
@@ -17,19 +19,27 @@ pub(crate) struct Store {
     pub profiles: Profiles,
     pub server: u32,
     pub scores: Table<Account, Scores>,
-    pub rows: Table<RowKey, Row>,
+    pub rows: Dependents<RowKey, Row>,
+    /// Present with dependent records.
+    pub tops: Option<Tops>,
     pub counts: Table<CountsKey, Counts>,
 }
 
 impl Store {
     pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            common: Common::open_for(setup, "leaderboards")?,
-            profiles: Profiles::open(setup)?,
-            server: setup.server_id().0,
-            scores: setup.table()?,
-            rows: setup.table()?,
-            counts: setup.table()?,
+        setup.shared(|| {
+            let common = Common::open_for(setup, "leaderboards")?;
+            let scores = setup.table()?;
+            let rows = setup.dependents(&scores, |(_, (_, _, id)): &RowKey| Account::new(id).ok())?;
+            Ok(Self {
+                profiles: Profiles::open(setup)?,
+                server: setup.server_id().0,
+                tops: common.db.has_dependents().then(|| Tops::open(setup, &common, &rows)).transpose()?,
+                counts: setup.table()?,
+                common,
+                scores,
+                rows,
+            })
         })
     }
 
@@ -53,13 +63,23 @@ impl Store {
         if let Some(old) = &old {
             self.remove_row(tx, player, old)?;
         }
-        self.rows.put(tx, &entry.row_key(player), entry.row())?;
+
+        let key = entry.row_key(player);
+        self.rows.put(tx, &key, entry.row())?;
+        self.tops.iter().try_for_each(|tops| tops.note(tx, &key, Some(entry.row())))?;
         self.count(tx, entry, 1)
     }
 
     fn remove_row(&self, tx: &mut DbTx, player: &Account, entry: &Entry) -> Result<()> {
-        self.rows.remove(tx, &entry.row_key(player))?;
+        let key = entry.row_key(player);
+        self.rows.remove(tx, &key)?;
+        self.tops.iter().try_for_each(|tops| tops.note(tx, &key, None))?;
         self.count(tx, entry, -1)
+    }
+
+    /// Ends all cached copies of a season's top, and removes the accounts that its record names.
+    pub fn reset_top(&self, tx: &mut DbTx, board: &str, season: u64) -> Result<()> {
+        self.tops.iter().try_for_each(|tops| tops.reset(tx, &(board.to_owned(), season, 0)))
     }
 
     fn count(&self, tx: &mut DbTx, entry: &Entry, change: i64) -> Result<()> {
@@ -77,7 +97,10 @@ impl PlayerData for Store {
 
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
         match self.scores.get_mut(tx, account)?.and_then(|scores| scores.entries.pop()) {
-            Some(entry) => self.remove_row(tx, account, &entry).map(|()| false),
+            Some(entry) => {
+                self.reset_top(tx, &entry.board, entry.season)?;
+                self.remove_row(tx, account, &entry).map(|()| false)
+            }
             None => Ok(self.scores.remove(tx, account).map(|_| true)?),
         }
     }

@@ -102,7 +102,7 @@ impl Closer {
         let division = (key.0.clone(), key.1, payout.bracket);
         let after =
             payout.after.clone().map(|it| (division.clone(), (it.sort_key, it.achieved_ms, it.account)));
-        let rows = self.store.rows.scan_prefix(&(division,), after.as_ref(), STEP_ROWS).await?;
+        let rows = self.store.rows.table().scan_prefix(&(division,), after.as_ref(), STEP_ROWS).await?;
         let rows: Vec<_> = rows.into_iter().map(|(row, _)| row).collect();
         step.commit(|tx, _| self.issue(tx, &key, payout.clone(), &rows).map(|()| Progress::more(rows.len())))
             .await
@@ -124,7 +124,7 @@ impl Closer {
             let Some(reward) = reward_after(payout.rank) else { break };
             let (sort_key, achieved_ms, account) = position.clone();
             // An operator or an erasure may have removed the row since the scan.
-            if self.store.rows.contains(tx, row)? && self.store.profiles.ban(tx, player)?.is_none() {
+            if self.store.rows.get(tx, row)?.is_some() && self.store.profiles.ban(tx, player)?.is_none() {
                 payout.rank += 1;
                 payout.prizes += 1;
                 prizes.push(Prize { account: account.clone(), rank: payout.rank, reward: reward.clone() });

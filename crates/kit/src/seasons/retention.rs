@@ -17,10 +17,10 @@ impl Closer {
         let key = step.state().key();
         let first_row = |season| ((key.0.clone(), season, 0), (i64::MIN, 0, String::new()));
         let range = first_row(key.1)..first_row(key.1 + 1);
-        let mut rows = step.scan(&self.store.rows, range.clone(), STEP_RECORDS).await?;
+        let mut rows = step.scan(self.store.rows.table(), range.clone(), STEP_RECORDS).await?;
         // Only an empty scan from the start is the end, since a restored entry moves its row back.
         if rows.is_empty() {
-            rows = step.scan(&self.store.rows, range, STEP_RECORDS).await?;
+            rows = step.scan(self.store.rows.table(), range, STEP_RECORDS).await?;
         }
         if !rows.is_empty() {
             let rows: Vec<_> = rows.into_iter().map(|(row, _)| row).collect();
@@ -42,6 +42,8 @@ impl Closer {
         let (board, season) = key;
         let players: Vec<_> = rows.iter().map(|(_, (_, _, id))| account(id)).collect::<Result<_>>()?;
         self.store.rows.prefetch_mut(tx, rows).and(self.store.scores.prefetch_mut(tx, &players))?;
+        self.store.reset_top(tx, board, *season)?;
+
         for (row, player) in rows.iter().zip(&players) {
             self.store.rows.remove(tx, row)?;
             let Some(scores) = self.store.scores.get_mut(tx, player)? else { continue };
@@ -56,6 +58,7 @@ impl Closer {
     fn remove_season(&self, tx: &mut DbTx, key: &SeasonKey) -> Result<Progress> {
         let record = self.seasons.get(tx, key)?.unwrap_or_default();
         remove_all(tx, &self.writers, &writer_keys(key, &record))?;
+        self.store.reset_top(tx, &key.0, key.1)?;
         self.seats.remove(tx, key)?;
         self.seasons.remove(tx, key)?;
         Ok(Progress::done())

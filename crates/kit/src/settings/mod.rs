@@ -186,6 +186,8 @@ section! {
         rooms_max: usize = 16, 0..=48;
         /// Direct conversations in a player's list. A further one replaces the least recently used one.
         direct_max: usize = 100, 1..=1_000;
+        /// The least time between two updates of a player's view `conversations`, which every line in them changes.
+        unread_interval: Time = Time::secs(0), Time::secs(0)..=Time::secs(60);
     }
 }
 

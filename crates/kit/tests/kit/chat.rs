@@ -150,3 +150,39 @@ async fn daily_limits_bound_lines_and_ledger_requests() -> Result {
     refused(crate::economy::buy_sword(&player).await, KitError::RateLimited);
     Ok(())
 }
+
+/// The author's own timer waits for the last line, so the log's timer must remove the one before.
+#[simulated]
+async fn line_between_an_authors_timers_expires() -> Result {
+    let world = World::open(&[]).await?;
+    let [player] = world.players().await?;
+    let room = player.request(ChatRequests::JOIN_ROOM, named("lobby")).await?;
+    for text in ["first line", "second line", "third line"] {
+        send(&player, &room, text).await?;
+        world.cluster.advance(10 * DAY).await?;
+    }
+
+    for (gone, kept) in [("first line", "second line"), ("second line", "third line")] {
+        eventually("the line is removed", async || Ok(!world.cluster.storage_contains(gone)?)).await?;
+        assert!(world.cluster.storage_contains(kept)?);
+        world.cluster.advance(10 * DAY).await?;
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn unread_counts_follow_at_their_interval() -> Result {
+    let world = World::open(&["chat.unread_interval=10s"]).await?;
+    let [author, reader] = world.players().await?;
+    let room = author.request(ChatRequests::JOIN_ROOM, named("lobby")).await?;
+    reader.request(ChatRequests::JOIN_ROOM, named("lobby")).await?;
+    let mut conversations = reader.subscribe(ChatRequests::CONVERSATIONS, empty()).await?;
+
+    for _ in 0..5 {
+        send(&author, &room, "hello").await?;
+        // Sleep: virtual time, in which a view without the interval would be updated.
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    }
+    assert_eq!(conversations.changed().await?.conversations[0].unread, 5);
+    Ok(())
+}

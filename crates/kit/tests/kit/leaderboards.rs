@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use linkstead::prelude::{Account, Db, DbExt, DbTx, Setup};
+use linkstead::prelude::{Account, Builder, Db, DbExt, DbTx, Setup};
 use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
 use linkstead_kit::economy::{FixedCatalog, Ledger};
 use linkstead_kit::friends::FriendRequests;
@@ -77,6 +77,19 @@ impl League {
     }
 
     pub async fn start_with(kit: impl Fn() -> Kit + Send + Sync + 'static, entries_max: u32) -> Result<Self> {
+        Self::launch(kit, entries_max, Builder::dependent_records).await
+    }
+
+    /// Without dependent records, no top is cached.
+    async fn uncached(kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<Self> {
+        Self::launch(kit, 2, |builder| builder).await
+    }
+
+    async fn launch(
+        kit: impl Fn() -> Kit + Send + Sync + 'static,
+        entries_max: u32,
+        choose: fn(Builder) -> Builder,
+    ) -> Result<Self> {
         let hosts = Arc::<Mutex<BTreeMap<_, _>>>::default();
         let started = hosts.clone();
         let game = move || {
@@ -86,7 +99,7 @@ impl League {
                     Host::open(setup)
                         .inspect(|host| drop(hosts.lock().insert(setup.server_id().0, host.clone())))
                 });
-            linkstead::provider("game").with(kit)
+            choose(linkstead::provider("game")).with(kit)
         };
         let builder = Cluster::builder(game)
             .providers(2)
@@ -131,7 +144,7 @@ pub async fn top(player: &Player) -> Result<String> {
     Ok(summary(&player.request(BoardRequests::TOP, board()).await?))
 }
 
-fn around(neighbours: u32) -> ReadAround {
+pub fn around(neighbours: u32) -> ReadAround {
     ReadAround::default().with_board(BOARD).with_neighbours(neighbours)
 }
 
@@ -139,7 +152,7 @@ fn around(neighbours: u32) -> ReadAround {
 #[tokio::test]
 async fn every_rank_is_within_its_stated_error() -> Result {
     let league =
-        League::start(|| Kit::new().leaderboards([Board::new(BOARD).scoring(Scoring::Latest)])).await?;
+        League::uncached(|| Kit::new().leaderboards([Board::new(BOARD).scoring(Scoring::Latest)])).await?;
     let mut random = Rng::new(7);
     let mut scores = Vec::new();
     for round in 0..2 {
@@ -193,7 +206,7 @@ async fn ranks_after(boards: &Leaderboards, cursor: &str) -> Result<Vec<u64>> {
 
 #[simulated]
 async fn pages_continue_the_ranks_of_tied_players() -> Result {
-    let league = League::start(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
+    let league = League::uncached(|| Kit::new().leaderboards([Board::new(BOARD)])).await?;
     league.submit_all(0, [[7; 30].as_slice(), &[3; 10]].concat()).await;
     let boards = league.host(0).boards;
     assert_eq!(ranks_after(&boards, "").await?, Vec::from_iter(1..=40));

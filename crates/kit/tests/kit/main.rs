@@ -4,6 +4,7 @@
 
 mod accounts;
 mod bans;
+mod cached_top;
 mod chat;
 mod economy;
 mod external;

@@ -198,9 +198,12 @@ impl World {
 
     async fn start(auth: &str, settings: &[&str]) -> testing::Result<Self> {
         let (sender, latest) = watch::channel(None);
+        let has_dependents = auth == "open";
         let game = move || {
             let sender = sender.clone();
-            provider().session_hooks(move |setup| {
+            // The tests with logins keep ordinary records covered.
+            let provider = if has_dependents { provider().dependent_records() } else { provider() };
+            provider.session_hooks(move |setup| {
                 Game::open(setup).map(|game| drop(sender.send_replace(Some(game))))
             })
         };

@@ -1,5 +1,6 @@
 //! Opens data in format 1 of the kit's tables. Never regenerate `kit-v1.tar.gz`. It has a store export of four guests,
-//! one guest's saved login, and that guest's data as the kit exported it then.
+//! one guest's saved login, and that guest's data as the kit exported it then. `kit-dependents-v1.tar.gz` is the same
+//! game after its switch to dependent records and further play.
 
 use std::process::Command;
 
@@ -14,9 +15,18 @@ use servers::Process;
 
 #[tokio::test]
 async fn data_of_format_1_opens_whole() -> Result {
+    opens_whole("kit-v1").await
+}
+
+#[tokio::test]
+async fn dependent_records_of_format_1_open_whole() -> Result {
+    opens_whole("kit-dependents-v1").await
+}
+
+async fn opens_whole(name: &str) -> Result {
     let dir = tempfile::tempdir()?;
-    let fixture = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/kit-v1.tar.gz");
-    assert!(Command::new("tar").args(["xzf", fixture]).current_dir(&dir).status()?.success());
+    let fixture = format!("{}/tests/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+    assert!(Command::new("tar").args(["xzf", &fixture]).current_dir(&dir).status()?.success());
     let data = dir.path().join("data");
     store::dump::import(&dir.path().join("records.export"), &data, store::Kind::Redb, &Default::default())?;
     let mut command = Command::new(env!("CARGO_BIN_EXE_cards"));

@@ -125,7 +125,14 @@ impl Ledger {
     ) -> Result<Vec<Arc<Segment>>> {
         if matches!(reading, Reading::Scan) {
             let keys = (key.clone(), indexes.start)..(key.clone(), indexes.end);
-            return Ok(self.segments.scan(keys, indexes.count()).await?.into_iter().map(|it| it.1).collect());
+            return Ok(self
+                .segments
+                .table()
+                .scan(keys, indexes.count())
+                .await?
+                .into_iter()
+                .map(|it| it.1)
+                .collect());
         }
 
         let keys: Vec<_> = indexes.clone().map(|index| (key.clone(), index)).collect();

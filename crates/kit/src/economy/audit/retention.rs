@@ -179,6 +179,6 @@ impl Ledger {
                 self.items.remove(tx, item)?;
             }
         }
-        Ok(self.segments.remove(tx, &(key.clone(), index)).map(drop)?)
+        Ok(self.segments.remove(tx, &(key.clone(), index))?)
     }
 }

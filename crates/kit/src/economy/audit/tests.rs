@@ -18,8 +18,8 @@ fn book(guild: u64) -> BookKey {
 /// Guild `n` gets item `n` and 20 coins, and is then damaged in its own way.
 fn damage(ledger: &Ledger, tx: &mut DbTx) -> Result<()> {
     ledger.balances.insert(tx, &book(1), &"coins".to_owned(), Balance { amount: 999 })?;
-    ledger.segments.get_or_default(tx, &(book(2), 0))?.postings[3].amount += 1;
-    ledger.segments.remove(tx, &(book(3), 0))?;
+    ledger.segments.table().get_or_default(tx, &(book(2), 0))?.postings[3].amount += 1;
+    ledger.segments.table().remove(tx, &(book(3), 0))?;
     ledger.inventories.insert(tx, &book(4).0, &1, Owned {})?;
     ledger.inventories.remove(tx, &book(5).0, &5)?;
     Ok(ledger.books.remove(tx, &book(6)).map(drop)?)
@@ -58,7 +58,7 @@ async fn edit(auditor: &Auditor, change: impl Fn(&Ledger, &mut DbTx) -> Result<(
 }
 
 fn alter_posting(ledger: &Ledger, tx: &mut DbTx, segment: u64) -> Result<()> {
-    ledger.segments.get_or_default(tx, &(book(1), segment))?.postings[10].amount += 1;
+    ledger.segments.table().get_or_default(tx, &(book(1), segment))?.postings[10].amount += 1;
     Ok(())
 }
 
@@ -72,7 +72,7 @@ async fn incremental_audit_names_a_damaged_holder() -> testing::Result {
     type Damage = fn(&Ledger, &mut DbTx) -> Result<()>;
     let cases: [(Damage, &str); 5] = [
         (|ledger, tx| alter_posting(ledger, tx, 1), "guild:1"),
-        (|ledger, tx| Ok(ledger.segments.remove(tx, &(book(1), 1)).map(drop)?), "guild:1"),
+        (|ledger, tx| Ok(ledger.segments.table().remove(tx, &(book(1), 1)).map(drop)?), "guild:1"),
         (|ledger, tx| Ok(ledger.inventories.remove(tx, &book(1).0, &8).map(drop)?), "guild:1"),
         (|ledger, tx| Ok(ledger.balances.remove(tx, &book(2), &"coins".to_owned()).map(drop)?), "guild:2"),
         (|ledger, tx| Ok(ledger.books.remove(tx, &book(2)).map(drop)?), "guild:2"),
@@ -119,7 +119,7 @@ async fn retention_keeps_a_damaged_posting_for_the_next_audit() -> testing::Resu
     let all = Retention::before(u64::MAX);
     assert!(ledger.common.db.transact(|tx| auditor.removals.start(tx, JOB_KEY, &all)).await?);
     auditor.removals.wait(JOB_KEY).await?;
-    let kept: Vec<_> = ledger.segments.scan(.., 100).await?.into_iter().map(|(key, _)| key).collect();
+    let kept: Vec<_> = ledger.segments.table().scan(.., 100).await?.into_iter().map(|(key, _)| key).collect();
     assert_eq!(kept, [(book(1), 0)]);
     assert_eq!(holders(&auditor.verify_new().await?), ["guild:1"]);
     Ok(())
