@@ -245,7 +245,8 @@ benchmarks() {
         "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1" \
         "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1" \
         "memory --accounts 10000 --seconds 1" "capacity --workload 2x1000 --seconds 1" \
-        "scale --sessions 20000 --seconds 0.5" "fanout --baseline colyseus --seconds 0.5" \
+        "scale --sessions 20000 --seconds 0.5" "growth --providers 20 --seconds 5" \
+        "fanout --baseline colyseus --seconds 0.5" \
         "query --count 10000 --seconds 0.5" "kit --count 1000 --seconds 0.5" \
         "match --workload network --seconds 1"; do
         "$target/release/linkstead-bench" $benchmark --json || status=1
@@ -426,7 +427,7 @@ long_lane() {
     stage kit rounds 50 kit_invariants_hold ledger_invariants_hold
     stage economy pg_virtualenv -t python3 -B tests/scripts/deploy/economy.py "$target/debug" "${LINKSTEAD_ECONOMY_SECONDS:-600}"
     stage restarts rounds 100 survives_global_cache_restarts
-    for setting in leads reclaims reconnects moves writeback views indexes; do
+    for setting in leads reclaims reconnects moves writeback views indexes dependents; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done
     stage simulate simulate

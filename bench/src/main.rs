@@ -14,6 +14,7 @@ mod echo;
 mod flush;
 mod flush_load;
 mod forward;
+mod growth;
 mod haproxy;
 mod hold;
 mod kit;
@@ -60,6 +61,9 @@ use clap::{Args, Parser};
 /// The allocator of `linkstead`, so that the figures apply to it.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Has a provider's program name for its exit watcher, which starts this program by its path.
+const PROGRAM_VARIABLE: &str = "BENCH_PROGRAM";
 
 /// The echo's request: handler `echo` of module `Echo`.
 const ECHO: TypeId = TypeId::new(ModuleId(900), ProtocolId(hash::hash32("Echo.echo")));
@@ -117,6 +121,8 @@ enum Bench {
     Capacity(transfer::capacity::Options),
     /// Measure one linkd's costs with 200,000 sessions on simulated sockets, and with a tenth of them.
     Scale(scale::Options),
+    /// Count the rows that each provider reads in the background, in simulated clusters of two sizes.
+    Growth(growth::Options),
     /// Measure large collections and indexes on PostgreSQL with two providers.
     Query(query::Options),
     /// Measure the kit's logins, social features, ledger and ranks, and data tables, on PostgreSQL with two providers.
@@ -158,7 +164,11 @@ fn main() -> ExitCode {
     cli::memory::give_back_soon();
     // Some benchmarks start this program as the nodes of a cluster, or as an operator's command.
     let mut arguments = std::env::args_os();
-    let (program, first) = (arguments.next().unwrap_or_default(), arguments.next().unwrap_or_default());
+    let program = arguments.next().unwrap_or_default();
+    let first = arguments.next().unwrap_or_default();
+    let reports_exit = arguments.any(|argument| argument == "report-exit");
+    let program = std::env::var_os(PROGRAM_VARIABLE).filter(|_| reports_exit).unwrap_or(program);
+
     let provide = |game: linkstead::Builder| block_on(async { Ok(game.run().await?) });
     let ran = match (Path::new(&program).file_name().and_then(OsStr::to_str), first.to_str()) {
         (Some("control"), _) | (_, Some("service-manager" | "global-cache" | "linkd" | "record")) => {
@@ -178,6 +188,7 @@ fn main() -> ExitCode {
         #[cfg(feature = "quic")]
         (Some(matches::network::gallery::PROVIDER), _) => provide(matches::network::gallery::provider()),
         _ if restart::is_provider() => block_on(restart::provide()),
+        _ if reports_exit => provide(test_cluster::provider()),
         _ => run(Bench::parse()),
     };
     match ran {
@@ -214,6 +225,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Memory(options) => block_on(transfer::memory::run(&options)),
         Bench::Capacity(options) => block_on(transfer::capacity::run(&options)),
         Bench::Scale(options) => scale::run(&options),
+        Bench::Growth(options) => growth::run(&options),
         Bench::Query(options) => block_on(query::run(&options)),
         Bench::Kit(options) => block_on(kit::run(&options)),
         Bench::Nakama(options) => nakama::run(&options),

@@ -38,6 +38,8 @@ impl Period {
         for ((name, _), (after, before)) in processes.iter().zip(after.cpu.iter().zip(&before.cpu)) {
             *cores.entry(name).or_default() += after.saturating_sub(*before);
         }
+        let servers: Duration =
+            cores.iter().filter(|(name, _)| **name != "players").map(|(_, time)| time).sum();
         let cores: BTreeMap<_, _> =
             cores.into_iter().map(|(name, time)| (name, rate(time.as_secs_f64()))).collect();
         let players = trial.players.all.len() as f64;
@@ -54,6 +56,7 @@ impl Period {
             "ticks_per_s_min": rate(ticks.min().unwrap_or(0) as f64),
             "states_per_s": rate((after.states - before.states) as f64 / players),
             "cpu_cores": cores,
+            "servers_cpu_ms_per_match_s": rate(servers.as_secs_f64() * 1e3 / f64::from(matches.max(1))),
         });
         Ok(Self { time: before.at..after.at, matches, figures })
     }

@@ -43,7 +43,8 @@ impl Cards {
             providers: 1,
             storage: Storage::Postgres,
             node_settings: "node.log.level=error",
-            provider_settings: &(rates.collect::<String>() + "game.event.pack_price=1"),
+            provider_settings: &(rates.collect::<String>()
+                + "game.event.pack_price=1 game.kit.chat.unread_interval=500ms provider.sessions.sync_logins=false"),
             provider_environment: &[],
         };
 

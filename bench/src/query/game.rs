@@ -31,6 +31,7 @@ impl Home {
 pub fn provider(program: &OsStr) -> Option<Builder> {
     let home = || {
         linkstead::provider("query")
+            .dependent_records()
             .module(|setup| Ok(Home { server_id: setup.server_id().0 }))
             .module(Bags::open)
     };

@@ -27,7 +27,8 @@ pub async fn read(deployment: &Deployment) -> Vec<Job> {
     let mut jobs = Vec::new();
     for provider in &deployment.cluster.providers {
         let status = provider.try_status().await.unwrap_or_default();
-        let job = &status["records"]["jobs"][0];
+        let mut all = status["records"]["jobs"].as_array().into_iter().flatten();
+        let job = all.find(|job| job["table"] == "offer").unwrap_or(&Value::Null);
         jobs.push(Job {
             records: job["records"].as_u64().unwrap_or_default(),
             is_done: job["state"] == "done",

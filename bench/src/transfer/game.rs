@@ -97,5 +97,5 @@ impl Ledger {
 }
 
 pub fn provider() -> Builder {
-    linkstead::provider("ledger").module(|setup| Ok(Ledger(setup.table()?)))
+    linkstead::provider("ledger").dependent_records().module(|setup| Ok(Ledger(setup.table()?)))
 }

@@ -120,7 +120,8 @@ pub async fn run(options: &Options) -> Result<()> {
     ensure!(is_mongodb || options.backend == Storage::Postgres, "--backend must be postgres or mongodb");
     ensure!(!is_mongodb || cfg!(feature = "mongodb"), "build linkstead-bench with the feature `mongodb`");
     let workloads: &[_] = if is_mongodb { &ON_MONGODB } else { &WORKLOADS };
-    let takeovers: &[_] = if is_mongodb { &takeover::WORKLOADS } else { &[] };
+    // On PostgreSQL they run only if named.
+    let takeovers: &[_] = if is_mongodb || !options.workload.is_empty() { &takeover::WORKLOADS } else { &[] };
     for name in &options.workload {
         let exists = workloads.iter().any(|it| it.name == name) || takeovers.iter().any(|(it, _)| it == name);
         ensure!(exists, "the backend {} has no workload {name}", options.backend.as_str());

@@ -20,32 +20,49 @@ const LOAD: Duration = Duration::from_secs(3);
 /// An attempt may have gone to the frozen provider.
 const ATTEMPT_MAX: Duration = Duration::from_millis(500);
 
-/// Compares the selected backend with PostgreSQL.
+/// Compares MongoDB with PostgreSQL, and PostgreSQL with itself without an exit watcher.
 pub async fn compare(
     workload: &str,
     signal: &str,
     server: &mut Option<Server>,
     options: &Options,
 ) -> Result<()> {
-    let baseline = measure(Storage::Postgres, &mut Some(Server::start(Kind::Postgres)?), signal).await?;
-    let ours = measure(options.backend, server, signal).await?;
+    let is_postgres = options.backend == Storage::Postgres;
+    let (baseline_name, settings) =
+        if is_postgres { ("no-watcher", "provider.exit_watcher.enabled=false") } else { ("postgres", "") };
+    let baseline =
+        measure(Storage::Postgres, &mut Some(Server::start(Kind::Postgres)?), signal, settings).await?;
+    let mut own = is_postgres.then(|| Server::start(Kind::Postgres)).transpose()?;
+    let ours = measure(options.backend, if is_postgres { &mut own } else { server }, signal, "").await?;
+
     let limits = &format!("{ACCOUNTS} accounts, 2 providers, default leases");
-    for (subject, time) in [("postgres", baseline), ("linkstead", ours)] {
+    for (subject, time) in [(baseline_name, baseline), ("linkstead", ours)] {
         let measured = report::percentiles(vec![time]);
         report::row(&Row { bench: BENCH, subject, workload, measured, pinned: false, limits }, options.json);
     }
-    let measured = ours.as_secs_f64() - baseline.as_secs_f64();
-    report::target(
-        BENCH,
-        workload,
-        &Target { figure: "later_s", least: false, measured, target: 2.0 },
-        options.json,
-    );
+
+    let target = match (is_postgres, signal) {
+        (true, "KILL") => {
+            Target { figure: "served_s", least: false, measured: ours.as_secs_f64(), target: 1.0 }
+        }
+        _ => Target {
+            figure: "later_s",
+            least: false,
+            measured: ours.as_secs_f64() - baseline.as_secs_f64(),
+            target: 2.0,
+        },
+    };
+    report::target(BENCH, workload, &target, options.json);
     Ok(())
 }
 
-async fn measure(storage: Storage, server: &mut Option<Server>, signal: &str) -> Result<Duration> {
-    let layout = Layout { storage, providers: 2, linkds: 1, accounts: ACCOUNTS, settings: "" };
+async fn measure(
+    storage: Storage,
+    server: &mut Option<Server>,
+    signal: &str,
+    settings: &str,
+) -> Result<Duration> {
+    let layout = Layout { storage, providers: 2, linkds: 1, accounts: ACCOUNTS, settings };
     let mut bank = Bank::start_on(&layout, server.take()).await?;
     bank.open_accounts().await?;
     let pace = Pace { window: 1, warm_ms: 0, measure_ms: 2 * LOAD.as_millis() as u64 };
