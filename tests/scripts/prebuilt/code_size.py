@@ -16,7 +16,7 @@ from pathlib import Path
 from build_game import TARGET, built_libraries, externs
 
 # They are also in docs/benchmarks.md.
-RECORDED = {"game": 62_833, "handler": 1_267, "test": 22_227}
+RECORDED = {"game": 40_141, "handler": 1_267, "test": 23_753}
 GROWTH_MAX = 1.2
 EXTRA_HANDLERS = 10
 
