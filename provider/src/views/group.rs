@@ -114,21 +114,21 @@ async fn run(state: Arc<State>, mut snapshots: Snapshots) {
             }
         };
         tokio::select! {
-                    biased;
-                    () = prune => {
-                        members.retain(|member| !member.has_ended());
-                        prune_at = None;
-                    }
-                    () = state.changed.notified() => {
-         prune_at.get_or_insert(tokio::time::Instant::now() + PRUNE_INTERVAL);
-        }
-                    changed = snapshots.changed().in_order() => {
-                        if changed.is_err() {
-                            return;
-                        }
-                        snapshots.mark_changed();
-                    }
+            biased;
+            () = prune => {
+                members.retain(|member| !member.has_ended());
+                prune_at = None;
+            }
+            () = state.changed.notified() => {
+                prune_at.get_or_insert(tokio::time::Instant::now() + PRUNE_INTERVAL);
+            }
+            changed = snapshots.changed().in_order() => {
+                if changed.is_err() {
+                    return;
                 }
+                snapshots.mark_changed();
+            }
+        }
     }
 }
 
