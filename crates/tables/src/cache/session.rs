@@ -66,7 +66,7 @@ impl Cache {
                 let is_new = locked.permit.take_new() && !self.delays_loads();
                 let value = value.or_else(|| is_new.then(Decoded::default));
                 self.step_with_value(&cell, &mut locked, event, value);
-                (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
+                locked.set_session(self.lease.current(), self.pipeline.epoch());
             }
             FromArbiter::Denied { request, code, retry_after } => {
                 let Some(cell) = self.asked_cell(request) else { return };
@@ -93,7 +93,7 @@ impl Cache {
                 let Some(cell) = self.index.get(record) else { return };
                 let mut locked = cell.locked();
                 if seq.is_some() {
-                    (locked.term, locked.epoch) = (self.lease.current(), self.pipeline.epoch());
+                    locked.set_session(self.lease.current(), self.pipeline.epoch());
                 } else if self.is_unwritten(&locked) {
                     // Another provider may hold it now, and its commits share a batch with others, so all
                     // must be dropped.

@@ -57,9 +57,19 @@ impl Cell {
         is_first_in_batch
     }
 
-    /// Returns whether the batch that is being sealed must have its row. After a restart of the global cache, another
-    /// provider may have the record, which only the storage's check of that row would show.
+    /// Notes the session of a new or reasserted grant.
+    pub(crate) fn set_session(&mut self, term: u64, epoch: Epoch) {
+        self.permit.has_row_of_epoch &= self.epoch == epoch;
+        self.term = term;
+        self.epoch = epoch;
+    }
+
+    /// Returns whether the batch that is being sealed must have its row. After a restart of the global cache, two
+    /// providers may have the record. Only the storage's check shows that, and only if both write the row.
     pub(crate) fn needs_row(&self, epoch: Epoch) -> bool {
-        !self.permit.is_unchanged() || self.before.is_some() || self.epoch != epoch
+        !self.permit.is_unchanged()
+            || self.before.is_some()
+            || self.epoch != epoch
+            || !self.permit.has_row_of_epoch
     }
 }

@@ -219,6 +219,7 @@ impl Cell {
     /// Discards its unflushed commits.
     pub fn forget_unwritten(&mut self) {
         (self.pending, self.before, self.cut) = (false, None, 0);
+        self.permit.has_row_of_epoch = false;
     }
 
     /// Applies a commit of batch `batch`. Returns true if the cell is not yet listed in that batch.

@@ -175,6 +175,8 @@ pub struct Permit {
     is_new: bool,
     /// Its commits in the latest batch have left the stored bytes as they are.
     is_unchanged: bool,
+    /// Whether a batch has had the record's row with a grant of the current global-cache epoch.
+    pub(crate) has_row_of_epoch: bool,
     /// A batch that must be durable before the grant is reduced, although it does not have the record.
     awaited_batch: u64,
 }

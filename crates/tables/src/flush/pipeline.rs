@@ -282,6 +282,7 @@ fn changes(taken: &Taken, epoch: Epoch) -> Vec<Unwritten> {
         let mut cell = cell.locked();
         let needs_row = cell.needs_row(epoch);
         if let Some(written) = cell.take(taken.cut).filter(|_| needs_row) {
+            cell.permit.has_row_of_epoch = true;
             changes.push(Unwritten {
                 table: cell.shelf.meta().id,
                 key: cell.key.clone(),

@@ -136,6 +136,34 @@ fn grants_and_flushes_take_locks_in_one_order() {
     assert_eq!(batch.changes[0].granted, storage::Granted { epoch: Epoch(2), seq: 9 });
 }
 
+/// A provider that still has the parent from before a restart of the global cache must find a newer grant in its row.
+#[test]
+fn unchanged_parent_is_written_once_per_epoch() {
+    let cache = cache();
+    commit(&cache, 1);
+    let table: Table<u64, Coin> = Table::new(cache.clone(), Registration::open());
+    let flush = || {
+        let sealed = cache.take().unwrap();
+        cache.applied(sealed.cut);
+        sealed.records()
+    };
+    let write_unchanged = || {
+        let mut tx = Tx::new(CacheHandle::new(cache.clone()), Level::Serializable);
+        let cell = table.cell(&mut tx, &7).unwrap();
+        let at = tx.read_to_write(cell).unwrap();
+        tx.write_unchanged(at);
+        assert!(matches!(tx.finish(true), Finish::Committed(_)));
+        flush()
+    };
+    assert_eq!([flush(), write_unchanged()], [1, 0]);
+
+    let record = cache.cells()[0].locked().record;
+    cache.reopened(Epoch(2), Fence::new(Epoch(2), 1));
+    cache.heard(&mut vec![FromArbiter::Reasserted { record, seq: Some(9) }]);
+    cache.extended(Mono(2_000));
+    assert_eq!([write_unchanged(), write_unchanged()], [1, 0]);
+}
+
 #[derive(Debug, Default)]
 struct Recorder(parking_lot::Mutex<Vec<ToArbiter>>);
 
