@@ -205,11 +205,15 @@ impl ProfileSessions {
         let sessions = self.0.common.presence.sessions(tx, &session.account)?;
         let has_other = sessions.iter().any(|other| other.id != session.id && other.link.is_some());
         let now = now_ms(tx);
-        if let Some(record) = self.0.table.get_mut(tx, &session.account)?.filter(|it| is_active(it)) {
-            record.is_online = is_connected || has_other;
-            record.seen_ms = now;
-        }
-        Ok(())
+
+        // The status is as durable as the session, so that `sync_logins` decides whether a login waits.
+        tx.grouped(|tx| {
+            if let Some(record) = self.0.table.get_mut(tx, &session.account)?.filter(|it| is_active(it)) {
+                record.is_online = is_connected || has_other;
+                record.seen_ms = now;
+            }
+            Ok(())
+        })
     }
 }
 

@@ -161,3 +161,22 @@ async fn ban_and_game_refusal_apply_to_every_method() -> Result {
     }
     Ok(())
 }
+
+/// The account's commit is always durable before the reply. The session's may join a later batch.
+#[simulated]
+async fn login_without_sync_waits_for_one_commit() -> Result {
+    for is_sync in [true, false] {
+        let builder = linkstead::testing::Cluster::builder(provider).set("linkd.auth", "module");
+        let cluster = builder.set("provider.sessions.sync_logins", is_sync).start().await?;
+        let first = cluster.guest().await?;
+        assert_eq!(cluster.db()?.status().unwritten == 0, is_sync, "first login");
+
+        first.close().await;
+        // Sleep: virtual time, until the logout is written.
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        let options = linkstead::client::Options::credential(&cluster.addrs(), device_secret(&first));
+        let _again = cluster.player_with(options).await?;
+        assert_eq!(cluster.db()?.status().unwritten == 0, is_sync, "returning login");
+    }
+    Ok(())
+}

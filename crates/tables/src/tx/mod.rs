@@ -121,6 +121,8 @@ pub struct Tx {
     /// Prerequisites to await before the retry.
     prerequisites: Vec<Prerequisite>,
     durability: Durability,
+    /// The part of `durability` that [`require`](Self::require) has set.
+    required: Durability,
     calls: calls::Registered,
     effects: Vec<calls::Call>,
     /// The hooks of the tables that it has used.
@@ -156,6 +158,7 @@ impl Tx {
             wants: Vec::new(),
             prerequisites: Vec::new(),
             durability: Durability::Memory,
+            required: Durability::Memory,
             calls: calls::Registered::default(),
             effects: Vec::new(),
             hooks: Vec::new(),
@@ -208,6 +211,7 @@ impl Tx {
 
     /// Raises the transaction's durability to at least this level, regardless of the tables that it writes.
     pub fn require(&mut self, durability: Durability) {
+        self.required = self.required.max(durability);
         self.durability = self.durability.max(durability);
     }
 

@@ -1,6 +1,7 @@
 //! The parts of a transaction, and savepoints for partial rollback. Creating one takes constant time.
 
 use super::Tx;
+use crate::record::Durability;
 
 /// A point to roll back to. Pass it to [`Tx::rollback`] or [`Tx::keep`], innermost first.
 #[derive(Debug)]
@@ -47,6 +48,15 @@ impl Tx {
             }
         }
         results
+    }
+
+    /// Runs `part`, whose writes are [`Grouped`](Durability::Grouped) even in `sync` tables: unless the rest of the
+    /// transaction waits for the storage, a crash may lose the whole transaction. Readers of those records still wait.
+    pub fn grouped<T>(&mut self, part: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.durability;
+        let result = part(self);
+        self.durability = before.max(self.required).max(self.durability.min(Durability::Grouped));
+        result
     }
 
     /// Runs `part`, whose changes are kept if it succeeds and undone if it fails.
