@@ -156,9 +156,7 @@ impl ChatSessions {
 
 impl SessionHooks for ChatSessions {
     fn login(&self, tx: &mut DbTx, session: &SessionInfo) -> Result<()> {
-        for room in self.0.bookmarks_of(tx, &session.account, ChatKind::Room)? {
-            self.0.common.presence.join(tx, session, &channel(&room.id))?;
-        }
-        Ok(())
+        let rooms = self.0.bookmarks_of(tx, &session.account, ChatKind::Room)?;
+        tx.each(rooms, |tx, room| self.0.common.presence.join(tx, session, &channel(&room.id))).map(drop)
     }
 }

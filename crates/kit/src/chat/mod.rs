@@ -107,7 +107,10 @@ impl Chat {
         text: &str,
     ) -> Result<LineId> {
         let log = self.readable_log(tx, player, conversation)?;
-        ensure(self.muted(tx, player)?.is_none(), ChatError::Muted)?;
+        // Its cache miss is returned later, so that it is fetched with those of the line.
+        let muted = self.muted(tx, player);
+        ensure(!matches!(muted, Ok(Some(_))), ChatError::Muted)?;
+
         let text = text::prose(text, &(1..=self.common.settings.chat.text_max))?;
         let text = self.common.hooks()?.filter(tx, player, TextKind::ChatLine, text)?;
         let mut line = Line { account: player.to_string(), text, sent_ms: now_ms(tx), mirror_number: None };
@@ -121,6 +124,8 @@ impl Chat {
         }
         let number = self.append(tx, player, &log, &line)?;
         self.touch(tx, player, &log, number)?;
+        muted?;
+
         let conversation = log.conversation();
         self.common.action(tx, player, Action::SendLine { conversation: &conversation, text: &line.text })?;
         Ok(LineId { conversation: Some(conversation), number })

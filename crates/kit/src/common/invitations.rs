@@ -26,12 +26,12 @@ pub(crate) fn with<V: Record<Key = u64>>(
     new: Invitation,
     count_max: usize,
 ) -> Result<Vec<Invitation>> {
-    let mut kept = Vec::new();
-    for old in invitations {
-        if old.id != new.id && super::now_ms(tx) < old.expires_ms && groups.contains(tx, &old.id)? {
-            kept.push(old.clone());
-        }
-    }
+    let now_ms = super::now_ms(tx);
+    let others = invitations.iter().filter(|old| old.id != new.id && now_ms < old.expires_ms);
+    let found =
+        tx.each(others, |tx, old| groups.contains(tx, &old.id).map(|exists| exists.then(|| old.clone())))?;
+    let mut kept: Vec<_> = found.into_iter().flatten().collect();
+
     ensure(kept.len() < count_max, KitError::TooManyInvitations)?;
     kept.push(new);
     Ok(kept)

@@ -27,6 +27,10 @@ const CHILLUS: [(&str, char); 6] = [
 /// Returns the form that all spellings of a name share. It is coarser than the result of [`fold`], and not longer.
 /// Tables store its results, so it must never change.
 pub(crate) fn key(name: &str) -> String {
+    if name.is_ascii() {
+        return fold(name);
+    }
+
     let mut key = String::new();
     let mut letter = ' ';
     for character in fold(name).nfd() {

@@ -15,6 +15,10 @@ pub(crate) const FOLDED_BYTES_MAX: usize = 256;
 
 /// Returns a name without its case and Unicode form. Indexes store its results, so it must never change.
 pub(crate) fn fold(name: &str) -> String {
+    if name.is_ascii() {
+        return name.to_ascii_lowercase();
+    }
+
     // The round trip through upper case also equates ß with ss, and both forms of sigma.
     let lower = name.nfkc().flat_map(char::to_lowercase);
     lower.flat_map(char::to_uppercase).flat_map(char::to_lowercase).nfkc().collect()

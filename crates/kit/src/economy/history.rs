@@ -33,9 +33,10 @@ impl Ledger {
         let oldest = book.first_segment * SEGMENT_POSTINGS + 1;
         let end = page.after_number()?.unwrap_or(u64::MAX).clamp(oldest, book.last_number + 1);
         let numbers = end.saturating_sub(self.common.page_size(page.count)? as u64).max(oldest)..end;
+        let indexes = (numbers.start - 1) / SEGMENT_POSTINGS..(end - 1).div_ceil(SEGMENT_POSTINGS);
+
         let mut changes = Vec::new();
-        for index in ((numbers.start - 1) / SEGMENT_POSTINGS..(end - 1).div_ceil(SEGMENT_POSTINGS)).rev() {
-            let segment = self.segment(tx, &key, index)?;
+        for segment in tx.each(indexes.rev(), |tx, index| self.segment(tx, &key, index))? {
             let postings = segment.postings.iter().rev().filter(|posting| numbers.contains(&posting.number));
             changes.extend(postings.cloned().map(Change::from));
         }

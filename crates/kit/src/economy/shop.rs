@@ -78,9 +78,9 @@ impl Shop {
         let total = offers.len();
         offers.truncate(count);
         paging::fit(&mut offers);
-        for offer in &mut offers {
-            offer.bought = self.purchases(tx, player, offer)?.count;
-        }
+        tx.each(&mut offers, |tx, offer| {
+            self.purchases(tx, player, offer).map(|it| offer.bought = it.count)
+        })?;
         let last = offers.last().filter(|_| offers.len() < total);
         Ok(OfferPage { next: last.map(|last| last.id.clone()).unwrap_or_default(), offers })
     }

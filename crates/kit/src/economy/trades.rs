@@ -1,6 +1,7 @@
 //! Trades between two players. Each player's offered goods wait in an escrow of that player.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use linkstead::collections::{OrderedMap, RANGE_ENTRIES_MAX};
 use linkstead::prelude::*;
@@ -99,10 +100,8 @@ impl Trades {
             page.after_number()?.as_ref(),
             ledger.common.page_size(page.count)?,
         )?;
-        let mut trades = Vec::new();
-        for (id, _) in &page.entries {
-            trades.extend(table.get(tx, id)?.as_deref().cloned());
-        }
+        let found = tx.each(&page.entries, |tx, (id, _)| table.get(tx, id))?;
+        let mut trades: Vec<_> = found.into_iter().flatten().map(Arc::unwrap_or_clone).collect();
         let next = if paging::fit(&mut trades) { trades.last().map(|last| last.id) } else { page.next };
         Ok(TradePage { trades, next: next.map(|id| id.to_string()).unwrap_or_default() })
     }

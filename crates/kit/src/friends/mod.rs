@@ -286,13 +286,11 @@ impl PlayerData for Friends {
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
         for list in List::ALL {
             let page = self.lists.page(tx, &list.of(account), None, ERASE_BATCH)?;
-            for (other, _) in &page.entries {
-                match list {
-                    List::Blocked => self.remove_block(tx, account, other)?,
-                    List::BlockedBy => self.remove_block(tx, other, account)?,
-                    _ => self.unlink(tx, list, account, other)?,
-                };
-            }
+            tx.each(&page.entries, |tx, (other, _)| match list {
+                List::Blocked => self.remove_block(tx, account, other),
+                List::BlockedBy => self.remove_block(tx, other, account),
+                _ => self.unlink(tx, list, account, other),
+            })?;
             if !page.entries.is_empty() {
                 return Ok(false);
             }

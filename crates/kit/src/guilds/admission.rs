@@ -110,9 +110,8 @@ impl Guilds {
 
     /// Removes the record and the applications of a player who is in no guild.
     pub(super) fn remove_player(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
-        for guild in &self.players.get(tx, account)?.unwrap_or_default().applications {
-            self.lists.remove(tx, &(*guild, APPLICANTS), account)?;
-        }
+        let record = self.players.get(tx, account)?.unwrap_or_default();
+        tx.each(&record.applications, |tx, guild| self.lists.remove(tx, &(*guild, APPLICANTS), account))?;
         self.players.remove(tx, account)?;
         Ok(())
     }

@@ -118,12 +118,12 @@ impl Guilds {
             own.guild = self.get(tx, guild)?;
             own.rank = self.member(tx, guild, player)?.rank;
         }
-        for guild in invitations::valid(&record.invitations, now_ms(tx)) {
-            own.invitations.extend(self.get(tx, guild)?);
-        }
-        for guild in &record.applications {
-            own.applications.extend(self.get(tx, *guild)?);
-        }
+
+        let inviters = invitations::valid(&record.invitations, now_ms(tx));
+        let invited = tx.each(inviters, |tx, guild| self.get(tx, guild));
+        let applied = tx.each(&record.applications, |tx, guild| self.get(tx, *guild));
+        own.invitations = invited?.into_iter().flatten().collect();
+        own.applications = applied?.into_iter().flatten().collect();
         Ok(own)
     }
 

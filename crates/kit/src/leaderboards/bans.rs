@@ -63,9 +63,8 @@ fn review(tx: &mut DbTx, store: &Store, fired: Fired<String>) -> Result<()> {
     let scores = store.scores.get(tx, &player)?.unwrap_or_default();
     let is_stale = |entry: &&Entry| if ban.is_some() { !entry.is_removed } else { entry.is_removed_by_ban };
     let mut stale = scores.entries.iter().filter(is_stale);
-    for entry in stale.by_ref().take(BATCH_ENTRIES) {
-        store.put(tx, &player, &entry.clone().with_ban(ban.is_some()))?;
-    }
+    let batch = stale.by_ref().take(BATCH_ENTRIES);
+    tx.each(batch, |tx, entry| store.put(tx, &player, &entry.clone().with_ban(ban.is_some())))?;
 
     if stale.next().is_some() {
         fired.timer.schedule(tx, Duration::ZERO, fired.message)?;

@@ -165,9 +165,13 @@ impl Mail {
         recipients.dedup();
         let counts = 1..=self.common.settings.mail.recipients_max;
         ensure(counts.contains(&recipients.len()), MailError::InvalidRecipientCount)?;
+
+        // No `?` in between, so that the cache misses are fetched together.
+        let fetched =
+            self.profiles.table.prefetch(tx, &recipients).and(self.mailboxes.prefetch_mut(tx, &recipients));
         let entry = Entry { is_private: recipients.len() == 1, ..self.store(tx, draft)? };
-        self.profiles.table.prefetch(tx, &recipients)?;
-        self.mailboxes.prefetch_mut(tx, &recipients)?;
+        fetched?;
+
         let mut dropped = Vec::new();
         for recipient in &recipients {
             self.profiles.require(tx, recipient)?;

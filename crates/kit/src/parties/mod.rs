@@ -122,12 +122,13 @@ impl Parties {
         if let Some(party) = record.party {
             own.party = self.get(tx, party)?;
         }
-        for id in invitations::valid(&record.invitations, now_ms(tx)) {
-            if let Some(party) = self.table.get(tx, &id)? {
-                own.invitations
-                    .push(PartyInvited { id, leader: self.profiles.get(tx, &account(party.leader())?)? });
-            }
-        }
+
+        let inviters = invitations::valid(&record.invitations, now_ms(tx));
+        let invited = tx.each(inviters, |tx, id| -> Result<_> {
+            let Some(party) = self.table.get(tx, &id)? else { return Ok(None) };
+            Ok(Some(PartyInvited { id, leader: self.profiles.get(tx, &account(party.leader())?)? }))
+        });
+        own.invitations = invited?.into_iter().flatten().collect();
         Ok(own)
     }
 

@@ -338,13 +338,13 @@ impl PlayerData for Purchases {
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
         self.buyers.remove(tx, &account_token(account))?;
         let page = self.by_player.page(tx, account, None, self.common.page_size(0)?)?;
-        for (position, listed) in &page.entries {
+        tx.each(&page.entries, |tx, (position, listed)| -> Result<_> {
             let sale = self.sales.get(tx, &listed.key())?.unwrap_or_default();
             if let Some(purchase) = sale.listed_at(account, *position) {
                 self.anonymize(tx, account, purchase)?;
             }
-            self.by_player.remove(tx, account, position)?;
-        }
+            Ok(self.by_player.remove(tx, account, position)?)
+        })?;
         Ok(page.entries.is_empty())
     }
 }

@@ -165,11 +165,12 @@ impl PlayerSupport {
             }
         }
         let read = self.common.db.transact(|tx| {
-            let mut found = Vec::new();
-            for account in &candidates {
-                found.extend(self.profiles.table.get(tx, account)?.map(|record| (account.clone(), record)));
-            }
-            Ok(found)
+            let found = tx.each(&candidates, |tx, account| self.profiles.table.get(tx, account))?;
+            Ok(candidates
+                .iter()
+                .zip(found)
+                .filter_map(|(account, it)| Some((account.clone(), it?)))
+                .collect())
         });
         read.await
     }
