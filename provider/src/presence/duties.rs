@@ -1,8 +1,12 @@
 //! Lists the sessions that depend on each provider, so that its departure costs in proportion to them: those whose
 //! home it is, and those to which it may have committed a reliable push without sending it.
+//!
+//! In a small cluster a scan of all sessions costs little more, so a home lists none. It writes one marker, which
+//! requests that scan even if the cluster has grown since.
 
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::{Account, Epoch, LinkSid, NodeId};
 use tables::{Db, Dependents, Key, OpenError, Record, Table, Tx};
@@ -20,9 +24,15 @@ const SENDERS_MAX: usize = 64;
 /// Rows per read of a departed provider's sessions.
 const PAGE: usize = 128;
 
+type HomedKey = <Homed as Record>::Key;
+
 pub(super) struct Duties {
-    homed: Dependents<<Homed as Record>::Key, Homed>,
+    homed: Dependents<HomedKey, Homed>,
     sent: Dependents<<Sent as Record>::Key, Sent>,
+    /// Whether this provider may have listed a session under itself.
+    has_listed: AtomicBool,
+    /// Whether it has committed its marker.
+    has_marker: Arc<AtomicBool>,
 }
 
 impl Duties {
@@ -34,31 +44,9 @@ impl Duties {
         Ok(Self {
             homed: db.always_dependents::<Homed, _>(accounts, |(_, (account, ..))| Some(account.clone()))?,
             sent: db.always_dependents::<Sent, _>(queues, |(_, (session, _))| Some(*session))?,
+            has_listed: AtomicBool::new(false),
+            has_marker: Arc::default(),
         })
-    }
-
-    /// Follows a change of an account's sessions.
-    pub fn update_homes(
-        &self,
-        tx: &mut Tx,
-        account: &Account,
-        before: &[Session],
-        after: &[Session],
-    ) -> Result<()> {
-        let keys = |sessions: &[Session]| -> Vec<_> {
-            let link = |it: &Session| (account.clone(), (it.linkd.clone(), it.linkd_epoch), it.sid);
-            sessions.iter().map(|it| ((it.home.clone(), it.home_epoch), link(it))).collect()
-        };
-        let before = keys(before);
-        let after = keys(after);
-
-        for key in before.iter().filter(|key| !after.contains(key)) {
-            self.homed.remove(tx, key)?;
-        }
-        for key in after.iter().filter(|key| !before.contains(key)) {
-            self.homed.put(tx, key, Homed {})?;
-        }
-        Ok(())
     }
 
     pub fn remove_senders(
@@ -76,6 +64,57 @@ impl Duties {
 }
 
 impl Service {
+    /// Follows a change of an account's sessions.
+    pub(super) fn update_homes(
+        &self,
+        tx: &mut Tx,
+        account: &Account,
+        before: &[Session],
+        after: &[Session],
+    ) -> Result<()> {
+        let keys = |sessions: &[Session]| -> Vec<_> {
+            let link = |it: &Session| (account.clone(), (it.linkd.clone(), it.linkd_epoch), it.sid);
+            sessions.iter().map(|it| ((it.home.clone(), it.home_epoch), link(it))).collect()
+        };
+        let before = keys(before);
+        let after = keys(after);
+
+        let Duties { homed, has_listed, has_marker, .. } = &self.duties;
+        let is_own =
+            |((node, epoch), _): &HomedKey| node == self.home.node.as_str() && *epoch == self.home.epoch.0;
+        for key in before.iter().filter(|key| !after.contains(key)) {
+            if !is_own(key) || has_listed.load(Ordering::Relaxed) {
+                homed.remove(tx, key)?;
+            }
+        }
+
+        for key in after.iter().filter(|key| !before.contains(key)) {
+            if !is_own(key) || self.db.turns().are_taken() {
+                has_listed.fetch_or(is_own(key), Ordering::Relaxed);
+                homed.put(tx, key, Homed {})?;
+            } else if !has_marker.load(Ordering::Relaxed) {
+                homed.put(tx, &marker(&self.home), Homed {})?;
+                let has_marker = has_marker.clone();
+                tx.on_commit(move || has_marker.store(true, Ordering::Relaxed));
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes this provider's marker again. Another provider removes it while this one is not listed.
+    pub(super) async fn renew_marker(&self) -> Result<()> {
+        if self.duties.has_marker.load(Ordering::Relaxed) {
+            self.db.run(|tx| self.duties.homed.put(tx, &marker(&self.home), Homed {})).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the markers of departed providers whose sessions have been taken over.
+    pub(super) async fn remove_markers(&self, homes: &[Home]) -> Result<()> {
+        let remove = |tx: &mut Tx, home| self.duties.homed.remove(tx, &marker(home));
+        Ok(self.db.run(|tx| tx.each(homes, remove)).await.map(drop)?)
+    }
+
     /// Lists this provider as a sender of reliable pushes. A home needs no listing, since the next home replays them.
     pub(super) fn note_sender(&self, tx: &mut Tx, account: &Account, session: &Session) -> Result<()> {
         if session.has_home(&self.home) {
@@ -111,15 +150,18 @@ impl Service {
         Ok(())
     }
 
-    /// Takes over the sessions and the reliable pushes of every provider that is not live.
+    /// Takes over the sessions and the reliable pushes of every provider that is not live. Returns those that have a
+    /// marker, whose sessions only a scan finds.
     pub(super) async fn take_over_duties(
         self: &Arc<Self>,
         is_live: &(dyn Fn(&Home) -> Result<bool> + Sync),
-    ) -> Result<()> {
+    ) -> Result<Vec<Home>> {
+        let mut marked = Vec::new();
         let mut cursor = Cursor { table: self.duties.homed.table(), from: Bound::Unbounded };
-        while let Some((home, rows)) =
-            cursor.next_departed(is_live, || (lowest_account(), Incarnation::default(), 0)).await?
-        {
+        while let Some((home, rows)) = cursor.next_departed(is_live, lowest_link).await? {
+            if rows.first() == Some(&lowest_link()) {
+                marked.push(home.clone());
+            }
             for (account, (linkd, epoch), sid) in rows {
                 let Ok(linkd) = NodeId::new(&linkd) else { continue };
                 let link = LinkRef { linkd, epoch: Epoch(epoch), sid: LinkSid(sid) };
@@ -139,7 +181,7 @@ impl Service {
             futures_util::future::try_join_all(rows.iter().map(|row| self.db.run(move |tx| resend(tx, row))))
                 .await?;
         }
-        Ok(())
+        Ok(marked)
     }
 
     /// Replays a session's pushes in place of a departed sender.
@@ -198,6 +240,15 @@ impl<Rest: Key, V: Record<Key = (Incarnation, Rest)>> Cursor<'_, Rest, V> {
             self.from = Bound::Included(end);
         }
     }
+}
+
+/// Returns the key of the row that marks a home with unlisted sessions. It names no linkd.
+fn marker(home: &Home) -> HomedKey {
+    ((home.node.to_string(), home.epoch.0), lowest_link())
+}
+
+fn lowest_link() -> (Account, Incarnation, u64) {
+    (lowest_account(), Incarnation::default(), 0)
 }
 
 /// Returns an account that sorts before all others, since none has a control character.

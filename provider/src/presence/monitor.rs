@@ -12,7 +12,7 @@ use metrics::gauge;
 use net::InOrder;
 use tables::Table;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use wire::code;
 
 use super::machine::{Attachment, Home, Remaining};
@@ -154,6 +154,7 @@ impl Service {
     async fn follow_homes(self: Arc<Self>, mut homes: watch::Receiver<Homes>) {
         let mut before = BTreeSet::new();
         let mut was_mixed = false;
+        let mut late_until = Instant::now();
         // Where a failed scan of all sessions continues. An earlier release may have left some without a listing.
         let mut full_scan = Some(Bound::Unbounded);
         loop {
@@ -163,17 +164,29 @@ impl Service {
                 let has_lost = !before.is_subset(&live);
                 if has_lost && was_mixed {
                     self.replay_all();
+                }
+                if has_lost && (was_mixed || !self.db.turns().are_taken()) {
                     full_scan = Some(Bound::Unbounded);
                 }
                 was_mixed = self.has_earlier_peer.load(Ordering::Relaxed);
 
+                if has_lost {
+                    late_until = Instant::now() + LATE_WRITES;
+                }
+                let is_early = Instant::now() < late_until;
+                if is_early {
+                    wait = LATE_WRITES;
+                }
+
                 if live.first() != Some(&self.home) {
                     full_scan = None;
-                } else if let Err(error) = self.take_over(&homes, &mut full_scan).await {
+                } else if let Err(error) = self.take_over(&homes, &mut full_scan, is_early).await {
                     tracing::debug!(%error, "failed to scan for sessions without a provider; retrying");
                     wait = SCAN_RETRY;
-                } else if has_lost {
-                    wait = LATE_WRITES;
+                }
+                if let Err(error) = self.renew_marker().await {
+                    tracing::debug!(%error, "failed to mark this provider's unlisted sessions; retrying");
+                    wait = SCAN_RETRY;
                 }
                 before = live;
             }
@@ -190,16 +203,23 @@ impl Service {
         self: &Arc<Self>,
         homes: &watch::Receiver<Homes>,
         full_scan: &mut Option<Bound<Account>>,
+        expects_late_writes: bool,
     ) -> Result<()> {
         // Read each time, or a provider that starts meanwhile would lose its sessions.
         let is_live =
             |home: &Home| homes.borrow().as_ref().map(|live| live.contains(home)).ok_or_else(unknown_homes);
-        self.take_over_duties(&is_live).await?;
+        let marked = self.take_over_duties(&is_live).await?;
 
-        if let Some(from) = full_scan {
-            self.scan_all(from, homes).await?;
+        // A scan that continues may have passed the sessions of a later departure, so its markers stay.
+        let is_whole = matches!(full_scan, None | Some(Bound::Unbounded));
+        if full_scan.is_some() || !marked.is_empty() {
+            self.scan_all(full_scan.get_or_insert(Bound::Unbounded), homes).await?;
         }
         *full_scan = None;
+
+        if is_whole && !expects_late_writes && !marked.is_empty() {
+            self.remove_markers(&marked).await?;
+        }
         Ok(())
     }
 
@@ -223,7 +243,13 @@ impl Service {
     }
 
     async fn scan_all(&self, from: &mut Bound<Account>, homes: &watch::Receiver<Homes>) -> Result<()> {
-        let adopt = |orphan| self.watches.lock().adopt(self.now(), orphan);
+        let adopt = |orphan: Attachment| {
+            // Its home may have committed a reliable push without sending it.
+            if homes.borrow().as_ref().is_some_and(|live| !live.contains(&orphan.home)) {
+                self.resend_soon(orphan.account.clone(), orphan.link.clone());
+            }
+            self.watches.lock().adopt(self.now(), orphan);
+        };
         find_orphans(&self.accounts, from, homes, || self.game_now(), adopt).await
     }
 

@@ -115,6 +115,7 @@ pub(crate) struct Sender {
 pub(crate) type Incarnation = (String, u64);
 
 /// Lists a session under its home. The rest of the key is the account, and the linkd and number of the connection.
+/// A row without a linkd marks a home that has sessions without a listing.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(crate = "tables", table = "_session_homes", id = 0xF000_0034, key = (Incarnation, (Account, Incarnation, u64)))]
 pub(crate) struct Homed {}

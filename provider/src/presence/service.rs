@@ -233,7 +233,7 @@ impl Store for TxStore<'_> {
 
     fn set_sessions(&mut self, account: &Account, sessions: Vec<Session>) -> Result<()> {
         let before = self.service.accounts.get(self.tx, account)?.unwrap_or_default();
-        self.service.duties.update_homes(self.tx, account, &before.sessions, &sessions)?;
+        self.service.update_homes(self.tx, account, &before.sessions, &sessions)?;
 
         match sessions.is_empty() {
             true => drop(self.service.accounts.remove(self.tx, account)?),

@@ -86,3 +86,39 @@ async fn killed_providers_work_is_taken_over() -> testing::Result {
     }
     Ok(())
 }
+
+/// The players log in while the cluster is too small to list sessions, and leave while their home is dead.
+#[simulated]
+async fn sessions_from_before_the_growth_are_taken_over() -> testing::Result {
+    let game = || linkstead::provider("chores").sessions(|_| Ok(())).module(chores);
+    let mut cluster = Cluster::builder(game).providers(7).start().await?;
+    for index in 4..7 {
+        cluster.stop_provider(index).await?;
+    }
+    // Sleep: virtual time, until all have seen the shorter list.
+    tokio::time::sleep(DELAY).await;
+    let mut players = Vec::new();
+    for number in 0..PLAYERS {
+        players.push(cluster.player(&number.to_string()).await?);
+    }
+    for index in 4..7 {
+        cluster.restart_provider(index).await?;
+    }
+
+    let second = cluster.now().duration_since(std::time::UNIX_EPOCH)?.as_secs() % 60;
+    // Sleep: virtual time, until just after the scan of every minute, which would hide a fault.
+    tokio::time::sleep(Duration::from_secs(62 - second)).await;
+    cluster.kill_provider(3).await?;
+    for player in players {
+        player.close().await;
+    }
+    // Sleep: virtual time, until the leases have ended.
+    tokio::time::sleep(Duration::from_secs(25)).await;
+
+    let presence = cluster.provider(0)?.links().presence();
+    for number in 0..PLAYERS {
+        let account = Account::new(&number.to_string())?;
+        assert!(!cluster.db()?.transact(|tx| presence.is_online(tx, &account)).await?, "{account} is online");
+    }
+    Ok(())
+}
