@@ -36,7 +36,10 @@ pub(super) async fn share(kind: &Kind, absent: Vec<String>, now: u64, until: u64
         found.extend(earliest(kind.owned.table(), key, read, now, until).await?);
     }
 
-    let stale: Vec<_> = found.iter().filter(|(id, _)| id.due_ms + STALE_MS < now).take(PAGE_FIRST).collect();
+    // A different page each second, so that timers which keep failing hide no others.
+    let overdue: Vec<_> = found.iter().filter(|(id, _)| id.due_ms + STALE_MS < now).collect();
+    let page = (now / 1_000) as usize % overdue.len().div_ceil(PAGE_FIRST).max(1);
+    let stale = overdue.chunks(PAGE_FIRST).nth(page).unwrap_or_default();
     let unlist = |tx: &mut tables::Tx, (id, node): &&(TimerId, String)| match kind
         .pending
         .contains(tx, &kind.key(*id))?
@@ -44,7 +47,7 @@ pub(super) async fn share(kind: &Kind, absent: Vec<String>, now: u64, until: u64
         true => Ok(()),
         false => kind.owned.remove(tx, &kind.owned_key(node, *id)),
     };
-    if let Err(error) = kind.db.run(|tx| tx.each(&stale, unlist)).await {
+    if let Err(error) = kind.db.run(|tx| tx.each(stale, unlist)).await {
         tracing::debug!(timer = kind.name, %error, "failed to check overdue timers; retrying");
     }
     Ok(found)

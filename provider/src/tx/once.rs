@@ -97,7 +97,6 @@ pub(crate) struct Once<'a> {
     slot: SlotKey,
     /// Present if the slot has a parent.
     block: Option<BlockKey>,
-    has_age_limit: bool,
     epoch: u64,
     request: u64,
     digest: u64,
@@ -132,8 +131,7 @@ pub(crate) fn of<'a>(protocol: &str, field: u32, cx: &'a Cx, body: &Body) -> Res
     };
 
     let block = results.used.as_ref().and_then(|_| BlockKey::of(&slot));
-    let has_age_limit = cx.common().game.storage.reply_age_max.is_some();
-    Ok(Some(Once { results, slot, block, has_age_limit, epoch: 0, request, digest }))
+    Ok(Some(Once { results, slot, block, epoch: 0, request, digest }))
 }
 
 /// Returns the ranges of keys that hold the slots of an account's requests, as [`of`] names them.
@@ -152,7 +150,7 @@ pub(crate) fn of_call<'a>(
 ) -> Once<'a> {
     // Accounts and node ids contain no control characters, so this key cannot collide with a client's.
     let slot = (format!("\u{1}{node}\u{0}{module}\u{0}{group}"), request % CALLS_KEPT);
-    Once { results, slot, block: None, has_age_limit: false, epoch: epoch.0, request, digest }
+    Once { results, slot, block: None, epoch: epoch.0, request, digest }
 }
 
 /// A request's identity in its slot: caller epoch, request id and digest.
@@ -234,7 +232,8 @@ impl Once<'_> {
             key.note_used(used, tx, request)?;
         }
 
-        let stored_ms = if self.has_age_limit { unix_millis(tx.now()) } else { 0 };
+        // Also without an age limit, which the game may set later.
+        let stored_ms = if self.block.is_some() { unix_millis(tx.now()) } else { 0 };
         Ok(self.results.slots.put(tx, &self.slot, Done { request, digest, reply, epoch, stored_ms })?)
     }
 }

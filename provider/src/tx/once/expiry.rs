@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use base::Retry;
 use tables::{Db, Error, Tx};
 
 use super::used_ids::BlockKey;
@@ -37,6 +38,8 @@ pub(crate) async fn run(common: Arc<Common>, age_max: Duration) {
     let interval = (age_max / SCANS_PER_AGE).clamp(INTERVAL_MIN, INTERVAL_MAX);
 
     let mut last_round = None;
+    // A failed scan continues here.
+    let mut from = Bound::Unbounded;
     let mut advanced = Box::pin(common.game.clock.advanced());
     while !common.draining.load(Ordering::Acquire) {
         if tokio::time::timeout(interval.min(POLL_INTERVAL), &mut advanced).await.is_ok() {
@@ -48,7 +51,7 @@ pub(crate) async fn run(common: Arc<Common>, age_max: Duration) {
         if last_round == Some(round) || !db.turns().is_due_alone(round) {
             continue;
         }
-        match remove_expired(db, results, now_ms, age_max).await {
+        match remove_expired(db, results, &mut from, now_ms, age_max).await {
             Ok(true) => last_round = Some(round),
             Ok(false) => {}
             Err(error) => tracing::debug!(%error, "failed to remove expired replies; retrying"),
@@ -57,7 +60,13 @@ pub(crate) async fn run(common: Arc<Common>, age_max: Duration) {
 }
 
 /// Returns false if a provider may be running that would repeat a request without a result.
-async fn remove_expired(db: &Db, results: &Results, now_ms: u64, age_max: Duration) -> Result<bool, Error> {
+async fn remove_expired(
+    db: &Db,
+    results: &Results,
+    from: &mut Bound<SlotKey>,
+    now_ms: u64,
+    age_max: Duration,
+) -> Result<bool, Error> {
     let table = results.slots.table();
     let first_ms = db.run(|tx| {
         if !results.slots.has_switched(tx)? {
@@ -74,20 +83,27 @@ async fn remove_expired(db: &Db, results: &Results, now_ms: u64, age_max: Durati
 
     let cutoff_ms = now_ms.saturating_sub(u64::try_from(age_max.as_millis()).unwrap_or(u64::MAX));
     let scan = Scan { results, cutoff_ms, first_ms };
-    let mut from = Bound::Unbounded;
     loop {
-        let mut page = table.scan((from, Bound::Unbounded), PAGE_SLOTS).await?;
-        let Some((last, _)) = page.last() else { return Ok(true) };
-        from = Bound::Excluded(last.clone());
+        let mut page = table.scan((from.clone(), Bound::Unbounded), PAGE_SLOTS).await?;
+        let Some((last, _)) = page.last() else {
+            *from = Bound::Unbounded;
+            return Ok(true);
+        };
+        let next = Bound::Excluded(last.clone());
 
         page.retain(|(slot, done)| scan.has_expired(done) && BlockKey::of(slot).is_some());
         for batch in page.chunks(BATCH_SLOTS) {
             let removed = db.run_uncached(|tx| tx.each(batch, |tx, (slot, _)| scan.remove(tx, slot))).await;
-            // The next scan finds those of an account that was too busy.
-            if !matches!(removed, Err(Error::Conflict { .. })) {
-                removed?;
+            match removed {
+                // The next scan finds those of an account that was too busy.
+                Ok(_) | Err(Error::Conflict { .. }) => {}
+                Err(error) if error.retry() == Retry::Never && !matches!(error, Error::Stopping) => {
+                    tracing::warn!(%error, "failed to remove expired replies; skipping them until the next scan");
+                }
+                Err(error) => return Err(error),
             }
         }
+        *from = next;
     }
 }
 
@@ -105,6 +121,7 @@ impl Scan<'_> {
         };
 
         key.write(used, tx, Block { expired: block.expired.max(done.request), ..block })?;
+        tx.on_commit(|| metrics::counter!("linkstead_replies_expired_total").increment(1));
         self.results.slots.remove(tx, slot)
     }
 }
