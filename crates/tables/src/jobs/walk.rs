@@ -16,9 +16,10 @@ use crate::scan::{self, Rows};
 use crate::schema::logs::Document;
 use crate::tx::Tx;
 
-/// Records of the first batch, before their size is known, and of the largest batch.
+/// Records of the first batch, before their size is known, and of the largest batch. Players' commits share a flush
+/// with a batch, so its size adds to their latency.
 const BATCH_FIRST: usize = 16;
-const BATCH_MAX: usize = 256;
+const BATCH_MAX: usize = 64;
 /// A batch ends once its records have this many bytes.
 const BATCH_BYTES: usize = 1024 * 1024;
 /// A provider takes a job over when it has seen no progress for this long.
