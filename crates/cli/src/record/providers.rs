@@ -154,7 +154,11 @@ impl Providers {
         if self.0.is_empty() {
             return Failed::Unreachable(format!("{failed}: the service manager lists no provider"));
         }
-        let known = self.0.iter().flat_map(Provider::tables).filter(|table| !table.internal);
+
+        // A game may have only the kit's tables.
+        let tables = || self.0.iter().flat_map(Provider::tables);
+        let has_own = tables().any(|table| !table.internal);
+        let known = tables().filter(|table| !table.internal || !has_own && !table.name.starts_with('_'));
         let mut known: Vec<_> = known.map(|table| table.name).collect();
         known.sort();
         known.dedup();

@@ -31,7 +31,11 @@ impl JsonTable {
         let by_id = || all.iter().find(|entry| name.parse() == Ok(entry.info.id.0));
         let found = all.iter().find(|entry| entry.info.name == name).or_else(by_id);
         let entry = found.cloned().ok_or_else(|| {
-            let known = all.iter().filter(|entry| !entry.info.internal);
+            // A game may have only the kit's tables.
+            let has_own = all.iter().any(|entry| !entry.info.internal);
+            let known = all
+                .iter()
+                .filter(|entry| !entry.info.internal || !has_own && !entry.info.name.starts_with('_'));
             let known: Vec<_> = known.map(|entry| entry.info.name).collect();
             let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             RecordFailure::Invalid(format!("failed to find table {name:?}; known tables: {known}"))
