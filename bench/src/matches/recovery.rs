@@ -15,19 +15,27 @@ use crate::report;
 const WORKLOAD: &str = "recovery";
 const BASELINE: &str = "default-leases";
 const LOW_LATENCY: &str = "low-latency";
+const WATCHED: &str = "exit-watcher";
 const MATCHES: u32 = 100;
 const RECOVERY_P99_MAX_S: f64 = 3.0;
+const WATCHED_P99_MAX_S: f64 = 1.0;
 /// A player that has not recovered by then counts with this time, and as an error.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub async fn run(options: &Options) -> Result<()> {
     let setup = Setup::new(options, MATCHES);
+    let (watched, watched_lost) = measure(options, WATCHED, setup).await?;
+
+    // As after the loss of a whole machine, only the leases show the death.
+    let setup = Setup { has_exit_watcher: false, ..setup };
     let (ours, lost) = measure(options, LOW_LATENCY, Setup { profile: Some(LOW_LATENCY), ..setup }).await?;
     let (baseline, _) = measure(options, BASELINE, setup).await?;
+
     report::ratio(BENCH, WORKLOAD, BASELINE, &ours, &baseline, options.json);
     options.at_most(WORKLOAD, "recovery_p99_s", ours.p99_us / 1e6, RECOVERY_P99_MAX_S);
-    options.at_most(WORKLOAD, "lost", lost as f64, 0.0);
+    options.at_most(WORKLOAD, "watched_p99_s", watched.p99_us / 1e6, WATCHED_P99_MAX_S);
+    options.at_most(WORKLOAD, "lost", (lost + watched_lost) as f64, 0.0);
     Ok(())
 }
 
@@ -40,7 +48,7 @@ async fn measure(options: &Options, subject: &str, setup: Setup) -> Result<(Meas
         let (host, matches) = trial.busiest_host().await?;
         times.extend(kill(&mut trial, host, &matches).await);
         orphaned.push(matches.len());
-        // The host restarts only now, so that the others had to detect its death by its lease.
+        // The host restarts only now, so that the others had to detect its death without its successor.
         trial.cluster.providers[host].restart().await?;
         trial::all_available(&trial.cluster.providers).await?;
     }

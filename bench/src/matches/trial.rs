@@ -32,6 +32,7 @@ pub struct Setup {
     pub storage: Storage,
     pub hosts: u32,
     pub profile: Option<&'static str>,
+    pub has_exit_watcher: bool,
     pub commit: &'static str,
     pub watch: Watch,
 }
@@ -40,7 +41,15 @@ impl Setup {
     /// Returns three hosts on PostgreSQL that commit every tick.
     pub fn new(options: &Options, default_matches: u32) -> Self {
         let (matches, storage) = (options.matches.unwrap_or(default_matches), Storage::Postgres);
-        Self { matches, storage, hosts: 3, profile: None, commit: "every_tick", watch: Watch::Nothing }
+        Self {
+            matches,
+            storage,
+            hosts: 3,
+            profile: None,
+            has_exit_watcher: true,
+            commit: "every_tick",
+            watch: Watch::Nothing,
+        }
     }
 }
 
@@ -60,7 +69,7 @@ impl Trial {
 
     /// Starts only the first matches of the setup.
     pub async fn start_with(options: &Options, setup: Setup, first_matches: u32) -> Result<Self> {
-        let Setup { matches, storage, hosts, profile, commit, watch } = setup;
+        let Setup { matches, storage, hosts, profile, has_exit_watcher, commit, watch } = setup;
         let profile = profile.map(|name| format!("node.profile={name}")).unwrap_or_default();
         let plan = Plan {
             program: PROVIDER,
@@ -71,7 +80,7 @@ impl Trial {
             // One host may end up with all matches, and none of them may end early.
             provider_settings: &format!(
                 "provider.matches.commit={commit} provider.matches.capacity={} game.kills_max=0 \
-                 provider.matches.state_gap_max=200ms",
+                 provider.matches.state_gap_max=200ms provider.exit_watcher.enabled={has_exit_watcher}",
                 2 * matches
             ),
             provider_environment: &[],
