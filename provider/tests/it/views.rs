@@ -46,6 +46,8 @@ impl Scores {
 struct Observer {
     provider: Provider,
     values: Vec<u64>,
+    /// The frames that have carried the values.
+    messages: usize,
     unanswered: Vec<u64>,
 }
 
@@ -64,6 +66,7 @@ impl Observer {
                 delta::apply(&[], &sent.message::<Update>().pieces).expect("a small value is sent whole");
             let value = u64::decode(value).expect("the value is a number");
             self.values.extend(sent.sids.iter().map(|_| value));
+            self.messages += 1;
         }
         sent.sids == [LinkSid(WRITER)]
     }
@@ -79,7 +82,7 @@ async fn updates_coalesce_while_the_linkd_is_behind() {
     for view in [Scores::SHARED.type_id, Scores::OWN.type_id] {
         let game = linkstead::provider("scores").module(|setup| Ok(Scores(setup.table()?)));
         let (_running, _gateway, provider) = pair(game, Config::default()).await;
-        let mut linkd = Observer { provider, values: Vec::new(), unanswered: Vec::new() };
+        let mut linkd = Observer { provider, values: Vec::new(), messages: 0, unanswered: Vec::new() };
         linkd.provider.open(WRITER, "writer", None);
         linkd.write(1).await;
         let subscribe = TypeId::new(view.module(), ProtocolId(SUBSCRIBE));
@@ -102,4 +105,31 @@ async fn updates_coalesce_while_the_linkd_is_behind() {
             linkd.receive().await;
         }
     }
+}
+
+#[simulated]
+async fn subscribers_in_step_share_one_message() {
+    let game = linkstead::provider("scores").module(|setup| Ok(Scores(setup.table()?)));
+    let (_running, _gateway, provider) = pair(game, Config::default()).await;
+    let mut linkd = Observer { provider, values: Vec::new(), messages: 0, unanswered: Vec::new() };
+    linkd.provider.open(WRITER, "writer", None);
+    linkd.write(1).await;
+
+    let view = Scores::SHARED.type_id;
+    let subscribe = TypeId::new(view.module(), ProtocolId(SUBSCRIBE));
+    let request = Subscribe { subscription: 1, view: view.protocol().0, ..Subscribe::default() };
+    for sid in 1..=10 {
+        linkd.provider.open(sid, &format!("player-{sid}"), None);
+        linkd.provider.dispatch(sid, subscribe, Head::request(1), &request.encode_to_vec());
+    }
+    while linkd.values.len() < 10 {
+        linkd.receive().await;
+    }
+
+    linkd.messages = 0;
+    linkd.write(2).await;
+    while linkd.values.len() < 20 {
+        linkd.receive().await;
+    }
+    assert_eq!((&linkd.values[10..], linkd.messages), (&[2; 10][..], 1));
 }
