@@ -10,7 +10,7 @@ use base::{Epoch, NodeId};
 use consensus::Leadership;
 use net::hello::Role;
 use net::inbox::SCRATCH_BYTES;
-use net::link::{self, Closed, Handler, Link};
+use net::link::{self, Closed, Handler, IgnoreFrames, Link};
 use net::{Security, Tcp};
 use node::Placement;
 use node::config::NodeConfig;
@@ -122,14 +122,6 @@ async fn keep(member: &Member) -> Result<()> {
     }
 }
 
-struct IgnoreFrames;
-
-impl Handler for IgnoreFrames {
-    fn frame(&mut self, _: Frame<'_>) -> Result<(), Closed> {
-        Ok(())
-    }
-}
-
 async fn dial(addr: &str) -> Result<Link> {
     let (addr, (give, given)) = (addr.to_owned(), tokio::sync::oneshot::channel());
     let work = move || async move {
@@ -137,7 +129,7 @@ async fn dial(addr: &str) -> Result<Link> {
         // The receiver is still waiting.
         let _ = give.send(link.clone());
         let mut scratch = vec![0; SCRATCH_BYTES];
-        link::serve(&link, &mut read, &mut scratch, &mut IgnoreFrames).await;
+        link::serve(&link, &mut read, &mut scratch, &mut IgnoreFrames::default()).await;
         anyhow::Ok(())
     };
     Placement::Threads.run("puts-link", work, drop)?;

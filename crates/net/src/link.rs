@@ -60,6 +60,17 @@ pub enum Closed {
     Refused { code: &'static Code, text: String },
 }
 
+/// The handler of a connection on which only replies and the close matter.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct IgnoreFrames;
+
+impl Handler for IgnoreFrames {
+    fn frame(&mut self, _: Frame<'_>) -> Result<(), Closed> {
+        Ok(())
+    }
+}
+
 /// Receives the frames that are not the transport's own.
 pub trait Handler {
     /// One frame, in place. An error closes the connection with that code.

@@ -53,10 +53,10 @@ impl Lifeline {
     /// # Errors
     ///
     /// Fails if there is no watcher.
-    pub fn set(&mut self, line: &str) -> io::Result<()> {
+    pub async fn set(&mut self, line: &str) -> io::Result<()> {
         let stream = match &mut self.stream {
             Some(stream) => stream,
-            None => self.stream.insert(self.place.open()?),
+            None => self.stream.insert(self.place.open().await?),
         };
         let written = stream.write_all(format!("{line}\n").as_bytes());
         if written
@@ -82,9 +82,10 @@ impl Drop for Lifeline {
 }
 
 impl Place {
-    fn open(&mut self) -> io::Result<UnixStream> {
+    async fn open(&mut self) -> io::Result<UnixStream> {
         let stream = match self {
-            Self::Socket(path) => UnixStream::connect(path)?,
+            // A blocking call would wait for a frozen watcher whose backlog is full.
+            Self::Socket(path) => tokio::net::UnixStream::connect(path).await?.into_std()?,
             Self::Child { command, last } => {
                 // It has closed its end, and would stay a zombie.
                 let _ = last.take().map(|mut ended| ended.try_wait());

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use base::{Epoch, Fence, Generation, NodeId, RequestId, Span};
 use net::admission::HandshakeLimit;
 use net::hello::{self, HELLO_TIMEOUT, HelloError, LocalIdentity, Role};
-use net::link::{self, Closed, Handler, Link};
+use net::link::{self, Closed, Handler, IgnoreFrames, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{Peer, Secured, Security};
 use prost::Message;
@@ -86,19 +86,10 @@ where
         let link = Link::new(peer, Generation(0), write);
         link.goodbye(&code::NOT_LEADER, &leader);
         // Wait for the peer to close.
-        let (mut scratch, mut handler) = (vec![0; 1_024], IgnoreFrames);
+        let (mut scratch, mut handler) = (vec![0; 1_024], IgnoreFrames::default());
         let served = link::serve(&link, &mut read, &mut scratch, &mut handler);
         let _ = tokio::time::timeout(HELLO_TIMEOUT, served).await;
     });
-}
-
-/// Ignores all frames, since the redirect was already sent.
-struct IgnoreFrames;
-
-impl Handler for IgnoreFrames {
-    fn frame(&mut self, _: Frame<'_>) -> Result<(), Closed> {
-        Ok(())
-    }
 }
 
 /// Spawns a task that authenticates the peer and then runs `then`.

@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::load::Start;
 use crate::runtime::start::Builder;
 use crate::shared::config::Config;
-use crate::shared::http_config::ExitWatcherConfig;
+use crate::shared::exit_watcher_config::ExitWatcherConfig;
 use crate::shared::records_config::Arbiter;
 
 /// The target by which operators' filters select these log lines.
@@ -82,11 +82,13 @@ async fn inform(mut lifeline: Lifeline, node: NodeId, service_manager: Directory
     let informing = async {
         let Ok(epoch) = service_manager.epoch().await else { return };
         let mut global_caches = crate::records::global_caches(&service_manager);
+        let connected = metrics::gauge!("linkstead_exit_watcher_connected");
         let mut is_failing = false;
         loop {
             let addresses = global_caches.borrow_and_update().clone();
             let line = Incarnation { node: node.to_string(), epoch: epoch.0, global_caches: addresses };
-            let written = lifeline.set(&serde_json::json!(line).to_string());
+            let written = lifeline.set(&serde_json::json!(line).to_string()).await;
+            connected.set(u8::from(written.is_ok()));
             if let (Err(error), false) = (&written, std::mem::replace(&mut is_failing, written.is_err())) {
                 tracing::warn!(
                     target: LOG_TARGET,
@@ -111,7 +113,7 @@ async fn inform(mut lifeline: Lifeline, node: NodeId, service_manager: Directory
 impl Builder {
     pub(super) async fn report_once(mut self, sources: &SourceArgs, line: &str) {
         let failed =
-            |error| format!("failed to report a provider's exit, so its leases expire instead: {error}");
+            |error| format!("failed to report a provider's exit: {error}; its leases expire instead");
         let start = usable(self.prepare(sources).map_err(failed));
         usable(startup::begin(&start.root.node, &[]));
         self.report_exit(&start, line).await;
@@ -152,7 +154,7 @@ impl Builder {
         let Some((node, exited)) = parsed.and_then(|it| Some((NodeId::new(&it.node).ok()?, it))) else {
             return tracing::warn!(
                 target: LOG_TARGET,
-                "failed to report an exit: the provider's description is invalid; its leases expire"
+                "failed to report a provider's exit: its description is invalid; its leases expire instead"
             );
         };
         let epoch = Epoch(exited.epoch);
@@ -166,7 +168,7 @@ impl Builder {
             epoch,
             worker: 0,
         };
-        tracing::warn!(target: LOG_TARGET, %node, %epoch, "a provider's process has exited without a clean stop; ending its leases");
+        tracing::warn!(target: LOG_TARGET, %node, %epoch, "a provider's process has exited and may still hold leases; ending them");
 
         let modules: Vec<_> = self.match_types.iter().map(|it| it.game.module).collect();
         let records = &start.root.provider.records;
@@ -187,9 +189,9 @@ impl Builder {
             Ok(())
         };
         tokio::join!(
-            log_failure("the global cache", global_cache),
-            log_failure("the service manager", service_manager),
-            log_failure("the match hosts", hosts),
+            log_failure(&node, "the global cache", global_cache),
+            log_failure(&node, "the service manager", service_manager),
+            log_failure(&node, "the match hosts", hosts),
         );
     }
 }
@@ -220,10 +222,10 @@ where
     Ok(reported?)
 }
 
-async fn log_failure(recipient: &str, report: impl Future<Output = Reported>) {
+async fn log_failure(node: &NodeId, recipient: &str, report: impl Future<Output = Reported>) {
     if let Err(error) =
         tokio::time::timeout(REPORT_TIMEOUT, report).await.unwrap_or_else(|late| Err(late.into()))
     {
-        tracing::warn!(target: LOG_TARGET, recipient, %error, "failed to report a provider's exit; its lease there expires instead");
+        tracing::warn!(target: LOG_TARGET, %node, recipient, %error, "failed to report a provider's exit; its lease there expires instead");
     }
 }

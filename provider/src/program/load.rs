@@ -65,6 +65,7 @@ impl Builder {
         bad.extend(extra.sessions.check().err());
         bad.extend(extra.records.check().err());
         bad.extend(extra.matches.check().err());
+        bad.extend(extra.exit_watcher.check().err());
         bad.extend(extra.control.scope(&self.name, &loaded.config.node.cluster).err());
 
         // A value from `Builder::control` stays unless the configuration has its own.

@@ -49,7 +49,7 @@ pub(crate) struct GameInputs {
     pub records: RecordsExtra,
     pub matches: arena::Config,
     pub control: ControlConfig,
-    pub exit_watcher: super::http_config::ExitWatcherConfig,
+    pub exit_watcher: super::exit_watcher_config::ExitWatcherConfig,
     pub codes: AllCodes,
     pub storage: StorageChoices,
 }

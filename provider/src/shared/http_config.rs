@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::common::GameInputs;
 use super::config::OverloadExtra;
 use super::control_config::ControlConfig;
+use super::exit_watcher_config::ExitWatcherConfig;
 use super::records_config::RecordsExtra;
 use super::sessions_config::SessionsConfig;
 
@@ -37,22 +38,6 @@ impl ProviderExtra {
     pub(crate) fn new(http: &HttpConfig, game: &GameInputs) -> Self {
         let GameInputs { sessions, overload, records, matches, control, exit_watcher, .. } = game.clone();
         Self { http: http.clone(), sessions, overload, records, matches, control, exit_watcher }
-    }
-}
-
-/// The process that reports this one's exit.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub(crate) struct ExitWatcherConfig {
-    /// Whether a provider with a mesh or a global cache has a watcher.
-    pub enabled: bool,
-    /// The socket of a `watch-exit` process on this machine. Empty: the watcher is a child process.
-    pub socket: std::path::PathBuf,
-}
-
-impl Default for ExitWatcherConfig {
-    fn default() -> Self {
-        Self { enabled: true, socket: std::path::PathBuf::new() }
     }
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod control_config;
 mod conversions;
 pub(crate) mod descriptor;
 pub(crate) mod error;
+pub(crate) mod exit_watcher_config;
 pub(crate) mod fast_map;
 pub(crate) mod game_codes;
 pub(crate) mod http_config;

@@ -29,13 +29,7 @@ impl Directory {
         hello: msg::Hello,
         actions: &mut Vec<Action>,
     ) {
-        let node = match limits::hello(&hello, &self.settings.cluster, &self.settings.limits) {
-            Ok(node) => node,
-            Err(refusal) => {
-                refuse(session, &refusal, actions);
-                return self.closed(now, session, actions);
-            }
-        };
+        let Some(node) = self.validate(now, session, &hello, actions) else { return };
         self.learn_epoch(now, hello.epoch.max(hello.epoch_seen_max), actions);
         let claimed = Epoch(hello.epoch);
         let Some(holder) = self.nodes.get(&node) else {
@@ -56,6 +50,22 @@ impl Directory {
         self.probe(now, session, node, hello, actions);
     }
 
+    /// Returns the node of a valid hello, and otherwise refuses the session.
+    fn validate(
+        &mut self,
+        now: Mono,
+        session: Generation,
+        hello: &msg::Hello,
+        actions: &mut Vec<Action>,
+    ) -> Option<NodeId> {
+        let checked = limits::hello(hello, &self.settings.cluster, &self.settings.limits);
+        if let Err(refusal) = &checked {
+            refuse(session, refusal, actions);
+            self.closed(now, session, actions);
+        }
+        checked.ok()
+    }
+
     /// Removes an incarnation whose process has exited. Any other incarnation of the node stays.
     pub(super) fn exited(
         &mut self,
@@ -65,17 +75,11 @@ impl Directory {
         actions: &mut Vec<Action>,
     ) {
         let hello = msg::Hello { proto: PROTO, ..hello };
-        let node = match limits::hello(&hello, &self.settings.cluster, &self.settings.limits) {
-            Ok(node) => node,
-            Err(refusal) => {
-                refuse(session, &refusal, actions);
-                return self.closed(now, session, actions);
-            }
-        };
+        let Some(node) = self.validate(now, session, &hello, actions) else { return };
 
         let is_current = self.nodes.get(&node).is_some_and(|holder| holder.epoch == Epoch(hello.epoch));
         if let Some(owner) = self.nodes.owner(&node).filter(|_| is_current) {
-            actions.push(Action::Count(Cause::Left));
+            actions.push(Action::Count(Cause::Expired));
             if self.forget_session(owner).is_some() {
                 actions.push(Action::Close { session: owner });
             }

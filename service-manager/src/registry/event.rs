@@ -89,7 +89,7 @@ pub enum Cause {
     Duplicate,
     /// A session was closed because a newer one took its node ID.
     Superseded,
-    /// A lease expired.
+    /// A lease expired, or the report of a crash ended it.
     Expired,
     /// A node left by itself.
     Left,

@@ -3,18 +3,10 @@
 use base::Generation;
 use net::hello::{self, LocalIdentity, Role};
 use net::inbox::SCRATCH_BYTES;
-use net::link::{self, Closed, Handler, Link};
+use net::link::{self, Closed, IgnoreFrames, Link};
 use net::{Security, Tcp};
-use wire::node::{Frame, Meta};
+use wire::node::Meta;
 use wire::{cache, code};
-
-struct IgnoreFrames;
-
-impl Handler for IgnoreFrames {
-    fn frame(&mut self, _: Frame<'_>) -> Result<(), Closed> {
-        Ok(())
-    }
-}
 
 /// Sends the report to one member of the first shard. Returns false if that is not the leader.
 ///
@@ -31,7 +23,7 @@ pub async fn report_exit(address: &str, security: &Security, exited: &LocalIdent
     // A follower may have closed already, and its goodbye is still to be read.
     let _ = link.push(&Meta::notice(cache::EXITED), &[], &[]);
     link.outbox.wake();
-    match link::serve(&link, &mut read, &mut vec![0; SCRATCH_BYTES], &mut IgnoreFrames).await {
+    match link::serve(&link, &mut read, &mut vec![0; SCRATCH_BYTES], &mut IgnoreFrames::default()).await {
         Closed::Goodbye(refusal) if refusal.code == code::SUPERSEDED.number => Ok(true),
         Closed::Goodbye(refusal) if refusal.code == code::NOT_LEADER.number => Ok(false),
         closed => Err(closed.to_string()),
