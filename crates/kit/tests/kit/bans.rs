@@ -156,3 +156,19 @@ async fn letter_waits_for_the_end_of_a_ban() -> Result {
     assert_eq!(world.purse(&back).await?.coins, 5);
     Ok(())
 }
+
+/// The player has records only in the kit's tables.
+#[simulated]
+async fn offline_player_is_known_to_a_ban() -> Result {
+    let world = World::with_logins(&[]).await?;
+    let player = world.cluster.guest().await?;
+    player.close().await;
+    // Sleep: virtual time, until the session has ended.
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+
+    let ban = |account: &str| json!({ "account": account, "reason": "cheats", "require_known": true });
+    let reply = world.cluster.call_function("player.ban", ban(player.account()))?.await?;
+    assert!(reply["sessions"] == 0 && reply["warning"].is_null(), "{reply}");
+    assert!(world.cluster.call_function("player.ban", ban("mistyped"))?.await.is_err());
+    Ok(())
+}

@@ -8,7 +8,7 @@ use node::admin::{RecordOperation, RecordRequest};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tables::operator::KeyCodec;
+use tables::operator::{KeyCodec, TableInfo};
 use tables::{Db, Durability};
 use wire::code;
 
@@ -97,30 +97,58 @@ async fn sessions_of(status: &Status, account: &Account) -> Result<Found, Failur
     })
 }
 
-/// Returns the records whose key is or begins with the account, and whether there are more.
+/// Returns the game's records whose key is or begins with the account, and whether there are more.
 async fn records_of(status: &Status, account: &str) -> Result<(Vec<Value>, bool), Failure> {
-    let (mut found, mut truncated) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut truncated = false;
     for table in status.tables().into_iter().filter(|table| !table.internal) {
-        let records = if table.key == "text" {
-            let mut request = RecordRequest::new(RecordOperation::Get, table.name);
-            request.key = Some(json!(account).to_string());
-            vec![records::operate(status, request).await?]
-        } else if table.key.starts_with("(text,") && table.durability != Durability::Memory {
-            let mut request = RecordRequest::new(RecordOperation::Scan, table.name);
-            (request.prefix, request.count) = (Some(json!([account]).to_string()), RECORDS_PER_TABLE_MAX);
-            let mut page = records::operate(status, request).await?;
-            truncated |= !page["next"].is_null();
-            page["records"].as_array_mut().map(std::mem::take).unwrap_or_default()
-        } else {
-            continue;
-        };
-        found.extend(records.iter().filter(|record| !record["value"].is_null()).map(|record| {
+        let (records, has_more) = records_in(status, &table, account).await?;
+        truncated |= has_more;
+        found.extend(records.iter().map(|record| {
             let key = KeyCodec::display(&record["key"]);
             json!({ "table": table.name, "key": key, "value": record["value"], "history": table.history })
         }));
     }
+
     records::omit_values(&mut found);
     Ok((found, truncated))
+}
+
+/// Returns whether the game or the kit has a record of the account. The framework's tables would also have its ban.
+async fn has_records(status: &Status, account: &str) -> Result<bool, Failure> {
+    let is_kits = |table: &TableInfo| table.key == "text" && !table.name.starts_with('_');
+    for table in status.tables().into_iter().filter(|table| !table.internal || is_kits(table)) {
+        let (records, _) = records_in(status, &table, account).await?;
+        if !records.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Like [`records_of`], for one table.
+async fn records_in(
+    status: &Status,
+    table: &TableInfo,
+    account: &str,
+) -> Result<(Vec<Value>, bool), Failure> {
+    if table.key == "text" {
+        let mut request = RecordRequest::new(RecordOperation::Get, table.name);
+        request.key = Some(json!(account).to_string());
+        let record = records::operate(status, request).await?;
+        return Ok((Vec::from_iter(Some(record).filter(|it| !it["value"].is_null())), false));
+    }
+    if !table.key.starts_with("(text,") || table.durability == Durability::Memory {
+        return Ok((Vec::new(), false));
+    }
+
+    let mut request = RecordRequest::new(RecordOperation::Scan, table.name);
+    request.prefix = Some(json!([account]).to_string());
+    request.count = RECORDS_PER_TABLE_MAX;
+    let mut page = records::operate(status, request).await?;
+    let mut records = page["records"].as_array_mut().map(std::mem::take).unwrap_or_default();
+    records.retain(|record| !record["value"].is_null());
+    Ok((records, !page["next"].is_null()))
 }
 
 pub(super) async fn kick(status: Status, kick: Kick, _: GmCall) -> Outcome {
@@ -140,8 +168,8 @@ pub(super) async fn ban(status: Status, new: NewBan, call: GmCall) -> Outcome {
     let (account, (db, bans)) = (account(&new.account)?, bans(&status)?);
     check_storage(&status).await?;
     // An unreadable or contended record must not prevent a ban.
-    let records = tokio::time::timeout(RECORD_CHECK_TIMEOUT, records_of(&status, &new.account)).await;
-    let has_records = matches!(records, Ok(Ok((records, _))) if !records.is_empty());
+    let checked = tokio::time::timeout(RECORD_CHECK_TIMEOUT, has_records(&status, &new.account)).await;
+    let has_records = matches!(checked, Ok(Ok(true)));
     if new.require_known && !has_records && sessions_of(&status, &account).await?.sessions.is_empty() {
         return Err(invalid("account", UNKNOWN_ACCOUNT));
     }
