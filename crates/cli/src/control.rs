@@ -144,7 +144,7 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
             if binds.is_empty() { "none bound".to_owned() } else { binds.join(", ") },
         );
     }
-    println!("{} sessions", all.len());
+    println!("{}", crate::record::counted(all.len(), "session"));
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 //! The report has the provider's own credentials, and names one incarnation. If it fails, the leases expire.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,7 +67,13 @@ impl Watcher {
             false => Lifeline::to_socket(config.socket.clone()),
         };
         let stop = CancellationToken::new();
-        let task = node::task::spawn(inform(lifeline, node.clone(), service_manager.clone(), stop.clone()));
+        let task = node::task::spawn(inform(
+            lifeline,
+            config.socket.clone(),
+            node.clone(),
+            service_manager.clone(),
+            stop.clone(),
+        ));
         Some(Self { stop, task })
     }
 
@@ -78,7 +85,13 @@ impl Watcher {
     }
 }
 
-async fn inform(mut lifeline: Lifeline, node: NodeId, service_manager: Directory, stop: CancellationToken) {
+async fn inform(
+    mut lifeline: Lifeline,
+    socket: PathBuf,
+    node: NodeId,
+    service_manager: Directory,
+    stop: CancellationToken,
+) {
     let informing = async {
         let Ok(epoch) = service_manager.epoch().await else { return };
         let mut global_caches = crate::records::global_caches(&service_manager);
@@ -89,13 +102,16 @@ async fn inform(mut lifeline: Lifeline, node: NodeId, service_manager: Directory
             let line = Incarnation { node: node.to_string(), epoch: epoch.0, global_caches: addresses };
             let written = lifeline.set(&serde_json::json!(line).to_string()).await;
             connected.set(u8::from(written.is_ok()));
-            if let (Err(error), false) = (&written, std::mem::replace(&mut is_failing, written.is_err())) {
-                tracing::warn!(
+            match (&written, std::mem::replace(&mut is_failing, written.is_err())) {
+                (Err(error), false) => tracing::warn!(
                     target: LOG_TARGET,
                     %error,
+                    ?socket,
                     "failed to reach the exit watcher, so after a crash the players wait for the leases; \
                      check provider.exit_watcher; retrying"
-                );
+                ),
+                (Ok(()), true) => tracing::info!(target: LOG_TARGET, "the exit watcher is reachable again"),
+                _ => {}
             }
 
             if let Ok(Err(_)) =
@@ -132,8 +148,14 @@ impl Builder {
         usable(startup::begin(&start.root.node, &[]));
         let shutdown = usable(Shutdown::new(start.root.node.budgets(), Clock::start()));
         usable(signal::take_over(shutdown.clone()));
-        let failed = |error| {
-            format!("failed to listen on {} (provider.exit_watcher.socket): {error}", socket.display())
+        let failed = |error: std::io::Error| {
+            let is_taken = error.kind() == std::io::ErrorKind::AddrInUse;
+            let remedy =
+                if is_taken { "; another watcher or a file has this path, so choose another" } else { "" };
+            format!(
+                "failed to listen on {} (provider.exit_watcher.socket): {error}{remedy}",
+                socket.display()
+            )
         };
         let mut exits = usable(listen(&socket).map_err(failed));
         tracing::info!(target: LOG_TARGET, socket = %socket.display(), "watching for the exits of providers");

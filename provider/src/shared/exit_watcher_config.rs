@@ -1,5 +1,6 @@
 //! The `[provider.exit_watcher]` section.
 
+use std::os::unix::fs::FileTypeExt;
 use std::os::unix::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -25,9 +26,16 @@ impl Default for ExitWatcherConfig {
 
 impl ExitWatcherConfig {
     pub fn check(&self) -> Result<(), BadSetting> {
-        let why = "it is no valid path of a socket, which has at most 107 bytes";
-        let address = SocketAddr::from_pathname(&self.socket);
-        address.map(drop).map_err(|_| BadSetting::new("provider.exit_watcher", "socket", why))
+        let bad = |why| Err(BadSetting::new("provider.exit_watcher", "socket", why));
+        if SocketAddr::from_pathname(&self.socket).is_err() {
+            return bad("the path of a socket must have at most 107 bytes, and no zero byte");
+        }
+        if self.socket.metadata().is_ok_and(|file| !file.file_type().is_socket()) {
+            return bad(
+                "it names a file or a directory; give the path of a socket, such as /run/game/exit.sock",
+            );
+        }
+        Ok(())
     }
 }
 
@@ -36,9 +44,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_socket_path_is_refused() {
+    fn long_path_or_directory_is_refused() {
         let check = |bytes| ExitWatcherConfig { enabled: true, socket: "x".repeat(bytes).into() }.check();
         assert!(check(0).is_ok() && check(100).is_ok());
         assert_eq!(check(108).unwrap_err().key, "provider.exit_watcher.socket");
+        assert!(ExitWatcherConfig { enabled: true, socket: "/".into() }.check().is_err());
     }
 }

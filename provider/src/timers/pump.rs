@@ -40,6 +40,9 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
                 None => agenda.failed(now_millis(common), id),
             },
             found = &mut scanning => {
+                if is_stopping(common) {
+                    return;
+                }
                 let found = found.inspect_err(|error| {
                     failures(kind.name).increment(1);
                     failed_scans.increment(1);
