@@ -323,16 +323,26 @@ helm_releases() {
         PATH="$kubernetes:$etcd:$PATH" python3 -B tests/scripts/deploy/releases.py "$helm_3/helm" "$kubernetes/helm"
 }
 
+# Builds one program of an earlier commit into $target/earlier/debug. The commits share their dependencies.
+build_earlier() {
+    local commit="$1" program="$2" source="$target/earlier/$1"
+    [[ -x $target/earlier/debug/$program ]] && return
+    mkdir -p "$source" && git archive "$commit" | tar -xC "$source" &&
+        (cd "$source" && cargo build --locked --workspace --bin "$program" --target-dir "$target/earlier")
+}
+
 # A provider of release 0.1.1 beside one with a commit log. LINKSTEAD_TEST_EARLIER names a directory with its `bazaar`.
 earlier_release() {
-    local source="$target/release-0.1.1"
-    local programs="${LINKSTEAD_TEST_EARLIER:-$source/target/debug}"
-    if [[ ! -x $programs/bazaar ]]; then
-        mkdir -p "$source" && git archive 8e0f179 | tar -xC "$source" &&
-            (cd "$source" && cargo build --locked --workspace --bin bazaar --target-dir target) || return
-    fi
+    local programs="${LINKSTEAD_TEST_EARLIER:-$target/earlier/debug}"
+    [[ -x $programs/bazaar ]] || build_earlier 8e0f179 bazaar || return
     build_programs &&
         pg_virtualenv -t python3 -B tests/scripts/deploy/earlier_release.py "$target/debug" "$programs"
+}
+
+# A provider of release 0.1.2 beside one with dependent records.
+previous_release() {
+    build_earlier d35d10e cards && build_programs &&
+        pg_virtualenv -t python3 -B tests/scripts/deploy/previous_release.py "$target/debug" "$target/earlier/debug"
 }
 
 # Runs the lints, tests and conformance suite of one SDK. Its script installs the language's tools.
@@ -380,6 +390,7 @@ release_lane() {
     stage deploy deploy_files
     stage helm helm_releases
     stage earlier earlier_release
+    stage previous previous_release
     stage c sdk c
     stage cbench clients/c/bench/run.sh "$target/debug"
     stage csharp sdk csharp

@@ -34,12 +34,15 @@ class Cards(Nodes):
     url: str
 
     def start_provider(self, name: str) -> None:
+        self.launch(name, self.current)
+        self.machine.wait_until_ready([name], OPS_PORT)
+
+    def launch(self, name: str, programs: Path) -> None:
         address = self.machine.address(name)
         settings = [f"server_id={PROVIDERS.index(name) + 1}", f"mesh.listen={address}:7750"]
         settings += [f"http.listen={address}:7760", "records.global_cache=service_manager"]
         settings += ["records.backend=postgres", f"records.url={self.url}"]
-        self.start(name, [str(self.current / "cards")], [f"provider.{one}" for one in settings])
-        self.machine.wait_until_ready([name], OPS_PORT)
+        self.start(name, [str(programs / "cards")], [f"provider.{one}" for one in settings])
 
     def start_all(self, seconds: int) -> None:
         self.start_services()
