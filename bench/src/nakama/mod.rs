@@ -79,7 +79,13 @@ pub fn run(options: &Options) -> Result<()> {
     });
     let binary = binary.transpose()?;
 
-    let ours = examine(options, async |database| ours::Cards::start(database).await)?;
+    let ours = examine(options, async |database| {
+        let cards = ours::Cards::start(database).await?;
+        if binary.is_some() {
+            ours::wait_for_daily_audit().await;
+        }
+        Ok(cards)
+    })?;
     if let Some(binary) = binary {
         let theirs = examine(options, async |database| theirs::Nakama::start(&binary, database).await)?;
         compare(&ours, &theirs, options.json);

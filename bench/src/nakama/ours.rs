@@ -1,5 +1,7 @@
 //! The example `cards` in four processes, and the Rust client over TCP.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
 use cards::collection::{COINS, Cards as CardRequests};
 use cards::messages::OpenPack;
@@ -53,6 +55,12 @@ impl Cards {
         let linkd = cluster.linkd("linkd", &addr, "linkd.auth=module").await?;
         Ok(Self { linkd, cluster, addr })
     }
+}
+
+/// The ledger's daily audit begins at a game's first full minute, and would count as the cost of one workload.
+pub async fn wait_for_daily_audit() {
+    let second = node::clock::unix_micros() / 1_000_000 % 60;
+    tokio::time::sleep(Duration::from_secs(61 - second)).await;
 }
 
 impl Product for Cards {
