@@ -42,10 +42,14 @@ async function playgroundOf(gateway) {
   const dev = run(BAZAAR, ["dev", "--base-port", "0", "--controls", "0", "--web", "127.0.0.1:0"], { cwd });
   const origin = wordAfter(await dev.line("playground:"), "playground:");
   const server = createServer(async (request, response) => {
-    const from = await fetch(origin + request.url);
+    // The cleanup kills `dev` while the page still polls. An earlier failure shows as an error in the page.
+    const from = await fetch(origin + request.url).catch(() => null);
+    const body = await from?.text().catch(() => null);
+    if (!from || typeof body !== "string") return void response.destroy();
+
     const redirect = (/** @type {string} */ text) => text.replace(/ws:\/\/[\d.:]+/g, `ws://${gateway}`);
     for (const name of ["content-type", "content-security-policy"]) response.setHeader(name, redirect(from.headers.get(name) ?? ""));
-    response.writeHead(from.status).end(redirect(await from.text()));
+    response.writeHead(from.status).end(redirect(body));
   }).listen(0, "127.0.0.1");
   cleanups.push(() => (server.close(), server.closeAllConnections()));
   await once(server, "listening");
