@@ -6,6 +6,7 @@ usage: pg_virtualenv -t python3 previous_release.py CURRENT_PROGRAMS PREVIOUS_PR
 import json
 import sys
 import tempfile
+import time
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -37,6 +38,8 @@ class Mixed(Cards):
 def check(cards: Mixed) -> None:
     processes = cards.machine.processes
     cards.start_all(SECONDS)
+    # A bot gives up if its first login fails, and all arrive in the first fifth.
+    time.sleep(SECONDS / 5 + 2)
     wait("the bots to trade", lambda: cards.audit() > 200)
     cards.crash(NEW)
     cards.wait_for_play()
