@@ -20,6 +20,13 @@ impl Db {
         keys.collect()
     }
 
+    /// Returns whether the table is open and has no dependent records. [`probe`](Self::probe) would give one of those a
+    /// grant of its own, which a write through its parent does not revoke.
+    #[doc(hidden)]
+    pub fn can_probe(&self, table: TableId) -> bool {
+        self.shared.registrar.catalog().get(table).is_some_and(|entry| !entry.has_dependents)
+    }
+
     /// Returns a record's table and key, for a message.
     #[doc(hidden)]
     pub fn describe_record(&self, table: TableId, key: &[u8]) -> String {

@@ -69,8 +69,7 @@ async fn all_keys(cluster: &Cluster, db: &Db) -> Result<BTreeSet<(TableId, Bytes
 
     // A provider opens some of the framework's tables only when it needs them.
     for db in cluster.running().filter_map(|host| host.provider.running.parts.common.db.get()) {
-        let open: BTreeSet<_> = db.tables().iter().map(|table| table.id).collect();
-        keys.retain(|(table, _)| open.contains(table));
+        keys.retain(|(table, _)| db.can_probe(*table));
     }
     Ok(keys)
 }

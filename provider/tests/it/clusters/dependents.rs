@@ -145,6 +145,16 @@ async fn misses_of_each_item_are_fetched_together() -> testing::Result {
     Ok(())
 }
 
+/// A simulation's check would cache a copy of a reply or an index entry, and report it as stale after its removal.
+#[simulated]
+async fn dependent_records_are_not_probed() -> testing::Result {
+    let (cluster, _) = start(true).await?;
+    let db = cluster.db()?;
+    let can_probe = |name| db.can_probe(db.tables().iter().find(|table| table.name == name).unwrap().id);
+    assert_eq!(["purse", "_once_ids", "_once", "_index_entries"].map(can_probe), [true, true, false, false]);
+    Ok(())
+}
+
 /// A purse of the version before its index.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "purse", id = 1, key = String, durability = "sync")]
