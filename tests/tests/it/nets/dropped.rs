@@ -54,9 +54,7 @@ fn partitioned_node_goes_offline_and_reconnects_needs_netns() {
     world.net.isolate(&B);
     let partitioned_at = Instant::now();
     for (host, of) in [(&A, &B), (&C, &B), (&B, &A), (&B, &C)] {
-        let after = world.until_state(host, of, "offline") - partitioned_at;
-        println!("{} sees {} offline after {after:?}", host.name, of.name);
-        assert!(after <= NOTICED, "{} took {after:?} to see that {} is gone", host.name, of.name);
+        world.notices_loss(host, of, partitioned_at);
     }
     new_ones_fail_at_once(&mut world, &A, &B);
     new_ones_fail_at_once(&mut world, &B, &A);

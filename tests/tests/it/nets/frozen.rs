@@ -31,9 +31,7 @@ fn resumed_provider_runs_no_call_twice_needs_netns() {
     let counts: Vec<u32> =
         (0..NUMBERS).map(|number| world.at(&A).call(&format!("count 2 {number}"))).collect();
     for host in [&A, &C] {
-        let after = world.until_state(host, &B, "offline") - stopped;
-        println!("{} sees it offline after {after:?}", host.name);
-        assert!(after <= NOTICED, "{} took {after:?} to detect the pause", host.name);
+        world.notices_loss(host, &B, stopped);
     }
     new_ones_fail_at_once(&mut world, &A, &B);
     // The earlier calls are now unread in its socket, and about to be retried.

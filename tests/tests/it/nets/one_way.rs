@@ -18,9 +18,7 @@ fn neither_side_stays_online(from: &Host, to: &Host) {
     world.net.drop_packets(from, to);
     let partitioned_at = Instant::now();
     for (host, of) in [(from, to), (to, from)] {
-        let after = world.until_state(host, of, "offline") - partitioned_at;
-        println!("{} sees {} offline after {after:?}", host.name, of.name);
-        assert!(after <= NOTICED, "{} took {after:?} to see that {} is gone", host.name, of.name);
+        world.notices_loss(host, of, partitioned_at);
     }
     for (host, of) in [(from, to), (to, from)] {
         new_ones_fail_at_once(&mut world, host, of);

@@ -139,6 +139,21 @@ impl World {
         self.until(host, |mesh| seen(mesh, of)["state"] == state)
     }
 
+    /// Waits until `host` sees another one offline, and checks that it took at most [`NOTICED`]. Only a request that
+    /// begins later and still shows it online proves a delay, because each takes long on a busy machine.
+    pub fn notices_loss(&self, host: &Host, of: &Host, lost_at: Instant) {
+        POLL.blocking_until(&format!("{} sees {} offline", host.name, of.name), || {
+            let after = lost_at.elapsed();
+            let view = self.view(host, of);
+            if view["state"] == "offline" {
+                return Ok(());
+            }
+
+            assert!(after <= NOTICED, "{} still sees {} after {after:?}: {view}", host.name, of.name);
+            Err(view)
+        });
+    }
+
     /// A hash of which `owner` is the owner, as `asker` sees it.
     pub fn hash_of(&mut self, asker: &Host, owner: &Host) -> u32 {
         let start = format!("{}/", node(owner));
