@@ -33,9 +33,7 @@ impl JsonTable {
         let entry = found.cloned().ok_or_else(|| {
             // A game may have only the kit's tables.
             let has_own = all.iter().any(|entry| !entry.info.internal);
-            let known = all
-                .iter()
-                .filter(|entry| !entry.info.internal || !has_own && !entry.info.name.starts_with('_'));
+            let known = all.iter().filter(|entry| !entry.info.internal || !has_own && entry.info.is_of_kit());
             let known: Vec<_> = known.map(|entry| entry.info.name).collect();
             let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             RecordFailure::Invalid(format!("failed to find table {name:?}; known tables: {known}"))

@@ -33,6 +33,13 @@ pub struct TableInfo {
     pub internal: bool,
 }
 
+impl TableInfo {
+    /// Returns whether it belongs to the kit. The names of the other internal tables begin with `_`.
+    pub fn is_of_kit(&self) -> bool {
+        self.internal && !self.name.starts_with('_')
+    }
+}
+
 type FindCell = Box<dyn Fn(&mut Tx, &[u8]) -> Result<CellRef, Error> + Send + Sync>;
 
 /// One open table.

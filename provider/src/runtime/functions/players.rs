@@ -116,7 +116,7 @@ async fn records_of(status: &Status, account: &str) -> Result<(Vec<Value>, bool)
 
 /// Returns whether the game or the kit has a record of the account. The framework's tables would also have its ban.
 async fn has_records(status: &Status, account: &str) -> Result<bool, Failure> {
-    let is_kits = |table: &TableInfo| table.key == "text" && !table.name.starts_with('_');
+    let is_kits = |table: &TableInfo| table.key == "text" && table.is_of_kit();
     for table in status.tables().into_iter().filter(|table| !table.internal || is_kits(table)) {
         let (records, _) = records_in(status, &table, account).await?;
         if !records.is_empty() {
