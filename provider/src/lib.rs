@@ -115,13 +115,15 @@ pub mod crates {
 }
 
 /// Authoritative matches that survive the death of their host. Implement [`Match`](arena::Match), add it with
-/// [`Builder::matches`], and allocate matches through [`Setup::arena`].
+/// [`Builder::matches`], and allocate matches through [`Setup::arena`]. A [`Zone`](arena::Zone) is a match with a name
+/// that never ends.
 pub mod arena {
     pub use ::arena::{
-        AbortCause, Allocation, AllocationState, Arena, Candidate, CommitMode, Config, Context, Delivery,
-        Dequeued, Divergence, Entrant, Error, Hooks, Launcher, Match, MatchMessage, MatchRequest,
-        MatchTester, Outcome, Party, Player, Queue, QueueStatus, Recording, Refusal, Rejection, Removal,
-        RemovalCause, SEATS_MAX, Seat, SeatChange, TestError, Turn, Verification, View, Viewer,
+        AbortCause, Allocation, AllocationState, Arena, Candidate, CommitMode, Config, Context, Crossing,
+        CrossingCause, Delivery, Dequeued, Divergence, Entrant, Error, Hooks, Launcher, Layout, Match,
+        MatchMessage, MatchRequest, MatchTester, Outcome, Party, Place, Player, Queue, QueueStatus,
+        Recording, Refusal, Rejection, Removal, RemovalCause, SEATS_MAX, Seat, SeatChange, TestError, Turn,
+        Verification, View, Viewer, Zone, Zones,
     };
     pub use client::arena::message::Ticket;
 }

@@ -39,7 +39,9 @@ impl<M> Clone for Arena<M> {
 impl Host {
     /// Returns the handle for the game's modules, if `M` is this host's match type.
     pub fn arena<M: Match>(&self) -> Option<Arena<M>> {
-        (self.0.game.module == M::MODULE && self.0.game.name == M::NAME).then(|| Arena::new(self.0.clone()))
+        let game = self.game();
+        (game.module == M::MODULE && game.name == M::NAME && !game.is_zone())
+            .then(|| Arena::new(self.0.clone()))
     }
 
     /// Like [`Arena::dequeue`], for a caller that does not know the match type.
@@ -49,7 +51,11 @@ impl Host {
 
     /// Like [`Arena::current`], for a caller that does not know the match type.
     pub fn current(&self, tx: &mut Tx, account: &str) -> Result<Option<u64>, Error> {
-        Ok(Some(self.0.allocator.player(tx, account)?.match_id).filter(|id| *id != 0))
+        let id = match self.game().is_zone() {
+            true => self.0.zones()?.location(tx, account)?.match_id,
+            false => self.0.allocator.player(tx, account)?.match_id,
+        };
+        Ok(Some(id).filter(|id| *id != 0))
     }
 }
 

@@ -116,6 +116,8 @@ pub(crate) enum PeerAction {
     Inspect {
         seat: Option<u32>,
     },
+    /// Returns the account of each visit in a zone, as JSON.
+    Visits,
 }
 
 /// The encoded reply to a [`PeerRequest`], or the code of its refusal (0 for another error) with a text.

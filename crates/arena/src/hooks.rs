@@ -13,9 +13,11 @@ use crate::abort::AbortCause;
 use crate::allocation::entry::{Entrant, EntryHooks};
 use crate::error::Error;
 use crate::game::Match;
+use crate::game::zone::{Crossing, PAYLOAD_BYTES_MAX, RawCrossing, Zone};
 use crate::matchmaking::{Queue, QueueRules, Removal};
 
 type EventHook = Box<dyn Fn(&mut Tx, (u64, u64), &[u8]) -> Result<(), Error> + Send + Sync>;
+type CrossingHook = Box<dyn Fn(&mut Tx, &mut RawCrossing) -> Result<(), String> + Send + Sync>;
 type Hook<T> = Box<dyn Fn(&mut Tx, &T) -> Result<(), Error> + Send + Sync>;
 
 /// The reward hooks and the matchmaking queues of one match type. A panic in a hook counts as its error.
@@ -33,9 +35,25 @@ pub(crate) struct ErasedHooks {
     pub removal: Option<Hook<Removal>>,
     pub entries: EntryHooks,
     pub queues: Vec<QueueRules>,
+    pub enter: Option<CrossingHook>,
+    pub leave: Option<CrossingHook>,
 }
 
 impl ErasedHooks {
+    /// Fails if a hook would never run.
+    pub fn check_kind(&self, is_zone: bool) -> Result<(), Error> {
+        let Self { result, turn, removal, entries: EntryHooks { entry, refund }, queues, .. } = self;
+        let of_matches =
+            [result.is_some(), turn.is_some(), removal.is_some(), entry.is_some(), refund.is_some()];
+        if is_zone && (of_matches.contains(&true) || !queues.is_empty()) {
+            return Err(Error::invalid("zones have only the hooks `on_enter`, `on_leave` and `on_event`"));
+        }
+        if !is_zone && (self.enter.is_some() || self.leave.is_some()) {
+            return Err(Error::invalid("`on_enter` and `on_leave` need a type that is added with `.zones`"));
+        }
+        Ok(())
+    }
+
     pub fn queue(&self, name: &str) -> Result<&QueueRules, Error> {
         let unknown = || Error::invalid(format!("there is no queue {name:.64?}; add it with `Hooks::queue`"));
         self.queues.iter().find(|rules| rules.name == name).ok_or_else(unknown)
@@ -128,6 +146,43 @@ impl<M: Match> Hooks<M> {
         self.erased.queues.push(queue.rules);
         self
     }
+}
+
+impl<Z: Zone> Hooks<Z> {
+    /// Runs in the transaction that gives a player its seat in a zone, such as to charge a toll or to load a character.
+    /// An error undoes the hook's changes and refuses the entry, and the player's client gets its text.
+    pub fn on_enter<E: Display>(
+        mut self,
+        hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
+    ) -> Self {
+        self.erased.enter = Some(crossing_hook(hook));
+        self
+    }
+
+    /// Runs exactly once for each successful [`on_enter`](Self::on_enter), after the zone's earlier events, unless the
+    /// account has been erased. An error is retried like one of [`on_event`](Self::on_event).
+    pub fn on_leave<E: Display>(
+        mut self,
+        hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
+    ) -> Self {
+        self.erased.leave = Some(crossing_hook(hook));
+        self
+    }
+}
+
+fn crossing_hook<Z: Zone, E: Display>(
+    hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
+) -> CrossingHook {
+    Box::new(move |tx, raw| {
+        let mut crossing = raw.typed()?;
+        run(|| hook(tx, &mut crossing))?;
+
+        raw.payload = crossing.payload.encode_to_vec();
+        match raw.payload.len() {
+            ..=PAYLOAD_BYTES_MAX => Ok(()),
+            size => Err(format!("the payload has {size} bytes; the limit is {PAYLOAD_BYTES_MAX}")),
+        }
+    })
 }
 
 /// Runs a hook, and turns its panic into an error. Otherwise one player's data could stop a queue or a match's task.

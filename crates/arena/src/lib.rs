@@ -14,9 +14,10 @@
 //! | `ticket`, `allocation` | join tickets, allocation records and capacity |
 //! | `matchmaking`, `hooks` | queues and rewards |
 //! | `shared` | the state of one host: heartbeats, the other hosts and the inboxes of its matches |
+//! | `zones` | the transactions of zones: mail, locations and crossings |
 //! | `running` | the task of one match: start or recovery, ticks, settlement |
 //! | `host` | one provider's matches: takeover, handover, routing and operator commands |
-//! | `api` | allocation and matchmaking, as the game's modules see them |
+//! | `api`, `zone_api` | allocation, matchmaking and zones, as the game's modules see them |
 //! | `tester` | runs a match without a cluster |
 
 #![warn(missing_docs)]
@@ -46,6 +47,8 @@ mod tester;
 mod tests;
 mod ticket;
 mod view;
+mod zone_api;
+mod zones;
 
 pub use abort::AbortCause;
 pub use allocation::entry::Entrant;
@@ -53,6 +56,7 @@ pub use allocation::request::{Allocation, AllocationState, MatchRequest};
 pub use api::Arena;
 pub use config::{CommitMode, Config, Launcher};
 pub use error::Error;
+pub use game::zone::{Crossing, CrossingCause, Layout, Zone};
 pub use game::{Context, Match, MatchMessage, Rejection, SEATS_MAX, Seat, SeatChange};
 pub use hooks::{Delivery, Hooks, Outcome, Player, Turn};
 pub use matchmaking::{Candidate, Dequeued, Party, Queue, QueueStatus, Removal, RemovalCause};
@@ -60,3 +64,4 @@ pub use recording::{Divergence, Recording, Verification};
 pub use tester::{MatchTester, TestError};
 pub use view::{View, Viewer};
 pub use wire::arena::Refusal;
+pub use zone_api::{Place, Zones};

@@ -43,6 +43,8 @@ pub(crate) struct Stats {
     pub full_queues: Counter,
     pub state_bytes: Counter,
     pub skipped_states: Counter,
+    pub states: Counter,
+    pub entities_in_view: Counter,
 }
 
 impl Stats {
@@ -67,6 +69,8 @@ impl Stats {
             full_queues: counter!("linkstead_match_inputs_refused_total", "type" => name),
             skipped_states: counter!("linkstead_match_states_skipped_total", "type" => name),
             state_bytes: counter!("linkstead_match_state_bytes_total", "type" => name),
+            states: counter!("linkstead_match_states_total", "type" => name),
+            entities_in_view: counter!("linkstead_match_entities_in_view_total", "type" => name),
         };
         // An alert on an increase needs the series before its first event.
         AbortCause::names().chain(["finished"]).for_each(|cause| stats.ended(cause).increment(0));
@@ -75,6 +79,30 @@ impl Stats {
 
     pub fn ended(&self, cause: &'static str) -> Counter {
         counter!("linkstead_match_ended_total", "type" => self.name, "cause" => cause)
+    }
+
+    /// Creates the series of a zone type, which alerts need before the first event.
+    pub fn register_zones(&self) {
+        let crossings = ["arrived", "returned", "stranded"].map(|outcome| self.crossings(outcome));
+        let drops = ["set_aside", "unknown", "closed"].map(|cause| self.dropped_messages(cause));
+        let failures = [self.zone_restarts(), self.zone_failures()];
+        crossings.iter().chain(&drops).chain(&failures).for_each(|counter| counter.increment(0));
+    }
+
+    pub fn crossings(&self, outcome: &'static str) -> Counter {
+        counter!("linkstead_zone_crossings_total", "type" => self.name, "outcome" => outcome)
+    }
+
+    pub fn dropped_messages(&self, cause: &'static str) -> Counter {
+        counter!("linkstead_zone_messages_dropped_total", "type" => self.name, "cause" => cause)
+    }
+
+    pub fn zone_restarts(&self) -> Counter {
+        counter!("linkstead_zone_restarts_total", "type" => self.name)
+    }
+
+    pub fn zone_failures(&self) -> Counter {
+        counter!("linkstead_zone_failures_total", "type" => self.name)
     }
 
     /// Records a tick, and returns its total time.

@@ -11,6 +11,7 @@ use crate::abort::Abort;
 use crate::allocation::request::MatchRequest;
 use crate::config::millis;
 use crate::data::LoadedData;
+use crate::game::zone::{Crossing, CrossingCause, RawCrossing, Zone, ZoneEventKind};
 use crate::game::{Match, decode_turn};
 use crate::running::admission::connect;
 use crate::simulation::engine::Engine;
@@ -37,7 +38,8 @@ impl From<Abort> for TestError {
 /// omits, and any use of clocks, hash map order or other randomness.
 pub struct MatchTester<M: Match> {
     spec: Spec,
-    data: Option<LoadedData>,
+    /// The account that has last entered each seat of a zone.
+    visitors: BTreeMap<u32, String>,
     engine: Engine<M>,
     replayed: Engine<M>,
     snapshot: Vec<u8>,
@@ -72,14 +74,17 @@ impl<M: Match> MatchTester<M> {
     fn start(request: &MatchRequest<M>, data: Option<LoadedData>) -> Result<Self, TestError> {
         request.erased.check(M::SEATS_MAX).map_err(|error| TestError(error.to_string()))?;
         let spec = Spec { seed: request.erased.seed.unwrap_or_default(), ..request.erased.spec.clone() };
+        Self::with_engine(spec, Engine::new(data))
+    }
+
+    fn with_engine(spec: Spec, mut engine: Engine<M>) -> Result<Self, TestError> {
         let start = Call { start: Some(Box::new(spec.clone())), ..Call::default() };
-        let mut engine = Engine::new(data.clone());
-        let mut replayed = Engine::new(data.clone());
+        let mut replayed = engine.replica();
         engine.call(start.clone())?;
         replayed.call(start)?;
         let mut tester = Self {
             spec: spec.clone(),
-            data,
+            visitors: BTreeMap::new(),
             engine,
             replayed,
             snapshot: Vec::new(),
@@ -133,7 +138,9 @@ impl<M: Match> MatchTester<M> {
 
     /// Adds an external event to the next tick.
     pub fn external(&mut self, event: &M::External) {
-        self.entries.push(Entry { body: event.encode_to_vec().into(), ..Entry::new(EntryKind::External, 0) });
+        // Only a zone starts without seats.
+        let kind = if self.spec.seats.is_empty() { EntryKind::Message } else { EntryKind::External };
+        self.entries.push(Entry { body: event.encode_to_vec().into(), ..Entry::new(kind, 0) });
     }
 
     /// Connects a player in the next tick.
@@ -191,8 +198,7 @@ impl<M: Match> MatchTester<M> {
         )?;
         let (start, restore) = (Some(Box::new(self.spec.clone())), std::mem::take(&mut self.snapshot));
         let restore = (self.tick > 1).then(|| restore.into());
-        let restored =
-            Engine::<M>::new(self.data.clone()).call(Call { start, restore, snapshot: true, ..call })?;
+        let restored = self.engine.replica().call(Call { start, restore, snapshot: true, ..call })?;
         self.compare(
             &restored,
             "a restored snapshot",
@@ -208,7 +214,10 @@ impl<M: Match> MatchTester<M> {
                 None => self.events.extend(M::Event::decode(&event[..])),
             }
         }
-        let viewers = (0..self.spec.seats.len() as u32).map(Viewer::Seat).chain([Viewer::Spectator]);
+        let viewers = (0..self.spec.seats.len() as u32)
+            .chain(self.visitors.keys().copied())
+            .map(Viewer::Seat)
+            .chain([Viewer::Spectator]);
         self.scene = Scene::new(self.last.frame.take().unwrap_or_default(), viewers, &self.scene);
         let inputs = self.last.entries.iter().filter(|entry| entry.kind() == EntryKind::Input);
         let reply = |entry: &Entry| match entry.code {
@@ -222,7 +231,7 @@ impl<M: Match> MatchTester<M> {
         let differences = [
             ("state hash", other.hash != self.last.hash),
             ("replies", other.entries != self.last.entries),
-            ("events", other.events != self.last.events),
+            ("events", other.events != self.last.events || other.zone_events != self.last.zone_events),
             ("summary", other.summary != self.last.summary),
             ("view", other.frame != self.last.frame),
         ];
@@ -260,5 +269,80 @@ impl<M: Match> MatchTester<M> {
     /// Returns the summary once the match has finished.
     pub fn summary(&self) -> Option<M::Summary> {
         self.last.summary.as_ref().and_then(|summary| M::Summary::decode(&summary[..]).ok())
+    }
+}
+
+impl<Z: Zone> MatchTester<Z> {
+    /// Starts an empty zone, with seed 0.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the zone has no [layout](Zone::layout), or [`Match::init`] fails.
+    pub fn zone(name: &str) -> Result<Self, TestError> {
+        Self::zone_with_data(name, ())
+    }
+
+    /// Like [`zone`](Self::zone), for rules that read data tables. `data` is a `linkstead::data::Data`.
+    ///
+    /// # Errors
+    ///
+    /// As [`zone`](Self::zone).
+    pub fn zone_with_data(name: &str, data: impl Any + Send + Sync) -> Result<Self, TestError> {
+        if Z::layout(name).is_none() {
+            return Err(TestError(format!("there is no zone {name:?}")));
+        }
+
+        let spec = Spec { setup: name.to_owned().encode_to_vec(), ..Spec::default() };
+        Self::with_engine(spec, Engine::of_zone(Some(Arc::new(data))))
+    }
+
+    /// Logs a player in to a free seat, and connects it in the next tick.
+    pub fn enter(&mut self, seat: u32, account: &str, payload: &Z::Payload) {
+        self.enter_from("", seat, account, payload);
+    }
+
+    /// Like [`enter`](Self::enter), for a player that another zone has sent.
+    pub fn enter_from(&mut self, zone: &str, seat: u32, account: &str, payload: &Z::Payload) {
+        let crossing = RawCrossing {
+            account: account.to_owned(),
+            from: zone.to_owned(),
+            to: self.zone_name(),
+            cause: if zone.is_empty() { CrossingCause::Login } else { CrossingCause::Rules }.into(),
+            payload: payload.encode_to_vec(),
+        };
+
+        self.entries
+            .push(Entry { body: crossing.encode_to_vec().into(), ..Entry::new(EntryKind::Arrive, seat) });
+        self.visitors.insert(seat, crossing.account);
+        self.connect(seat, account);
+    }
+
+    /// Calls [`Zone::woke`] in the next tick.
+    pub fn wake(&mut self, slept: Duration) {
+        self.entries.push(Entry { sequence: millis(slept), ..Entry::new(EntryKind::Wake, 0) });
+    }
+
+    /// Returns the players that have left or were refused in the last tick.
+    pub fn departures(&self) -> Vec<Crossing<Z>> {
+        let departures =
+            self.last.zone_events.iter().filter(|event| event.kind() == ZoneEventKind::Departure);
+        let crossings = departures.map(|event| Crossing {
+            account: self.visitors.get(&event.seat).cloned().unwrap_or_default(),
+            from: self.zone_name(),
+            to: event.to.clone(),
+            cause: event.cause(),
+            payload: Z::Payload::decode(&event.body[..]).unwrap_or_default(),
+        });
+        crossings.collect()
+    }
+
+    /// Returns the messages of the last tick, each with the name of its zone.
+    pub fn messages(&self) -> Vec<(String, Z::External)> {
+        let messages = self.last.zone_events.iter().filter(|event| event.kind() == ZoneEventKind::Message);
+        messages.map(|it| (it.to.clone(), Z::External::decode(&it.body[..]).unwrap_or_default())).collect()
+    }
+
+    fn zone_name(&self) -> String {
+        String::decode(&self.spec.setup[..]).unwrap_or_default()
     }
 }

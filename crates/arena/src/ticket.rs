@@ -18,6 +18,15 @@ pub(crate) struct Claims {
     pub expires_ms: u64,
 }
 
+impl Claims {
+    /// Reads a token without checking its signature.
+    pub fn unverified(token: &[u8]) -> Option<Self> {
+        let numbers: [[u8; 8]; 5] = *token.as_chunks().0.first_chunk()?;
+        let [match_id, generation, seat, serial, expires_ms] = numbers.map(u64::from_be_bytes);
+        Some(Self { match_id, generation, seat, serial, expires_ms })
+    }
+}
+
 pub(crate) struct TicketKey(hmac::Key);
 
 impl TicketKey {
@@ -36,9 +45,7 @@ impl TicketKey {
     pub fn verify(&self, token: &[u8], account: &str) -> Option<Claims> {
         let (claims, tag) = token.split_at_checked(CLAIMS_BYTES)?;
         hmac::verify(&self.0, &[claims, account.as_bytes()].concat(), tag).ok()?;
-        let numbers: [[u8; 8]; 5] = claims.as_chunks().0.try_into().ok()?;
-        let [match_id, generation, seat, serial, expires_ms] = numbers.map(u64::from_be_bytes);
-        Some(Claims { match_id, generation, seat, serial, expires_ms })
+        Claims::unverified(claims)
     }
 }
 

@@ -33,30 +33,35 @@ const INPUT: Protocol = protocol(3, "Match.input", Level::Critical, ["Input", "A
 const ACK: Protocol = Protocol { notify: true, ..protocol(4, "Match.ack", Level::Critical, ["Ack", ""]) };
 const LEAVE: Protocol = protocol(5, "Match.leave", Level::Normal, ["Leave", ""]);
 const RESULT: Protocol = protocol(6, "Match.result", Level::Normal, ["ResultRequest", "MatchResult"]);
+const ENTER: Protocol = protocol(7, "Zone.enter", Level::Normal, ["Enter", "ZoneTicket"]);
+const EXIT: Protocol = protocol(8, "Zone.exit", Level::Normal, ["Exit", ""]);
 
 /// The protocols that a match checks itself, by the seat's connection. The fence of cluster-wide sessions would make
 /// them wait for records that a dead host holds.
 pub(crate) const UNFENCED: [i32; 3] = [JOIN.id, INPUT.id, ACK.id];
 
-pub(crate) struct MatchModule<M> {
+pub(crate) struct MatchModule<M, const IS_ZONE: bool> {
     host: Host,
     game: PhantomData<fn(M)>,
 }
 
-impl<M> MatchModule<M> {
+impl<M, const IS_ZONE: bool> MatchModule<M, IS_ZONE> {
     pub fn new(host: Host) -> Self {
         Self { host, game: PhantomData }
     }
 }
 
-impl<M: Match> Module for MatchModule<M> {
+impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
     const DESCRIPTOR: Descriptor = Descriptor {
         id: M::MODULE,
         name: M::NAME,
         choice: "request",
         dynamic: true,
         package: "linkstead",
-        protocols: &[TICKET, JOIN, INPUT, ACK, LEAVE, RESULT],
+        protocols: match IS_ZONE {
+            true => &[TICKET, JOIN, INPUT, ACK, LEAVE, RESULT, ENTER, EXIT],
+            false => &[TICKET, JOIN, INPUT, ACK, LEAVE, RESULT],
+        },
         pushes: &[
             ("Match.State", message::STATE),
             ("Match.Moved", message::MOVED),
@@ -99,6 +104,17 @@ impl<M: Match> Module for MatchModule<M> {
             let result = module.host.result(cx.account().as_str(), request.match_id).await;
             reply(cx, result)
         });
+        if IS_ZONE {
+            let protocols = wire::arena::zone::Protocols::of(M::MODULE);
+            handlers.request(&ENTER, protocols.enter, |module: Arc<Self>, cx: Cx, enter| async move {
+                let ticket = Box::pin(module.host.enter(cx.account().as_str(), &enter)).await;
+                reply(cx, ticket)
+            });
+            handlers.request(&EXIT, protocols.exit, |module: Arc<Self>, cx: Cx, exit| async move {
+                let left = Box::pin(module.host.exit(&connection(&cx), cx.account().as_str(), &exit)).await;
+                reply(cx, left)
+            });
+        }
         handlers.broken(|module: Arc<Self>, cx: Cx| async move {
             // A provider that leaves ends its sessions, but their players are still connected.
             if !cx.gateways().is_leaving() {

@@ -132,6 +132,7 @@ impl PersonalData {
     /// |---|---|
     /// | cluster-wide sessions, with their device names and stored pushes | ended |
     /// | a ban | stays in force, without its reason |
+    /// | its location and payload in zones | removed; it leaves its zone without the exit hook |
     /// | stored `once` replies | empty; a resent request gets a default reply and does not run |
     /// | the history of records whose key is or begins with the account | as [`erase_history`](Self::erase_history) |
     ///
@@ -191,6 +192,9 @@ impl PersonalData {
             }
             if let Some(ban) = self.bans.get_mut(tx, account)? {
                 ban.reason.clear();
+            }
+            for host in parts.matches.hosts() {
+                host.erase(tx, account.as_str())?;
             }
             Ok(())
         });

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arena::host::Host;
-use arena::{Arena, Match};
+use arena::{Arena, Match, Zone, Zones};
 
 use super::{Cluster, Failure, Result, eventually};
 use crate::runtime::matches::Matches;
@@ -19,6 +19,31 @@ impl Cluster {
     pub fn arena<M: Match>(&self) -> Result<Arena<M>> {
         let arena = self.matches()?.host(M::MODULE).and_then(Host::arena);
         arena.ok_or_else(|| Failure::new(format_args!("the game has no match type {}", M::NAME)))
+    }
+
+    /// Like [`arena`](Self::arena), for the zones of type `Z`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no provider is running or the game has no such zone type.
+    pub fn zones<Z: Zone>(&self) -> Result<Zones<Z>> {
+        let zones = self.matches()?.host(Z::MODULE).and_then(Host::zones_of);
+        zones.ok_or_else(|| Failure::new(format_args!("the game has no zone type {}", Z::NAME)))
+    }
+
+    /// Checks that each player has a seat in the zone of its location, and in no other.
+    ///
+    /// # Errors
+    ///
+    /// Describes the first difference. A player that is crossing counts as one, so repeat it with [`eventually`].
+    pub async fn check_zones(&self) -> Result {
+        let check = async |parts: Arc<Parts>| {
+            for host in parts.matches.hosts().iter().filter(|host| host.game().is_zone()) {
+                Box::pin(host.check_zones()).await?.map_or(Ok(()), |problem| Err(Failure::new(problem)))?;
+            }
+            Ok(())
+        };
+        self.on_provider(self.first_running_index()?, check).await
     }
 
     /// Returns the number of the provider that owns a match, or that did until it was killed.
@@ -67,6 +92,10 @@ impl Cluster {
             Some(problem) => Err(Failure::new(format_args!("match {id} does not replay: {problem}"))),
             None => Ok(()),
         }
+    }
+
+    pub(super) fn has_zones(&self) -> bool {
+        self.matches().is_ok_and(|matches| matches.hosts().iter().any(|host| host.game().is_zone()))
     }
 
     fn matches(&self) -> Result<&Matches> {

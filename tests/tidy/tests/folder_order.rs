@@ -30,8 +30,8 @@ const ARENA: Layers = &[
     &["lock_order", "config", "error", "abort", "stats", "data", "view", "game"],
     &["storage", "environment", "simulation", "state", "recording"],
     &["ticket", "allocation", "matchmaking", "hooks"],
-    &["shared", "running", "host"],
-    &["api", "tester"],
+    &["shared", "zones", "running", "host"],
+    &["api", "zone_api", "tester"],
 ];
 
 const CONTROL: Layers = &[

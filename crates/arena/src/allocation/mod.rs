@@ -14,6 +14,7 @@ pub(crate) mod entry;
 pub(crate) mod records;
 pub(crate) mod request;
 pub(crate) mod seats;
+pub(crate) mod zone_records;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +34,7 @@ use records::{
     Vacancy,
 };
 use request::{Allocation, AllocationState, Request};
+use zone_records::ZoneTables;
 
 /// Attempts to start a match that matchmaking has formed.
 const MATCHMADE_GENERATIONS_MAX: u64 = 3;
@@ -51,7 +53,8 @@ pub struct Tables {
     pub(crate) parties: Table<(i32, u64), PartyRecord>,
     pub(crate) vacancies: Table<(i32, u64), Vacancy>,
     pub(crate) lobbies: Table<(i32, String), LobbyRecord>,
-    match_ids: AutoKey,
+    pub(crate) zones: Option<ZoneTables>,
+    pub(crate) match_ids: AutoKey,
     pub(crate) party_ids: AutoKey,
 }
 
@@ -73,7 +76,18 @@ impl Tables {
             lobbies: db.table()?,
             match_ids: db.auto_key("_matches"),
             party_ids: db.auto_key("_match_parties"),
+            zones: None,
         })
+    }
+
+    /// Also opens the tables of zones.
+    ///
+    /// # Errors
+    ///
+    /// As [`open`](Self::open).
+    pub fn open_with_zones(db: &Db) -> Result<Self, OpenError> {
+        let zones = ZoneTables { zones: db.table()?, locations: db.table()?, due: db.table()? };
+        Ok(Self { zones: Some(zones), ..Self::open(db)? })
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use prost::Message;
 
 use super::Match;
+use super::zone::ZoneEvent;
 use crate::config::millis;
 use crate::data::LoadedData;
 use crate::view::{Frame, Viewer};
@@ -34,6 +35,9 @@ pub(crate) struct Timeline {
     /// The time of each key.
     #[prost(btree_map = "uint32, uint64", tag = "2")]
     pub deadlines: BTreeMap<u32, u64>,
+    /// The tick in which each seat of a zone got its player.
+    #[prost(btree_map = "uint32, uint64", tag = "3")]
+    pub visitors: BTreeMap<u32, u64>,
 }
 
 /// The clock, the random numbers, the ids and the output of a match. Its state is part of every snapshot.
@@ -45,6 +49,7 @@ pub struct Context<M: Match> {
     pub(crate) seen_tick: Option<u64>,
     pub(crate) turn: Option<Vec<u32>>,
     pub(crate) events: Vec<M::Event>,
+    pub(crate) zone_events: VecDeque<ZoneEvent>,
     pub(crate) summary: Option<M::Summary>,
     pub(crate) data: Option<LoadedData>,
 }
@@ -58,6 +63,7 @@ impl<M: Match> Context<M> {
             seen_tick: None,
             turn: None,
             events: Vec::new(),
+            zone_events: VecDeque::new(),
             summary: None,
             data,
         }
@@ -111,17 +117,23 @@ impl<M: Match> Context<M> {
 
     /// Returns a viewer's entities after an earlier tick; none if that is more than [`Match::REWIND_MAX`] ago.
     pub fn entities_at(&self, tick: u64, viewer: Viewer) -> BTreeMap<u32, M::Entity> {
-        let visible = self.frame_at(tick).into_iter().flat_map(|frame| frame.visible(viewer));
+        let visible = self.frame_at(tick, viewer).into_iter().flat_map(|frame| frame.visible(viewer));
         visible.filter_map(|(id, bytes)| Some((id, M::Entity::decode(bytes).ok()?))).collect()
     }
 
     /// Returns one entity of [`entities_at`](Self::entities_at), without decoding the others.
     pub fn entity_at(&self, tick: u64, viewer: Viewer, id: u32) -> Option<M::Entity> {
-        let (_, bytes) = self.frame_at(tick)?.visible_from(id, viewer).next().filter(|(it, _)| *it == id)?;
+        let (_, bytes) =
+            self.frame_at(tick, viewer)?.visible_from(id, viewer).next().filter(|(it, _)| *it == id)?;
         M::Entity::decode(bytes).ok()
     }
 
-    fn frame_at(&self, tick: u64) -> Option<&Frame> {
+    fn frame_at(&self, tick: u64, viewer: Viewer) -> Option<&Frame> {
+        // In a zone, that was the view of the seat's previous player.
+        if matches!(viewer, Viewer::Seat(seat) if self.timeline.visitors.get(&seat) > Some(&tick)) {
+            return None;
+        }
+
         let age = usize::try_from(self.tick().checked_sub(tick)?).ok()?;
         self.history.get(self.history.len().checked_sub(age)?)
     }

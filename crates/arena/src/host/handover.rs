@@ -35,7 +35,11 @@ const TRIAL_BACKOFF: Duration = Duration::from_secs(30);
 pub(super) async fn drain(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        if shared.condition() == Condition::Leaving && !shared.hand_over_all(CONCURRENT_MAX, false).await {
+        let condition = shared.condition();
+        // A zone would never finish.
+        let is_due =
+            condition == Condition::Leaving || condition == Condition::Draining && shared.game.is_zone();
+        if is_due && !shared.hand_over_all(CONCURRENT_MAX, false).await {
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }

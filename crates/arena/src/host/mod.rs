@@ -10,6 +10,7 @@ mod takeover;
 mod unreachable;
 mod upkeep;
 mod waking;
+mod zones;
 
 use std::sync::Arc;
 
@@ -52,8 +53,9 @@ impl Host {
     ///
     /// # Errors
     ///
-    /// Fails if a queue is invalid or listed twice.
+    /// Fails if a queue is invalid or listed twice, or if a hook is for the other kind of type.
     pub fn set_hooks<M: Match>(&self, Hooks { erased, .. }: Hooks<M>) -> Result<(), Error> {
+        erased.check_kind(self.0.game.is_zone())?;
         for (at, queue) in erased.queues.iter().enumerate() {
             queue.check(M::SEATS_MAX)?;
             if erased.queues[..at].iter().any(|other| other.name == queue.name) {
@@ -73,7 +75,12 @@ impl Host {
         shared.spawn_restarting("the takeover of matches", takeover::watch);
         shared.spawn_restarting("the handover of matches", handover::drain);
         shared.spawn(unreachable::watch(shared.clone()));
-        shared.spawn_restarting("the start of reserved matches", upkeep::follow_reservations);
+        if shared.game.is_zone() {
+            shared.stats.register_zones();
+            shared.spawn_restarting("the loading of due zones", zones::waking::watch);
+        } else {
+            shared.spawn_restarting("the start of reserved matches", upkeep::follow_reservations);
+        }
         shared.spawn_restarting("the removal of ended matches", upkeep::clean_up);
         shared.spawn_restarting("the matchmaker", matchmaker::run);
         if shared.game.is_event_driven {

@@ -15,6 +15,7 @@ use crate::error::Error;
 use crate::recording::{Archive, replayable};
 use crate::state::MatchState;
 use crate::storage::records::{Head, HostRecord, StoredResult};
+use crate::storage::zone::NEVER;
 use crate::storage::{Part, ReadError, StoredHead};
 
 /// Attempts of a replay, during which the owner may truncate the log.
@@ -39,7 +40,9 @@ impl Host {
     pub async fn list(&self, limit: usize) -> Result<Value, Error> {
         let heads = self.0.store.heads().await?;
         let hosts: Vec<_> = self.0.membership.lock().alive().map(host_json).collect();
-        let unloaded = if self.0.store.unloads { self.0.store.first_unloaded().await? } else { Vec::new() };
+        let mut unloaded =
+            if self.0.store.unloads { self.0.store.first_unloaded().await? } else { Vec::new() };
+        unloaded.retain(|stored| !stored.head.is_new_zone());
         // The matches matter most while the records are unavailable.
         let queues =
             tokio::time::timeout(QUEUES_TIMEOUT, self.0.describe_queues()).await.ok().and_then(Result::ok);
@@ -120,6 +123,10 @@ impl Host {
 
     /// Aborts a match, and describes it once it has a result. The caller needs a timeout.
     pub async fn end(&self, id: u64) -> Result<Value, Error> {
+        if self.0.game.is_zone() {
+            return Err(Error::invalid("a zone never ends; close or reset it by its name"));
+        }
+
         loop {
             match self.0.route(id, PeerAction::End).await {
                 Err(Error::Refused(Refusal::Ended, _)) => return self.show(id).await,
@@ -176,13 +183,13 @@ impl Host {
 }
 
 impl Shared {
-    fn head_json(&self, StoredHead { id, head, damaged, .. }: &StoredHead) -> Value {
+    pub(super) fn head_state(&self, StoredHead { head, damaged, .. }: &StoredHead) -> &'static str {
         let is_alive = self
             .membership
             .lock()
             .alive()
             .any(|it| it.node == head.node && it.incarnation == head.incarnation);
-        let state = match head {
+        match head {
             _ if damaged.is_some() => "damaged",
             Head { ended: true, .. } => "settling",
             Head { wake_ms: 1.., .. } => "unloaded",
@@ -190,12 +197,17 @@ impl Shared {
             _ if !is_alive => "orphaned",
             Head { ready: false, .. } => "starting",
             _ => "running",
-        };
+        }
+    }
+
+    fn head_json(&self, stored @ StoredHead { id, head, .. }: &StoredHead) -> Value {
+        let state = self.head_state(stored);
         json!({
             "id": id, "state": state, "node": head.node, "incarnation": head.incarnation, "epoch": head.epoch,
             "generation": head.generation, "build": head.build, "region": head.region, "tick": head.tick,
             "hash": format!("{:016x}", head.hash), "snapshot_tick": head.snapshot.map(|it| it.tick), "events": head.events,
-            "wake_ms": Some(head.wake_ms).filter(|it| *it != 0),
+            "wake_ms": Some(head.wake_ms).filter(|it| ![0, NEVER].contains(it)),
+            "zone": head.zone.as_ref().map(|zone| &zone.name),
             "migration": head.migration.as_ref().map(|it| json!({ "from": it.from, "tick": it.snapshot.tick })),
         })
     }
@@ -209,7 +221,7 @@ fn host_json(host: &HostRecord) -> Value {
     })
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(super) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

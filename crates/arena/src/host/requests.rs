@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
+use net::InOrder;
 use prost::Message;
 use tables::Tx;
 use tokio::time::Instant;
@@ -24,6 +26,8 @@ use crate::view::Viewer;
 
 /// Above the length of any valid token.
 const TOKEN_BYTES_MAX: usize = 256;
+/// How long a join waits for its player's arrival to reach a zone's owner.
+const ARRIVAL_WAIT: Duration = Duration::from_millis(500);
 
 impl Host {
     /// Issues a ticket for a match, or for the account's current one if `match_id` is 0.
@@ -51,7 +55,13 @@ impl Host {
         }
         let admission = connection.admission(account.to_owned(), 0, join.client).encode_to_vec();
         let joined =
-            self.0.route(join.match_id, PeerAction::Join { admission, token: join.token.into() }).await;
+            self.0.route(join.match_id, PeerAction::Join { admission, token: join.token.to_vec() }).await;
+        if self.0.game.is_zone()
+            && let Err(Error::Refused(Refusal::Ended | Refusal::NoMatch | Refusal::Recovering, _)) = joined
+        {
+            return Err(Box::pin(self.0.refusal_in_zone(account, &join.token)).await.into());
+        }
+
         // The client retries this code. If the owner is dead, a successor follows.
         let joined = joined.map_err(|error| match error {
             Error::Unavailable(why) => Error::Refused(Refusal::Recovering, why),
@@ -114,6 +124,10 @@ impl Host {
 
     /// Returns a result to one of its players, or to any account if the match is public.
     pub async fn result(&self, account: &str, match_id: u64) -> Result<MatchResult, Error> {
+        if self.0.game.is_zone() {
+            return Box::pin(self.0.zone_result(account, match_id)).await;
+        }
+
         let stored = self.0.store.result(match_id).await?;
         let stored =
             stored.filter(|it| it.public || it.result.players.iter().any(|player| player.account == account));
@@ -185,6 +199,11 @@ impl Shared {
     }
 
     async fn wake_for(self: &Arc<Self>, stored: &StoredHead, action: &PeerAction) -> Result<String, Error> {
+        // Only its mail wakes a zone for a player.
+        if self.game.is_zone() && stored.is_unloaded && matches!(action, PeerAction::Join { .. }) {
+            return Err(Refusal::Recovering.into());
+        }
+
         // Otherwise any client could fill the hosts with other players' matches.
         if let PeerAction::Join { admission, token } = action
             && let Ok(spec) = self.store.part::<Spec>(stored.id, Part::Spec).await
@@ -211,7 +230,15 @@ impl Shared {
         let is_expired = self.now_ms() > claims.expires_ms;
         let mut late_seat = Bytes::new();
         // Only then, because the records may be unavailable after a takeover.
-        if claims.seat != SPECTATOR && !opened.accounts.lock().contains(&account) {
+        if self.game.is_zone() && claims.seat > opened.received {
+            // The arrival and the join then share a tick. Otherwise the client repeats the join.
+            let mut record = inbox.zone.subscribe();
+            let arrival = record.wait_for(|zone| zone.sent >= claims.seat).in_order();
+            drop(tokio::time::timeout(ARRIVAL_WAIT, arrival).await);
+        } else if !self.game.is_zone()
+            && claims.seat != SPECTATOR
+            && !opened.accounts.lock().contains(&account)
+        {
             let record = Box::pin(self.db().run(|tx| self.allocator.existing(tx, id))).await?;
             let seat =
                 record.seats().iter().find(|seat| seat.account == account).ok_or(Refusal::SessionClosed)?;
@@ -227,7 +254,7 @@ impl Shared {
             late_seat,
         };
         let joined = inbox.command(|reply| Command::Join(applicant, reply)).await?;
-        if !joined.spectator {
+        if !joined.spectator && !self.game.is_zone() {
             opened.accounts.lock().insert(account);
         }
         self.env.bind(vec![connection]).await.map_err(Error::Unavailable)?;
@@ -241,6 +268,9 @@ impl Shared {
             PeerAction::Join { admission, token } => {
                 let admission = Admission::decode(&admission[..]).unwrap_or_default();
                 Ok(self.admit(id, inbox, admission, &token).await?.encode_to_vec())
+            }
+            PeerAction::Visits => {
+                Ok(serde_json::json!(inbox.command(Command::Visits).await?).to_string().into())
             }
             PeerAction::Cancel => inbox.command(Command::Cancel).await.map(|()| Vec::new()),
             PeerAction::End => inbox.command(Command::End).await.map(|()| Vec::new()),

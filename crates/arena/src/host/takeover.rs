@@ -146,7 +146,7 @@ pub(super) fn has_space(host: &HostRecord) -> bool {
 pub(super) fn fits(host: &HostRecord, head: &Head, has_snapshot: bool) -> bool {
     let migrates = has_snapshot && host.continues.contains(&head.build);
     (head.region.is_empty() || head.region == host.region)
-        && (host.has_build(&head.build, head.content) || migrates)
+        && (host.has_build(&head.build, head.content) || migrates || head.is_new_zone())
 }
 
 /// Orders the hosts for a match: the named successor, then those that are not slow, and then by a hash.

@@ -39,7 +39,7 @@ struct Content {
     snapshot: Option<Vec<u8>>,
     #[prost(message, repeated, tag = "6")]
     segments: Vec<LogSegment>,
-    /// All events since the start.
+    /// All events since the start, or since a zone's snapshot.
     #[prost(bytes = "vec", repeated, tag = "7")]
     events: Vec<Vec<u8>>,
     #[prost(message, optional, tag = "8")]
@@ -92,12 +92,14 @@ impl Recording {
 
     /// Returns whether its log has been cut, which `provider.matches.keep_log` prevents.
     pub fn is_truncated(&self) -> bool {
-        self.0.head.truncated && self.0.head.migration_of(self.0.head.snapshot).is_none()
+        self.0.head.zone.is_none()
+            && self.0.head.truncated
+            && self.0.head.migration_of(self.0.head.snapshot).is_none()
     }
 
-    /// Returns the number of its seats, including the open ones.
+    /// Returns the number of its seats, including the open ones; for a zone, the most that any has.
     pub fn seat_count(&self) -> usize {
-        self.0.spec.seats.len()
+        if self.0.head.zone.is_some() { 500 } else { self.0.spec.seats.len() }
     }
 }
 
@@ -107,7 +109,7 @@ pub struct Archive(MatchStore);
 impl Archive {
     /// Creates the reader.
     pub fn new(storage: Arc<Storage>, game: &MatchType) -> Self {
-        Self(MatchStore { storage, module: game.module, unloads: game.is_event_driven })
+        Self(MatchStore { storage, module: game.module, unloads: game.unloads() })
     }
 
     /// Returns the lowest id above `after` of a match that still has a log, whether it is open or has ended.
@@ -118,7 +120,7 @@ impl Archive {
             store.page(DATA, &store.key(&[]), Some(&store.key(&[after, u64::MAX])), 1).await?.pop()
         {
             after = last_number(key.get(..prefix_bytes).unwrap_or_default()).max(after + 1);
-            if store.last_head(after).await?.is_some_and(|head| head.logged) {
+            if store.last_head(after).await?.is_some_and(|head| head.logged && !head.is_new_zone()) {
                 return Ok(Some(after));
             }
         }
@@ -161,7 +163,7 @@ impl Archive {
             count(prost::encoding::message::encoded_len_repeated(1, &page))?;
             content.segments.extend(page);
         }
-        for number in 1..=head.events {
+        for number in head.unrecorded_events() + 1..=head.events {
             let event: Vec<u8> = store.part(id, Part::Event(number)).await?;
             count(event.encoded_len())?;
             content.events.push(event);
@@ -177,6 +179,7 @@ pub(crate) async fn replayable(store: &MatchStore, id: u64) -> Result<Head, Erro
     let why = match (head.logged, store.load(DATA, &store.part_key(id, Part::Spec)).await?) {
         (false, _) if head.generation == 0 => "its ownership record is damaged",
         (false, _) => "its mode is results_only, which has no log",
+        _ if head.is_new_zone() => "the zone has no tick yet",
         (_, None) if head.ended => "its log was removed after provider.matches.replay_retention",
         _ => return Ok(head),
     };

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::{Content, Recording};
 use crate::abort::{Abort, AbortCause};
 use crate::data::LoadedData;
+use crate::game::zone::{Zone, ZoneEvent};
 use crate::game::{Match, decode_turn};
 use crate::simulation::{Call, MatchType, Simulate};
 use crate::state::first_call;
@@ -38,6 +39,8 @@ pub struct Verification {
     pub recorded_summary: Option<Vec<u8>>,
     /// That of the replay.
     pub replayed_summary: Option<Vec<u8>>,
+    /// A zone sends other players, payloads or messages.
+    pub has_other_crossings: bool,
 }
 
 /// Where a replay first differs. Only commits with an entry store their hash, so the cause may be in an earlier tick.
@@ -61,6 +64,11 @@ impl Recording {
     /// Like [`verify`](Self::verify), for rules that read data tables. `data` is a `linkstead::data::Data`.
     pub fn verify_with_data<M: Match>(&self, data: impl Any + Send + Sync) -> Verification {
         self.replay(&MatchType::of::<M>(), Some(Arc::new(data)), None)
+    }
+
+    /// Replays a zone from its snapshot under the rules `Z`. `data` is a `linkstead::data::Data`, or `()` for none.
+    pub fn verify_zone<Z: Zone>(&self, data: impl Any + Send + Sync) -> Verification {
+        self.replay(&MatchType::of_zone::<Z>(), Some(Arc::new(data)), None)
     }
 
     /// Verifies the match, and optionally shows each tick to a viewer.
@@ -87,9 +95,11 @@ impl Recording {
             .start(game, &mut *engine)
             .and_then(|ledger| self.run(&mut *engine, ledger, viewer, &mut report));
         report.failure = replayed.err().map(|abort| abort.details);
-        for events in [&mut report.recorded_events, &mut report.replayed_events] {
+        let [recorded, replayed] = [&mut report.recorded_events, &mut report.replayed_events].map(|events| {
             events.retain(|event| decode_turn(event).is_none());
-        }
+            events.extract_if(.., |event| ZoneEvent::from_event(event).is_some()).collect::<Vec<_>>()
+        });
+        report.has_other_crossings = recorded != replayed;
         report
     }
 
@@ -98,6 +108,9 @@ impl Recording {
         if *module != game.module {
             return Err(AbortCause::HashMismatch
                 .because(format!("it belongs to module {module}, not to {}", game.name)));
+        }
+        if head.zone.is_some() && !game.is_zone() {
+            return Err(AbortCause::HashMismatch.because("it is a zone; use `Recording::verify_zone`"));
         }
         let migration = head.migration_of(head.replay_start());
         let writer = migration.map_or(&*head.build, |it| &it.from);
@@ -114,7 +127,11 @@ impl Recording {
         report: &mut Verification,
     ) -> Result<(), Abort> {
         let Content { head, segments, events, .. } = &self.0;
-        report.recorded_events = events.iter().skip(ledger.events as usize).cloned().collect();
+        report.recorded_events = events
+            .iter()
+            .skip(ledger.events.saturating_sub(head.unrecorded_events()) as usize)
+            .cloned()
+            .collect();
         let mut logged = segments.iter().flat_map(|segment| &segment.ticks).peekable();
         let mut hashes =
             segments.iter().map(|it| (it.last, it.hash)).chain([(head.tick, head.hash)]).peekable();
@@ -166,6 +183,7 @@ impl Verification {
     /// Returns whether the replay has the same events and summary, even if its states differ.
     pub fn has_same_outcome(&self) -> bool {
         self.failure.is_none()
+            && !self.has_other_crossings
             && self.recorded_events == self.replayed_events
             && self.recorded_summary == self.replayed_summary
     }
@@ -192,6 +210,9 @@ impl Display for Verification {
         }
         if let Some(failure) = &self.failure {
             return write!(f, "the replay failed: {failure}");
+        }
+        if self.has_other_crossings {
+            f.write_str("its crossings or messages have changed; ")?;
         }
         let [old, new] = [&self.recorded_events, &self.replayed_events];
         match (0..old.len().max(new.len())).find(|at| old.get(*at) != new.get(*at)) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use wire::arena::Refusal;
-use wire::arena::message::{Applied, INPUT_WINDOW, Joined, State};
+use wire::arena::message::{Applied, INPUT_WINDOW, Joined, MatchResult, State};
 
 use super::viewers::Viewers;
 use crate::game::SEATS_MAX;
@@ -39,6 +39,8 @@ pub(crate) enum Held {
     /// The reply to a leave is sent once the player is free.
     Left(Reply<()>, Arc<Member>, Result<(), Refusal>),
     Done(Reply<()>),
+    /// A player has left a zone.
+    Departed(Arc<Member>, Box<MatchResult>),
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -47,6 +49,7 @@ pub(crate) struct Limits {
     /// 0 for an event-driven match.
     pub tick_rate: u32,
     pub spectators_max: usize,
+    pub is_zone: bool,
 }
 
 /// The entries of one tick.
@@ -62,7 +65,7 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    fn record(&mut self, ledger: &mut Ledger, entry: Entry) {
+    pub fn record(&mut self, ledger: &mut Ledger, entry: Entry) {
         ledger.apply(&entry);
         self.entries.push(entry);
         self.recorded += 1;
@@ -108,7 +111,17 @@ impl Selector {
     }
 
     pub fn select(&mut self, inbox: &Inbox, ledger: &mut Ledger, now: Instant) -> Selection {
-        let mut selection = Selection::default();
+        self.select_after(Selection::default(), inbox, ledger, now)
+    }
+
+    /// Adds to a selection that has no inputs yet.
+    pub fn select_after(
+        &mut self,
+        mut selection: Selection,
+        inbox: &Inbox,
+        ledger: &mut Ledger,
+        now: Instant,
+    ) -> Selection {
         // With a fixed rate, ticks measure the time, so that a pause of the match disconnects no player.
         let (open_for, idle_max) = match self.limits.tick_rate {
             0 => (now.saturating_duration_since(self.opened_at), EVENT_DRIVEN_IDLE),
@@ -181,6 +194,12 @@ impl Selector {
                 self.inspections.push((viewer, reply));
                 None
             }
+            Command::Visits(reply) => {
+                let visits = ledger.visitors().map(|(_, seat)| (seat.visit, seat.admission.account.clone()));
+                // The operator may have stopped waiting.
+                drop(reply.send(Ok(visits.collect())));
+                None
+            }
             Command::External(sequence, body, reply) => match ledger.is_new_external(sequence, &body) {
                 Ok(is_new) => {
                     self.held.push(Held::Done(reply));
@@ -216,7 +235,12 @@ impl Selector {
             self.viewers.attach(inbox, Member::new(connection, account, Viewer::Spectator, 0), tick);
             return Ok((Joined { spectator: true, ..joined }, None));
         }
-        let (seat, session) = (u32::try_from(claims.seat).unwrap_or(u32::MAX), claims.serial);
+
+        let session = claims.serial;
+        let seat = match self.limits.is_zone {
+            true => ledger.seat_of(claims.seat, session)?,
+            false => u32::try_from(claims.seat).unwrap_or(u32::MAX),
+        };
         let state = ledger.seats.get(seat as usize).ok_or(Refusal::TicketInvalid)?;
         let admission = connection.admission(account.clone(), session, client);
         state.admits(&admission, is_expired)?;
@@ -265,7 +289,12 @@ impl Selector {
         let has_space = *taken < INPUTS_PER_SEAT
             && selection.replies.len() < count_max
             && selection.input_bytes < INPUT_BYTES_PER_TICK;
-        let refusal = if state.left || state.admission.session != input.member.session {
+        let is_closed = state.left || state.admission.session != input.member.session;
+        // In a zone the seat may have another player by now, and the next join shows what has happened.
+        let refusal = if self.limits.is_zone && (is_closed || state.admission.account != input.member.account)
+        {
+            Refusal::NotJoined
+        } else if is_closed {
             Refusal::SessionClosed
         } else if input.sequence <= state.processed {
             match state.original(input.sequence, &input.body) {

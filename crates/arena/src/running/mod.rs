@@ -6,6 +6,7 @@ pub(crate) mod runner;
 pub(crate) mod settle;
 pub(crate) mod snapshots;
 mod viewers;
+mod zone;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,6 +44,8 @@ enum Exit {
     Done,
     Released(Handover),
     Crashed(Abort),
+    /// A zone continues in its next epoch.
+    Restart,
 }
 
 /// Lists a match on this host while its task runs.
@@ -80,6 +83,7 @@ pub(crate) fn spawn(shared: &Arc<Shared>, id: u64, beginning: Beginning) {
             Exit::Released(handover) => host.complete_handover(id, handover).await,
             // If this fails, the next scan finds the match.
             Exit::Crashed(_) => drop(host.adopt(id, 1).await),
+            Exit::Restart => drop(host.adopt(id, 0).await),
         }
     }));
 }
@@ -116,7 +120,10 @@ async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Begin
         Opening::Aborted(aborted) => {
             drop(opened);
             let (journal, result, cause) = *aborted;
-            abort(shared, inbox, (journal, result), &cause, Vec::new()).await;
+            match shared.game.is_zone() {
+                true => zone::give_up(shared, inbox, journal, &cause).await,
+                false => abort(shared, inbox, (journal, result), &cause, Vec::new()).await,
+            }
         }
         Opening::Ended(ended) => {
             drop(opened);
@@ -140,7 +147,10 @@ fn announce(shared: &Arc<Shared>, runner: &Runner) {
         let _ = host.env.bind(connections.clone()).await;
         let moved = Moved { match_id: id, epoch: head.epoch };
         connections.iter().for_each(|connection| host.env.push(connection, Push::Moved(&moved)));
-        host.transact(id, "move the reservation of a match", |tx| host.allocator.follow(tx, id, &head)).await;
+        if !host.game.is_zone() {
+            host.transact(id, "move the reservation of a match", |tx| host.allocator.follow(tx, id, &head))
+                .await;
+        }
     });
 }
 
@@ -157,7 +167,9 @@ fn free_leavers(shared: &Arc<Shared>, runner: &Runner) {
 
 async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) -> Exit {
     let (id, host, events) = (runner.journal.id, shared.clone(), runner.events.subscribe());
-    let stop = {
+    let stop = if shared.game.is_zone() {
+        Box::pin(zone::run(shared, inbox, &mut runner)).await
+    } else {
         let delivering = CancellationToken::new();
         let _ends = delivering.clone().drop_guard();
         shared.spawn(async move {
@@ -172,6 +184,12 @@ async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) 
             shared.stats.ended("finished").increment(1);
             settle::settle(shared, into_journal(runner), &result.result, viewers).await;
         }
+        Stop::Aborted(cause) if shared.game.is_zone() => {
+            inbox.close(Refusal::Recovering);
+            if Box::pin(zone::fail(shared, inbox, runner, &cause)).await {
+                return Exit::Restart;
+            }
+        }
         Stop::Aborted(cause) if cause.cause == AbortCause::Crash => return Exit::Crashed(cause),
         Stop::Aborted(cause) => {
             let result = runner.result(cause.cause.name());
@@ -185,7 +203,7 @@ async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) 
             spectators.for_each(|member| shared.env.push(&member.connection, Push::Moved(&moved)));
             return Exit::Released(handover);
         }
-        Stop::Unloaded => {}
+        Stop::Unloaded | Stop::Idle => {}
         Stop::Deposed => {
             tracing::warn!(match_id = id, "another host has taken a match over; stopping it here")
         }

@@ -9,6 +9,7 @@ use tables::Tx;
 
 use super::runner::Runner;
 use super::settle::result_of;
+use super::zone;
 use crate::abort::{Abort, AbortCause};
 use crate::allocation::records::AllocationRecord;
 use crate::allocation::request::AllocationState;
@@ -40,12 +41,12 @@ pub(crate) enum Opening {
 
 /// A match as of its head.
 pub(crate) struct Restored {
-    spec: Spec,
-    state: MatchState,
+    pub spec: Spec,
+    pub state: MatchState,
     /// The last ticks of the replayed log segments.
-    segments: Vec<u64>,
-    /// The head after a migration.
-    migrated: Option<Head>,
+    pub segments: Vec<u64>,
+    /// The head after a migration, or with a zone's new data tables.
+    pub migrated: Option<Head>,
 }
 
 /// Starts a match that is allocated to this host.
@@ -142,6 +143,7 @@ fn open(inbox: &Inbox, head: &Head, spec: &Spec, state: &MatchState) {
         key: TicketKey::new(&spec.secret),
         generation: head.generation,
         epoch: head.epoch,
+        received: state.ledger.received,
         accounts: node::lock::Mutex::new(
             state.ledger.seats.iter().map(|seat| seat.admission.account.clone()).collect(),
         ),
@@ -150,7 +152,7 @@ fn open(inbox: &Inbox, head: &Head, spec: &Spec, state: &MatchState) {
 
 /// Returns why a head cannot be resumed by any host.
 pub(crate) fn unrecoverable(StoredHead { head, damaged, .. }: &StoredHead) -> Option<Abort> {
-    if damaged.is_some() {
+    if damaged.is_some() || head.zone.as_ref().is_some_and(|zone| zone.is_damaged) {
         return Some(crate::storage::damaged(format_args!("the head")));
     }
     if head.crashes > CRASHES_MAX {
@@ -178,8 +180,10 @@ pub(crate) async fn take_over(
     let restored = match unrecoverable(old).or(verdict) {
         Some(abort) => Err(abort),
         None => match shared.read(id, || restore(shared, id, &old.head)).await {
-            // Damaged data is the same for every host.
-            Err(abort) if abort.cause != AbortCause::Damaged => return leave(shared, old, abort).await,
+            // Damaged data is the same for every host, and so is a zone's failed `init`.
+            Err(abort) if abort.cause != AbortCause::Damaged && !old.head.is_new_zone() => {
+                return leave(shared, old, abort).await;
+            }
             restored => restored,
         },
     };
@@ -191,7 +195,7 @@ pub(crate) async fn take_over(
     else {
         return Opening::Nothing;
     };
-    if next.is_some() {
+    if old.head.migration != journal.head.migration {
         tracing::info!(match_id = id, from = old.head.build, to = shared.game.build, "migrated a match");
     }
     if !journal.head.ready && !ready(shared, (id, journal.head.generation), None).await {
@@ -204,6 +208,10 @@ pub(crate) async fn take_over(
         Err(abort) => return aborted(shared, journal, abort).await,
     };
     journal.segments = segments;
+    if shared.game.is_zone() && !old.is_unloaded {
+        // After a failure, the next takeover finds them.
+        let _ = Box::pin(journal.remove_leftovers()).await;
+    }
     // Without a log, the snapshot must stop being a point of recovery before any player sees a later tick.
     if std::mem::take(&mut journal.head.frozen) && !journal.head.logged && journal.commit().await.is_err() {
         return Opening::Nothing;
@@ -214,6 +222,12 @@ pub(crate) async fn take_over(
 
 /// Takes over a match that has ended, or whose head is damaged.
 async fn take_over_ended(shared: &Shared, old: &StoredHead) -> Opening {
+    if shared.game.is_zone() {
+        let rebuilt = zone::restoring::rebuild_head(shared, old).await;
+        let Some(journal) = claim(shared, &rebuilt).await else { return Opening::Nothing };
+        return aborted(shared, journal, crate::storage::damaged(format_args!("the head"))).await;
+    }
+
     let Some(mut journal) = claim(shared, old).await else { return Opening::Nothing };
     let abort = match shared.read(old.id, || shared.store.result(old.id)).await {
         Ok(Some(result)) => {
@@ -222,7 +236,7 @@ async fn take_over_ended(shared: &Shared, old: &StoredHead) -> Opening {
         }
         Ok(None) if journal.head.ended => AbortCause::Damaged.because("its result is missing"),
         Ok(None) => {
-            journal.head.events = count_events(shared, old.id).await;
+            journal.head.events = count_events(shared, old.id, 0).await;
             journal.head.ready = true;
             crate::storage::damaged(format_args!("the head"))
         }
@@ -267,6 +281,21 @@ pub(crate) async fn restore(shared: &Shared, id: u64, head: &Head) -> Result<Res
             .because("`Match::EVENT_DRIVEN` has changed since its start")
             .into());
     }
+    match &head.zone {
+        zone if zone.is_some() != shared.game.is_zone() => {
+            Err(AbortCause::HashMismatch.because("its type has changed between matches and zones").into())
+        }
+        Some(zone) => Box::pin(zone::restoring::restore(shared, id, head, &zone.name, spec)).await,
+        None => replay_or_migrate(shared, id, head, spec).await,
+    }
+}
+
+pub(super) async fn replay_or_migrate(
+    shared: &Shared,
+    id: u64,
+    head: &Head,
+    spec: Spec,
+) -> Result<Restored, ReadError> {
     let is_own = head.build == shared.game.build && head.content == shared.content;
     if !is_own && shared.game.continues.contains(&&*head.build) {
         return Box::pin(migrate(shared, id, head, spec)).await;
@@ -299,11 +328,7 @@ async fn migrate(shared: &Shared, id: u64, old: &Head, spec: Spec) -> Result<Res
     if old.data.is_empty()
         || matches!(shared.env.data(Some(&old.data)).await, Ok(None) | Err(DataError::Permanent(_)))
     {
-        head.data = match shared.env.data(None).await {
-            Ok(current) => current.map(|data| data.hash).unwrap_or_default(),
-            Err(error @ DataError::Temporary(_)) => return Err(ReadError::Data(error)),
-            Err(error) => return Err(failed(&error.to_string()).into()),
-        };
+        head.data = shared.current_data().await?;
     }
     let instance = shared.launch_for(&head).await?;
     let converting = async {
@@ -339,9 +364,8 @@ async fn leave(shared: &Shared, old: &StoredHead, abort: Abort) -> Opening {
     Opening::Nothing
 }
 
-/// Finds the number of committed events without the head.
-async fn count_events(shared: &Shared, id: u64) -> u64 {
-    let mut count = 0;
+/// Finds the number of committed events without the head. There are at least `count`.
+pub(super) async fn count_events(shared: &Shared, id: u64, mut count: u64) -> u64 {
     loop {
         let key = shared.store.part_key(id, Part::Event(count + 1));
         match shared.read(id, || async { Ok(shared.store.load(crate::storage::DATA, &key).await?) }).await {

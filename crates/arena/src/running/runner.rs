@@ -4,6 +4,7 @@ mod event_driven;
 mod release;
 mod send;
 mod trace;
+pub(crate) mod zone;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,6 +28,7 @@ use crate::state::MatchState;
 use crate::stats::TickTimes;
 use crate::storage::journal::{Deposed, Journal};
 use crate::storage::records::{LogSegment, LoggedTick, Spec, StoredResult};
+use zone::ZoneState;
 
 /// Overdue ticks that run together and share one commit. A match that is further behind slows down.
 const CATCH_UP_MAX: u32 = 5;
@@ -43,6 +45,8 @@ pub(crate) enum Stop {
     Aborted(Abort),
     Released(Handover),
     Unloaded,
+    /// A zone has no players and no mail, or is closing.
+    Idle,
     Deposed,
 }
 
@@ -83,6 +87,7 @@ pub(crate) struct Runner {
     /// [`Shared::pauses`] at the last tick.
     pauses: u64,
     sampler: Sampler,
+    pub zone: Option<Box<ZoneState>>,
 }
 
 impl Runner {
@@ -99,6 +104,7 @@ impl Runner {
             epoch: head.epoch,
             tick_rate: if game.is_event_driven { 0 } else { game.tick_rate },
             spectators_max,
+            is_zone: game.is_zone(),
         };
         Self {
             shared: shared.clone(),
@@ -112,6 +118,7 @@ impl Runner {
             attended_tick: head.tick,
             pauses: shared.pauses.load(Ordering::Relaxed),
             sampler: Sampler::default(),
+            zone: game.is_zone().then(|| Box::new(ZoneState::new(head))),
             journal,
             state,
         }
@@ -125,7 +132,11 @@ impl Runner {
         let (mut due, mut took) = (self.shared.next_tick(self.journal.id), Duration::ZERO);
         loop {
             self.inbox.set_timing(due, took);
-            tokio::time::sleep_until(due).await;
+            if self.zone.is_none() {
+                tokio::time::sleep_until(due).await;
+            } else if let Err(stop) = Box::pin(self.await_zone_tick(due, took)).await {
+                return stop;
+            }
             let overdue = (due.elapsed().as_nanos() / period.as_nanos()).min(CATCH_UP_MAX.into()) as u32;
             let count = (overdue + 1).min(CATCH_UP_MAX);
             let ticked = match self.sample_tick() {
@@ -155,12 +166,18 @@ impl Runner {
         let mut times = TickTimes { queue: clock.lap(), ..TickTimes::default() };
         let mut output = Output::default();
         for left in (0..count).rev() {
-            let selection = self.selector.select(&self.inbox, &mut self.state.ledger, clock.0);
+            let selection = match self.zone {
+                Some(_) => self.select_in_zone(clock.0),
+                None => self.selector.select(&self.inbox, &mut self.state.ledger, clock.0),
+            };
             times.wait = times
                 .wait
                 .max(selection.oldest.map_or(Duration::ZERO, |at| due.saturating_duration_since(at)));
             output = self.step(selection, left == 0).await?;
-            if output.summary.is_some() || self.is_logged() && self.uncommitted.bytes >= PENDING_BYTES {
+            if output.summary.is_some()
+                || self.is_zone_urgent()
+                || self.is_logged() && self.uncommitted.bytes >= PENDING_BYTES
+            {
                 break;
             }
         }
@@ -224,16 +241,24 @@ impl Runner {
         self.ticks_per_commit > 0
     }
 
+    fn is_zone_urgent(&self) -> bool {
+        self.zone.as_ref().is_some_and(|zone| zone.is_urgent)
+    }
+
     async fn step(&mut self, selection: Selection, is_last: bool) -> Result<Output, Abort> {
         let _span = Span::child("simulate", Kind::Internal);
         let (Selection { entries, recorded, replies, .. }, tick) = (selection, self.state.ledger.tick + 1);
-        let (view, hash) =
-            (is_last && !self.selector.viewers.is_empty(), is_last && self.is_commit_tick(tick));
+        // Mail that breaks the view must fail before it is committed.
+        let has_suspect = self.zone.as_ref().is_some_and(|zone| zone.suspect.is_some());
+        let view = has_suspect || is_last && !self.selector.viewers.is_empty();
+        let hash = is_last && self.is_commit_tick(tick);
         let mut output = self.state.step(Call { entries, view, hash, ..Call::default() }, recorded).await?;
         for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {
             let applied = Applied { tick, code: entry.code, reply: entry.reply.clone(), predicted: false };
             self.selector.held.push(Held::Input(reply, applied));
         }
+        self.finish_zone_tick(&output);
+
         let (is_logged, pending) = (self.is_logged(), &mut self.uncommitted);
         pending.bytes += output.events.iter().map(Vec::len).sum::<usize>();
         pending.events.append(&mut output.events);
@@ -259,11 +284,15 @@ impl Runner {
         let Uncommitted { events, bytes, .. } = &self.uncommitted;
         let is_urgent = || self.selector.held.iter().any(|held| !matches!(held, Held::Input(..)));
         self.is_commit_tick(self.state.ledger.tick)
+            || self.is_zone_urgent()
             || self.is_logged() && (!events.is_empty() || *bytes >= PENDING_BYTES || is_urgent())
     }
 
     /// Returns why the match may not continue, if it has run too long or without players.
     fn overrun(&mut self) -> Option<Abort> {
+        if self.zone.is_some() {
+            return None;
+        }
         if self.selector.is_ended {
             return Some(AbortCause::Operator.because("an operator has ended it"));
         }
@@ -321,6 +350,11 @@ impl Runner {
         let Uncommitted { ticks, events, .. } = std::mem::take(&mut self.uncommitted);
         let ledger = &self.state.ledger;
         self.journal.append(&LogSegment { ticks, last: ledger.tick, hash }, events);
+        // Only a result needs the progress.
+        if self.zone.is_some() {
+            return;
+        }
+
         self.journal.head.progress.clear();
         self.journal
             .head
@@ -341,6 +375,7 @@ impl Runner {
         let events = self.journal.head.events;
         self.events.send_if_modified(|known| std::mem::replace(known, events) != events);
         self.snapshots.committed(self.journal.id);
+        self.zone_committed();
         Ok(())
     }
 }

@@ -22,7 +22,7 @@ use crate::storage::records::{Head, StoredResult};
 use crate::storage::{DATA, Part, last_number, unseal};
 
 /// Events that share a transaction, and so a flush.
-const EVENTS_PER_BATCH: u64 = 32;
+pub(super) const EVENTS_PER_BATCH: u64 = 32;
 /// How long the notification waits for the rewards, so that a player usually has them on seeing the result.
 const REWARDS_WAIT: Duration = Duration::from_millis(500);
 
@@ -80,7 +80,7 @@ pub(crate) async fn deliver(shared: &Shared, id: u64, last: u64) -> Result<(), E
 }
 
 /// Reads the `count` events that follow number `after`. A missing or damaged one is `None`.
-async fn read_events(
+pub(super) async fn read_events(
     shared: &Shared,
     id: u64,
     after: u64,
@@ -142,7 +142,7 @@ fn apply_turn(shared: &Shared, tx: &mut Tx, match_id: u64, seats: Vec<u32>) -> R
 }
 
 /// Counts the failures of hooks. A wait for the records of a dead host is expected, and ends by itself.
-fn count_failure(shared: &Shared, error: &Error) {
+pub(super) fn count_failure(shared: &Shared, error: &Error) {
     if matches!(error, Error::Unavailable(_) | Error::Records(tables::Error::Panicked(_))) {
         shared.stats.failed_deliveries.increment(1);
     }

@@ -55,6 +55,11 @@ impl Viewers {
         self.members().map(|member| member.connection.clone()).collect()
     }
 
+    /// Returns the number of entities in a viewer's latest state.
+    pub fn entities_in_view(&self, viewer: Viewer) -> u64 {
+        self.scenes.back().map_or(0, |(_, scene)| scene.count(viewer) as u64)
+    }
+
     /// Adds a member in place of the earlier connection of its account.
     pub fn attach(&mut self, inbox: &Inbox, member: Arc<Member>, tick: u64) {
         self.detach(inbox, &member.account);

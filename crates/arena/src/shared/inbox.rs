@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use node::lock::Mutex;
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Ack, Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Joined, State};
 use wire::arena::timed::TimedInput;
 
+use crate::allocation::zone_records::ZoneRecord;
 use crate::environment::Connection;
 use crate::error::Error;
 use crate::shared::lag::Lag;
@@ -98,6 +99,7 @@ pub(crate) enum Command {
     Cancel(Reply<()>),
     End(Reply<()>),
     Inspect(Viewer, Reply<State>),
+    Visits(Reply<BTreeMap<u64, String>>),
 }
 
 impl Command {
@@ -105,7 +107,7 @@ impl Command {
         match self {
             Self::Join(applicant, _) => Some(&applicant.account),
             Self::Leave(member, _) => Some(&member.account),
-            Self::External(..) | Self::Cancel(_) | Self::End(_) | Self::Inspect(..) => None,
+            Self::External(..) | Self::Cancel(_) | Self::End(_) | Self::Inspect(..) | Self::Visits(_) => None,
         }
     }
 }
@@ -129,6 +131,8 @@ pub(crate) struct Opened {
     pub key: TicketKey,
     pub generation: u64,
     pub epoch: u64,
+    /// The last mail that a zone had applied at that time.
+    pub received: u64,
     /// The players whose seats the match has.
     pub accounts: Mutex<BTreeSet<String>>,
 }
@@ -151,6 +155,8 @@ pub(crate) struct Inbox {
     pub opened: OnceLock<Opened>,
     /// Wakes an event-driven match.
     pub changed: Notify,
+    /// The latest durable record of a zone that is awake under this owner; otherwise the default.
+    pub zone: watch::Sender<Arc<ZoneRecord>>,
     /// The allocation is draining.
     pub is_cancelled: AtomicBool,
     /// The recent failures, by successor.

@@ -22,6 +22,7 @@ use node::lock::Mutex;
 use node::trace::Scope;
 use tables::{Db, GameClock, Tx};
 use tokio::runtime::Handle;
+use tokio::sync::broadcast;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -53,6 +54,9 @@ const TICK_SLOTS: u32 = 4;
 const BACKOFF: Exponential = Exponential::new(Span::millis(20), Span::secs(2));
 /// Failed attempts between two log lines.
 const ATTEMPTS_PER_WARNING: u32 = 32;
+
+/// The zones that wait to be woken here. A scan finds those that a full queue drops.
+const DUE_ZONES_MAX: usize = 4_096;
 
 /// The parts of a provider that its match types share.
 #[derive(Clone)]
@@ -89,6 +93,8 @@ pub(crate) struct Shared {
     pub load: Load,
     /// The matches that have a task here.
     pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>, { lock_order::MATCHES }>,
+    /// The zones that this provider's transactions have made due.
+    pub due_zones: broadcast::Sender<String>,
     pub membership: Mutex<Membership>,
     uptime: Mutex<UptimeCounter>,
     /// The orphans that this host has failed to restore.
@@ -122,11 +128,12 @@ impl Shared {
             region,
             config,
             env,
-            store: MatchStore { storage, module, unloads: game.is_event_driven },
+            store: MatchStore { storage, module, unloads: game.unloads() },
             allocator: Allocator { tables, module, game, retention, hooks: Mutex::default() },
             stats: Stats::new(game.name),
             load: Load::default(),
             matches: Mutex::default(),
+            due_zones: broadcast::Sender::new(if game.is_zone() { DUE_ZONES_MAX } else { 1 }),
             failed_restores: Mutex::default(),
             pauses: AtomicU64::new(0),
             hooks: Mutex::default(),
@@ -179,6 +186,11 @@ impl Shared {
 
     pub fn now_ms(&self) -> u64 {
         unix_millis(self.clock.now())
+    }
+
+    /// Returns the time since this host's start.
+    pub fn age(&self) -> Duration {
+        self.origin.elapsed()
     }
 
     pub fn is_suspended(&self) -> bool {
@@ -235,6 +247,15 @@ impl Shared {
             Err(error) => return Err(AbortCause::HashMismatch.because(error.to_string()).into()),
         }
         Ok(instance)
+    }
+
+    /// Returns the hash of the current data tables; empty for none.
+    pub async fn current_data(&self) -> Result<String, ReadError> {
+        match self.env.data(None).await {
+            Ok(current) => Ok(current.map(|data| data.hash).unwrap_or_default()),
+            Err(error @ DataError::Temporary(_)) => Err(ReadError::Data(error)),
+            Err(error) => Err(AbortCause::HashMismatch.because(error.to_string()).into()),
+        }
     }
 
     /// Returns the hosts of this build that take new matches.

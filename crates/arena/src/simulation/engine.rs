@@ -10,6 +10,7 @@ use super::{Call, Output, Simulate};
 use crate::abort::{Abort, AbortCause};
 use crate::config::millis;
 use crate::data::LoadedData;
+use crate::game::zone::Zone;
 use crate::game::{Context, Counters, Match, Rejection, SEATS_MAX, SeatChange, Timeline, encode_turn};
 use crate::storage::records::{Entry, EntryKind, SeatSpec, Spec};
 use crate::view::{Frame, View};
@@ -22,10 +23,13 @@ const LARGE_MATCH_REPLY_BYTES_MAX: usize = 128;
 const SUMMARY_BYTES_MAX: usize = 64 * 1024;
 const SNAPSHOT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
+type Tick<M> = fn(&mut M, &mut Context<M>, &mut Output, bool) -> Result<(), Abort>;
+
 pub(crate) struct Engine<M: Match> {
     pub game: Option<M>,
     cx: Context<M>,
     seats: u32,
+    tick: Tick<M>,
     /// It reports a rejected input that has changed anything, at the cost of a hash per entry.
     pub checks_rejections: bool,
 }
@@ -63,7 +67,25 @@ impl<M: Match> Engine<M> {
     pub const REWIND_TICKS: u128 = (M::REWIND_MAX.as_millis() * M::TICK_RATE as u128).div_ceil(1_000);
 
     pub fn new(data: Option<LoadedData>) -> Self {
-        Self { game: None, cx: Context::new(Counters::default(), data), seats: 0, checks_rejections: false }
+        Self {
+            game: None,
+            cx: Context::new(Counters::default(), data),
+            seats: 0,
+            tick,
+            checks_rejections: false,
+        }
+    }
+
+    pub fn of_zone(data: Option<LoadedData>) -> Self
+    where
+        M: Zone,
+    {
+        Self { tick: super::zone::tick, ..Self::new(data) }
+    }
+
+    /// Returns an engine of the same kind and data, which has not started.
+    pub fn replica(&self) -> Self {
+        Self { tick: self.tick, ..Self::new(self.cx.data.clone()) }
     }
 
     fn run(&mut self, call: Call) -> Result<Output, Abort> {
@@ -77,14 +99,14 @@ impl<M: Match> Engine<M> {
         // Events of `init` commit with the first tick.
         if call.tick {
             if Self::REWIND_TICKS > 0 && cx.history.is_empty() {
-                cx.history.push_back(view(game, self.seats)?);
+                cx.history.push_back(view(game, cx, self.seats)?);
             }
-            tick(game, cx, &mut output, self.checks_rejections)?;
+            (self.tick)(game, cx, &mut output, self.checks_rejections)?;
         }
         let began = tokio::time::Instant::now();
         let extends_history = call.tick && Self::REWIND_TICKS > 0;
         if call.view || extends_history {
-            output.frame = Some(view(game, self.seats)?);
+            output.frame = Some(view(game, cx, self.seats)?);
         }
         if extends_history {
             cx.history.extend(if call.view { output.frame.clone() } else { output.frame.take() });
@@ -137,8 +159,8 @@ impl<M: Match> Engine<M> {
     }
 }
 
-fn view<M: Match>(game: &M, seats: u32) -> Result<Frame, Abort> {
-    let mut view = View::new(seats);
+fn view<M: Match>(game: &M, cx: &Context<M>, seats: u32) -> Result<Frame, Abort> {
+    let mut view = View::new(cx.timeline.visitors.last_key_value().map_or(seats, |(last, _)| last + 1));
     game.view(&mut view);
     view.finish().map_err(|why| AbortCause::Limit.because(why))
 }
@@ -162,21 +184,43 @@ fn tick<M: Match>(
     let was_open = cx.summary.is_none();
     fire_deadlines(game, cx);
     let is_too_late = was_open && cx.summary.is_some();
-    let effects =
-        |game: &M, cx: &Context<M>| (hash(game, cx), cx.events.len(), cx.summary.is_some(), cx.turn.clone());
     for entry in &mut output.entries {
         if is_too_late && entry.kind() == EntryKind::Input {
             entry.code = Refusal::Ended as i32;
             continue;
         }
-        let before = checks_rejections.then(|| effects(game, cx));
-        apply(game, cx, entry)?;
-        if entry.code != 0 && before.is_some_and(|before| before != effects(game, cx)) {
-            let Entry { seat, code, .. } = entry;
-            output.changed_rejection = Some(format!("seat {seat} was rejected with code {code}"));
-        }
+        apply_checked(game, cx, entry, checks_rejections.then_some(&mut output.changed_rejection))?;
     }
     game.tick(cx);
+    collect(cx, output)
+}
+
+/// Applies an entry. With `report`, it describes there a rejection that has changed anything.
+pub(super) fn apply_checked<M: Match>(
+    game: &mut M,
+    cx: &mut Context<M>,
+    entry: &mut Entry,
+    report: Option<&mut Option<String>>,
+) -> Result<(), Abort> {
+    let Some(report) = report else { return apply(game, cx, entry) };
+    let effects = |game: &M, cx: &Context<M>| {
+        (hash(game, cx), cx.events.len() + cx.zone_events.len(), cx.summary.is_some(), cx.turn.clone())
+    };
+
+    let before = effects(game, cx);
+    apply(game, cx, entry)?;
+    if entry.code != 0 && before != effects(game, cx) {
+        *report = Some(format!("seat {} was rejected with code {}", entry.seat, entry.code));
+    }
+    Ok(())
+}
+
+/// Moves the events and the summary of a tick to its output.
+pub(super) fn collect<M: Match>(cx: &mut Context<M>, output: &mut Output) -> Result<(), Abort> {
+    if !cx.zone_events.is_empty() {
+        return Err(AbortCause::Limit.because("only a zone sends players and messages; use `Builder::zones`"));
+    }
+
     output.events = cx.events.drain(..).map(|event| event.encode_to_vec()).collect();
     output.summary = cx.summary.take().map(|summary| summary.encode_to_vec());
     within("the number of events of a tick", output.events.len(), EVENTS_MAX)?;
@@ -189,7 +233,7 @@ fn tick<M: Match>(
 }
 
 /// Fires the passed deadlines in the order of their times. One that is set meanwhile is in the future.
-fn fire_deadlines<M: Match>(game: &mut M, cx: &mut Context<M>) {
+pub(super) fn fire_deadlines<M: Match>(game: &mut M, cx: &mut Context<M>) {
     let now_ms = millis(cx.elapsed());
     while let Some((due_ms, key)) = cx.timeline.deadlines.iter().map(|(key, due_ms)| (*due_ms, *key)).min()
         && due_ms <= now_ms
@@ -233,6 +277,7 @@ fn apply<M: Match>(game: &mut M, cx: &mut Context<M>, entry: &mut Entry) -> Resu
             Err(_) => entry.code = Refusal::InputInvalid as i32,
         },
         EntryKind::Cancel => game.cancelled(cx),
+        kind => return Err(AbortCause::HashMismatch.because(format!("only a zone has the entry {kind:?}"))),
     }
     Ok(())
 }
@@ -248,7 +293,7 @@ fn verify<M: Match>(game: &M, saved: &Saved) -> Result<(), String> {
     }
 }
 
-fn within(what: &str, value: usize, max: usize) -> Result<(), Abort> {
+pub(super) fn within(what: &str, value: usize, max: usize) -> Result<(), Abort> {
     match value <= max {
         true => Ok(()),
         false => Err(AbortCause::Limit.because(format!("{what} is {value}; the limit is {max}"))),

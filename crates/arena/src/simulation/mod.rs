@@ -2,6 +2,7 @@
 
 pub(crate) mod engine;
 pub(crate) mod process;
+mod zone;
 
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use crate::abort::{Abort, AbortCause};
 use crate::config::{Config, Launcher};
 use crate::data::{LoadedData, MatchData};
 use crate::game::Match;
+use crate::game::zone::{Layout, Zone, ZoneEvent};
 use crate::storage::records::{Entry, Spec};
 use crate::view::Frame;
 use engine::Engine;
@@ -37,9 +39,41 @@ pub struct MatchType {
     pub(crate) content_hash: fn() -> u64,
     pub(crate) winners: fn(&[u8]) -> Vec<u32>,
     pub(crate) engine: fn() -> Box<dyn Simulate>,
+    pub(crate) zone: Option<ZoneType>,
+}
+
+/// The constants of a [`Zone`] implementation.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ZoneType {
+    pub grace: Duration,
+    pub layout: fn(&str) -> Option<Layout>,
 }
 
 impl MatchType {
+    /// Describes `Z` as a type of zones.
+    pub fn of_zone<Z: Zone>() -> Self {
+        const { assert!(!Z::EVENT_DRIVEN, "a zone needs a fixed tick rate") };
+        const {
+            assert!(Z::GRACE.as_secs() >= 1, "`Zone::GRACE` must be at least 1 s, in which a player can join")
+        };
+        // The panic hook logs a panic, which must not hold back the events of the sender.
+        let layout = |name: &str| std::panic::catch_unwind(|| Z::layout(name)).unwrap_or_default();
+        Self {
+            zone: Some(ZoneType { grace: Z::GRACE, layout }),
+            engine: || Box::new(Engine::<Z>::of_zone(None)),
+            ..Self::of::<Z>()
+        }
+    }
+
+    /// Returns whether its matches are zones.
+    pub fn is_zone(&self) -> bool {
+        self.zone.is_some()
+    }
+
+    pub(crate) fn unloads(&self) -> bool {
+        self.is_event_driven || self.is_zone()
+    }
+
     /// Returns [`Match::EVENT_DRIVEN`].
     pub fn is_event_driven(&self) -> bool {
         self.is_event_driven
@@ -76,6 +110,7 @@ impl MatchType {
             duration_max: M::DURATION_MAX,
             content_hash: M::content_hash,
             engine: || Box::new(Engine::<M>::new(None)),
+            zone: None,
         }
     }
 
@@ -157,6 +192,9 @@ pub(crate) struct Output {
     /// Describes an input that [`Engine::checks_rejections`] has found.
     #[prost(string, optional, tag = "11")]
     pub changed_rejection: Option<String>,
+    /// The ledger completes them, and appends them to `events`.
+    #[prost(message, repeated, tag = "12")]
+    pub zone_events: Vec<ZoneEvent>,
 }
 
 /// A type-erased [`Engine`].

@@ -30,6 +30,9 @@ pub(crate) struct Ledger {
     /// A hash over all entries and events so far. It stands for the other fields in the state hash.
     #[prost(fixed64, tag = "6")]
     pub chain: u64,
+    /// The number of a zone's last applied mail.
+    #[prost(uint64, tag = "7")]
+    pub received: u64,
 }
 
 /// One seat.
@@ -48,6 +51,15 @@ pub(crate) struct SeatState {
     /// The results of the inputs up to `processed`.
     #[prost(message, repeated, tag = "5")]
     pub window: Vec<Remembered>,
+    /// The number of its player's arrival in a zone; otherwise 0, like the next two fields.
+    #[prost(uint64, tag = "6")]
+    pub visit: u64,
+    /// The start of its grace period.
+    #[prost(uint64, tag = "7")]
+    pub absent_tick: u64,
+    /// The last input session that a restart has closed.
+    #[prost(uint64, tag = "8")]
+    pub closed_session: u64,
 }
 
 /// The digest and the result of an input.
@@ -85,14 +97,26 @@ impl Ledger {
     /// Records an entry of the next tick. An input must have its result.
     pub fn apply(&mut self, entry: &Entry) {
         let digest = checksum(&entry.body);
-        let numbers = [entry.kind as u64, entry.seat.into(), entry.sequence, digest, entry.code as u64];
+        // The owner records an external event before the simulation has given it a code, and a replay afterwards.
+        let code = if entry.kind() == EntryKind::External { 0 } else { entry.code };
+        let numbers = [entry.kind as u64, entry.seat.into(), entry.sequence, digest, code as u64];
         self.extend_chain(numbers.map(u64::to_le_bytes).as_flattened());
         self.extend_chain(&entry.reply);
+        if matches!(entry.kind(), EntryKind::Arrive | EntryKind::Message | EntryKind::Evict) {
+            self.received = self.received.max(entry.sequence);
+        }
+
         let tick = self.tick + 1;
         match (entry.kind(), self.seats.get_mut(entry.seat as usize)) {
             (EntryKind::Cancel, _) => self.cancelled = true,
             (EntryKind::External, _) => self.externals.push(ExternalId { id: entry.sequence, digest }),
-            (EntryKind::Time, _) | (_, None) => {}
+            (EntryKind::Arrive, _) => self.arrive(entry),
+            (
+                EntryKind::Time | EntryKind::Message | EntryKind::Wake | EntryKind::Data | EntryKind::Close,
+                _,
+            )
+            | (_, None) => {}
+            (EntryKind::Restart, Some(seat)) => seat.closed_session = seat.admission.session,
             (EntryKind::Input, Some(seat)) => {
                 if seat.window.len() as u64 >= INPUT_WINDOW {
                     seat.window.remove(0);
@@ -109,8 +133,11 @@ impl Ledger {
                 seat.connected = true;
                 seat.left = false;
             }
-            (EntryKind::Disconnect, Some(seat)) => seat.connected = false,
-            (EntryKind::Leave, Some(seat)) => (seat.connected, seat.left) = (false, true),
+            (EntryKind::Disconnect, Some(seat)) => {
+                seat.connected = false;
+                seat.absent_tick = if seat.visit == 0 { 0 } else { self.tick };
+            }
+            (EntryKind::Leave | EntryKind::Evict, Some(seat)) => (seat.connected, seat.left) = (false, true),
         }
     }
 
@@ -124,6 +151,7 @@ impl Ledger {
     /// Records the output of a tick, whose first `recorded` entries are already applied.
     pub fn record(&mut self, output: &mut Output, recorded: usize) {
         output.entries.iter().skip(recorded).for_each(|entry| self.apply(entry));
+        self.record_zone_events(output);
         self.end_tick(&output.events);
         output.hash = output.hash.map(|hash| self.state_hash(hash));
     }

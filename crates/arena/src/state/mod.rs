@@ -1,11 +1,13 @@
 //! The replayable state of a match, and its recovery from a snapshot and the log.
 
 pub(crate) mod ledger;
+mod visits;
 
 use bytes::Bytes;
 use prost::Message;
 
 use crate::abort::{Abort, AbortCause};
+use crate::data::MatchData;
 use crate::simulation::{Call, Instance, Output};
 use crate::storage::records::{Entry, Head, LogSegment, SnapshotRef, Spec};
 use crate::storage::{MatchStore, ReadError};
@@ -72,6 +74,10 @@ impl MatchState {
     pub async fn inspect(&mut self, call: Call) -> Result<Output, Abort> {
         let output = self.instance.call(call).await?;
         Ok(Output { hash: output.hash.map(|hash| self.ledger.state_hash(hash)), ..output })
+    }
+
+    pub async fn set_data(&mut self, data: MatchData) -> Result<(), Abort> {
+        self.instance.set_data(data).await
     }
 
     pub async fn hash(&mut self) -> Result<u64, Abort> {

@@ -9,14 +9,17 @@ use tables::BackendError;
 use tables::backend::{ConditionalWrite, RecordWrite};
 
 use super::records::{Head, LogSegment, SnapshotRef, Spec, StoredResult};
+use super::zone::NEVER;
 use super::{
-    DATA, EXPIRIES, HEADS, MatchStore, Part, RESULTS, StoredHead, UNLOADED, WAKEUPS, checksum, seal,
+    DATA, EXPIRIES, HEADS, MatchStore, PAGE, Part, RESULTS, StoredHead, UNLOADED, WAKEUPS, checksum, seal,
 };
 
 const SNAPSHOT_PART_BYTES: usize = 512 * 1024;
 /// Log segments that one commit removes, so that a truncation delays no tick.
 const REMOVALS_PER_COMMIT: usize = 32;
 const REMOVALS_PER_UNLOAD: usize = 512;
+/// More than the events of one tick, so that the removal keeps up.
+const EVENT_REMOVALS_MAX: u64 = 2_048;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Each generation starts at its own version, so that a removed head never reappears with an old one.
 const GENERATION_SHIFT: u32 = 40;
@@ -36,6 +39,8 @@ pub(crate) struct Journal {
     pub segments: Vec<u64>,
     /// The segments before the snapshot that are not removed yet. If this owner stops, they expire with the match.
     obsolete: VecDeque<u64>,
+    /// The number of events up to the last written snapshot.
+    snapshot_events: u64,
 }
 
 impl Journal {
@@ -101,13 +106,19 @@ impl Journal {
         self.head.wake_ms = wake_ms;
         self.remove_obsolete(self.obsolete.len().min(REMOVALS_PER_UNLOAD));
         let wakeup = RecordWrite::put(WAKEUPS, self.store.key(&[wake_ms, self.id]), Bytes::new());
-        self.staged.extend([self.unloaded_write(), wakeup]);
+        self.staged.push(self.unloaded_write());
+        self.staged.extend((wake_ms != NEVER).then_some(wakeup));
         // After a lost response, the repeated write finds no head. Either way the match has left this host.
         let _ = self.write(RecordWrite::remove(HEADS, self.store.key(&[self.id]))).await;
     }
 
     fn unloaded_write(&self) -> RecordWrite {
-        RecordWrite::put(UNLOADED, self.store.key(&[self.id]), seal(&self.head))
+        let mut head = self.head.clone();
+        // A zone without a log wakes with the data tables of that time, so it keeps no version stored.
+        if head.is_zone_without_log() {
+            head.data.clear();
+        }
+        RecordWrite::put(UNLOADED, self.store.key(&[self.id]), seal(&head))
     }
 
     fn new(store: &MatchStore, id: u64, head: Head, version: u64) -> Self {
@@ -119,6 +130,7 @@ impl Journal {
             staged: Vec::new(),
             segments: Vec::new(),
             obsolete: VecDeque::new(),
+            snapshot_events: 0,
         }
     }
 
@@ -164,11 +176,22 @@ impl Journal {
         for (index, part) in (0..).zip(bytes.chunks(SNAPSHOT_PART_BYTES)) {
             self.put(Part::Snapshot(snapshot, index), &Bytes::copy_from_slice(part));
         }
+
+        self.snapshot_events = self.head.events;
+        self.head.zone.iter_mut().for_each(|zone| zone.snapshot_bytes = bytes.len() as u64);
         snapshot
     }
 
     /// Makes the next commit publish a durable and verified snapshot, and begin to remove the data that it replaces.
     pub fn publish(&mut self, snapshot: SnapshotRef, keep_log: bool) {
+        // A zone never expires, so it keeps nothing from before its snapshot.
+        let keep_log = keep_log && self.head.zone.is_none();
+        if let Some(zone) = &mut self.head.zone {
+            zone.snapshot_events = self.snapshot_events;
+            self.head.truncated = true;
+            self.head.migration = None;
+        }
+
         // A replay starts at the snapshot of the migration.
         if let Some(old) = self.head.snapshot.replace(snapshot).filter(|old| *old != snapshot)
             && self.head.migration_of(Some(old)).is_none()
@@ -182,6 +205,54 @@ impl Journal {
 
     pub fn discard_snapshot(&mut self, snapshot: SnapshotRef) {
         (0..snapshot.parts).for_each(|index| self.remove(Part::Snapshot(snapshot, index)));
+    }
+
+    /// Makes the next commit remove events of a zone that are delivered and precede its snapshot. Returns whether more
+    /// of them remain.
+    pub fn remove_events(&mut self, delivered: u64) -> bool {
+        let zone = self.head.zone_mut();
+        let first = zone.removed_events + 1;
+        let removable = zone.snapshot_events.min(delivered);
+        let last = removable.clamp(zone.removed_events, zone.removed_events + EVENT_REMOVALS_MAX);
+
+        zone.removed_events = last;
+        (first..=last).for_each(|number| self.remove(Part::Event(number)));
+        last < removable
+    }
+
+    /// Returns whether an unload would leave obsolete log segments behind.
+    pub fn has_many_obsolete(&self) -> bool {
+        self.obsolete.len() > REMOVALS_PER_UNLOAD
+    }
+
+    /// Finds the snapshots and log segments that the earlier owners of a zone have not removed.
+    pub async fn remove_leftovers(&mut self) -> Result<(), BackendError> {
+        let published = self.head.snapshot.unwrap_or_default();
+        let kept = self.store.part_key(self.id, Part::Snapshot(published, 0));
+        let log = self.store.part_key(self.id, Part::Log(0));
+        let end = self.store.part_key(self.id, Part::Log(published.tick));
+
+        let mut after = self.store.part_key(self.id, Part::Spec);
+        loop {
+            let page = self.store.page(DATA, &self.store.key(&[self.id]), Some(&after), PAGE).await?;
+            for (key, _) in page.iter().filter(|(key, _)| key[..] <= end[..]) {
+                if key[..] >= log[..] {
+                    self.obsolete.push_back(super::last_number(key));
+                } else if !key.starts_with(&kept[..kept.len() - 8]) {
+                    self.staged.push(RecordWrite::remove(DATA, key.clone()));
+                }
+            }
+
+            match page.last() {
+                Some((last, _)) if last[..] < end[..] => after = last.to_vec(),
+                _ => return Ok(()),
+            }
+        }
+    }
+
+    /// Drops everything since the last commit. Returns `None` if `stored` has another owner.
+    pub fn rewind(self, stored: StoredHead) -> Option<Self> {
+        self.owns(&stored.head).then(|| Self::new(&self.store, self.id, stored.head, stored.version))
     }
 
     /// Adds the result to the next commit.

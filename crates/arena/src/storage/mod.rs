@@ -18,6 +18,7 @@ mod committer;
 pub(crate) mod data_use;
 pub(crate) mod journal;
 pub(crate) mod records;
+pub(crate) mod zone;
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -54,6 +55,8 @@ pub(crate) enum Part {
     Event(u64),
     /// The bytes of a head that failed its checksum.
     DamagedHead,
+    /// A copy for the case that the head is damaged.
+    ZoneName,
 }
 
 /// Why stored data could not be read.
@@ -108,7 +111,7 @@ impl StoredHead {
 pub(crate) struct MatchStore {
     pub storage: Arc<Storage>,
     pub module: i32,
-    /// The type is event-driven.
+    /// The type is event-driven, or has zones.
     pub unloads: bool,
 }
 
@@ -128,6 +131,7 @@ impl MatchStore {
             Part::Log(tick) => self.key(&[id, 2, tick]),
             Part::Event(number) => self.key(&[id, 3, number]),
             Part::DamagedHead => self.key(&[id, 4]),
+            Part::ZoneName => self.key(&[id, 5]),
         }
     }
 

@@ -7,6 +7,7 @@ use prost::Message;
 use tables::Shape;
 use wire::arena::message::MatchResult;
 
+use super::zone::ZoneHead;
 use crate::game::Seat;
 
 /// The immutable parameters of a match.
@@ -131,6 +132,8 @@ pub(crate) struct Head {
     /// Set if its clock stops in downtime.
     #[prost(message, optional, tag = "26")]
     pub clock: Option<ClockReading>,
+    #[prost(message, optional, boxed, tag = "27")]
+    pub zone: Option<Box<ZoneHead>>,
 }
 
 /// The clock of a match, and the uptime of its region at the same moment.
@@ -211,6 +214,19 @@ pub(crate) enum EntryKind {
     Cancel = 5,
     /// The last entry of each event-driven tick.
     Time = 6,
+    /// With the next two, a zone's mail under its number. The rules do not get an arrival or message with a code.
+    Arrive = 7,
+    Message = 8,
+    /// Its code is the cause. Without a number, it is no mail.
+    Evict = 9,
+    /// Closes a seat's input session.
+    Restart = 10,
+    /// The time for which a zone has slept.
+    Wake = 11,
+    /// The hash of new data tables.
+    Data = 12,
+    /// Marks a tick that only evicts players.
+    Close = 13,
 }
 
 /// Anything from outside that affects a tick.

@@ -134,6 +134,18 @@ fn external_event_is_applied_once_across_owners() {
     });
 }
 
+/// Another build may send an event of another type.
+#[test]
+fn undecodable_external_event_replays() {
+    paused(async {
+        let world = World::new(|_| {});
+        let (host, mut owner, ann) = started(&world).await;
+        let id = ann.join.match_id;
+        assert_eq!(owner.during_tick(host.0.send_external(id, 7, vec![0xff])).await, Ok(()));
+        assert!(host.replay(id).await.unwrap()["problem"].is_null());
+    });
+}
+
 #[test]
 fn deltas_use_the_acknowledged_state_of_each_viewer() {
     paused(async {

@@ -21,3 +21,4 @@ mod traces;
 mod unreachable;
 mod upgrades;
 mod world;
+mod zones;

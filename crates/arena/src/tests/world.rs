@@ -225,7 +225,7 @@ impl World {
         }
         change(&mut config);
         let (tables, rewards, clock) =
-            (Tables::open(&db).unwrap(), db.table().unwrap(), GameClock::default());
+            (Tables::open_with_zones(&db).unwrap(), db.table().unwrap(), GameClock::default());
         db.set_game_clock(clock.clone());
         let (backends, last_number) = Default::default();
         Self { storage, network, db, config, clock, tables, rewards, backends, last_number }
@@ -266,7 +266,9 @@ impl World {
             .on_result(move |tx, it: &Outcome<Range>| {
                 results.get_or_default(tx, &it.match_id).map(|to| to.results += 1)
             });
-        host.set_hooks(hooks).unwrap();
+        if !game.is_zone() {
+            host.set_hooks(hooks).unwrap();
+        }
         self.network.hosts.lock().insert(name.to_owned(), host.clone());
         host
     }

@@ -52,6 +52,10 @@ impl Scene {
         self.selection(viewer).iter().map(|index| (self.slot(*index).id, self.bytes(*index)))
     }
 
+    pub fn count(&self, viewer: Viewer) -> usize {
+        self.selection(viewer).len()
+    }
+
     fn selection(&self, viewer: Viewer) -> &[u32] {
         self.selections.get(&viewer.number()).map_or(&[], Vec::as_slice)
     }

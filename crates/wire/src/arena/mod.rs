@@ -4,5 +4,6 @@ pub mod delta;
 pub mod message;
 mod refusal;
 pub mod timed;
+pub mod zone;
 
 pub use refusal::Refusal;

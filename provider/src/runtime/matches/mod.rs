@@ -7,7 +7,7 @@ mod environment;
 use std::time::Duration;
 
 use arena::host::{Host, MatchType, Resources, Storage, Tables};
-use arena::{Arena, Hooks, Match};
+use arena::{Arena, Hooks, Match, Zone, Zones};
 use base::NodeId;
 use client_types::matches::MatchMessages;
 pub(super) use match_commands::SERVICE;
@@ -45,9 +45,22 @@ impl Builder {
     /// builds its reward hooks and queues once at the start. The settings are in `[provider.matches]`.
     ///
     /// Several providers need a shared database and a mesh.
-    pub fn matches<M: Match>(
+    pub fn matches<M: Match>(self, make: impl FnOnce(&Setup) -> Result<Hooks<M>> + Send + 'static) -> Self {
+        self.match_type::<M, false>(MatchType::of::<M>(), |setup, host| Ok(host.set_hooks(make(setup)?)?))
+    }
+
+    /// Adds a type of [zones](Zone): matches that have names and never end. Otherwise it is like
+    /// [`matches`](Self::matches): `.zones::<Village>(|_| Ok(Hooks::new()))`.
+    pub fn zones<Z: Zone>(self, make: impl FnOnce(&Setup) -> Result<Hooks<Z>> + Send + 'static) -> Self {
+        self.match_type::<Z, true>(MatchType::of_zone::<Z>(), |setup, host| {
+            Ok(host.set_zone_hooks(make(setup)?)?)
+        })
+    }
+
+    fn match_type<M: Match, const IS_ZONE: bool>(
         mut self,
-        make: impl FnOnce(&Setup) -> Result<Hooks<M>> + Send + 'static,
+        game: MatchType,
+        set_hooks: impl FnOnce(&Setup, &Host) -> Result<()> + Send + 'static,
     ) -> Self {
         use std::any::type_name;
         let paths = [
@@ -56,9 +69,9 @@ impl Builder {
             type_name::<M::Entity>(),
             type_name::<M::Summary>(),
         ];
-        let descriptor = const { &MatchModule::<M>::DESCRIPTOR };
+        let descriptor = const { &MatchModule::<M, IS_ZONE>::DESCRIPTOR };
         self.match_types.push(DeclaredMatch {
-            game: MatchType::of::<M>(),
+            game,
             descriptor,
             messages: MatchMessages { module: M::MODULE, name: M::NAME, paths, rejections: M::REJECTIONS },
             event: type_name::<M::Event>(),
@@ -70,8 +83,8 @@ impl Builder {
         }));
         self.module(|setup| {
             let host = setup.parts.matches.host(M::MODULE).ok_or_else(not_declared::<M>)?;
-            host.set_hooks(make(setup)?)?;
-            Ok(MatchModule::<M>::new(host.clone()))
+            set_hooks(setup, host)?;
+            Ok(MatchModule::<M, IS_ZONE>::new(host.clone()))
         })
     }
 
@@ -126,6 +139,21 @@ impl Setup {
     pub fn arena<M: Match>(&self) -> Result<Arena<M>> {
         self.parts.matches.host(M::MODULE).and_then(Host::arena).ok_or_else(not_declared::<M>)
     }
+
+    /// Returns the operations on the zones of type `Z`.
+    ///
+    /// # Errors
+    ///
+    /// Fails unless the provider has [`Builder::zones`] for `Z`.
+    pub fn zones<Z: Zone>(&self) -> Result<Zones<Z>> {
+        self.parts.matches.host(Z::MODULE).and_then(Host::zones_of).ok_or_else(|| {
+            let text = format!(
+                "zone type {} is not declared, or shares its module id; add it with `.zones`",
+                Z::NAME
+            );
+            Error::framework(&code::EXCEPTION, text)
+        })
+    }
 }
 
 fn not_declared<M: Match>() -> Error {
@@ -142,12 +170,14 @@ fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
     let backend = parts.records.get().map(|records| records.backend());
     let backend = backend.ok_or_else(|| Error::framework(&code::EXCEPTION, "the records are not open"))?;
 
+    let has_zones = catalog.types.iter().any(|declared| declared.game.is_zone());
+    let tables = if has_zones { Tables::open_with_zones(&db) } else { Tables::open(&db) };
     let resources = Resources {
         node: common.identity.node.clone(),
         incarnation: common.identity.epoch.0,
         region: common.config.region.clone(),
         config: common.game.matches.clone(),
-        tables: Tables::open(&db).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?,
+        tables: tables.map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?,
         storage: Storage::start(backend, &pool.handle),
         runtime: pool.handle.clone(),
         clock: common.game.clock.clone(),

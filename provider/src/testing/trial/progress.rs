@@ -23,6 +23,11 @@ const PAGE_RECORDS: usize = 1_000;
 const MATCHES_LISTED_MAX: usize = 10_000;
 
 pub(super) async fn check(cluster: &Cluster) -> Checked {
+    // First, while the bots' players are still in their grace periods.
+    if cluster.has_zones() {
+        until_it_holds("every player is in one place", RECOVERY, async || cluster.check_zones().await)
+            .await?;
+    }
     check_records(cluster).await?;
 
     let advancing = async || cluster.on_provider(0, check_matches_advance).await;

@@ -8,6 +8,7 @@ use wire::arena::timed::TimedState;
 
 use super::Runner;
 use crate::abort::Abort;
+use crate::environment::Push;
 use crate::running::admission::Held;
 use crate::shared::inbox::Member;
 use crate::simulation::Call;
@@ -29,6 +30,10 @@ impl Runner {
 
     pub(super) fn send_states(&self, now: Instant, states: Vec<(Arc<Member>, State)>) {
         self.shared.stats.state_bytes.increment(states.iter().map(|(_, it)| it.changes.len() as u64).sum());
+        let entities = states.iter().map(|(member, _)| self.selector.viewers.entities_in_view(member.viewer));
+        self.shared.stats.entities_in_view.increment(entities.sum());
+        self.shared.stats.states.increment(states.len() as u64);
+
         let elapsed_ms = if self.shared.game.is_event_driven { self.clock_ms() } else { 0 };
         for (member, state) in states {
             member.lag.lock().sent(now, state.tick);
@@ -63,6 +68,9 @@ impl Runner {
                     drop(reply.send(Ok(Joined { tick: joined.tick.min(self.state.ledger.tick), ..joined })))
                 }
                 Held::Done(reply) => drop(reply.send(Ok(()))),
+                Held::Departed(member, result) => {
+                    self.shared.env.push(&member.connection, Push::Ended(&result))
+                }
                 Held::Left(reply, member, outcome) => {
                     let (shared, id) = (self.shared.clone(), self.journal.id);
                     self.shared.spawn(async move {

@@ -30,7 +30,7 @@ pub(super) async fn traced(
         match &ticked {
             Err(Stop::Aborted(abort)) => trace::fail_current(abort),
             Err(Stop::Deposed) => trace::fail_current(&"another host has taken the match over"),
-            Ok(_) | Err(Stop::Finished(_) | Stop::Released(_) | Stop::Unloaded) => {}
+            Ok(_) | Err(Stop::Finished(_) | Stop::Released(_) | Stop::Unloaded | Stop::Idle) => {}
         }
         ticked
     };

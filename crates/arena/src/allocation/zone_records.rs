@@ -1,0 +1,141 @@
+//! The transactional records of zones. Keys start with the module id.
+
+use std::collections::BTreeMap;
+
+use prost::Message;
+use tables::{Record, Shape, Table};
+
+use crate::game::zone::RawCrossing;
+
+#[derive(Clone)]
+pub(crate) struct ZoneTables {
+    pub zones: Table<(i32, String), ZoneRecord>,
+    pub locations: Table<(i32, String), Location>,
+    pub due: Table<(i32, String), DueZone>,
+}
+
+/// A zone, by its name with the copy's number.
+#[derive(Clone, PartialEq, Message, Record)]
+#[record(crate = "tables", table = "_zones", id = 0xF000_00B0, key = (i32, String), durability = "sync")]
+pub(crate) struct ZoneRecord {
+    #[prost(uint64, tag = "1")]
+    pub match_id: u64,
+    /// The key of its join tickets.
+    #[prost(bytes = "vec", tag = "2")]
+    pub secret: Vec<u8>,
+    /// The account of each visit, from its entry hook until its departure is delivered.
+    #[prost(btree_map = "uint64, string", tag = "3")]
+    pub visits: BTreeMap<u64, String>,
+    /// By ascending number. The first few may have been applied.
+    #[prost(message, repeated, tag = "4")]
+    pub mailbox: Vec<Mail>,
+    /// The number of the last mail.
+    #[prost(uint64, tag = "5")]
+    pub sent: u64,
+    /// The number of the last delivered event.
+    #[prost(uint64, tag = "6")]
+    pub delivered: u64,
+    /// An owner reads the mailbox. Otherwise none of its mail has been applied.
+    #[prost(bool, tag = "7")]
+    pub is_awake: bool,
+    /// The epoch of the latest owner that has changed `is_awake`. It fences the earlier ones.
+    #[prost(uint64, tag = "8")]
+    pub epoch: u64,
+    /// Since when it has a [`DueZone`], by the game clock; otherwise 0.
+    #[prost(uint64, tag = "9")]
+    pub due_ms: u64,
+    /// Until when it refuses players, by the game clock.
+    #[prost(uint64, tag = "10")]
+    pub closed_until_ms: u64,
+    #[prost(string, tag = "11")]
+    pub closed_reason: String,
+    /// It is removed once it sleeps.
+    #[prost(bool, tag = "12")]
+    pub is_resetting: bool,
+    /// The latest messages that its rules could not apply.
+    #[prost(bytes = "vec", repeated, tag = "13")]
+    pub set_aside: Vec<Vec<u8>>,
+}
+
+/// An arrival, a message, or else the order to send a player away.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct Mail {
+    /// An arrival's is also that of its visit.
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    #[prost(message, optional, tag = "2")]
+    pub arrival: Option<RawCrossing>,
+    #[prost(bytes = "vec", optional, tag = "3")]
+    pub message: Option<Vec<u8>>,
+    #[prost(uint64, tag = "4")]
+    pub evicted_visit: u64,
+}
+
+/// Lists a sleeping zone that has work to do, so that hosts scan no others.
+#[derive(Clone, PartialEq, Message, Record)]
+#[record(crate = "tables", table = "_zones_due", id = 0xF000_00B1, key = (i32, String), durability = "sync")]
+pub(crate) struct DueZone {
+    #[prost(uint64, tag = "1")]
+    pub match_id: u64,
+}
+
+/// The one place of a player, by account.
+#[derive(Clone, PartialEq, Message, Record)]
+#[record(crate = "tables", table = "_zone_players", id = 0xF000_00B2, key = (i32, String), durability = "sync")]
+pub(crate) struct Location {
+    /// Its zone, or the one in which it has logged out.
+    #[prost(string, tag = "1")]
+    pub zone: String,
+    /// 0 while it is logged out.
+    #[prost(uint64, tag = "2")]
+    pub match_id: u64,
+    #[prost(uint64, tag = "3")]
+    pub visit: u64,
+    /// As of its last entry or exit.
+    #[prost(bytes = "vec", tag = "4")]
+    pub payload: Vec<u8>,
+    /// The zone that it would return to, or empty.
+    #[prost(string, tag = "5")]
+    pub previous: String,
+    /// Where a handler has sent it; empty for a logout. It overrides the rules' choice.
+    #[prost(string, optional, tag = "6")]
+    pub destination: Option<String>,
+    /// Why it is not where it was sent, or empty.
+    #[prost(string, tag = "7")]
+    pub reason: String,
+    /// With the next field, the client that gets tickets, and their input session.
+    #[prost(fixed64, tag = "8")]
+    pub client: u64,
+    #[prost(uint64, tag = "9")]
+    pub session: u64,
+    /// The encoded result of its last input session that has ended.
+    #[prost(bytes = "vec", tag = "10")]
+    pub result: Vec<u8>,
+    /// Its grace period has passed, and its client may still come back.
+    #[prost(bool, tag = "11")]
+    pub has_timed_out: bool,
+    /// With the next field, copies that spare a ticket the zone's busy record.
+    #[prost(bytes = "vec", tag = "12")]
+    pub secret: Vec<u8>,
+    #[prost(bool, tag = "13")]
+    pub was_awake: bool,
+}
+
+impl ZoneRecord {
+    pub fn post(&mut self, mail: Mail) -> u64 {
+        self.sent += 1;
+        self.mailbox.push(Mail { number: self.sent, ..mail });
+        self.sent
+    }
+
+    pub fn is_closed(&self, now_ms: u64) -> bool {
+        now_ms < self.closed_until_ms
+    }
+}
+
+impl Location {
+    pub fn is_inside(&self) -> bool {
+        self.match_id != 0
+    }
+}

@@ -1,0 +1,148 @@
+//! The owner's transactions on a zone's record: it reads the mail, and delivers the events. Ticks wait for neither.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use net::InOrder;
+use tables::Tx;
+use tokio::sync::watch;
+
+use crate::allocation::zone_records::ZoneRecord;
+use crate::error::Error;
+use crate::game::zone::ZoneEvent;
+use crate::running::runner::zone::Progress;
+use crate::running::settle::{EVENTS_PER_BATCH, count_failure, read_events};
+use crate::shared::Shared;
+use crate::shared::inbox::Inbox;
+use crate::storage::journal::Journal;
+
+/// The shortest time between two reads of the mailbox. Each takes the record away from its senders.
+const READ_INTERVAL: Duration = Duration::from_millis(10);
+/// Applied mail that is worth a transaction of its own. Less of it is removed with the next event.
+const APPLIED_MAX: usize = 16;
+
+/// One epoch of a zone on this host.
+pub(super) struct Owner<'a> {
+    pub shared: &'a Shared,
+    pub name: String,
+    pub id: u64,
+    epoch: u64,
+}
+
+impl<'a> Owner<'a> {
+    pub fn new(shared: &'a Shared, journal: &Journal) -> Self {
+        let name = journal.head.zone.as_ref().map(|zone| zone.name.clone()).unwrap_or_default();
+        Self { shared, name, id: journal.id, epoch: journal.head.epoch }
+    }
+
+    /// Returns `None` if the zone has been reset or has a later owner.
+    pub fn record(&self, tx: &mut Tx) -> Result<Option<Arc<ZoneRecord>>, Error> {
+        let zone = self.shared.zones()?.zone(tx, &self.name)?;
+        Ok(Some(zone).filter(|zone| zone.match_id == self.id && zone.epoch <= self.epoch))
+    }
+
+    /// Changes the record, unless it is no longer this owner's.
+    pub fn update<T>(
+        &self,
+        tx: &mut Tx,
+        change: impl FnOnce(&mut ZoneRecord) -> T,
+    ) -> Result<Option<T>, Error> {
+        let zones = self.shared.zones()?;
+        zones.tables.zones.prefetch_mut(tx, &[zones.key(&self.name)])?;
+        if self.record(tx)?.is_none() {
+            return Ok(None);
+        }
+
+        zones.update(tx, &self.name, |zone| {
+            zone.epoch = self.epoch;
+            Some(change(zone))
+        })
+    }
+
+    /// Marks the zone as awake, and then passes each durable version of its record to the tick loop.
+    pub async fn receive(&self, inbox: &Inbox) -> Infallible {
+        let wake = |tx: &mut Tx| self.update(tx, |zone| zone.is_awake = true);
+        self.shared.transact(self.id, "wake a zone", wake).await;
+
+        loop {
+            let next_read = tokio::time::Instant::now() + READ_INTERVAL;
+            let read = || async {
+                let (record, watch) = self.shared.db().watch(|tx| self.record(tx)).await?;
+                Ok::<_, Error>((record?, watch))
+            };
+            let (record, watch) = self.shared.persist(self.id, "read the mail of a zone", read).await;
+
+            inbox.zone.send_replace(record.unwrap_or_default());
+            watch.invalidated().await;
+            tokio::time::sleep_until(next_read).await;
+        }
+    }
+
+    /// Delivers the events as they are committed.
+    pub async fn follow(&self, mut committed: watch::Receiver<Progress>) -> Infallible {
+        loop {
+            // Each attempt takes the latest progress. Otherwise two zones with full mailboxes would wait for each other.
+            let deliver = || self.deliver(*committed.borrow_and_update());
+            self.shared.persist(self.id, "deliver an event of a zone", deliver).await;
+            if committed.changed().in_order().await.is_err() {
+                return std::future::pending().await;
+            }
+        }
+    }
+
+    /// Delivers the committed events in order, and removes applied mail.
+    pub async fn deliver(&self, progress: Progress) -> Result<(), Error> {
+        let Some(zone) = self.shared.db().run(|tx| self.record(tx)).await? else { return Ok(()) };
+        let mut delivered = zone.delivered;
+        if zone.mailbox.partition_point(|mail| mail.number <= progress.received) >= APPLIED_MAX {
+            self.apply(progress, delivered, &[]).await?;
+        }
+
+        while delivered < progress.events {
+            let count = (progress.events - delivered).min(EVENTS_PER_BATCH);
+            let events = read_events(self.shared, self.id, delivered, count).await?;
+            match self.apply(progress, delivered, &events).await {
+                // A failing event must not hold back the earlier ones.
+                Err(_) if count > 1 => {
+                    for (before, event) in (delivered..).zip(events.chunks(1)) {
+                        self.apply(progress, before, event).await?;
+                    }
+                }
+                applied => applied?,
+            }
+            delivered += count;
+        }
+        Ok(())
+    }
+
+    /// Applies the events that follow number `after` in one transaction, except those that are already delivered.
+    async fn apply(&self, progress: Progress, after: u64, events: &[Option<Vec<u8>>]) -> Result<(), Error> {
+        let zones = self.shared.zones()?;
+        let hooks = self.shared.hooks()?;
+        let advance = |zone: &mut ZoneRecord| {
+            zone.mailbox.retain(|mail| mail.number > progress.received);
+            let last = zone.delivered.max(after + events.len() as u64);
+            std::mem::replace(&mut zone.delivered, last)
+        };
+
+        let apply = |tx: &mut Tx| {
+            let Some(delivered) = self.update(tx, advance)? else { return Ok(Vec::new()) };
+            // An earlier commit may have been lost with the provider's lease.
+            if delivered < after {
+                return Err(tables::Error::Unknown.into());
+            }
+
+            let new = (after + 1..).zip(events).filter(|(number, _)| *number > delivered);
+            tx.each(
+                new.filter_map(|(number, event)| Some((number, event.as_ref()?))),
+                |tx, (number, event)| match ZoneEvent::from_event(event) {
+                    Some(event) => zones.apply(tx, &self.name, event),
+                    None => hooks.event.iter().try_for_each(|hook| hook(tx, (self.id, number), event)),
+                },
+            )
+        };
+        let applied = Box::pin(self.shared.db().run(apply)).await;
+        applied.map(drop).inspect_err(|error| count_failure(self.shared, error))
+    }
+}

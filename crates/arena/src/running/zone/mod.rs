@@ -1,0 +1,201 @@
+//! The life of a loaded zone around its ticks: it goes to sleep, restarts after a failure, or closes.
+
+mod exchange;
+pub(super) mod restoring;
+
+use std::time::Duration;
+
+use tables::Tx;
+use wire::arena::Refusal;
+
+use super::runner::zone::{Progress, Suspect};
+use super::runner::{Runner, Stop};
+use crate::abort::Abort;
+use crate::error::Error;
+use crate::game::zone::shorten;
+use crate::shared::Shared;
+use crate::shared::inbox::Inbox;
+use crate::storage::journal::Journal;
+use crate::storage::zone::{NEVER, ZoneHead};
+use exchange::Owner;
+
+/// Failures that close a zone, if each follows the last within [`FAILURE_WINDOW_MS`].
+const FAILURES_MAX: u32 = 5;
+/// Also the time for which it then stays closed.
+const FAILURE_WINDOW_MS: u64 = 60_000;
+/// Joins and handovers wait this long at most for the transactions of a zone that goes to sleep.
+const SLEEP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Runs a zone until it leaves this host or fails.
+pub(super) async fn run(shared: &Shared, inbox: &Inbox, runner: &mut Runner) -> Stop {
+    let owner = Owner::new(shared, &runner.journal);
+    loop {
+        let Some(committed) = runner.zone.as_ref().map(|zone| zone.progress.subscribe()) else {
+            return Stop::Deposed;
+        };
+        let stop = tokio::select! {
+            biased;
+            never = Box::pin(owner.receive(inbox)) => match never {},
+            stop = Box::pin(runner.run()) => stop,
+            never = Box::pin(owner.follow(committed)) => match never {},
+        };
+        if !matches!(stop, Stop::Idle) {
+            return stop;
+        }
+
+        // The record may now show the zone as asleep, so no mail may be applied until it is read again.
+        inbox.zone.send_replace(Default::default());
+        if let Err(stop) = Box::pin(runner.save()).await {
+            return stop;
+        }
+        if runner.journal.head.zone_mut().is_closing {
+            Box::pin(close(shared, inbox, &mut runner.journal)).await;
+            return Stop::Unloaded;
+        }
+
+        let sleeping = Box::pin(fall_asleep(&owner, Progress::of(&runner.journal.head)));
+        if let Ok(Ok(true)) = tokio::time::timeout(SLEEP_TIMEOUT, sleeping).await {
+            Box::pin(unload(shared, &mut runner.journal)).await;
+            return Stop::Unloaded;
+        }
+        runner.stay_awake();
+    }
+}
+
+/// Marks the zone as asleep, unless it has new mail. Later mail then lists it as due.
+async fn fall_asleep(owner: &Owner<'_>, progress: Progress) -> Result<bool, Error> {
+    owner.deliver(progress).await?;
+    let mark = |tx: &mut Tx| {
+        owner.update(tx, |zone| {
+            zone.mailbox.retain(|mail| mail.number > progress.received);
+            zone.is_awake = !zone.mailbox.is_empty() || zone.delivered < progress.events;
+            !zone.is_awake
+        })
+    };
+    Ok(owner.shared.db().run(mark).await?.unwrap_or(true))
+}
+
+/// Unloads a zone whose events are delivered, and leaves only the data that its next load needs.
+async fn unload(shared: &Shared, journal: &mut Journal) {
+    while journal.remove_events(u64::MAX) || journal.has_many_obsolete() {
+        if journal.commit().await.is_err() {
+            return;
+        }
+    }
+
+    let head = &mut journal.head;
+    head.crashes = 0;
+    let has_ticked = head.tick > 0;
+    let zone = head.zone_mut();
+    if has_ticked && zone.slept_at_ms == 0 {
+        zone.slept_at_ms = shared.now_ms();
+    }
+    zone.is_closing = false;
+    zone.failure.clear();
+    zone.failures = 0;
+    journal.unload(NEVER).await;
+}
+
+/// Stores in the head how the next epoch continues after a failure. Returns false if the zone has left this host.
+pub(super) async fn fail(shared: &Shared, inbox: &Inbox, mut runner: Box<Runner>, abort: &Abort) -> bool {
+    let suspect = runner.zone.take().and_then(|zone| zone.suspect);
+    let failed = super::into_journal(runner);
+    let id = failed.id;
+
+    // The failed tick may have changed the head in memory.
+    let stored = shared.persist(id, "read the head of a zone", || shared.store.head(id)).await;
+    let Some(mut journal) = stored.and_then(|stored| failed.rewind(stored)) else { return false };
+    journal.head.crashes = 0;
+    let zone = journal.head.zone_mut();
+    if zone.must_evict || zone.is_closing {
+        give_up(shared, inbox, journal, abort).await;
+        return false;
+    }
+
+    record_failure(zone, suspect, abort, shared.now_ms());
+    shared.stats.zone_restarts().increment(1);
+    tracing::error!(
+        zone = zone.name, cause = %abort.cause, details = abort.details,
+        "failed to run a tick of a zone; restarting it from its last committed tick"
+    );
+    journal.commit().await.is_ok()
+}
+
+fn record_failure(zone: &mut ZoneHead, suspect: Option<Suspect>, abort: &Abort, now_ms: u64) {
+    zone.must_restart = true;
+    if now_ms.saturating_sub(std::mem::replace(&mut zone.failed_at_ms, now_ms)) > FAILURE_WINDOW_MS {
+        zone.failures = 0;
+    }
+
+    match suspect {
+        // It also explains the failure that made it a suspect.
+        Some(Suspect::Mail(number)) => {
+            zone.failed_mail = number;
+            zone.failures = zone.failures.saturating_sub(1);
+        }
+        Some(Suspect::Data(data)) => zone.data_refused = data.hash,
+        Some(Suspect::AnyMail(last)) => {
+            zone.suspect_mail = last;
+            zone.failures += 1;
+        }
+        None => zone.failures += 1,
+    }
+
+    if zone.failures >= FAILURES_MAX {
+        start_closing(zone, abort);
+    }
+}
+
+fn start_closing(zone: &mut ZoneHead, abort: &Abort) {
+    zone.is_closing = true;
+    zone.must_evict = true;
+    zone.failure = shorten(&abort.to_string());
+}
+
+/// Closes a zone whose rules cannot run. If they run again, their first tick removes the players that they still have.
+pub(super) async fn give_up(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
+    start_closing(journal.head.zone_mut(), abort);
+    Box::pin(close(shared, inbox, &mut journal)).await;
+}
+
+/// Returns the remaining players, and unloads the zone. After a crash, a successor repeats all steps.
+async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
+    if journal.commit().await.is_err() {
+        return;
+    }
+    inbox.close(Refusal::Recovering);
+    let owner = Owner::new(shared, journal);
+    let progress = Progress::of(&journal.head);
+
+    let failure = &journal.head.zone_mut().failure;
+    if !failure.is_empty() {
+        shared.stats.zone_failures().increment(1);
+        tracing::error!(
+            zone = owner.name,
+            failure,
+            "failed to continue a zone; returning its players and closing it for a minute; correct its rules or reset it"
+        );
+    }
+
+    let step = |tx: &mut Tx| {
+        let delivered = owner.update(tx, |zone| {
+            if !failure.is_empty() && zone.closed_until_ms != NEVER {
+                zone.closed_until_ms = shared.now_ms() + FAILURE_WINDOW_MS;
+                zone.closed_reason = "it has failed".to_owned();
+            }
+            zone.mailbox.retain(|mail| mail.number > progress.received);
+            zone.is_awake = !zone.visits.is_empty() || zone.delivered < progress.events;
+            zone.delivered
+        })?;
+        match delivered {
+            None => Ok(false),
+            // A departure among the events has a newer payload.
+            Some(delivered) if delivered < progress.events => Ok(true),
+            Some(_) => shared.zones()?.evacuate(tx, &owner.name, progress.received),
+        }
+    };
+    while shared.transact(owner.id, "return the players of a closed zone", step).await {
+        shared.persist(owner.id, "deliver an event of a zone", || owner.deliver(progress)).await;
+    }
+    unload(shared, journal).await;
+}

@@ -1,0 +1,119 @@
+//! The part of a head that only zones have, and the creation and removal of a zone's data.
+
+use bytes::Bytes;
+use prost::Message;
+use tables::BackendError;
+use tables::backend::{ConditionalWrite, RecordWrite};
+
+use super::records::{Head, Spec};
+use super::{DATA, EXPIRIES, MatchStore, Part, StoredHead, UNLOADED, seal};
+
+/// The wake time of a sleeping zone, which only its mail wakes.
+pub(crate) const NEVER: u64 = u64::MAX;
+
+/// The progress of a zone, and the work that its next tick must do.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct ZoneHead {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// The number of the last applied mail.
+    #[prost(uint64, tag = "2")]
+    pub received: u64,
+    /// With the next field, figures for operators.
+    #[prost(uint32, tag = "3")]
+    pub players: u32,
+    #[prost(uint64, tag = "4")]
+    pub tick_us: u64,
+    /// When it was unloaded, by the game clock, until the rules have learnt it; otherwise 0.
+    #[prost(uint64, tag = "5")]
+    pub slept_at_ms: u64,
+    /// The number of events up to the published snapshot.
+    #[prost(uint64, tag = "6")]
+    pub snapshot_events: u64,
+    /// The number of the last event whose record is removed.
+    #[prost(uint64, tag = "7")]
+    pub removed_events: u64,
+    /// The hash of the data tables that the rules have last seen.
+    #[prost(string, tag = "8")]
+    pub data_seen: String,
+    /// That of a version which it has failed to adopt.
+    #[prost(string, tag = "9")]
+    pub data_refused: String,
+    /// With the next field, its recent failures.
+    #[prost(uint32, tag = "10")]
+    pub failures: u32,
+    #[prost(uint64, tag = "11")]
+    pub failed_at_ms: u64,
+    /// The next tick closes all input sessions.
+    #[prost(bool, tag = "12")]
+    pub must_restart: bool,
+    /// Each mail up to this number gets a tick of its own.
+    #[prost(uint64, tag = "13")]
+    pub suspect_mail: u64,
+    /// The mail that has failed in such a tick, and that the rules do not get again.
+    #[prost(uint64, tag = "14")]
+    pub failed_mail: u64,
+    /// The next tick removes all players.
+    #[prost(bool, tag = "15")]
+    pub must_evict: bool,
+    /// It takes no mail until it has been unloaded.
+    #[prost(bool, tag = "16")]
+    pub is_closing: bool,
+    /// The failure for which it closes, or empty.
+    #[prost(string, tag = "17")]
+    pub failure: String,
+    /// It replaces a head that failed its checksum, so only a reset helps.
+    #[prost(bool, tag = "18")]
+    pub is_damaged: bool,
+    /// The size of its latest snapshot.
+    #[prost(uint64, tag = "19")]
+    pub snapshot_bytes: u64,
+}
+
+impl Head {
+    /// Returns the head of a zone before its first tick.
+    pub fn of_zone(name: &str) -> Self {
+        let zone = Some(Box::new(ZoneHead { name: name.to_owned(), ..ZoneHead::default() }));
+        Self { generation: 1, ready: true, logged: true, released: true, zone, ..Self::default() }
+    }
+
+    /// Any build can start such a zone.
+    pub fn is_new_zone(&self) -> bool {
+        self.zone.is_some() && self.tick == 0
+    }
+
+    /// Its restore runs no tick, and so works with any version of the data tables.
+    pub fn is_zone_without_log(&self) -> bool {
+        self.zone.is_some() && self.snapshot.map_or(0, |snapshot| snapshot.tick) == self.tick
+    }
+
+    pub fn zone_mut(&mut self) -> &mut ZoneHead {
+        self.zone.get_or_insert_default()
+    }
+
+    /// Returns the number of the events that a recording leaves out.
+    pub fn unrecorded_events(&self) -> u64 {
+        self.zone.as_ref().map_or(0, |zone| zone.snapshot_events)
+    }
+}
+
+impl MatchStore {
+    /// Stores a new zone as a sleeping one. That record stays while the zone runs, so a repeated call does nothing.
+    pub async fn create_zone(&self, id: u64, name: &str, spec: &Spec) -> Result<(), BackendError> {
+        let head = Head { wake_ms: NEVER, ..Head::of_zone(name) };
+        let guard = RecordWrite::put(UNLOADED, self.key(&[id]), seal(&head));
+        let parts = vec![
+            RecordWrite::put(DATA, self.part_key(id, Part::Spec), seal(spec)),
+            RecordWrite::put(DATA, self.part_key(id, Part::ZoneName), seal(&name.to_owned())),
+        ];
+        self.storage.commit(ConditionalWrite::new(guard, 0, 1, parts)).await.map(drop)
+    }
+
+    /// Removes a sleeping zone's head, and lets its data expire at once. Returns false if it has been loaded.
+    pub async fn remove_zone(&self, stored: &StoredHead) -> Result<bool, BackendError> {
+        let guard = RecordWrite::remove(UNLOADED, self.key(&[stored.id]));
+        let expiry = RecordWrite::put(EXPIRIES, self.key(&[0, stored.id]), Bytes::new());
+        let write = ConditionalWrite::new(guard, stored.version, stored.version + 1, vec![expiry]);
+        Ok(stored.is_unloaded && self.storage.commit(write).await?)
+    }
+}

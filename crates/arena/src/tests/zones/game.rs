@@ -1,0 +1,167 @@
+//! The rules and hooks of the zones under test.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use prost::Message;
+use tables::{Record, Table};
+
+use crate::{Context, Crossing, Delivery, Error, Hooks, Layout, Match, Rejection, Seat, View, Viewer, Zone};
+
+/// Inputs and messages are commands. A payload counts its player's inputs. Build 2 has none of the lasting bugs.
+#[derive(Clone, PartialEq, Message)]
+pub struct Room<const BUILD: u8 = 1> {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(btree_map = "uint32, uint32", tag = "2")]
+    steps: BTreeMap<u32, u32>,
+    /// The messages and the other calls, which the input `notes` returns.
+    #[prost(string, repeated, tag = "3")]
+    notes: Vec<String>,
+    /// The methods that panic.
+    #[prost(string, repeated, tag = "4")]
+    broken: Vec<String>,
+}
+
+impl<const BUILD: u8> Room<BUILD> {
+    fn check(&self, method: &str) {
+        assert!(BUILD == 2 || self.broken.iter().all(|it| it != method), "a bug in {method}");
+    }
+
+    fn run(&mut self, cx: &mut Context<Self>, seat: u32, command: &str) {
+        match command.split(' ').collect::<Vec<_>>()[..] {
+            ["go", zone] => cx.send_player(seat, zone),
+            ["lead", zone] => cx.send_party(self.steps.keys().copied(), zone),
+            ["gather"] => cx.emit("gathered".to_owned()),
+            ["send", zone, count] => {
+                (0..count.parse().unwrap()).for_each(|it: u32| cx.send_message(zone, &format!("note {it}")))
+            }
+            ["report"] => cx.emit(self.notes.join(" ")),
+            ["note", text] => self.notes.push(text.to_owned()),
+            ["break", method] => self.broken.push(method.to_owned()),
+            ["fuse"] => cx.set_deadline(0, Duration::from_secs(1)),
+            ["panic"] => panic!("a bug in a command"),
+            _ => {}
+        }
+    }
+}
+
+impl<const BUILD: u8> Match for Room<BUILD> {
+    const MODULE: i32 = 9;
+    const NAME: &'static str = "Room";
+    const BUILD: &'static str = if BUILD == 1 { "1" } else { "2" };
+    const CONTINUES: &'static [&'static str] = if BUILD == 1 { &[] } else { &["1"] };
+    const REWIND_MAX: Duration = Duration::from_millis(200);
+
+    type Setup = String;
+    type Input = String;
+    type Reply = String;
+    type Entity = u32;
+    type External = String;
+    type Event = String;
+    type Summary = ();
+
+    fn init(_: &mut Context<Self>, name: String, _: &[Seat]) -> Result<Self, String> {
+        if name == "ruin" { Err("it has no map".to_owned()) } else { Ok(Self { name, ..Self::default() }) }
+    }
+
+    fn apply(&mut self, cx: &mut Context<Self>, seat: u32, command: String) -> Result<String, Rejection> {
+        self.run(cx, seat, &command);
+        *self.steps.get_mut(&seat).unwrap() += 1;
+        Ok(match command.as_str() {
+            "notes" => self.notes.join(" "),
+            "recall" => format!("{:?}", cx.entities_at(cx.tick() - 2, Viewer::Seat(seat))),
+            _ => self.steps[&seat].to_string(),
+        })
+    }
+
+    fn external(&mut self, cx: &mut Context<Self>, command: String) {
+        self.run(cx, 0, &command);
+    }
+
+    fn deadline_passed(&mut self, _: &mut Context<Self>, _: u32) {
+        assert!(BUILD == 2, "a bug in a deadline");
+    }
+
+    fn tick(&mut self, _: &mut Context<Self>) {}
+
+    fn view(&self, view: &mut View<u32>) {
+        self.check("view");
+        self.steps.iter().for_each(|(seat, steps)| view.add_to(*seat, steps, [Viewer::Seat(*seat)]));
+    }
+
+    fn snapshot(&self) -> Vec<u8> {
+        self.encode_to_vec()
+    }
+
+    fn restore(snapshot: &[u8]) -> Result<Self, String> {
+        Self::decode(snapshot).map_err(|error| error.to_string())
+    }
+}
+
+impl<const BUILD: u8> Zone for Room<BUILD> {
+    type Payload = u32;
+
+    fn layout(name: &str) -> Option<Layout> {
+        match name {
+            "void" => None,
+            "hall" => Some(Layout::new(10).entrance()),
+            "inn" => Some(Layout::new(3).copies(3).spare_seats(1).entrance()),
+            "closet" => Some(Layout::new(1).entrance()),
+            "park" => Some(Layout::new(10).commit_every(1_000).entrance()),
+            _ => Some(Layout::new(10)),
+        }
+    }
+
+    fn entered(&mut self, _: &mut Context<Self>, seat: u32, player: Crossing<Self>) -> Result<(), String> {
+        assert!(self.name != "trap", "a bug in entered");
+        if self.name == "club" {
+            return Err("members only".to_owned());
+        }
+        assert!(self.steps.insert(seat, player.payload).is_none());
+        Ok(())
+    }
+
+    fn left(&mut self, _: &mut Context<Self>, seat: u32) -> u32 {
+        self.check("left");
+        self.steps.remove(&seat).unwrap()
+    }
+
+    fn woke(&mut self, _: &mut Context<Self>, slept: Duration) {
+        self.notes.extend(
+            Some(slept.as_secs() / 3_600).filter(|hours| *hours > 0).map(|hours| format!("{hours}h")),
+        );
+    }
+
+    fn data_changed(&mut self, _: &mut Context<Self>) {
+        self.check("data");
+        self.notes.push("data".to_owned());
+    }
+}
+
+/// The runs of the hooks, by account; those of `on_event` are under `events`.
+#[derive(Clone, PartialEq, Message, Record)]
+#[record(crate = "tables", table = "hook_runs", id = 2, key = String)]
+pub struct HookRuns {
+    #[prost(string, repeated, tag = "1")]
+    pub lines: Vec<String>,
+}
+
+pub fn hooks(runs: &Table<String, HookRuns>) -> Hooks<Room> {
+    let [enter, leave, event] = [(); 3].map(|()| runs.clone());
+    Hooks::new()
+        .on_enter(move |tx, it: &mut Crossing<Room>| {
+            enter
+                .get_or_default(tx, &it.account)?
+                .lines
+                .push(format!("+{} {:?} {}", it.to, it.cause, it.payload));
+            if it.to == "vault" { Err(Error::Unavailable("the toll is too high".to_owned())) } else { Ok(()) }
+        })
+        .on_leave(move |tx, it| {
+            let line = format!("-{} {:?} {}", it.from, it.cause, it.payload);
+            leave.get_or_default(tx, &it.account).map(|runs| runs.lines.push(line))
+        })
+        .on_event(move |tx, it: Delivery<Room>| {
+            event.get_or_default(tx, &"events".to_owned()).map(|runs| runs.lines.push(it.event))
+        })
+}

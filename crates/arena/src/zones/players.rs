@@ -1,0 +1,122 @@
+//! The transactions by which clients, handlers and operators move a player. A player in a zone only gets a
+//! destination here, because its zone has its payload.
+
+use tables::Tx;
+use wire::arena::Refusal;
+use wire::arena::zone::Enter;
+
+use super::{Address, Directory};
+use crate::allocation::request::check_names;
+use crate::allocation::zone_records::{Location, Mail};
+use crate::error::Error;
+use crate::game::zone::{CrossingCause, RawCrossing};
+
+impl Directory<'_> {
+    /// Gives the player to a new client, or brings it back for its old one after the grace period.
+    pub fn log_in(&self, tx: &mut Tx, account: &str, enter: &Enter, may_replace: bool) -> Result<(), Error> {
+        let mut location = self.location(tx, account)?;
+        let is_new = location.client != enter.client;
+        if is_new && !may_replace {
+            return Err(Refusal::SessionClosed.into());
+        }
+        if !is_new && !location.has_timed_out {
+            return Ok(());
+        }
+        if location.destination.as_deref() == Some("") {
+            return Err(Error::Refused(Refusal::Recovering, "the player is logging out".to_owned()));
+        }
+
+        location.client = enter.client;
+        location.session += 1;
+        location.reason.clear();
+
+        let crossing = arrival(account, CrossingCause::Login);
+        if !location.is_inside() && (enter.resume || !is_new) {
+            let last = location.zone.clone();
+            self.readmit(tx, &mut location, &last, &crossing)?;
+        }
+        if !location.is_inside() {
+            let address = self.address(&enter.zone)?;
+            if !address.layout.is_entrance {
+                let details =
+                    format!("clients cannot log in to zone {:?}; see `Layout::entrance`", enter.zone);
+                return Err(Error::invalid(details));
+            }
+            self.admit(tx, &mut location, address, &crossing)?;
+        }
+        self.put_location(tx, account, location)
+    }
+
+    pub fn log_out(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
+        match self.location(tx, account)? {
+            location if location.is_inside() => self.redirect(tx, account, location, String::new()),
+            location if location.has_timed_out => {
+                self.put_location(tx, account, Location { has_timed_out: false, ..location })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Sends players into one copy of a zone, or logs them out if the name is empty.
+    pub fn send(&self, tx: &mut Tx, accounts: &[String], zone: &str) -> Result<(), Error> {
+        check_names("", accounts.iter())?;
+        if zone.is_empty() {
+            return tx.each(accounts, |tx, account| self.log_out(tx, account)).map(drop);
+        }
+
+        let address = self.address(zone)?;
+        let locations = tx.each(accounts, |tx, account| self.location(tx, account))?;
+        let is_in = |location: &Location, name: &str| location.is_inside() && location.zone == name;
+        let is_single = address.copy.is_some() || address.layout.copies == 1;
+        let arriving = locations.iter().filter(|it| !is_single || !is_in(it, &address.name())).count();
+        let copy = self.choose_copy(tx, address, arriving as u32)?;
+        tx.nested(|tx| tx.each(accounts, |tx, account| self.send_to_copy(tx, account, copy))).map(drop)
+    }
+
+    pub fn follow(&self, tx: &mut Tx, account: &str, leader: &str) -> Result<(), Error> {
+        check_names("", [account.to_owned(), leader.to_owned()].iter())?;
+        let followed = self.location(tx, leader)?;
+        let zone = followed.destination.as_ref().unwrap_or(&followed.zone);
+        if !followed.is_inside() || zone.is_empty() {
+            return Err(Error::Refused(Refusal::NoMatch, format!("account {leader:?} is in no zone")));
+        }
+        self.send_to_copy(tx, account, self.address(zone)?.exact())
+    }
+
+    fn send_to_copy(&self, tx: &mut Tx, account: &str, copy: Address<'_>) -> Result<(), Error> {
+        let mut location = self.location(tx, account)?;
+        if !location.is_inside() {
+            self.admit(tx, &mut location, copy, &arrival(account, CrossingCause::Moved))?;
+            return self.put_location(tx, account, location);
+        }
+
+        if location.zone != copy.name() {
+            self.choose_copy(tx, copy, 1)?;
+        } else if location.destination.is_none() {
+            return Ok(());
+        }
+        self.redirect(tx, account, location, copy.name())
+    }
+
+    fn redirect(&self, tx: &mut Tx, account: &str, mut location: Location, to: String) -> Result<(), Error> {
+        match location.destination.replace(to) {
+            earlier if earlier == location.destination => return Ok(()),
+            Some(_) => {}
+            None => {
+                let order = Mail { evicted_visit: location.visit, ..Mail::default() };
+                self.update(tx, &location.zone, |zone| zone.post(order))?;
+            }
+        }
+        self.put_location(tx, account, location)
+    }
+
+    /// Without a location, the player's departure runs no hook and saves nothing.
+    pub fn erase(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
+        self.log_out(tx, account)?;
+        Ok(self.tables.locations.remove(tx, &self.key(account)).map(drop)?)
+    }
+}
+
+fn arrival(account: &str, cause: CrossingCause) -> RawCrossing {
+    RawCrossing { account: account.to_owned(), cause: cause.into(), ..RawCrossing::default() }
+}
