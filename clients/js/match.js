@@ -1,6 +1,6 @@
 // @ts-check
 /**
- * The client of authoritative matches, on top of linkstead.js. No dependency, no build step.
+ * The client of authoritative matches and zones, on top of linkstead.js. No dependency, no build step.
  *
  * ```js
  * import { joinMatch } from "./match.js";
@@ -14,7 +14,7 @@
  *
  * After a lost owner or connection, it joins again and resends the unanswered inputs, so each is applied once.
  *
- * Parts: 1 refusals and errors, 2 messages, 3 deltas, 4 tickets and results, 5 the match.
+ * Parts: 1 refusals and errors, 2 messages, 3 deltas, 4 tickets and results, 5 the match, 6 zones.
  */
 
 import { LinksteadError, decodeMessage, encodeMessage, runtime, wire } from "./linkstead.js";
@@ -61,9 +61,10 @@ export const REFUSALS = Object.freeze({
  * | `left`, `replaced` | this client has left, or the connection has begun a later join of the same match type |
  * | `inputs_lost` | the new owner lacks inputs that were answered as predicted |
  * | `unreachable` | no join succeeded within `joinTimeoutMs`; `cause` is the latest failure |
+ * | `no_zone` | the player is in no zone; `reason` has the server's text |
  *
  * @typedef {"refused" | "too_large" | "window_full" | "spectator" | "ended" | "left" | "replaced" | "inputs_lost"
- *   | "unreachable"} MatchErrorKind
+ *   | "unreachable" | "no_zone"} MatchErrorKind
  */
 
 /** An error of a match. Failures of the connection, the cluster or a message's encoding are a `LinksteadError`. */
@@ -71,9 +72,9 @@ export class MatchError extends Error {
   /**
    * @param {MatchErrorKind} kind
    * @param {string} message
-   * @param {{ refusal?: string, applied?: boolean, cause?: unknown }} [more]
+   * @param {{ refusal?: string, applied?: boolean, reason?: string, cause?: unknown }} [more]
    */
-  constructor(kind, message, { refusal = "", applied, cause } = {}) {
+  constructor(kind, message, { refusal = "", applied, reason = "", cause } = {}) {
     super(message, cause === undefined ? undefined : { cause });
     this.name = "MatchError";
     this.kind = kind;
@@ -81,6 +82,8 @@ export class MatchError extends Error {
     this.refusal = refusal;
     /** For `ended`, whether the input used up its sequence number; otherwise undefined. */
     this.applied = applied;
+    /** For `no_zone`, the server's text; otherwise empty. */
+    this.reason = reason;
   }
 }
 
@@ -130,6 +133,7 @@ const ENTITIES_MAX = 4096;
  */
 
 /** @typedef {{ matchId: bigint, token: Uint8Array }} Ticket */
+/** @typedef {Ticket & { zone: string, session: bigint, reason: string }} ZoneTicket */
 /** @typedef {{ seat: number, account: string, session: bigint, processed: bigint }} Participant */
 
 /**
@@ -204,6 +208,10 @@ export const MESSAGES = Object.freeze({
     players: { type: () => PARTICIPANT, repeated: true },
   }),
   Participant: PARTICIPANT,
+  Enter: message("Enter", { zone: "string", resume: "bool", client: "fixed64", after: U64 }),
+  /** @type {MessageType<ZoneTicket>} */
+  ZoneTicket: message("ZoneTicket", { matchId: U64, token: "bytes", zone: "string", session: U64, reason: "string" }),
+  Exit: message("Exit", { client: "fixed64" }),
 });
 
 /** Returns the protocols of the match type with this module id, for tests and tools. @param {number} module */
@@ -216,6 +224,8 @@ export function protocolsOf(module) {
     ack: { ...id("ack", 4), notify: MESSAGES.Ack },
     leave: { ...id("leave", 5), request: MESSAGES.Leave, reply: EMPTY },
     result: { ...id("result", 6), request: MESSAGES.ResultRequest, reply: MESSAGES.MatchResult },
+    enter: { name: "Zone.enter", module, protocol: 7, request: MESSAGES.Enter, reply: MESSAGES.ZoneTicket },
+    exit: { name: "Zone.exit", module, protocol: 8, request: MESSAGES.Exit, reply: EMPTY },
     State: { ...id("State", 101), push: MESSAGES.State },
     Moved: { ...id("Moved", 102), push: MESSAGES.Moved },
     Ended: { ...id("Ended", 103), push: MESSAGES.MatchResult },
@@ -482,10 +492,7 @@ function supersede(registry, client, module, end) {
  * @returns {Promise<Match<I, R, E, S>>}
  */
 export async function joinMatch(client, type, { ticket, matchId, signal, joinTimeoutMs = JOIN_TIMEOUT_MS } = {}) {
-  if (!Number.isInteger(type?.module) || !(joinTimeoutMs >= 1)) {
-    const text = "failed to join: expected an entry of the generated `matches`, and a joinTimeoutMs of at least 1";
-    throw new LinksteadError("bad_options", text);
-  }
+  checkJoin(type, joinTimeoutMs);
   throwIfAborted(signal);
 
   // An earlier join must send nothing more: its ticket may be the newer one, and would close this join's session.
@@ -516,6 +523,14 @@ export async function joinMatch(client, type, { ticket, matchId, signal, joinTim
       else resolve(outcome);
     });
   });
+}
+
+/** @param {{ module: number }} type @param {number} joinTimeoutMs */
+function checkJoin(type, joinTimeoutMs) {
+  if (!Number.isInteger(type?.module) || !(joinTimeoutMs >= 1)) {
+    const text = "failed to join: expected an entry of the generated `matches`, and a joinTimeoutMs of at least 1";
+    throw new LinksteadError("bad_options", text);
+  }
 }
 
 /** @param {AbortSignal} [signal] */
@@ -1016,5 +1031,230 @@ export class Match {
         this.#client.hooks.fault(new LinksteadError("handler", `a match's ${name} handler failed: ${cause}`, { cause }));
       }
     }
+  }
+}
+
+// ---- 6. Zones -------------------------------------------------------------------------------------------------------
+
+/** An `Enter` or `Exit` is repeated after this long without a reply. The server holds one for up to 2 s. */
+const ZONE_TIMEOUT_MS = 4000;
+
+/**
+ * One stay in a zone, with its own seat, inputs and states. `zone` is a name such as `town`, or `town#2` for a copy.
+ * `reason` is empty unless the player is not where it was sent.
+ * @template I, R, E, S
+ * @typedef {Match<I, R, E, S> & { readonly zone: string, readonly reason: string }} Visit
+ */
+
+/**
+ * Enters the zone `name`; with `resume`, first tries the one in which the player logged out. A player who is still in a
+ * zone continues there instead, and its earlier client ends. `signal` aborts only this first entry.
+ * @template I, R, E, S
+ * @param {Client} client
+ * @param {MatchType<I, R, E, S>} type
+ * @param {string} name
+ * @param {{ resume?: boolean, signal?: AbortSignal, joinTimeoutMs?: number }} [options]
+ * @returns {Promise<ZoneClient<I, R, E, S>>}
+ */
+export function enterZone(client, type, name, { resume = false, signal, joinTimeoutMs = JOIN_TIMEOUT_MS } = {}) {
+  return new Promise((resolve, reject) => {
+    checkJoin(type, joinTimeoutMs);
+    throwIfAborted(signal);
+
+    /** @type {((error: unknown) => void) | null} */
+    let cancel = (error) => (reject(error), world.close());
+    const abort = () => cancel?.(abortReason(signal));
+    signal?.addEventListener("abort", abort);
+    // An earlier entry must send nothing more: its `Enter` would close this client.
+    supersede(latestJoins, client, type.module, () => cancel?.(replaced()));
+
+    /** @type {ZoneClient<I, R, E, S>} */
+    const world = new ZoneClient(client, type, { zone: name, resume }, joinTimeoutMs, (error) => {
+      cancel = null;
+      signal?.removeEventListener("abort", abort);
+      if (error) reject(error);
+      else resolve(world);
+    });
+  });
+}
+
+/**
+ * A player in a world of zones. It opens a new visit after each crossing and each restart of a zone. Made by
+ * {@link enterZone}.
+ * @template I, R, E, S
+ */
+export class ZoneClient {
+  #client;
+  #type;
+  #enter;
+  #joinTimeoutMs;
+  #settled;
+  /** @type {Visit<I, R, E, S> | null} */
+  #visit = null;
+  /** The match client of the latest ticket, which may still be joining. @type {Match<I, R, E, S> | null} */
+  #match = null;
+  /** @type {Error | null} */
+  #end = null;
+  /** @type {(end: Error) => void} */
+  #resolveEnd = () => {};
+  /** @type {Promise<Error>} */
+  #ended = new Promise((resolve) => (this.#resolveEnd = resolve));
+  /** @type {Set<(visit: Visit<I, R, E, S>) => void>} */
+  #handlers = new Set();
+
+  /**
+   * Use {@link enterZone}.
+   * @param {Client} client
+   * @param {MatchType<I, R, E, S>} type
+   * @param {{ zone: string, resume: boolean }} enter
+   * @param {number} joinTimeoutMs
+   * @param {(error: Error | null) => void} settled receives the outcome of the first entry
+   */
+  constructor(client, type, enter, joinTimeoutMs, settled) {
+    this.#client = client;
+    this.#type = type;
+    this.#enter = { ...enter, client: randomClientId(), after: 0n };
+    this.#joinTimeoutMs = joinTimeoutMs;
+    this.#settled = settled;
+    this.#follow().catch((error) => this.#finish(error));
+  }
+
+  /** The newest visit. During a crossing, that is the one which has ended. */
+  get visit() {
+    return /** @type {Visit<I, R, E, S>} */ (this.#visit);
+  }
+
+  /**
+   * Calls `handler` for each visit after the first, which may already have a `state`. Returns a function that
+   * unsubscribes. A handler's exception becomes an `error` event of the client.
+   * @param {"visit"} name
+   * @param {(visit: Visit<I, R, E, S>) => void} handler
+   */
+  on(name, handler) {
+    if (name !== "visit") throw new LinksteadError("bad_options", `a zone client has no event ${name}; its event is visit`);
+    const entry = (/** @type {Visit<I, R, E, S>} */ visit) => handler(visit);
+    this.#handlers.add(entry);
+    return () => void this.#handlers.delete(entry);
+  }
+
+  /**
+   * Waits for the end, and returns its cause: `no_zone` if the server has logged the player out, `left` after `leave` or
+   * `close`, `SESSION_CLOSED` after another login, or the error that ended a visit. It never rejects.
+   */
+  ended() {
+    return this.#ended;
+  }
+
+  /** Ends this client and logs the player out, also during a crossing. Resolves once the payload is saved. */
+  async leave() {
+    this.#finish(left());
+    try {
+      await this.#repeat(protocolsOf(this.#type.module).exit, { client: this.#enter.client });
+    } finally {
+      this.close();
+    }
+  }
+
+  /** Disconnects and stops following the player, who keeps the seat for the zone's grace period. */
+  close() {
+    this.#finish(left());
+    this.#match?.close();
+  }
+
+  async #follow() {
+    for (;;) {
+      const visit = await this.#nextVisit();
+      this.#throwIfEnded();
+      if (!this.#visit) this.#settled(null);
+      this.#visit = visit;
+
+      for (const handler of Array.from(this.#handlers)) {
+        try {
+          if (!this.#end) handler(visit);
+        } catch (cause) {
+          this.#client.hooks.fault(new LinksteadError("handler", `a zone client's visit handler failed: ${cause}`, { cause }));
+        }
+      }
+      await visit.ended();
+    }
+  }
+
+  /** @returns {Promise<Visit<I, R, E, S>>} */
+  async #nextVisit() {
+    for (const since = performance.now(); ; ) {
+      const sentAt = performance.now();
+      const ticket = await this.#repeat(protocolsOf(this.#type.module).enter, this.#enter, () => this.#throwIfEnded());
+      const { matchId, zone, session, reason } = ticket;
+      this.#throwIfEnded();
+      if (matchId === 0n) throw new MatchError("no_zone", `the player is in no zone: ${reason || "logged out"}`, { reason });
+
+      /** @type {Match<I, R, E, S> | Error} */
+      const outcome = await new Promise((resolve) => {
+        this.#match = new Match(this.#client, this.#type, ticket, this.#joinTimeoutMs, resolve);
+      });
+      if (outcome instanceof Error && isAny(outcome, "JOIN_TICKET_EXPIRED")) {
+        await this.#backOff(since, sentAt, outcome);
+        continue;
+      }
+
+      this.#enter.after = session;
+      if (!(outcome instanceof Error)) return Object.assign(outcome, { zone, reason });
+      if (!isAny(outcome, "ENDED")) throw outcome;
+    }
+  }
+
+  /**
+   * @template A
+   * @param {Rpc<Record<string, unknown>, A>} protocol
+   * @param {Record<string, unknown>} request
+   * @param {() => void} [check] throws to end the attempts
+   * @returns {Promise<A>}
+   */
+  async #repeat(protocol, request, check) {
+    for (const since = performance.now(); ; ) {
+      check?.();
+      const sentAt = performance.now();
+      try {
+        return await this.#client.request(protocol, request, { timeoutMs: Math.ceil(Math.min(ZONE_TIMEOUT_MS, this.#joinTimeoutMs)) });
+      } catch (thrown) {
+        const error = typed(thrown);
+        if (!this.#isTemporary(error)) throw error;
+        await this.#backOff(since, sentAt, error);
+      }
+    }
+  }
+
+  /** @param {Error} error */
+  #isTemporary(error) {
+    if (!(error instanceof LinksteadError)) return isAny(error, "RECOVERING");
+    // A restarted linkd may not know the module yet.
+    if (this.#visit && error.kind === "refused" && !error.game) return true;
+    return error.retry !== "never" && error.kind !== "bad_reply";
+  }
+
+  /**
+   * Spaces the attempts, until the join timeout. A request that the server has held is repeated at once.
+   * @param {number} since @param {number} sentAt @param {Error} cause
+   */
+  async #backOff(since, sentAt, cause) {
+    if (performance.now() - since >= this.#joinTimeoutMs) {
+      const text = `timed out after ${this.#joinTimeoutMs} ms trying to reach the zone (last error: ${cause.message})`;
+      throw new MatchError("unreachable", `${text}; enter it again`, { cause });
+    }
+    const waitMs = sentAt + retryDelayMs() - performance.now();
+    if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
+  }
+
+  #throwIfEnded() {
+    if (this.#end) throw this.#end;
+  }
+
+  /** Stops following. The first end stays. @param {Error} end */
+  #finish(end) {
+    if (this.#end) return;
+    this.#end = end;
+    if (this.#match !== this.#visit) this.#match?.close();
+    if (!this.#visit) this.#settled(end);
+    this.#resolveEnd(end);
   }
 }

@@ -44,5 +44,6 @@ build = {
     ["linkstead.session"] = "linkstead/session.lua",
     ["linkstead.subscription"] = "linkstead/subscription.lua",
     ["linkstead.tagged"] = "linkstead/tagged.lua",
+    ["linkstead.zone_client"] = "linkstead/zone_client.lua",
   },
 }

@@ -102,7 +102,7 @@ std::string row_word(const DataItemsRow& item) {
     return std::to_string(item.id) + ':' + hex(item.name) + ':' + levels;
 }
 
-/// A joined match. Its buffer and its predictor hold the sum.
+/// A joined match or a zone client. Its buffer and its predictor hold the sum.
 class Seat {
 public:
     Seat(Match<decltype(Matches::Tally)> match, const std::string& id) : match_(std::move(match)) {
@@ -117,6 +117,17 @@ public:
         });
     }
 
+    explicit Seat(ZoneClient<decltype(Matches::Room)> world) : world_(std::move(world)) {
+        world_.on_visit([this](const linkstead_seat& seat) {
+            clock_ = ServerClock(seat.tick_rate);
+            buffer_ = {};
+            predictor_ = {0, add};
+            print("visit", hex(world_.zone()), hex(world_.reason()));
+        });
+        world_.on_state([this](const State<Piece>& state) { receive(state); });
+        world_.on_end([](const Error& end) { print("zone_ended", end.name, hex(end.reason)); });
+    }
+
     /// Returns false for a command that does not concern a match.
     bool run(const Words& words) {
         const std::string& command = words[0];
@@ -125,6 +136,8 @@ public:
             input(id, parse<Amount>(words[2]), std::nullopt);
         } else if (command == "predict") {
             predictor_.predict(input(id, {number(words[2])}, number(words[3])), number(words[2]));
+        } else if (command == "leave") {
+            world_.leave(print_reply(id));
         } else if (command == "predicted") {
             print("reply", id, predictor_.state());
         } else if (command == "elapsed") {
@@ -139,6 +152,8 @@ public:
     }
 
 private:
+    static void add(std::uint64_t& sum, const std::uint64_t& amount) { sum += amount; }
+
     void receive(const State<Piece>& state) {
         const std::uint64_t sum = state.entities.at(0).second.value;
         clock_.observe(std::chrono::steady_clock::now(), state);
@@ -155,14 +170,14 @@ private:
             const bool is_rejected = applied->rejection == Matches::TallyRejections::NotAllowed;
             print("reply", id, is_rejected ? "rejected NOT_ALLOWED" : hex(encode(applied->reply)));
         };
-        return match_.input(amount, done, seen_tick);
+        return world_.seat() ? world_.input(amount, done, seen_tick) : match_.input(amount, done, seen_tick);
     }
 
     Match<decltype(Matches::Tally)> match_;
+    ZoneClient<decltype(Matches::Room)> world_;
     ServerClock clock_{0};
     InterpolationBuffer<std::uint64_t> buffer_;
-    Predictor<std::uint64_t, std::uint64_t> predictor_{0,
-                                                       [](auto& sum, const auto& amount) { sum += amount; }};
+    Predictor<std::uint64_t, std::uint64_t> predictor_{0, add};
 };
 
 class Driver {
@@ -193,6 +208,10 @@ private:
         if (command == "probe") return static_cast<void>(client_->probe());
         if (command == "reconnect") return static_cast<void>(client_->reconnect());
         if (command == "close") return static_cast<void>(client_->close());
+        if (command == "enter")
+            return static_cast<void>(seats_.emplace_back(client_->enter(Matches::Room, unhex(words[1]))));
+        if (command == "resume")
+            return static_cast<void>(seats_.emplace_back(client_->resume(Matches::Room, unhex(words[1]))));
         const std::string& id = words.at(1);
         if (command == "request") return request(words);
         if (command == "rows") return rows(id);

@@ -145,9 +145,11 @@ impl From<MatchError> for Failure {
             MatchError::Replaced => (0, "REPLACED"),
             MatchError::InputsLost => (0, "INPUTS_LOST"),
             MatchError::Unreachable { .. } => (0, "UNREACHABLE"),
+            MatchError::NoZone(_) => (0, "NO_ZONE"),
             _ => (0, ""),
         };
-        Self::new(ErrorKind::Match, error.to_string()).with_code(code, name)
+        let failure = Self::new(ErrorKind::Match, error.to_string()).with_code(code, name);
+        if let MatchError::NoZone(reason) = error { Self { reason, ..failure } } else { failure }
     }
 }
 

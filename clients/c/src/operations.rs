@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::arena::MatchClient;
 use client::arena::message::Ticket;
+use client::arena::{MatchClient, ZoneClient};
 use client::{Client, Error, Numbered, Rpc};
 use tokio::sync::Semaphore;
 
@@ -73,10 +73,25 @@ pub(crate) async fn play(client: Client, module: i32, ticket: Ticket, events: Se
         MatchClient::join(&client, module, ticket).await?
     };
     events.send(Notice::Joined(game.clone())).await;
+    send_states(&game, &events).await;
+    Ok(Notice::Ended(game.ended().await?))
+}
+
+pub(crate) async fn follow(world: ZoneClient, events: Sender) -> Completion {
+    let world = Arc::new(world);
+    let mut visit = world.visit();
+    loop {
+        events.send(Notice::Visit { visit: visit.clone(), world: world.clone() }).await;
+        send_states(&visit, &events).await;
+        visit = world.next_visit().await?;
+    }
+}
+
+async fn send_states(game: &MatchClient, events: &Sender) {
     let credits = Arc::new(Semaphore::new(UNPOLLED_MAX));
     loop {
         let credit = credits.clone().acquire_owned().await.ok();
-        let Some(state) = game.next_state().await else { return Ok(Notice::Ended(game.ended().await?)) };
+        let Some(state) = game.next_state().await else { return };
         events.send_with(Notice::State(state), credit).await;
     }
 }

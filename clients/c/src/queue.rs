@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use client::arena::message::{MatchResult, Ticket};
-use client::arena::{InputReply, MatchClient, MatchState};
+use client::arena::{InputReply, MatchClient, MatchState, Visit, ZoneClient};
 use client::{Client, Numbered, Push, Queued};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
@@ -33,6 +33,7 @@ pub(crate) enum Notice {
     Value(Bytes),
     Ticket(Ticket),
     Joined(MatchClient),
+    Visit { visit: Visit, world: Arc<ZoneClient> },
     State(Arc<MatchState>),
     Applied(InputReply<Raw>),
     Ended(MatchResult),

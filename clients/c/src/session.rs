@@ -5,7 +5,7 @@ use std::io;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-use client::arena::MatchClient;
+use client::arena::{MatchClient, ZoneClient};
 use client::{Client, Numbered};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -53,6 +53,7 @@ enum Operation {
     Running {
         _task: Task,
         game: Option<MatchClient>,
+        world: Option<Arc<ZoneClient>>,
     },
     Numbered(Arc<Numbered<Raw>>),
 }
@@ -99,6 +100,13 @@ impl Session {
         match self.operations.get(&id) {
             Some(Operation::Running { game: Some(game), .. }) => Ok(game),
             _ => Err(Status::UnknownId),
+        }
+    }
+
+    pub fn world(&self, id: u64) -> Option<Arc<ZoneClient>> {
+        match self.operations.get(&id)? {
+            Operation::Running { world, .. } => world.clone(),
+            _ => None,
         }
     }
 
@@ -168,6 +176,7 @@ impl Session {
                 Operation::Running {
                     _task: self.spawn(begin(client.clone(), events.clone()), events),
                     game: None,
+                    world: None,
                 }
             }
             (operation, _) => operation,
@@ -217,6 +226,11 @@ impl Session {
         match (self.operations.get_mut(&id), notice) {
             (None, _) => return false,
             (Some(Operation::Running { game, .. }), Notice::Joined(joined)) => *game = Some(joined.clone()),
+            // Until the game has polled this event, its inputs are meant for the earlier visit, and fail there.
+            (Some(Operation::Running { game, world, .. }), Notice::Visit { visit, world: entered }) => {
+                *game = Some(MatchClient::clone(visit));
+                *world = Some(entered.clone());
+            }
             (Some(operation), Notice::Numbered(request)) => *operation = Operation::Numbered(request.clone()),
             (Some(_), _) => {}
         }

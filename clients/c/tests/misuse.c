@@ -66,6 +66,7 @@ static void expect_from_all(const linkstead_client* client, linkstead_status sta
         linkstead_match_input(client, 1, empty, 0, NULL, &id),
         linkstead_match_leave(client, 1, &id),
         linkstead_match_result(client, 1, 1, &id),
+        linkstead_zone_enter(client, 5, "hall", false, &id),
         linkstead_match_is_recovering(client, 1, &flag),
     };
     for (size_t at = 0; at < sizeof results / sizeof *results; ++at) CHECK(results[at] == status);

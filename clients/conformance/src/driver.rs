@@ -190,7 +190,7 @@ impl Driver {
         }
         ensure!(self.pending.is_empty(), "the commands {:?} never completed", self.pending);
         if let Some(line) =
-            self.unread.iter().find(|line| line.starts_with("push") || line.starts_with("value"))
+            self.unread.iter().find(|line| ["push", "value", "visit"].iter().any(|it| line.starts_with(it)))
         {
             bail!("unexpected `{line:.200}`");
         }

@@ -10,6 +10,7 @@ use linkstead::{
 
 use crate::items;
 use crate::messages::{Add, DESCRIPTORS, Everything, Note};
+use crate::room::Room;
 use crate::setup::ACCOUNT;
 use crate::tally::{Tally, Turns};
 
@@ -164,4 +165,5 @@ pub(crate) fn without_sessions() -> Builder {
         })
         .matches::<Tally>(|_| Ok(Hooks::new()))
         .matches::<Turns>(|_| Ok(Hooks::new()))
+        .zones::<Room>(|_| Ok(Hooks::new()))
 }

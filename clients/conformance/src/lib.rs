@@ -12,6 +12,7 @@ pub mod items;
 pub mod messages;
 mod proxy;
 mod random;
+pub mod room;
 pub mod scenarios;
 mod setup;
 pub mod tally;

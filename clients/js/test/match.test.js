@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, it, mock } from "node:test";
 
 import { CODES, connect, decodeMessage, encodeMessage, wire } from "../linkstead.js";
-import { MESSAGES, REFUSALS, applyDelta, joinMatch, matchResult, matchTicket, protocolsOf } from "../match.js";
+import { MESSAGES, REFUSALS, applyDelta, enterZone, joinMatch, matchResult, matchTicket, protocolsOf } from "../match.js";
 import { Gateways, failure, next } from "./double.js";
 
 /** @import { Client, MessageType } from "../linkstead.js" */
@@ -45,7 +45,7 @@ class Owner {
     this.far = far;
   }
 
-  /** Takes a frame that is already sent. @param {"ticket" | "join" | "input" | "ack" | "leave" | "result"} name */
+  /** Takes a frame that is already sent. @param {"ticket" | "join" | "input" | "ack" | "leave" | "result" | "enter"} name */
   async expect(name) {
     await settle();
     // The gateway responds to probes, even while the owner is frozen.
@@ -151,7 +151,8 @@ describe("the definitions", () => {
   });
 
   it("have the fields of the Rust client's messages", () => {
-    const structs = [...rust("message.rs").matchAll(/prost::Message\)\]\npub struct (\w+) \{([^}]*)\}/g)];
+    const source = rust("message.rs") + rust("zone.rs");
+    const structs = [...source.matchAll(/prost::Message\)\]\n(?:#.*\n)?pub struct (\w+) \{([^}]*)\}/g)];
     const camel = (/** @type {string} */ name) => name.replace(/_(.)/g, (_, char) => char.toUpperCase());
     const laterFieldsOf = (/** @type {string} */ name) => {
       const body = new RegExp(`(Timed|Polled)${name} {[^}]*`).exec(rust("timed.rs"))?.[0] ?? "";
@@ -572,5 +573,43 @@ describe("a match client", () => {
     await advance(10);
     const { kind, cause } = await failure(match.ended());
     assert.deepEqual([kind, cause.refusal], ["unreachable", "RECOVERING"]);
+  });
+
+  it("gives up the entry of a zone after the join timeout", async () => {
+    const { client, owner } = await open();
+    const entering = failure(enterZone(client, TYPE, "hall", { joinTimeoutMs: 200 }));
+    owner.refuse(await owner.expect("enter"), "RECOVERING");
+    await advance(200);
+    owner.refuse(await owner.expect("enter"), "RECOVERING");
+    const { kind, cause } = await entering;
+    assert.deepEqual([kind, cause.refusal], ["unreachable", "RECOVERING"]);
+  });
+
+  it("sends nothing more for a replaced or aborted entry of a zone", async () => {
+    const { client, owner } = await open();
+    const controller = new AbortController();
+    const first = failure(enterZone(client, TYPE, "hall"));
+    const second = failure(enterZone(client, TYPE, "hall", { signal: controller.signal }));
+    controller.abort();
+    assert.deepEqual([(await first).kind, (await second).name], ["replaced", "AbortError"]);
+    owner.refuse(await owner.expect("enter"), "RECOVERING");
+    owner.reply(await owner.expect("enter"), TICKET);
+    await owner.expectNothing(500);
+  });
+
+  it("follows a crossing without a timer, and stops when it is closed", async () => {
+    const { client, owner } = await open();
+    const entering = enterZone(client, TYPE, "hall");
+    owner.reply(await owner.expect("enter"), { ...TICKET, session: 5n });
+    owner.admit(await owner.expect("join"), 7n);
+    const world = await entering;
+
+    owner.push("Ended", { aborted: "departed" });
+    owner.reply(await owner.expect("enter"), { ...TICKET, session: 6n });
+    const join = await owner.expect("join");
+    world.close();
+    owner.refuse(join, "RECOVERING");
+    await owner.expectNothing(500);
+    assert.match((await world.ended()).message, /has left/);
   });
 });

@@ -11,6 +11,8 @@ local socket = require("socket")
 local Probe, messages = game.protocols.Probe, game.messages
 ---@type linkstead.Client?, linkstead.Match?
 local client, match
+---@type linkstead.ZoneClient?
+local world
 ---The buffer and the predictor hold the match's sum.
 ---@type linkstead.ServerClock?, linkstead.InterpolationBuffer?, linkstead.Predictor?
 local clock, buffer, predictor
@@ -135,17 +137,22 @@ local function print_state(state)
   lines.print("state", compat.unpack(words))
 end
 
+---@param joined linkstead.Match
+local function play(joined)
+  match = joined
+  clock = prediction.ServerClock.new(match.tick_rate)
+  buffer = prediction.InterpolationBuffer.new()
+  predictor = prediction.Predictor.new(0, function(sum, amount) return sum + amount end)
+  if match.state then print_state(match.state) end
+  match:on("state", print_state)
+end
+
 ---@type fun(id: string, match_type: linkstead.MatchType, match_id: integer?)
 local function join(id, match_type, match_id)
   matches.join(client, match_type, { match_id = match_id }):on_done(function(joined, err)
     if err then return print_error(id, err) end
-    match = joined
-    clock = prediction.ServerClock.new(match.tick_rate)
-    buffer = prediction.InterpolationBuffer.new()
-    predictor = prediction.Predictor.new(0, function(sum, amount) return sum + amount end)
     lines.print("reply", id, "-")
-    if match.state then print_state(match.state) end
-    match:on("state", print_state)
+    play(joined)
     match:ended():on_done(function(result)
       if result then lines.print("ended", encoded(messages.Amount, result.summary)) end
     end)
@@ -155,6 +162,34 @@ end
 function commands.join(id) join(id, game.matches.Tally) end
 
 function commands.join_turns(id, match_id) join(id, game.matches.Turns, tonumber(match_id)) end
+
+---@param visit linkstead.Visit
+local function begin_visit(visit)
+  lines.print("visit", hex(visit.zone), hex(visit.reason))
+  play(visit)
+end
+
+---@param cause linkstead.Error
+local function print_zone_end(cause)
+  lines.print("zone_ended", cause.name ~= "" and cause.name or cause.kind:upper(), hex(cause.reason or ""))
+end
+
+---@type fun(name: string, resume: boolean)
+local function enter(name, resume)
+  matches.enter_zone(client, game.matches.Room, unhex(name), { resume = resume }):on_done(function(entered, err)
+    if err then return print_zone_end(err) end
+    world = entered
+    begin_visit(world.visit)
+    world:on("visit", begin_visit)
+    world:ended():on_done(print_zone_end)
+  end)
+end
+
+function commands.enter(name) enter(name, false) end
+
+function commands.resume(name) enter(name, true) end
+
+function commands.leave(id) world:leave():on_done(printer(id, function() return "-" end)) end
 
 ---@type fun(applied: table): string
 local function describe_input(applied)

@@ -32,7 +32,7 @@ local INPUT_BYTES_MAX, INPUT_WINDOW, BASELINE_AGE_MAX = 1024, 64, 64
 local RETRY_MS, ACK_DELAY_MS, ATTEMPT_MS, STATE_TIMEOUT_MS, REPLY_TIMEOUT_MS = 100, 250, 1000, 1000, 10000
 -- The state timeout of an event-driven match, whose owner drops a connection that is silent for a minute.
 local IDLE_TIMEOUT_MS = 20000
-local JOIN_TIMEOUT_MS = 120000
+Match.JOIN_TIMEOUT_MS = 120000
 -- A repeated state is delivered if its time differs this much from the expected one.
 local CLOCK_ERROR_MAX_MS = 250
 local EMPTY, is_any, refused = protobuf.EMPTY, match_protocols.is_any, match_protocols.refused
@@ -57,7 +57,8 @@ function Match.join(client, match_type, ticket, options)
   local self = setmetatable({
     client = client, loop = loop, type = match_type, protocols = protocols, match_id = uint64.parse(ticket.match_id),
     join_request = { match_id = ticket.match_id, token = ticket.token, client = nonce },
-    join_timeout_ms = options.join_timeout_ms or JOIN_TIMEOUT_MS, events = Events.new(loop), first_join = loop:future(),
+    join_timeout_ms = options.join_timeout_ms or Match.JOIN_TIMEOUT_MS,
+    events = Events.new(loop), first_join = loop:future(),
     outcome = loop:future(), pending = {}, sequence = 0, epoch = 0, requested_epoch = 0, cooldown_until = 0,
     baselines = {}, decoded = {}, stats = { full_states = 0, delta_states = 0, rejoins = 0 },
   }, Match)

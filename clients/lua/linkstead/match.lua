@@ -1,6 +1,7 @@
--- The entry points of authoritative matches: tickets, joins and results.
+-- The entry points of authoritative matches: tickets, joins, results and zones.
 
 local Match = require("linkstead.joined_match")
+local ZoneClient = require("linkstead.zone_client")
 local errors = require("linkstead.errors")
 local match_protocols = require("linkstead.match_protocols")
 
@@ -51,7 +52,7 @@ end
 
 ---Makes a join the latest of its match type, and fails the previous one if that is pending. The previous one must
 ---send nothing more: its ticket may be the newer one, and would close this join's session.
----@type fun(client: linkstead.Client, module: integer): { is_replaced: boolean?, joining: linkstead.Match? }
+---@type fun(client: linkstead.Client, module: integer): { is_replaced: boolean?, joining: table? }
 local function begin_join(client, module)
   local previous = client.latest_joins[module] or {}
   previous.is_replaced = true
@@ -82,6 +83,25 @@ function match.join(client, match_type, options)
     join.joining = Match.join(client, match_type, ticket, options)
     return join.joining.first_join:await()
   end)
+end
+
+---Enters the zone `name`, and completes with a `linkstead.ZoneClient`. A player who is still in a zone continues there
+---instead, and its earlier client ends.
+---@param client linkstead.Client
+---@param match_type linkstead.MatchType
+---@param name string
+---@param options linkstead.ZoneOptions?
+---@return linkstead.Future
+function match.enter_zone(client, match_type, name, options)
+  options = options or {}
+  if type(options.join_timeout_ms or 0) ~= "number" then
+    local err = errors.new("bad_options", "failed to enter the zone: join_timeout_ms must be a number")
+    return client.loop:future():settle(nil, err)
+  end
+
+  local join = begin_join(client, match_type.module)
+  join.joining = ZoneClient.enter(client, match_type, name, options)
+  return join.joining.first_join
 end
 
 ---Requests the result of a match. The error is `NO_RESULT` while it runs.

@@ -39,6 +39,12 @@ local PROTOCOLS = {
   ack = { protocol = 4, notify = describe("Ack", "match_id:uint64 epoch:counter tick:counter") },
   leave = { protocol = 5, request = describe("Leave", "match_id:uint64 session:uint64") },
   result = { protocol = 6, request = ID, reply = RESULT },
+  enter = {
+    protocol = 7,
+    request = describe("Enter", "zone:string resume:bool client:fixed64 after:uint64"),
+    reply = describe("ZoneTicket", "match_id:uint64 token:bytes zone:string session:uint64 reason:string"),
+  },
+  exit = { protocol = 8, request = describe("Exit", "client:fixed64") },
   State = {
     protocol = 101,
     push = describe("State",

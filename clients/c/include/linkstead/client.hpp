@@ -3,6 +3,7 @@
 
 #include <linkstead/match.hpp>
 #include <linkstead/subscription.hpp>
+#include <linkstead/zone.hpp>
 
 namespace linkstead {
 
@@ -180,6 +181,18 @@ public:
     template <class Type>
     Match<const Type> join(const Type& type, const Ticket& ticket = {}) {
         return {dispatcher_, type, ticket};
+    }
+
+    /// Enters a zone. A player who is still in a zone continues there instead, and its earlier client ends.
+    template <class Type>
+    ZoneClient<const Type> enter(const Type& type, const std::string& name) {
+        return {dispatcher_, type, name, false};
+    }
+
+    /// Like `enter`, but first tries the zone in which the player logged out.
+    template <class Type>
+    ZoneClient<const Type> resume(const Type& type, const std::string& fallback) {
+        return {dispatcher_, type, fallback, true};
     }
 
     /// Requests a ticket without joining.

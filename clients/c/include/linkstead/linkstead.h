@@ -102,7 +102,7 @@ enum linkstead_event_kind
     LINKSTEAD_EVENT_KIND_VALUE = 13,
     // A ticket is ready: `body`, and the id of its match in `number`.
     LINKSTEAD_EVENT_KIND_TICKET = 14,
-    // A match is joined: `seat`.
+    // A match is joined: `seat`. In a zone, a visit begins: also `visit`.
     LINKSTEAD_EVENT_KIND_JOINED = 15,
     // A match has a new state: `state`.
     LINKSTEAD_EVENT_KIND_STATE = 16,
@@ -367,6 +367,14 @@ typedef struct linkstead_outcome {
     size_t player_count;
 } linkstead_outcome;
 
+// One stay in a zone.
+typedef struct linkstead_visit {
+    // A name such as "town", or "town#2" for a copy.
+    linkstead_text zone;
+    // Why the player is not where it was sent; otherwise empty.
+    linkstead_text reason;
+} linkstead_visit;
+
 // An event. The fields that its kind does not set are 0 or null.
 typedef struct linkstead_event {
     linkstead_event_kind kind;
@@ -385,6 +393,7 @@ typedef struct linkstead_event {
     const struct linkstead_state *state;
     const struct linkstead_applied *applied;
     const struct linkstead_outcome *outcome;
+    const struct linkstead_visit *visit;
 } linkstead_event;
 
 // Receives an event. It must return normally: no exception and no longjmp. It may call every function but
@@ -517,6 +526,15 @@ linkstead_status linkstead_match_join(const struct linkstead_client *client,
                                       struct linkstead_bytes ticket,
                                       uint64_t *id);
 
+// Enters the zone `name`; with `resume`, it first tries the one in which the player logged out. The operation is used
+// like that of linkstead_match_join, but has a JOINED event for each visit, where ticks and sequence numbers start
+// again. It ends with FAILED, such as NO_ZONE with the server's `reason`.
+linkstead_status linkstead_zone_enter(const struct linkstead_client *client,
+                                      int32_t module_id,
+                                      linkstead_text name,
+                                      bool resume,
+                                      uint64_t *id);
+
 // Sends an input to the match of the operation `joined`, which must have had its JOINED event. The new operation ends
 // with APPLIED or FAILED. `seen_tick` is the tick on the player's screen, or LINKSTEAD_NEWEST_TICK. `sequence`, which
 // may be null, receives the input's number for linkstead_predictor_predict, or 0 if it was not sent.
@@ -529,6 +547,7 @@ linkstead_status linkstead_match_input(const struct linkstead_client *client,
 
 // Gives up the seat for good once all inputs are answered. The new operation ends with an empty REPLY or FAILED, and
 // `joined` ends with ENDED or the error LEFT.
+// In a zone, it logs the player out at once, also during a crossing, and replies once the payload is saved.
 linkstead_status linkstead_match_leave(const struct linkstead_client *client,
                                        uint64_t joined,
                                        uint64_t *id);

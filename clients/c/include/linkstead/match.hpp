@@ -93,20 +93,10 @@ public:
     Match() = default;
 
     Match(const std::shared_ptr<detail::Dispatcher>& dispatcher, const Type& type, const Ticket& ticket) {
-        shared_->name = type.name;
-        const std::weak_ptr<Shared> weak = shared_;
-        const auto on_event = [weak](const linkstead_event& event) {
-            const auto shared = weak.lock();
-            return shared ? shared->receive(event) : std::nullopt;
-        };
-        const auto on_error = [weak](const Error& error) {
-            if (const auto shared = weak.lock()) detail::call(shared->on_end, error);
-        };
-        const auto join = [&](linkstead_client* client, std::uint64_t* id) {
+        open(dispatcher, type, [&](linkstead_client* client, std::uint64_t* id) {
             return linkstead_match_join(client, type.module_id, ticket.match_id, detail::borrow(ticket.token),
                                         id);
-        };
-        operation_ = {dispatcher, dispatcher->start({on_event, on_error}, join)};
+        });
     }
 
     void on_joined(std::function<void(const linkstead_seat&)> handler) {
@@ -159,8 +149,14 @@ public:
     }
 
 private:
+    template <class>
+    friend class ZoneClient;
+
     struct Shared {
         const char* name = "";
+        bool is_zone = false;
+        std::string zone;
+        std::string reason;
         std::optional<linkstead_seat> seat;
         std::optional<State<Entity>> state;
         std::function<void(const linkstead_seat&)> on_joined;
@@ -169,6 +165,12 @@ private:
 
         std::optional<Error> receive(const linkstead_event& event) {
             if (event.kind == LINKSTEAD_EVENT_KIND_JOINED) {
+                // The events of a library without zones lack the field `visit`.
+                if (is_zone) {
+                    zone = event.visit->zone;
+                    reason = event.visit->reason;
+                    state.reset();
+                }
                 detail::call(on_joined, seat.emplace(*event.seat));
             } else if (event.kind == LINKSTEAD_EVENT_KIND_STATE) {
                 auto next = decode_state<Entity>(*event.state);
@@ -180,6 +182,20 @@ private:
             return std::nullopt;
         }
     };
+
+    template <class Begin>
+    void open(const std::shared_ptr<detail::Dispatcher>& dispatcher, const Type& type, const Begin& begin) {
+        shared_->name = type.name;
+        const std::weak_ptr<Shared> weak = shared_;
+        const auto on_event = [weak](const linkstead_event& event) {
+            const auto shared = weak.lock();
+            return shared ? shared->receive(event) : std::nullopt;
+        };
+        const auto on_error = [weak](const Error& error) {
+            if (const auto shared = weak.lock()) detail::call(shared->on_end, error);
+        };
+        operation_ = {dispatcher, dispatcher->start({on_event, on_error}, begin)};
+    }
 
     template <class Begin>
     void start(detail::Listener listener, const Begin& begin) {

@@ -43,7 +43,7 @@ pub enum EventKind {
     Value = 13,
     /// A ticket is ready: `body`, and the id of its match in `number`.
     Ticket = 14,
-    /// A match is joined: `seat`.
+    /// A match is joined: `seat`. In a zone, a visit begins: also `visit`.
     Joined = 15,
     /// A match has a new state: `state`.
     State = 16,
@@ -72,6 +72,7 @@ pub struct Event {
     state: *const State,
     applied: *const Applied,
     outcome: *const Outcome,
+    visit: *const Visit,
 }
 
 /// A successful login or resume.
@@ -108,6 +109,15 @@ pub struct Seat {
     is_spectator: bool,
     /// The ticks per second, or 0 for an event-driven match.
     tick_rate: u32,
+}
+
+/// One stay in a zone.
+#[repr(C)]
+pub struct Visit {
+    /// A name such as "town", or "town#2" for a copy.
+    zone: Text,
+    /// Why the player is not where it was sent; otherwise empty.
+    reason: Text,
 }
 
 /// An encoded entity. This struct never grows.
@@ -208,6 +218,12 @@ pub(super) fn lend(delivery: &Delivery, receive: impl FnOnce(&Event)) {
             receive(&Event { number: ticket.match_id, ..event.with_body(&ticket.token) })
         }
         Notice::Joined(game) => receive(&Event { seat: &Seat::of(game), ..event }),
+        Notice::Visit { visit, .. } => {
+            let zone = terminated(visit.zone());
+            let reason = terminated(visit.reason());
+            let texts = Visit { zone: Text::of(&zone), reason: Text::of(&reason) };
+            receive(&Event { seat: &Seat::of(visit), visit: &texts, ..event });
+        }
         Notice::State(state) => lend_state(state, |state| receive(&Event { state, ..event })),
         Notice::Applied(reply) => {
             let body = reply.outcome.as_ref().map_or(&[][..], |Raw(body)| body);
@@ -236,6 +252,7 @@ impl Event {
             state: null(),
             applied: null(),
             outcome: null(),
+            visit: null(),
         }
     }
 
@@ -260,7 +277,7 @@ fn kind(notice: &Notice) -> EventKind {
         Notice::Numbered(_) => EventKind::Numbered,
         Notice::Value(_) => EventKind::Value,
         Notice::Ticket(_) => EventKind::Ticket,
-        Notice::Joined(_) => EventKind::Joined,
+        Notice::Joined(_) | Notice::Visit { .. } => EventKind::Joined,
         Notice::State(_) => EventKind::State,
         Notice::Applied(_) => EventKind::Applied,
         Notice::Ended(_) => EventKind::Ended,

@@ -1,12 +1,12 @@
-//! The functions of real-time and turn-based matches.
+//! The functions of real-time and turn-based matches, and of zones.
 
 use std::mem::MaybeUninit;
 
-use client::arena::MatchClient;
 use client::arena::message::Ticket;
+use client::arena::{MatchClient, ZoneClient};
 
 use super::client::{Handle, begin, with_open};
-use super::{Bytes, Status, produce};
+use super::{Bytes, Status, Text, produce};
 use crate::operations;
 use crate::queue::Notice;
 use crate::raw::Raw;
@@ -47,6 +47,30 @@ pub extern "C" fn linkstead_match_join(
     })
 }
 
+/// Enters the zone `name`; with `resume`, it first tries the one in which the player logged out. The operation is used
+/// like that of linkstead_match_join, but has a JOINED event for each visit, where ticks and sequence numbers start
+/// again. It ends with FAILED, such as NO_ZONE with the server's `reason`.
+#[unsafe(no_mangle)]
+pub extern "C" fn linkstead_zone_enter(
+    client: Option<&Handle>,
+    module_id: i32,
+    name: Text,
+    resume: bool,
+    id: Option<&mut MaybeUninit<u64>>,
+) -> Status {
+    begin(client, id, |session| {
+        let name = name.read()?.to_owned();
+        session.start(move |client, events| async move {
+            let world = if resume {
+                ZoneClient::resume(&client, module_id, &name).await?
+            } else {
+                ZoneClient::enter(&client, module_id, &name).await?
+            };
+            operations::follow(world, events).await
+        })
+    })
+}
+
 /// Sends an input to the match of the operation `joined`, which must have had its JOINED event. The new operation ends
 /// with APPLIED or FAILED. `seen_tick` is the tick on the player's screen, or LINKSTEAD_NEWEST_TICK. `sequence`, which
 /// may be null, receives the input's number for linkstead_predictor_predict, or 0 if it was not sent.
@@ -77,6 +101,7 @@ pub extern "C" fn linkstead_match_input(
 
 /// Gives up the seat for good once all inputs are answered. The new operation ends with an empty REPLY or FAILED, and
 /// `joined` ends with ENDED or the error LEFT.
+/// In a zone, it logs the player out at once, also during a crossing, and replies once the payload is saved.
 #[unsafe(no_mangle)]
 pub extern "C" fn linkstead_match_leave(
     client: Option<&Handle>,
@@ -85,8 +110,12 @@ pub extern "C" fn linkstead_match_leave(
 ) -> Status {
     begin(client, id, |session| {
         let game = session.game(joined)?.clone();
+        let world = session.world(joined);
         session.start(|_, _| async move {
-            game.leave().await?;
+            match world {
+                Some(world) => world.leave().await?,
+                None => game.leave().await?,
+            }
             Ok(Notice::Reply(bytes::Bytes::new()))
         })
     })

@@ -14,6 +14,7 @@ mod requests;
 mod sessions;
 mod turns;
 mod views;
+mod zones;
 
 use futures_util::future::LocalBoxFuture;
 
@@ -46,6 +47,8 @@ pub const ALL: &[Scenario] = scenarios! {
     views: changes, deltas, refused, resume, reconnect, drained_gateway, provider_loss, restarts;
     matches: state_deltas, rejoin, silent_connection, named_rejection, ticket_after_a_wait;
     turns: several_matches, overlapping_joins, idle_clock, corrected_clock;
+    zones: entry, repeated_entry, crossing, refused_crossing, lost_push, lost_connection, ended_before_the_join,
+        restart, second_login, leave_and_resume, leave_while_crossing, logout_by_the_rules;
     limits: requests_in_flight;
     prediction: replay, interpolation;
     data: pages;

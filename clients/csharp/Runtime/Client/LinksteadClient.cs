@@ -229,7 +229,7 @@ namespace Linkstead
         private TimeSpan TimeoutOrDefault(TimeSpan? timeout) =>
             timeout <= TimeSpan.Zero ? throw new ArgumentOutOfRangeException(nameof(timeout), "a timeout must be positive") : timeout ?? Options.RequestTimeout;
 
-        private LinksteadException ClosedError() => CloseCause!.Causing(ErrorKind.Closed, "the client is closed", Retry.Never);
+        internal LinksteadException ClosedError() => CloseCause!.Causing(ErrorKind.Closed, "the client is closed", Retry.Never);
 
         /// <summary>Sends or holds a message, which is one-way if it has no callback. Returns why it cannot, or null.</summary>
         private LinksteadException? Submit(long type, byte[] body, double deadline, Replied? replied)

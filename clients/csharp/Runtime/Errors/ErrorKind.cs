@@ -47,6 +47,8 @@ namespace Linkstead
         MatchLeft,
         /// <summary>The match's new owner lacks inputs that were answered as predicted.</summary>
         InputsLost,
+        /// <summary>The player is in no zone; <see cref="LinksteadException.Reason"/> is empty after an ordinary logout.</summary>
+        NoZone,
     }
 
     /// <summary>Specifies whether a retry can succeed.</summary>

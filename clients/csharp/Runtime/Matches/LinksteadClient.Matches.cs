@@ -62,10 +62,28 @@ namespace Linkstead
                     task.TrySetResult(new MatchResult<TSummary>(result, type.Summary))),
                 cancellationToken);
 
+        /// <summary>
+        /// Enters a zone; with <paramref name="resume"/>, first tries the one in which the player logged out. A player who is still in
+        /// a zone continues there instead, and its earlier client ends.
+        /// </summary>
+        public Task<ZoneClient<TInput, TReply, TEntity, TSummary>> EnterZoneAsync<TInput, TReply, TEntity, TSummary>(
+            MatchType<TInput, TReply, TEntity, TSummary> type, string name, bool resume = false, CancellationToken cancellationToken = default)
+            where TInput : class, IMessage where TReply : class, IMessage where TEntity : class, IMessage where TSummary : class, IMessage =>
+            Start<ZoneClient<TInput, TReply, TEntity, TSummary>>(
+                task =>
+                {
+                    _ = name ?? throw new ArgumentNullException(nameof(name));
+                    BeginJoin(type.ModuleId, task);
+                    new ZoneClient<TInput, TReply, TEntity, TSummary>(this, type, name, resume, task).Follow();
+                },
+                cancellationToken);
+
         internal static LinksteadException MatchLeftError() =>
             new(ErrorKind.MatchLeft, "this client has left the match, or joined another of its type");
 
         internal bool TrySend(long type, byte[] body) => Submit(type, body, Clock.Never, null) == null;
+
+        internal void AddMatch(int module, IMatch match) => _matches.Add((module, match));
 
         internal void RemoveMatch(IMatch match) => _matches.RemoveAll(it => it.Match == match);
 
@@ -90,7 +108,7 @@ namespace Linkstead
         private void Join<TInput, TReply, TEntity, TSummary>(
             MatchType<TInput, TReply, TEntity, TSummary> type, MatchTicket ticket, TaskCompletionSource<Match<TInput, TReply, TEntity, TSummary>> task)
             where TInput : class, IMessage where TReply : class, IMessage where TEntity : class, IMessage where TSummary : class, IMessage =>
-            _matches.Add((type.ModuleId, new Match<TInput, TReply, TEntity, TSummary>(this, type, ticket, task)));
+            AddMatch(type.ModuleId, new Match<TInput, TReply, TEntity, TSummary>(this, type, ticket, task));
 
         private void PollMatches()
         {

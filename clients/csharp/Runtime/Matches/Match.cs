@@ -106,6 +106,14 @@ namespace Linkstead
         /// <summary>Completes with the result, or fails with the error that ended this client's part first.</summary>
         public Task<MatchResult<TSummary>> Ended => _ended.Task;
 
+        /// <summary>For a visit to a zone, a name such as <c>town</c>, or <c>town#2</c> for a copy; otherwise empty.</summary>
+        public string Zone { get; internal set; } = "";
+
+        /// <summary>For a visit to a zone, why the player is not where it was sent; otherwise empty.</summary>
+        public string Reason { get; internal set; } = "";
+
+        internal IVisitOwner? Owner { get; set; }
+
         bool IMatch.HasJoined => _hasJoined;
 
         /// <summary>Disconnects from the match, but keeps the seat. Pending tasks fail at the next poll.</summary>
@@ -127,7 +135,7 @@ namespace Linkstead
         void IMatch.Poll()
         {
             var now = Clock.Now;
-            if (_firstJoin.Task.IsCanceled || _firstJoin.Task.IsFaulted) Dispose();
+            if (_firstJoin.Task.IsCanceled || _firstJoin.Task.IsFaulted || Owner?.IsAbandoned == true) Dispose();
             if (_isFinished) return;
             var oldestRequest = (_inputs.Count > 0 ? _inputs[0].Sent : _leave)?.SentAt ?? Clock.Never;
             var idleTimeoutMs = _checksClock ? StateTimeoutMs : IdleTimeoutMs;
@@ -215,6 +223,7 @@ namespace Linkstead
             _client.ReplaceOlderMatches(_type.ModuleId, this);
             // Not deferred, so that the game can subscribe before the next state.
             _firstJoin.TrySetResult(this);
+            Owner?.OnJoined();
         }
 
         private void OnFailed(LinksteadException error, bool isLatest)
@@ -302,6 +311,7 @@ namespace Linkstead
             else _client.Dispatcher.Fail(_ended, _endCause);
             if (_endCause.Kind is ErrorKind.MatchLeft or ErrorKind.MatchEnded) _client.Dispatcher.Complete(_left, true);
             else _client.Dispatcher.Fail(_left, _endCause);
+            if (Owner is { } owner) _client.Dispatcher.Raise(owner.OnFinished, _endCause);
         }
 
         /// <summary>Repeated attempts to join, or to fetch the result.</summary>

@@ -14,6 +14,8 @@ namespace Linkstead
         Ack = 4,
         Leave = 5,
         Result = 6,
+        Enter = 7,
+        Exit = 8,
         State = 101,
         Moved = 102,
         Ended = 103,

@@ -27,7 +27,9 @@ namespace Tests
         private static LoginStorage? _storage;
         private static DirectoryInfo? _store;
         private static LinksteadClient? _client;
-        private static Match<Amount, Amount, Piece, Amount>? _match;
+        private static Func<Amount, Task<InputReply<Amount>>>? _input;
+        private static Func<ulong, ulong, Task<InputReply<Amount>>>? _predict;
+        private static ZoneClient<Amount, Amount, Piece, Empty>? _world;
         private static ServerClock? _clock;
 
         /// <summary>It and the predictor hold the match's sum.</summary>
@@ -78,11 +80,10 @@ namespace Tests
                 case "rows": Complete(words[1], Rows); break;
                 case "join": Complete(words[1], () => Join(Matches.Tally, 0)); break;
                 case "join_turns": Complete(words[1], () => Join(Matches.Turns, Number(words[2]))); break;
-                case "input": Complete(words[1], () => Describe(_match!.SendInputAsync(Amount.Codec.Decode(Bytes(words[2]))))); break;
-                case "predict":
-                    Complete(words[1], () => Describe(_match!.SendInputAsync(new Amount { Value = Number(words[2]) }, Number(words[3]))));
-                    _predictor!.Predict(_match!.Sequence, Number(words[2]));
-                    break;
+                case "enter" or "resume": Enter(Encoding.UTF8.GetString(Bytes(words[1])), words[0] == "resume"); break;
+                case "leave": Complete(words[1], Leave); break;
+                case "input": Complete(words[1], () => Describe(_input!(Amount.Codec.Decode(Bytes(words[2]))))); break;
+                case "predict": Complete(words[1], () => Describe(_predict!(Number(words[2]), Number(words[3])))); break;
                 case "predicted": Print($"reply {words[1]} {_predictor!.State}"); break;
                 case "elapsed": Print($"reply {words[1]} {(long)_clock!.Elapsed(Watch.Elapsed).TotalMilliseconds}"); break;
                 case "sample":
@@ -187,18 +188,60 @@ namespace Tests
 
         private static async Task<string> Join(MatchType<Amount, Amount, Piece, Amount> type, ulong matchId)
         {
-            _match = await _client!.JoinMatchAsync(type, matchId);
-            _clock = new ServerClock(_match.TickRate);
-            _buffer = new InterpolationBuffer<ulong>();
-            _predictor = new Predictor<ulong, ulong>(0, (sum, amount) => sum + amount);
-            _match.StateReceived += PrintState;
-            if (_match.State != null) PrintState(_match.State);
-            _ = _match.Ended.ContinueWith(
+            var match = await _client!.JoinMatchAsync(type, matchId);
+            Play(match);
+            _ = match.Ended.ContinueWith(
                 ended => Print($"ended {Hex(ended.Result.Summary ?? new Amount())}"),
                 CancellationToken.None,
                 TaskContinuationOptions.ExecuteSynchronously | TaskContinuationOptions.OnlyOnRanToCompletion,
                 TaskScheduler.Default);
             return "-";
+        }
+
+        private static async void Enter(string name, bool resume)
+        {
+            LinksteadException end;
+            try
+            {
+                _world = await _client!.EnterZoneAsync(Matches.Room, name, resume);
+                BeginVisit(_world.Visit);
+                _world.VisitStarted += BeginVisit;
+                end = await _world.Ended;
+            }
+            catch (LinksteadException error)
+            {
+                end = error;
+            }
+            var cause = end.Kind switch { ErrorKind.NoZone => "NO_ZONE", ErrorKind.MatchLeft => "LEFT", _ => end.Game?.Name };
+            Print($"zone_ended {cause} {Hex(Encoding.UTF8.GetBytes(end.Reason))}");
+        }
+
+        private static async Task<string> Leave()
+        {
+            await _world!.LeaveAsync();
+            return "-";
+        }
+
+        private static void BeginVisit(Match<Amount, Amount, Piece, Empty> visit)
+        {
+            Print($"visit {Hex(Encoding.UTF8.GetBytes(visit.Zone))} {Hex(Encoding.UTF8.GetBytes(visit.Reason))}");
+            Play(visit);
+        }
+
+        private static void Play<TSummary>(Match<Amount, Amount, Piece, TSummary> match) where TSummary : class, IMessage
+        {
+            _input = amount => match.SendInputAsync(amount);
+            _predict = (amount, seenTick) =>
+            {
+                var reply = match.SendInputAsync(new Amount { Value = amount }, seenTick);
+                _predictor!.Predict(match.Sequence, amount);
+                return reply;
+            };
+            _clock = new ServerClock(match.TickRate);
+            _buffer = new InterpolationBuffer<ulong>();
+            _predictor = new Predictor<ulong, ulong>(0, (sum, amount) => sum + amount);
+            match.StateReceived += PrintState;
+            if (match.State != null) PrintState(match.State);
         }
 
         private static async Task<string> Describe(Task<InputReply<Amount>> input)

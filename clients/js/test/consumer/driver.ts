@@ -6,8 +6,8 @@ import { createInterface } from "node:readline";
 import { LinksteadError, connect, decodeMessage, encodeMessage } from "linkstead";
 import type { Cause, Client, Input, Login, MessageType, Rpc } from "linkstead";
 import { credential, guest } from "linkstead/login.js";
-import { joinMatch } from "linkstead/match.js";
-import type { Match } from "linkstead/match.js";
+import { MatchError, enterZone, joinMatch } from "linkstead/match.js";
+import type { Match, ZoneClient } from "linkstead/match.js";
 import { InterpolationBuffer, Predictor, ServerClock } from "linkstead/prediction.js";
 import { subscribe } from "linkstead/view.js";
 import type { Subscription } from "linkstead/view.js";
@@ -18,7 +18,8 @@ import type { Amount, Note, Piece } from "./conformance.js";
 let client: Client;
 let login: Login | undefined;
 let retryFirstLogin = false;
-let match: Match<Amount, Amount, Piece, Amount>;
+let match: Match<Amount, Amount, Piece, unknown>;
+let world: ZoneClient<Amount, Amount, Piece, unknown>;
 let clock: ServerClock;
 /** It and the predictor hold the match's sum. */
 let buffer: InterpolationBuffer<bigint>;
@@ -95,15 +96,35 @@ async function rows(): Promise<string> {
 }
 
 async function join(type: typeof matches.Tally, matchId: bigint): Promise<string> {
-  match = await joinMatch(client, type, { matchId });
+  const joined = await joinMatch(client, type, { matchId });
+  play(joined);
+  // A later join ends this one with an error.
+  joined.ended().then(({ summary }) => summary && print("ended", encode(messages.Amount, summary)), () => {});
+  return "-";
+}
+
+async function enter(name: string, resume: boolean): Promise<Error> {
+  const begin = (visit: typeof world.visit) => {
+    print("visit", hex(visit.zone), hex(visit.reason));
+    play(visit);
+  };
+  world = await enterZone(client, matches.Room, name, { resume });
+  begin(world.visit);
+  world.on("visit", begin);
+  return world.ended();
+}
+
+function printZoneEnd(end: Error) {
+  print("zone_ended", end instanceof MatchError ? `${end.refusal || end.kind.toUpperCase()} ${hex(end.reason)}` : end);
+}
+
+function play(joined: typeof match) {
+  match = joined;
   clock = new ServerClock(match.tickRate);
   buffer = new InterpolationBuffer();
   predictor = new Predictor(0n, (sum, amount: bigint) => sum + amount);
   match.on("state", printState);
   if (match.state) printState(match.state);
-  // A later join ends this one with an error.
-  match.ended().then(({ summary }) => summary && print("ended", encode(messages.Amount, summary)), () => {});
-  return "-";
 }
 
 function printState(state: NonNullable<typeof match.state>) {
@@ -135,6 +156,7 @@ const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
   rows,
   join: () => join(matches.Tally, 0n),
   join_turns: ([matchId]) => join(matches.Turns, BigInt(matchId)),
+  leave: () => world.leave().then(() => "-"),
   account: async () => hex(client.account),
   is_new: async () => String(client.isNewAccount),
   current: async ([id]) => encode(messages.Note, await subscriptions.get(id)!.ready()),
@@ -166,6 +188,8 @@ for await (const line of createInterface({ input: process.stdin })) {
   const [command, ...args] = line.split(" ");
   if (command === "connect") open(args);
   else if (command === "credential") setCredential(args);
+  else if (command === "enter") enter(bytes(args[0]).toString(), false).then(printZoneEnd, printZoneEnd);
+  else if (command === "resume") enter(bytes(args[0]).toString(), true).then(printZoneEnd, printZoneEnd);
   else if (command === "subscribe") watch(args);
   else if (command === "unsubscribe") {
     subscriptions.get(args[0])!.close();

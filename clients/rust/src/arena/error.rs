@@ -55,6 +55,9 @@ pub enum MatchError {
         /// The latest failure.
         last: Box<MatchError>,
     },
+    /// The player is in no zone, for this reason of the server. It is empty after an ordinary logout.
+    #[error("the player is in no zone: {}", if .0.is_empty() { "logged out" } else { .0.as_str() })]
+    NoZone(String),
 }
 
 impl MatchError {

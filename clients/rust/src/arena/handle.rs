@@ -207,7 +207,7 @@ impl MatchClient {
         until_replaced(client, module, pin!(Self::enter(client, module, ticket, options))).await
     }
 
-    async fn enter(
+    pub(super) async fn enter(
         client: &Client,
         module: i32,
         ticket: Ticket,
@@ -316,6 +316,11 @@ impl MatchClient {
         }
     }
 
+    /// Ends this client and its clones without a request.
+    pub(super) fn close(&self) {
+        self.shared.session.lock().finish(Err(MatchError::Left));
+    }
+
     /// Returns the counters.
     pub fn stats(&self) -> MatchStats {
         self.shared.session.lock().stats
@@ -324,11 +329,11 @@ impl MatchClient {
 
 /// Runs a join until a later one of the module begins. It must send nothing more then: its ticket may be the newer
 /// one, and would close the later join's session.
-async fn until_replaced(
+pub(super) async fn until_replaced<T>(
     client: &Client,
     module: i32,
-    join: impl Future<Output = Result<MatchClient, MatchError>>,
-) -> Result<MatchClient, MatchError> {
+    join: impl Future<Output = Result<T, MatchError>>,
+) -> Result<T, MatchError> {
     let replaced = client.matches().begin_join(ModuleId(module));
     tokio::select! {
         biased;

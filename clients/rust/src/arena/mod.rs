@@ -1,4 +1,5 @@
-//! The client side of authoritative matches. [`MatchClient`] plays or watches one.
+//! The client side of authoritative matches. [`MatchClient`] plays or watches one, and [`ZoneClient`]
+//! follows a player through zones.
 
 mod error;
 mod handle;
@@ -8,6 +9,7 @@ pub mod prediction;
 mod routes;
 mod session;
 mod states;
+mod zone;
 
 pub use error::MatchError;
 pub use handle::{MatchClient, MatchOptions, MatchStats, PendingInput};
@@ -16,3 +18,4 @@ pub(crate) use routes::Routes;
 pub use states::MatchState;
 #[doc(inline)]
 pub use wire::arena::{Refusal, delta, message, timed};
+pub use zone::{Visit, ZoneClient};

@@ -19,3 +19,4 @@ mod requests;
 mod resume;
 mod retry_time;
 mod subscriptions;
+mod zones;

@@ -1,6 +1,7 @@
 //! The driver of the Rust client.
 
 mod seat;
+mod world;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,11 +24,13 @@ use prost::Message;
 use tokio::task::JoinHandle;
 
 use crate::seat::Seat;
+use crate::world::World;
 
 #[derive(Default)]
 struct Driver {
     client: Option<Client>,
     seat: Arc<Mutex<Option<Seat>>>,
+    world: World,
     /// By command id, each with the task that prints its values.
     subscriptions: BTreeMap<String, (Subscription<Note>, JoinHandle<()>)>,
     first_retries_max: u32,
@@ -68,6 +71,10 @@ impl Driver {
             ["rows", id] => println!("reply {id} {}", rows(self.client()?).await?),
             ["join", id] => self.join(id, Tally::MODULE, 0)?,
             ["join_turns", id, match_id] => self.join(id, Turns::MODULE, match_id.parse()?)?,
+            [command @ ("enter" | "resume"), name] => {
+                self.world.enter(self.client()?.clone(), text(name)?, command == "resume", self.seat.clone());
+            }
+            ["leave", id] => self.world.leave(id.to_owned())?,
             ["input" | "predict" | "predicted" | "elapsed" | "sample", ..] => {
                 self.seat.lock().as_ref().context("no match is joined")?.run(words)?;
             }

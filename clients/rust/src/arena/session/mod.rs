@@ -27,7 +27,8 @@ use crate::link::Link;
 use crate::{Client, Error};
 
 /// The delay before a failed request is repeated.
-const RETRY_DELAY: std::ops::Range<Duration> = Duration::from_millis(70)..Duration::from_millis(130);
+pub(super) const RETRY_DELAY: std::ops::Range<Duration> =
+    Duration::from_millis(70)..Duration::from_millis(130);
 /// A join or a request for the result is repeated after this long without a reply. A late reply still counts.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Attempts whose replies are still accepted.
