@@ -190,6 +190,26 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} runs more than twice the mean number of {{ $labels.type }} matches. Check the other hosts in linkstead match list; move matches with linkstead match handover."
+      - alert: LinksteadZoneRestarted
+        expr: increase(linkstead_zone_restarts_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} restarted a {{ $labels.type }} zone after a failure of its rules. Its log names the zone and the cause; fix the rules, and roll the build out."
+      - alert: LinksteadZoneFailed
+        expr: increase(linkstead_zone_failures_total[10m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} closed a {{ $labels.type }} zone after failures, and sent its players back. Its log names the zone and the cause; fix the rules, or start a host of its build."
+      - alert: LinksteadZonePlayersStranded
+        expr: increase(linkstead_zone_crossings_total{outcome="stranded"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} logged players out because no {{ $labels.type }} zone took them. Look for full, closed and orphaned zones in linkstead zone list."
+      - alert: LinksteadZoneMessagesDropped
+        expr: increase(linkstead_zone_messages_dropped_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} did not apply messages to a {{ $labels.type }} zone: {{ $labels.cause }}. Its log names the zone; run linkstead zone show."
       - alert: LinksteadControlOwnershipDrift
         expr: linkstead_control_ownership_drift > 0
         for: 2m

@@ -372,3 +372,44 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: linkstead, store: google }
             exp_annotations: { summary: "linkstead has accepted no notification of the store google for an hour, and has refused some, so refunds may be lost. The log gives the cause; check the root, audience, sender and package name." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_zone_restarts_total{type="t",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_zone_restarts_total{type="t",job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadZoneRestarted
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "bad restarted a t zone after a failure of its rules. Its log names the zone and the cause; fix the rules, and roll the build out." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_zone_failures_total{type="t",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_zone_failures_total{type="t",job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadZoneFailed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: linkstead, instance: bad, type: t }
+            exp_annotations: { summary: "bad closed a t zone after failures, and sent its players back. Its log names the zone and the cause; fix the rules, or start a host of its build." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_zone_crossings_total{type="t",outcome="stranded",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_zone_crossings_total{type="t",outcome="stranded",job="linkstead",instance="good"}', values: 3x30 }
+      - { series: 'linkstead_zone_crossings_total{type="t",outcome="arrived",job="linkstead",instance="good"}', values: 0+5x30 }
+    alert_rule_test:
+      - alertname: LinksteadZonePlayersStranded
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t, outcome: stranded }
+            exp_annotations: { summary: "bad logged players out because no t zone took them. Look for full, closed and orphaned zones in linkstead zone list." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_zone_messages_dropped_total{type="t",cause="set_aside",job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_zone_messages_dropped_total{type="t",cause="set_aside",job="linkstead",instance="good"}', values: 3x30 }
+    alert_rule_test:
+      - alertname: LinksteadZoneMessagesDropped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t, cause: set_aside }
+            exp_annotations: { summary: "bad did not apply messages to a t zone: set_aside. Its log names the zone; run linkstead zone show." }

@@ -97,6 +97,9 @@ enum Command {
     /// List, show, move, end or replay authoritative matches.
     #[command(subcommand, alias = "matches")]
     Match(matches::Command),
+    /// List, move, close or reset zones, and move their players.
+    #[command(subcommand, alias = "zones")]
+    Zone(matches::zones::Command),
     /// Audit the ledger of a game that uses the kit.
     #[command(subcommand)]
     Economy(economy::Command),
@@ -237,6 +240,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
         Command::Call(call) => call::run(&call).await,
         Command::Record(command) => record::run(command).await,
         Command::Match(command) => matches::run(command).await,
+        Command::Zone(command) => matches::zones::run(command).await,
         Command::Economy(command) => economy::run(command).await,
         Command::Lookup(lookup) => control::lookup(&lookup).await,
         Command::Locks(command) => locks::run(command).await,

@@ -129,7 +129,7 @@ async function draw(notice = "") {
 
 /** @param {Page} page @param {View} current */
 function drawNavigation(page, current) {
-  const offered = VIEWS.filter((it) => !it.optional || page.offers(it.needs ?? ""));
+  const offered = VIEWS.filter((it) => !it.optional || page.offers(it.needs ?? "", it.builtin));
   const entries = offered.filter((it) => !it.permission || page.session[it.permission]).flatMap((view) => {
     const count = view.name === "approvals" && pending > 0 && el("span", { class: "badge warn" }, String(pending));
     const attributes = { href: page.href(view.name), "aria-current": view === current ? "page" : "false" };

@@ -38,7 +38,7 @@ const TIME_MAX_MS = 8.64e15;
  * @param {Page} page
  * @param {string} id
  */
-const hasBuiltin = (page, id) => page.functions.some((it) => it.id === id && it.builtin);
+const hasBuiltin = (page, id) => page.offers(id, true);
 
 /** @param {Page} page @param {number | bigint} id @param {() => unknown} after */
 function handoverButton(page, id, after) {
@@ -152,7 +152,7 @@ async function list(page, refresh) {
       type,
       matchCount(shown, total),
       table(shown, (it) => it.id, t("noMatches"), [
-        [t("match"), (it) => link(page.href("matches", { id: String(it.id) }), mono(it.id))],
+        [t("match"), (it) => link(page.href("matches", { id: String(it.id) }), mono(it.zone ?? it.id))],
         [t("state"), (it) => badge(it.state)],
         [t("host"), (it) => mono(it.node)],
         [t("tick"), (it) => mono(it.tick)],
@@ -229,7 +229,7 @@ async function detail(page, id, refresh) {
   const buttons = row(
     action(t("refreshMatch"), refresh),
     head?.state === "running" && handoverButton(page, id, refresh),
-    head && !result && endButton(page, id, refresh),
+    head && !head.zone && !result && endButton(page, id, refresh),
     link(page.href("matches"), t("allMatches")),
   );
   return [

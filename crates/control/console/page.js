@@ -57,8 +57,8 @@ export class Page {
   }
 
   /** Returns whether the game has a function. @param {string} id */
-  offers(id) {
-    return this.functions.some((it) => it.id === id);
+  offers(id, onlyBuiltin = false) {
+    return this.functions.some((it) => it.id === id && (it.builtin || !onlyBuiltin));
   }
 
   /** Returns the reason that the operator cannot call a function, or "". @param {string} id */
@@ -92,6 +92,8 @@ export class Page {
       ];
       if (missed.length > 0) toast(failure(t("unreached", missed.join(", "))));
       else if (id === "player.kick" && result?.sessions === 0) toast(t("noSession"));
+      else if (id === "zone.send" && result?.reason && (result.zone ?? "") !== Object(args).zone)
+        toast(failure(t("zone.refused", result.reason)));
       else toast(approval ? t("approvalRequested") : done);
     };
   }

@@ -198,6 +198,7 @@ export type Match = {
   build: string;
   wake_ms?: number | bigint | null;
   migration?: { from: string } | null;
+  zone?: string | null;
 };
 export type MatchQueue = {
   name: string;
@@ -216,6 +217,20 @@ export type MatchDetail = {
   result: { players: MatchSeat[]; aborted: string | null; winners?: number[]; summary?: unknown } | null;
 };
 export type MatchView = { tick: number; total: number; entities: { id: number; value: unknown }[] };
+
+export type Zone = {
+  name: string;
+  id: number | bigint;
+  state: string;
+  players: number;
+  node: string | null;
+  build: string | null;
+  tick_us: number | null;
+  waiting: number;
+  closed: string | null;
+};
+export type ZoneType = { type: string; module: number; zones: Zone[]; more: boolean };
+export type ZoneDetail = Zone & { snapshot_bytes: number | null; accounts: string[]; set_aside: string[] };
 
 export type Entry = {
   seq: number;

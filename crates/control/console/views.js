@@ -18,6 +18,7 @@ import { profiles } from "./profiles.js";
 import { records } from "./records.js";
 import { reports } from "./reports.js";
 import { tasks } from "./tasks.js";
+import { zones } from "./zones.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Key } from "./language.js" */
@@ -33,6 +34,7 @@ import { tasks } from "./tasks.js";
  * @property {"admin" | "audit"} [permission] hides it from other operators
  * @property {string} [needs] the function without which it shows nothing
  * @property {boolean} [optional] whether it is hidden in a game without that function
+ * @property {boolean} [builtin] whether it is also hidden if the game has its own function with that id
  */
 
 /** @type {View[]} */
@@ -92,6 +94,14 @@ export const VIEWS = [
   { name: "tasks", render: tasks, icon: "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18M12 7v5l3 3" },
   { name: "approvals", render: approvals, icon: "M12 3 4 6v6c0 5 4 8 8 9 4-1 8-4 8-9V6zM9 12l2 2 4-4" },
   { name: "matches", render: matches, needs: "match.list", icon: "M5 21V4h14l-3 4 3 5H5" },
+  {
+    name: "zones",
+    render: zones,
+    needs: "zone.list",
+    optional: true,
+    builtin: true,
+    icon: "m3 6 6-2 6 2 6-2v14l-6 2-6-2-6 2zM9 4v14M15 6v14",
+  },
   {
     name: "topology",
     render: topology,

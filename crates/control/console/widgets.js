@@ -42,6 +42,7 @@ const TONES = {
     "duplicates",
     "dead_letter",
     "disconnected",
+    "orphaned",
   ],
   info: ["current", "overridden", "running", "queued", "task"],
 };

@@ -46,6 +46,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/views.js", SCRIPT, include_str!("../console/views.js")),
     ("/widgets.js", SCRIPT, include_str!("../console/widgets.js")),
     ("/zh.js", SCRIPT, include_str!("../console/zh.js")),
+    ("/zones.js", SCRIPT, include_str!("../console/zones.js")),
 ];
 
 /// Returns the content type and the content of the file at a URL's path, such as `/index.html`.

@@ -2,6 +2,7 @@
 //! type.
 
 mod print;
+pub mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -165,7 +165,7 @@ fn phase(times: &Value) -> String {
     }
 }
 
-fn cell(value: &Value) -> String {
+pub fn cell(value: &Value) -> String {
     match value {
         Value::String(text) if !text.is_empty() => printable(text),
         Value::String(_) | Value::Null => "-".to_owned(),
@@ -173,12 +173,12 @@ fn cell(value: &Value) -> String {
     }
 }
 
-fn cells(object: &Value, keys: &[&str]) -> Vec<String> {
+pub fn cells(object: &Value, keys: &[&str]) -> Vec<String> {
     keys.iter().map(|key| cell(&object[*key])).collect()
 }
 
 /// Returns an empty line and the aligned rows; nothing if there is no row.
-fn table(titles: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Vec<String> {
+pub fn table(titles: &[&str], rows: impl Iterator<Item = Vec<String>>) -> Vec<String> {
     let rows: Vec<Vec<_>> =
         [titles.iter().map(ToString::to_string).collect()].into_iter().chain(rows).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);

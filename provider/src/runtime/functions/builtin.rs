@@ -8,7 +8,7 @@ use agent::protocol::Risk::{self, Danger, Read, Write};
 use agent::protocol::{Cause, Failure};
 use node::admin::{Call, topology_json};
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use wire::code;
 
@@ -76,7 +76,7 @@ pub(super) fn find(id: &str) -> Option<&'static Entry<Status>> {
     all().iter().find(|entry| entry.function.id == id)
 }
 
-fn entry<Q: Input, R>(
+pub(super) fn entry<Q: Input, R>(
     id: &'static str,
     risk: Risk,
     description: &'static str,
@@ -103,7 +103,7 @@ where
 }
 
 /// A string. Any other JSON value stands for its own text.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(from = "Value")]
 #[schemars(!from, inline, description = "")]
 pub(super) struct Text(pub String);
@@ -171,7 +171,7 @@ impl MatchId {
     }
 }
 
-async fn operate_matches(status: &Status, method: &str, arguments: Value) -> Outcome {
+pub(super) async fn operate_matches(status: &Status, method: &str, arguments: Value) -> Outcome {
     let (service, method, json) = (SERVICE.to_owned(), method.to_owned(), arguments.to_string());
     match status.parts.matches.operate(&Call { service, method, json, timeout: MATCH_TIMEOUT }).await {
         Ok(text) => serde_json::from_str(&text).map_err(|error| Failure::new(Cause::Failed, error)),

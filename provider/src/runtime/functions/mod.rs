@@ -7,6 +7,7 @@
 //! | `builtin` | the built-in functions for the provider and its matches |
 //! | `records` | those for records |
 //! | `players` | those for players |
+//! | `zones` | those for zones |
 //! | `peers` | finds and kicks sessions on all providers, without cluster-wide sessions |
 
 mod builtin;
@@ -15,6 +16,7 @@ pub(crate) mod local;
 mod peers;
 mod players;
 mod records;
+mod zones;
 
 use agent::protocol::{Cause, FUNCTIONS_MAX, Failure, Function, Risk, truncated};
 use base::fault::panic_text;
@@ -91,10 +93,14 @@ impl Status {
 
     fn builtins(&self) -> impl Iterator<Item = &'static Entry<Self>> {
         let own = &self.table.functions;
-        let replaceable = builtin::replaceable().iter().filter(move |entry| {
-            !self.parts.matches.hosts().is_empty()
-                && own.iter().all(|(_, it)| it.function.id != entry.function.id)
-        });
+        let hosts = self.parts.matches.hosts();
+        let for_matches = if hosts.is_empty() { &[] } else { builtin::replaceable() };
+        let for_zones = if hosts.iter().any(|host| host.game().is_zone()) { zones::all() } else { &[] };
+
+        let replaceable = for_matches
+            .iter()
+            .chain(for_zones)
+            .filter(move |entry| own.iter().all(|(_, it)| it.function.id != entry.function.id));
         builtin::all().iter().chain(replaceable).take(FUNCTIONS_MAX.saturating_sub(own.len()))
     }
 
