@@ -188,6 +188,7 @@ SECTIONS: dict[str, tuple[str, Callable[[Run], list[str]]]] = {
     "capacity": ("capacity", capacity),
     "query": ("query --seconds 4", targets),
     "kit": ("kit", targets),
+    "zones": ("match --workload crossing --workload entries --workload sleeping --workload walking", targets),
 }
 
 

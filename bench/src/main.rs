@@ -185,6 +185,7 @@ fn main() -> ExitCode {
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
         (Some(matches::PROVIDER), _) => provide(skirmish::provider()),
         (Some(matches::games::PROVIDER), _) => provide(matches::games::provider()),
+        (Some(matches::zones::game::PROVIDER), _) => provide(matches::zones::game::provider()),
         #[cfg(feature = "quic")]
         (Some(matches::network::gallery::PROVIDER), _) => provide(matches::network::gallery::provider()),
         _ if restart::is_provider() => block_on(restart::provide()),

@@ -44,6 +44,17 @@ fn match_reports_ticks_deltas_and_an_audit() {
 }
 
 #[test]
+fn match_measures_zones() {
+    let workloads = "--workload crossing --workload entries --workload sleeping --workload walking";
+    let rows = run(&format!("match {workloads} --matches 1 --seconds 0.5 --json"));
+    let workloads: Vec<_> = rows.iter().map(|row| &row["workload"]).collect();
+    assert_eq!(workloads, ["crossing", "crossing", "entries", "entries", "sleeping", "walking"]);
+    assert!(rows[3]["entries"] == 10 && rows[3]["snapshot_bytes"].as_u64() > Some(0), "{}", rows[3]);
+    assert!(rows[4]["zones"] == 10 && rows[4]["idle_writes"] == 0, "{}", rows[4]);
+    assert!(rows[5]["visible"].as_u64() > Some(0), "{}", rows[5]);
+}
+
+#[test]
 fn scale_serves_sessions_without_sockets() {
     let rows = run("scale --sessions 500 --seconds 0.05 --json");
     assert_eq!(rows.iter().map(|row| &row["workload"]).collect::<Vec<_>>(), ["50", "500"]);

@@ -24,11 +24,12 @@ use crate::transfer::LINKD_SETTINGS;
 const CONCURRENT: usize = 32;
 const OPEN_PER_ATTENDED: u32 = 20;
 
-struct Site {
-    players: Vec<MatchClient>,
+/// A cluster with one linkd, and the players that send inputs.
+pub struct Site {
+    pub players: Vec<MatchClient>,
     addr: String,
     _linkd: Node,
-    cluster: Cluster,
+    pub cluster: Cluster,
 }
 
 /// The baseline is the same load before the unattended matches exist.
@@ -92,14 +93,17 @@ pub async fn crowd(options: &Options) -> Result<()> {
 
 impl Site {
     async fn start(options: &Options) -> Result<Self> {
-        let mut cluster = one_host(options, PROVIDER, "Hall").await?;
+        Self::open(one_host(options, PROVIDER, "Hall").await?).await
+    }
+
+    pub async fn open(mut cluster: Cluster) -> Result<Self> {
         let addr = process::free_addr()?;
         let linkd = cluster.linkd("linkd", &addr, LINKD_SETTINGS).await?;
         all_available(&cluster.providers).await?;
         Ok(Self { players: Vec::new(), addr, _linkd: linkd, cluster })
     }
 
-    async fn connect(&self, account: &str) -> Result<Client> {
+    pub async fn connect(&self, account: &str) -> Result<Client> {
         Client::connect(client::Options::new(&self.addr, account)).await.context("failed to log in")
     }
 
@@ -129,7 +133,7 @@ impl Site {
     }
 
     /// Sends inputs of random players at a fixed rate, and times each from when it was due.
-    async fn play(&self, rate: f64, length: Duration) -> Result<Measured> {
+    pub async fn play(&self, rate: f64, length: Duration) -> Result<Measured> {
         let start = Instant::now();
         let mut replies = JoinSet::new();
         for number in 0..(rate * length.as_secs_f64()).ceil() as u32 {
@@ -148,7 +152,7 @@ impl Site {
     }
 
     /// Returns the status of the game's first or second match type.
-    async fn status(&self, position: usize, reset: bool) -> Result<Value> {
+    pub async fn status(&self, position: usize, reset: bool) -> Result<Value> {
         Ok(operate(&self.cluster.providers[0], "status", json!({ "reset": reset })).await?[position].take())
     }
 

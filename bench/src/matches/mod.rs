@@ -12,6 +12,7 @@ mod period;
 mod players;
 mod recovery;
 mod trial;
+pub mod zones;
 
 use std::time::Duration;
 
@@ -35,7 +36,8 @@ pub struct Options {
     #[arg(long, default_value = "10", value_parser = seconds)]
     seconds: Duration,
     /// Matches of 10 players. The default is 250 for `capacity`, at most 1,000 for `limit`, 375 for `overload`,
-    /// 20 for `deltas` and `network`, 5,000 attended duels for `turns`, and otherwise 100.
+    /// 20 for `deltas` and `network`, 5,000 attended duels for `turns`, and otherwise 100. It also limits
+    /// the default sizes of the zone workloads to ten times this number.
     #[arg(long, value_parser = value_parser!(u32).range(1..=5_000))]
     matches: Option<u32>,
     /// Only this storage for `capacity`, `limit` and `overload`. `deltas` uses redb, and the others PostgreSQL.
@@ -44,6 +46,8 @@ pub struct Options {
     /// Hosts that `recovery` kills, one after the other.
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..=30))]
     rounds: u32,
+    #[command(flatten)]
+    sizes: zones::Sizes,
     /// The log filter of the nodes, which write to standard error.
     #[arg(long, default_value = "error")]
     log: String,
@@ -70,6 +74,14 @@ enum Workload {
     Turns,
     /// Tick times of one match with 500 players and 5,000 entities.
     Crowd,
+    /// The time from an input until the first state of a zone on another host.
+    Crossing,
+    /// The growth of a zone's snapshot and its host's memory with the number of entries.
+    Entries,
+    /// The writes and the CPU time of sleeping zones, and the time to wake one.
+    Sleeping,
+    /// The replies to walking players in zones of 100.
+    Walking,
     /// The age of states and the hits over QUIC and TCP, on a slow and lossy link. It needs root and the cargo
     /// feature `quic`, and runs only if it is named.
     Network,
@@ -113,6 +125,10 @@ pub async fn run(options: &Options) -> Result<()> {
             Workload::Handover => handover::run(options).await?,
             Workload::Turns => Box::pin(genres::turns(options)).await?,
             Workload::Crowd => Box::pin(genres::crowd(options)).await?,
+            Workload::Crossing => Box::pin(zones::crossing(options)).await?,
+            Workload::Entries => Box::pin(zones::entries(options)).await?,
+            Workload::Sleeping => Box::pin(zones::sleeping::run(options)).await?,
+            Workload::Walking => Box::pin(zones::walking(options)).await?,
             #[cfg(feature = "quic")]
             Workload::Network => Box::pin(network::run(options)).await?,
             #[cfg(not(feature = "quic"))]

@@ -188,13 +188,24 @@ async fn list(host: &Node) -> Result<Value> {
 
 /// Starts a game's only host, on PostgreSQL and without a linkd.
 pub async fn one_host(options: &Options, program: &'static str, module: &'static str) -> Result<Cluster> {
+    hosts(options, program, module, 1, "").await
+}
+
+/// As [`one_host`], with several hosts and further settings.
+pub async fn hosts(
+    options: &Options,
+    program: &'static str,
+    module: &'static str,
+    count: u32,
+    settings: &str,
+) -> Result<Cluster> {
     let plan = Plan {
         program,
         module,
-        providers: 1,
+        providers: count,
         storage: Storage::Postgres,
         node_settings: &format!("node.log.level={}", options.log),
-        provider_settings: "provider.matches.capacity=10000",
+        provider_settings: &format!("provider.matches.capacity=10000 {settings}"),
         provider_environment: &[],
     };
     Cluster::start(&plan).await
