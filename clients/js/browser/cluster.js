@@ -21,13 +21,14 @@ const built = resolve(root, process.env.CARGO_TARGET_DIR ?? "target");
 export const [LINKSTEAD, TAVERN, HELLO] = ["linkstead", "tavern", "hello"].map((program) => join(built, "debug", program));
 export const CARDS = join(built, "debug", "cards");
 export const SKIRMISH = join(built, "debug", "skirmish");
+export const TEST_GAME = join(built, "debug", "test-game");
 
 /** Longer than anything here takes on a busy machine. */
 export const PATIENCE = 30_000;
 
 /** A process that is awaited by its lines, and ends with its test. */
 export class Process {
-  /** @param {string} program @param {string[]} args @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options] */
+  /** @param {string} program @param {string[]} args @param {{ cwd?: string, env?: NodeJS.ProcessEnv, argv0?: string }} [options] */
   constructor(program, args, options = {}) {
     this.child = spawn(program, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
     if (!keepLog(this.child, program)) this.child.stderr.on("data", (data) => process.stderr.write(data));

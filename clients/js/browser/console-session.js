@@ -57,15 +57,21 @@ export async function startCards(...settings) {
   cleanups.push(() => rmSync(data, { recursive: true }));
   const flags = settings.length > 0 ? settings.map((it) => `--set=${it}`) : ["--data-dir", data];
   const dev = new Process(CARDS, ["dev", ..."--base-port 0 --providers 2 --controls 2 --web off".split(" "), ...flags]);
-  cleanups.push(() => dev.end("SIGKILL"));
-  consoles = (await dev.line("console:")).match(/http:\S+/g) ?? [];
-  setupLink = wordAfter(await dev.line("set-up:"), "set-up:");
-  page = await newBrowser();
+  await attach(dev);
   return {
     site: `http://${wordAfter(await dev.line("game-1"), " http ")}`,
     ops: wordAfter(await dev.line("status:"), "--ops"),
-    url: `ws://${wordAfter(await dev.line("linkd-1"), " ws ")}`,
+    url: `ws://${gateway}`,
   };
+}
+
+/** Opens the administrator's browser for a game's `dev`, which then ends with the tests. @param {Process} dev */
+export async function attach(dev) {
+  cleanups.push(() => dev.end("SIGKILL"));
+  gateway = wordAfter(await dev.line("linkd-1"), " ws ");
+  consoles = (await dev.line("console:")).match(/http:\S+/g) ?? [];
+  setupLink = wordAfter(await dev.line("set-up:"), "set-up:");
+  page = await newBrowser();
 }
 
 export async function stop() {
@@ -88,14 +94,13 @@ export async function newBrowser() {
 }
 
 /**
- * Logs a player in to the bazaar, and returns a page whose variable `client` is the connection.
+ * Logs a player in, and returns a page whose variable `client` is the connection.
  * @param {string} account
  */
-export async function play(account) {
-  const script = readFileSync(join(root, "clients/js/linkstead.js"));
+export async function logIn(account) {
   const server = createServer(({ url }, response) => {
     response.setHeader("content-type", url === "/" ? "text/html" : "text/javascript");
-    response.end(url === "/" ? "" : script);
+    response.end(url === "/linkstead.js" || url === "/match.js" ? readFileSync(join(root, "clients/js", url)) : "");
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   cleanups.push(() => server.close());
@@ -104,12 +109,20 @@ export async function play(account) {
   await player.evaluate(`import("/linkstead.js").then(async ({ connect }) => {
     window.client = connect(${JSON.stringify({ url: `ws://${gateway}`, account, reconnect: false })});
     await client.ready();
+  })`);
+  await page.bringToFront();
+  return player;
+}
+
+/** As {@link logIn}, and opens the player's account in the bazaar. @param {string} account */
+export async function play(account) {
+  const player = await logIn(account);
+  await player.evaluate(`(async () => {
     const nothing = { name: "Nothing", fields: [] };
     for (const [name, protocol] of [["Bank.enter", -1394668583], ["Bank.open", 1318483578]]) {
       await client.request({ name, module: 11, protocol, request: nothing, reply: nothing }, {});
     }
-  })`);
-  await page.bringToFront();
+  })()`);
   return player;
 }
 

@@ -8,6 +8,7 @@ mod next_build;
 mod releases;
 mod rewards;
 mod turns;
+mod zones;
 
 use std::path::PathBuf;
 
@@ -26,6 +27,7 @@ async fn main() -> linkstead::Result<()> {
         "game_rewards" => rewards::run().await,
         "game_tables" => linkstead::run(|| sword_shop::provider(sword_shop::schema())).await,
         "game_turns" => turns::run().await,
+        "game_zones" => zones::run().await,
         _ => {
             eprintln!("there is no test game {name:?}; start this program through a link with a game's name");
             std::process::exit(2)

@@ -81,7 +81,7 @@ async fn drain_keeps_matches_unless_it_moves_them() {
 }
 
 /// Runs a rollout, and restarts the providers as it orders. Returns its output.
-fn rollout(site: &mut Site, args: &[&str]) -> Vec<String> {
+pub fn rollout(site: &mut Site, args: &[&str]) -> Vec<String> {
     let mut command = linkstead(&["rollout", "run", "--ops", site.ops(), "--role=provider", "--failures=0"]);
     command.args(["--observe=0s", "--probe=true", "--restart=echo order $ROLLOUT_NODE"]);
     command.args(args).current_dir(site.dir.path());

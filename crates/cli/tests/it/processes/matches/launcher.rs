@@ -10,14 +10,14 @@ use super::super::world::game;
 use super::players::{Players, request};
 use super::site::{POLL, Site};
 
-const PROCESS: &str = "provider.matches.launcher=process";
+pub const PROCESS: &str = "provider.matches.launcher=process";
 
 fn stdout(program: &str, args: &[&str]) -> String {
     String::from_utf8(Command::new(program).args(args).output().unwrap().stdout).unwrap().trim().to_owned()
 }
 
 /// Returns the process ids of the provider's children.
-fn children(site: &Site) -> Vec<String> {
+pub fn children(site: &Site) -> Vec<String> {
     let parent = site.games["game-1"].process.id().to_string();
     stdout("pgrep", &["-P", &parent, "-f", "match-process"]).lines().map(str::to_owned).collect()
 }

@@ -9,3 +9,4 @@ mod launcher;
 mod players;
 mod recordings;
 mod site;
+mod zones;

@@ -27,9 +27,13 @@ pub struct Site {
 impl Site {
     /// Starts two providers that share a database.
     pub async fn shared(kind: Kind, sets: &[&str]) -> Self {
+        Self::shared_of("skirmish", kind, sets).await
+    }
+
+    pub async fn shared_of(game: &'static str, kind: Kind, sets: &[&str]) -> Self {
         let server = Server::start(kind).unwrap();
         let url = server.create("skirmish").unwrap();
-        let mut site = Self::new(Some(server), sets);
+        let mut site = Self::new(game, Some(server), sets);
         let lease = ["global_cache.self_release=3s", "global_cache.flush=100ms", "global_cache.eviction=5s"];
         site.services.push(site.cluster.global_cache(if sets.contains(&SHORT_LEASE) { &lease } else { &[] }));
         site.sets.extend([
@@ -45,16 +49,20 @@ impl Site {
 
     /// Starts one provider, without a mesh, on a local backend.
     pub fn single(backend: &str, sets: &[&str]) -> Self {
-        let mut site = Self::new(None, sets);
+        Self::single_of("skirmish", backend, sets)
+    }
+
+    pub fn single_of(game: &'static str, backend: &str, sets: &[&str]) -> Self {
+        let mut site = Self::new(game, None, sets);
         site.sets.push(format!("provider.records.backend={backend}"));
         site.sets.push(format!("provider.records.data_dir={}/records", site.dir.path().display()));
         site.start("game-1");
         site
     }
 
-    fn new(server: Option<Server>, sets: &[&str]) -> Self {
+    fn new(game: &'static str, server: Option<Server>, sets: &[&str]) -> Self {
         let mut cluster = Deployment::new();
-        cluster.game = "skirmish";
+        cluster.game = game;
         let services = vec![cluster.service_manager(), cluster.linkd()];
         // Recoveries load a snapshot and replay a log, and `match replay` starts at the first tick.
         let always = ["provider.matches.snapshot_every=7", "provider.matches.keep_log=true"];
@@ -88,6 +96,11 @@ impl Site {
         self.cluster.service_manager = direct;
         self.until_connected().await;
         [to_linkd, to_manager]
+    }
+
+    pub fn kill_and_restart_linkd(&mut self) {
+        self.services[1].kill();
+        self.services[1] = self.cluster.linkd();
     }
 
     pub fn game(&mut self, name: &str) -> &mut Node {
