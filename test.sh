@@ -420,8 +420,8 @@ soak() {
 # The example games' bots in a whole simulated cluster, with faults.
 simulate() {
     local game status=0
-    cargo build -q --release -p bazaar -p cards -p skirmish || return
-    for game in bazaar cards skirmish; do
+    cargo build -q --release -p bazaar -p cards -p skirmish -p village || return
+    for game in bazaar cards skirmish village; do
         "$target/release/$game" simulate --seeds "${LINKSTEAD_SIMULATE_SEEDS:-0..2000}" --keep-going || status=1
         "$target/release/$game" simulate --seeds 0..100 --twice || status=1
     done
@@ -438,6 +438,7 @@ long_lane() {
     stage kit rounds 50 kit_invariants_hold ledger_invariants_hold
     stage economy pg_virtualenv -t python3 -B tests/scripts/deploy/economy.py "$target/debug" "${LINKSTEAD_ECONOMY_SECONDS:-600}"
     stage restarts rounds 100 survives_global_cache_restarts
+    stage zones rounds 10 crossings_survive_kills
     for setting in leads reclaims reconnects moves writeback views indexes dependents; do
         stage "$setting" "$target/debug/sim" --records="$setting" --seeds 0..200
     done

@@ -117,6 +117,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("leaderboard", None),
     ("skirmish", None),
     ("tavern", None),
+    ("village", None),
     ("conformance", None),
     ("fuzz", None),
     ("tests", None),

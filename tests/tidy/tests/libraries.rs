@@ -38,7 +38,9 @@ fn rebuilt(built: &Features, wanted: &Features) -> Vec<String> {
 #[test]
 fn games_and_benchmarks_reuse_the_build_of_the_cli() {
     let cli = features(&["-p", "linkstead-cli"], "normal");
-    for package in ["tavern", "hello", "bazaar", "cards", "leaderboard", "skirmish", "linkstead-bench"] {
+    for package in
+        ["tavern", "hello", "bazaar", "cards", "leaderboard", "skirmish", "village", "linkstead-bench"]
+    {
         let mut wanted = features(&["-p", package], "normal");
         // A game leaves out the server of the global cache on purpose.
         wanted.retain(|name, _| !name.starts_with("linkstead-global-cache "));

@@ -1,0 +1,137 @@
+//! The provider, and the transactions around the zones. Each hook commits exactly once.
+
+use linkstead::arena::{Crossing, CrossingCause, Delivery, Hooks, Refusal, Zones};
+use linkstead::prelude::*;
+use linkstead::serde_json::{Value, json};
+use linkstead::transactions::Records;
+use linkstead_kit::economy::{FixedCatalog, Holder, Ledger};
+use linkstead_kit::messages::Goods;
+use linkstead_kit::profiles::Profiles;
+use linkstead_kit::{Kit, KitError};
+
+use crate::messages::{Area, VisitHouse};
+use crate::rules::house_of;
+use crate::{bots, web};
+
+const BERRIES: &str = "berries";
+
+/// Builds a provider. Several providers need a shared database and a global cache.
+pub fn provider() -> Builder {
+    let kit = Kit::new().accounts().economy(|_| Ok(FixedCatalog::default().countable(BERRIES)));
+    linkstead::provider("village")
+        .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/village.bin")))
+        .settings::<web::Settings>("game.web")
+        .with(kit.without_trades().hooks(World::open))
+        .zones::<Area>(hooks)
+        .module(World::open)
+        .bots(|| bots::Wanderer)
+        .http(web::routes)
+}
+
+fn hooks(setup: &Setup) -> Result<Hooks<Area>> {
+    let world = World::open(setup)?;
+    let [entry, exit, harvest] = std::array::from_fn(|_| world.clone());
+    setup.invariant("payloads are intact and berries are paid once", async move |records| {
+        world.audit(records).await
+    });
+
+    Ok(Hooks::new()
+        .on_enter(move |tx, player: &mut Crossing<Area>| entry.admit(tx, player))
+        .on_leave(move |tx, player: &mut Crossing<Area>| exit.count_visit(tx, player))
+        .on_event(move |tx, berry: Delivery<Area>| harvest.pay(tx, &Account::new(&berry.event)?)))
+}
+
+/// A player's finished visits. The rules count them in the payload too, so a lost or stale payload shows.
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(table = "travels", id = 1, key = Account)]
+pub struct Travels {
+    #[prost(uint32, tag = "1")]
+    pub visits: u32,
+}
+
+#[derive(Clone)]
+pub struct World {
+    zones: Zones<Area>,
+    ledger: Ledger,
+    profiles: Profiles,
+    travels: Table<Account, Travels>,
+}
+
+#[module(id = 1, choice = "hash_account", movable, errors(Refusal))]
+impl World {
+    /// Sends the caller to a player's house. All houses are open, also while their owners are away.
+    #[handler]
+    async fn visit(&self, tx: &mut Tx, request: VisitHouse) -> Result<()> {
+        let guest = tx.account().clone();
+        let owner = self.profiles.find(tx, &request.name)?.ok_or(KitError::NoSuchPlayer)?;
+        self.zones.send(tx, &[guest.as_str()], &house_of(&owner.account))?;
+        Ok(())
+    }
+}
+
+impl World {
+    fn open(setup: &Setup) -> Result<Self> {
+        Ok(Self {
+            zones: setup.zones()?,
+            ledger: Ledger::open(setup)?,
+            profiles: Profiles::open(setup)?,
+            travels: setup.table()?,
+        })
+    }
+
+    /// Refuses the house of an erased player, and passes the display name to the rules.
+    fn admit(&self, tx: &mut DbTx, player: &mut Crossing<Area>) -> Result<()> {
+        if let Some(owner) = player.to.strip_prefix("house:") {
+            self.profiles.get(tx, &Account::new(owner)?)?.ok_or(KitError::NoSuchPlayer)?;
+        }
+
+        let account = Account::new(&player.account)?;
+        player.payload.name = self.profiles.get(tx, &account)?.ok_or(KitError::NoSuchPlayer)?.name;
+        Ok(())
+    }
+
+    fn count_visit(&self, tx: &mut DbTx, player: &Crossing<Area>) -> Result<()> {
+        let account = Account::new(&player.account)?;
+        if player.cause != CrossingCause::Refused && self.profiles.get(tx, &account)?.is_some() {
+            self.travels.get_or_default(tx, &account)?.visits += 1;
+        }
+        Ok(())
+    }
+
+    fn pay(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
+        // A failed hook is retried, which cannot help an erased player.
+        if self.profiles.get(tx, account)?.is_some() {
+            self.ledger.grant(tx, "field", account, Goods::new(BERRIES, 1))?;
+        }
+        Ok(())
+    }
+
+    /// Compares the rules' counts with those of the hooks, after the bots of a simulation have logged out.
+    async fn audit(&self, records: Records) -> Result<()> {
+        for (account, travels) in records.all::<Travels>().await? {
+            let holder = Holder::player(&account);
+            let paid = records.db().transact(|tx| self.ledger.balance(tx, &holder, BERRIES)).await?;
+            let place = records.db().run(|tx| self.zones.locate(tx, account.as_str())).await?;
+            records.check(place.zone.is_none(), format!("{account} is still in {:?}", place.zone))?;
+
+            let payload = place.payload;
+            let agrees = payload.visits == travels.visits && u64::from(payload.berries) == paid;
+            records
+                .check(agrees, format!("{account} has {payload:?}, {travels:?} and {paid} paid berries"))?;
+        }
+        Ok(())
+    }
+}
+
+impl linkstead_kit::Hooks for World {
+    fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
+        Ok(json!({ "visits": self.travels.get(tx, account)?.unwrap_or_default().visits }))
+    }
+
+    /// The framework removes the payload, but cannot know which zone belongs to the player.
+    fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
+        self.zones.reset(tx, &house_of(account.as_str()))?;
+        self.travels.remove(tx, account)?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,142 @@
+//! The rules, erasure, and the bots under faults. `clients/js/browser/village.test.js` plays the page.
+
+use std::time::Duration;
+
+use linkstead::arena::{Match, MatchTester, Viewer};
+use linkstead::client::arena::{Visit, ZoneClient};
+use linkstead::serde_json::json;
+use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
+use linkstead_kit::messages::DisplayName;
+use linkstead_kit::profiles::ProfileRequests;
+use village::messages::input::Action;
+use village::messages::{Area, Furniture, Input, Reply, Sprite, Traveller, VisitHouse};
+use village::rules::Foul;
+use village::world::World;
+
+fn tile(column: u32, row: u32) -> u32 {
+    64 * row + column
+}
+
+fn place(kind: &str, tile: u32) -> Action {
+    Action::Place(Furniture { tile, kind: kind.into() })
+}
+
+/// Returns a zone with Ann in seat 0 and Bob in seat 1. In the field, Ann is in column 1 of row 6.
+fn zone(name: &str) -> Result<MatchTester<Area>> {
+    let mut zone = MatchTester::zone(name)?.check_rejections();
+    zone.enter(0, "ann", &Traveller::default());
+    zone.enter(1, "bob", &Traveller::default());
+    zone.tick()?;
+    Ok(zone)
+}
+
+/// Runs one tick with these inputs of Ann, and returns the first rejection.
+fn act(zone: &mut MatchTester<Area>, actions: impl IntoIterator<Item = Action>) -> Result<Option<i32>> {
+    for action in actions {
+        zone.input(0, &Input { action: Some(action) });
+    }
+    Ok(zone.tick()?.into_iter().find_map(|outcome| outcome.err()))
+}
+
+#[test]
+fn invalid_inputs_are_rejected() -> Result {
+    for (name, action, foul) in [
+        ("field", Action::Step(tile(3, 6)), Foul::BadTile),
+        ("field", Action::Step(u32::MAX), Foul::BadTile),
+        ("field", Action::Chat("a".repeat(81)), Foul::BadInput),
+        ("house:bob", place("bed", tile(1, 1)), Foul::NotAtHome),
+        ("house:ann", place("bed", u32::MAX), Foul::BadTile),
+        ("house:ann", place("villager", tile(1, 1)), Foul::BadInput),
+    ] {
+        assert_eq!(act(&mut zone(name)?, [action])?, Some(foul as i32));
+    }
+    Ok(())
+}
+
+#[test]
+fn steps_beyond_a_burst_are_rejected() -> Result {
+    let mut field = zone("field")?;
+    let step = |column| Action::Step(tile(column, 6));
+    assert_eq!(act(&mut field, (2..8).map(step))?, None);
+    assert_eq!(act(&mut field, (8..14).map(step))?, Some(Foul::TooFast as i32));
+    Ok(())
+}
+
+#[test]
+fn bush_regrows_while_the_field_sleeps() -> Result {
+    let mut field = zone("field")?;
+    let gather = || [tile(2, 5), tile(3, 5)].map(Action::Step);
+    act(&mut field, [Action::Step(tile(2, 6))])?;
+    act(&mut field, gather())?;
+    act(&mut field, gather())?;
+    assert_eq!(field.events(), ["ann"]);
+
+    field.wake(Duration::from_secs(20));
+    field.tick()?;
+    act(&mut field, gather())?;
+    assert_eq!(field.events(), ["ann", "ann"]);
+    Ok(())
+}
+
+#[test]
+fn chat_reaches_only_nearby_players() -> Result {
+    let mut field = zone("field")?;
+    act(&mut field, [Action::Chat("Hello".into())])?;
+    assert_eq!(field.view(Viewer::Seat(1))[&0].text, "Hello");
+
+    for column in 2..=16 {
+        act(&mut field, [Action::Step(tile(column, 6))])?;
+    }
+    assert!(!field.view(Viewer::Seat(1)).contains_key(&0));
+    Ok(())
+}
+
+async fn visit_ann(player: &Player) -> Result<(ZoneClient, Visit)> {
+    let world = ZoneClient::enter(player, Area::MODULE, "square").await?;
+    player.request(World::VISIT, VisitHouse { name: "Annabel".into() }).await?;
+    let house = world.next_visit().await?;
+    assert_eq!(house.zone(), "house:ann");
+    Ok((world, house))
+}
+
+async fn has_bed(house: &Visit) -> Result<bool> {
+    let sprites = house.next_state().await.expect("the visit continues").decode::<Sprite>()?;
+    Ok(sprites.iter().any(|(_, sprite)| sprite.kind == "bed"))
+}
+
+/// The guest returns to the square, and a new player with the same account ID finds the house empty.
+#[simulated]
+async fn erasure_resets_the_house() -> Result {
+    let cluster = Cluster::start(village::provider).await?;
+    let name = DisplayName::default().with_name("Annabel");
+    let ann = cluster.player("ann").await?;
+    ann.request(ProfileRequests::RENAME, name.clone()).await?;
+    let (_owner, house) = visit_ann(&ann).await?;
+    house.input::<Reply>(&Input { action: Some(place("bed", tile(1, 1))) }).await?;
+    let bob = cluster.player("bob").await?;
+    let (guest, house) = visit_ann(&bob).await?;
+    assert!(has_bed(&house).await?);
+
+    cluster.call_function("support.erasure.now", json!({ "account": "ann" }))?.await?;
+    assert_eq!(guest.next_visit().await?.zone(), "square");
+    eventually("the erasure is complete", async || Ok(cluster.player("ann").await.is_ok())).await?;
+
+    let ann = cluster.player("ann").await?;
+    ann.request(ProfileRequests::RENAME, name).await?;
+    let (_owner, house) = visit_ann(&ann).await?;
+    assert!(!has_bed(&house).await?);
+    Ok(())
+}
+
+/// The long lane runs many more seeds.
+#[test]
+fn first_seed_passes() -> Result {
+    Cluster::builder(village::provider).providers(3).linkds(2).simulated(0).run_bots(6, 10)
+}
+
+/// `UPDATE_EXPECT=1` rewrites the file.
+#[test]
+fn browser_types_match_the_modules() -> Result {
+    expect_test::expect_file!["../../web/village.js"].assert_eq(&village::provider().types_js()?);
+    Ok(())
+}
