@@ -61,6 +61,8 @@ mod pages {
     struct Matchmaking;
     #[doc = include_str!("../../docs/guides/turn-based.md")]
     struct TurnBased;
+    #[doc = include_str!("../../docs/guides/zones.md")]
+    struct Zones;
     #[doc = include_str!("../../docs/guides/prediction.md")]
     struct Prediction;
     #[doc = include_str!("../../docs/guides/timers.md")]

@@ -20,7 +20,7 @@ struct Sale {
     percent: u32,
 }
 
-fn sword_price(data: &Data) -> u64 {
+pub fn sword_price(data: &Data) -> u64 {
     data.get::<Item, _>("sword").map_or(0, |item| item.price)
 }
 

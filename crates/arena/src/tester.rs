@@ -11,10 +11,10 @@ use crate::abort::Abort;
 use crate::allocation::request::MatchRequest;
 use crate::config::millis;
 use crate::data::LoadedData;
-use crate::game::zone::{Crossing, CrossingCause, RawCrossing, Zone, ZoneEventKind};
+use crate::game::zone::{Crossing, CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, Zone, ZoneEventKind};
 use crate::game::{Match, decode_turn};
 use crate::running::admission::connect;
-use crate::simulation::engine::Engine;
+use crate::simulation::engine::{Engine, within};
 use crate::simulation::{Call, Output, Simulate};
 use crate::storage::records::{Admission, Entry, EntryKind, SeatSpec, Spec};
 use crate::view::{Scene, Viewer};
@@ -189,6 +189,10 @@ impl<M: Match> MatchTester<M> {
                 "at tick {}, {input} after it had changed the match; validate first",
                 self.tick
             )));
+        }
+        for event in &self.last.zone_events {
+            within("the size of a payload", event.oversize as usize, PAYLOAD_BYTES_MAX)
+                .map_err(|it| TestError(it.details))?;
         }
         let replayed = self.replayed.call(call.clone())?;
         self.compare(

@@ -120,6 +120,9 @@ pub(crate) struct Location {
     pub secret: Vec<u8>,
     #[prost(bool, tag = "13")]
     pub was_awake: bool,
+    /// Any copy of the destination will do if that one has filled up.
+    #[prost(bool, tag = "14")]
+    pub accepts_any_copy: bool,
 }
 
 impl ZoneRecord {

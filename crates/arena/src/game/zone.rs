@@ -71,7 +71,7 @@ impl Layout {
         Self { copies: count.clamp(1, COPIES_MAX), ..self }
     }
 
-    /// Keeps some seats of each copy for players who follow another, return, or name the copy.
+    /// Keeps some seats of each copy for players that follow another, return, or name the copy.
     pub fn spare_seats(self, count: u32) -> Self {
         Self { spare_seats: count, ..self }
     }
@@ -186,7 +186,7 @@ pub(crate) enum ZoneEventKind {
     SetAside = 3,
 }
 
-/// An event that the framework delivers itself. The ledger adds the fields from `account` on.
+/// An event that the framework delivers itself. The ledger adds the fields from `account` to `leader`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct ZoneEvent {
     #[prost(enumeration = "ZoneEventKind", tag = "1")]
@@ -218,6 +218,9 @@ pub(crate) struct ZoneEvent {
     /// The account whose copy the player follows, or empty.
     #[prost(string, tag = "13")]
     pub leader: String,
+    /// The size of a payload that is left out because it exceeds the limit; otherwise 0.
+    #[prost(uint64, tag = "14")]
+    pub oversize: u64,
 }
 
 impl ZoneEvent {

@@ -144,7 +144,9 @@ pub(super) fn has_space(host: &HostRecord) -> bool {
 
 /// Returns whether a host has the region and the build for a match. A migration needs its final snapshot.
 pub(super) fn fits(host: &HostRecord, head: &Head, has_snapshot: bool) -> bool {
-    let migrates = has_snapshot && host.continues.contains(&head.build);
+    // A zone outlives the content of its build.
+    let is_same_zone_build = head.zone.is_some() && host.build == head.build;
+    let migrates = has_snapshot && (is_same_zone_build || host.continues.contains(&head.build));
     (head.region.is_empty() || head.region == host.region)
         && (host.has_build(&head.build, head.content) || migrates || head.is_new_zone())
 }

@@ -113,7 +113,10 @@ impl Shared {
         let mut hosts: Vec<_> = self.membership.lock().responsive(Instant::now()).cloned().collect();
         // Any host can abort a damaged match.
         hosts.retain(|host| damaged.is_some() || can_run(host, head));
-        hosts.sort_by_cached_key(|host| preference(*id, head, host));
+        // Another build may not know a new zone.
+        hosts.sort_by_cached_key(|host| {
+            (head.is_new_zone() && host.build != self.game.build, preference(*id, head, host))
+        });
         let mut failure = Error::Refused(
             Refusal::NoCapacity,
             format!("no host of build {:?} can load match {id}", head.build),

@@ -290,7 +290,7 @@ impl Selector {
             && selection.replies.len() < count_max
             && selection.input_bytes < INPUT_BYTES_PER_TICK;
         let is_closed = state.left || state.admission.session != input.member.session;
-        // In a zone the seat may have another player by now, and the next join shows what has happened.
+        // In a zone the seat may have another player by now, and the next join gets the cause.
         let refusal = if self.limits.is_zone && (is_closed || state.admission.account != input.member.account)
         {
             Refusal::NotJoined

@@ -180,8 +180,7 @@ pub(crate) async fn take_over(
     let restored = match unrecoverable(old).or(verdict) {
         Some(abort) => Err(abort),
         None => match shared.read(id, || restore(shared, id, &old.head)).await {
-            // Damaged data is the same for every host, and so is a zone's failed `init`.
-            Err(abort) if abort.cause != AbortCause::Damaged && !old.head.is_new_zone() => {
+            Err(abort) if !fails_everywhere(&old.head, abort.cause) => {
                 return leave(shared, old, abort).await;
             }
             restored => restored,
@@ -218,6 +217,11 @@ pub(crate) async fn take_over(
     }
     open(inbox, &journal.head, &spec, &state);
     Opening::Running(Box::new(Runner::new(shared, inbox, journal, state, &spec)))
+}
+
+/// Damaged data is the same for every host, and so is a zone's failed `init`.
+fn fails_everywhere(head: &Head, cause: AbortCause) -> bool {
+    cause == AbortCause::Damaged || head.is_new_zone() && cause != AbortCause::NoHost
 }
 
 /// Takes over a match that has ended, or whose head is damaged.

@@ -28,7 +28,7 @@ use crate::state::MatchState;
 use crate::stats::TickTimes;
 use crate::storage::journal::{Deposed, Journal};
 use crate::storage::records::{LogSegment, LoggedTick, Spec, StoredResult};
-use zone::ZoneState;
+use zone::{Suspect, ZoneState};
 
 /// Overdue ticks that run together and share one commit. A match that is further behind slows down.
 const CATCH_UP_MAX: u32 = 5;
@@ -197,7 +197,7 @@ impl Runner {
         times.simulate -= times.serialise;
         let overrun = self.overrun();
         let commits = output.summary.is_some() || overrun.is_some() || self.is_commit_due();
-        if output.frame.is_none() && !self.selector.viewers.is_empty() {
+        if output.frame.is_none() && self.needs_view() {
             output.frame = Some(self.frame().await?);
         }
         let template = State { predicted: !commits, ..self.empty_state() };
@@ -241,6 +241,12 @@ impl Runner {
         self.ticks_per_commit > 0
     }
 
+    /// A closing zone runs only `left`.
+    fn needs_view(&self) -> bool {
+        !self.selector.viewers.is_empty()
+            && self.journal.head.zone.as_ref().is_none_or(|zone| !zone.is_closing)
+    }
+
     fn is_zone_urgent(&self) -> bool {
         self.zone.as_ref().is_some_and(|zone| zone.is_urgent)
     }
@@ -249,8 +255,9 @@ impl Runner {
         let _span = Span::child("simulate", Kind::Internal);
         let (Selection { entries, recorded, replies, .. }, tick) = (selection, self.state.ledger.tick + 1);
         // Mail that breaks the view must fail before it is committed.
-        let has_suspect = self.zone.as_ref().is_some_and(|zone| zone.suspect.is_some());
-        let view = has_suspect || is_last && !self.selector.viewers.is_empty();
+        let has_suspect =
+            self.zone.as_ref().is_some_and(|zone| !matches!(zone.suspect, None | Some(Suspect::Seat(_))));
+        let view = has_suspect || is_last && self.needs_view();
         let hash = is_last && self.is_commit_tick(tick);
         let mut output = self.state.step(Call { entries, view, hash, ..Call::default() }, recorded).await?;
         for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {

@@ -293,7 +293,7 @@ fn verify<M: Match>(game: &M, saved: &Saved) -> Result<(), String> {
     }
 }
 
-pub(super) fn within(what: &str, value: usize, max: usize) -> Result<(), Abort> {
+pub(crate) fn within(what: &str, value: usize, max: usize) -> Result<(), Abort> {
     match value <= max {
         true => Ok(()),
         false => Err(AbortCause::Limit.because(format!("{what} is {value}; the limit is {max}"))),

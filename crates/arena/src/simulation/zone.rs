@@ -101,7 +101,10 @@ fn send<Z: Zone>(game: &mut Z, cx: &mut Context<Z>, events: &mut Vec<ZoneEvent>)
             events.push(event);
         } else if cx.timeline.visitors.remove(&event.seat).is_some() {
             event.body = game.left(cx, event.seat).encode_to_vec();
-            within("the size of a payload", event.body.len(), PAYLOAD_BYTES_MAX)?;
+            // A failed tick would keep this player in the zone, and at last close it for all.
+            if event.body.len() > PAYLOAD_BYTES_MAX {
+                event.oversize = std::mem::take(&mut event.body).len() as u64;
+            }
             events.push(event);
         }
     }

@@ -115,7 +115,7 @@ impl Journal {
     fn unloaded_write(&self) -> RecordWrite {
         let mut head = self.head.clone();
         // A zone without a log wakes with the data tables of that time, so it keeps no version stored.
-        if head.is_zone_without_log() {
+        if head.is_zone_without_log() && head.zone_mut().data_refused.is_empty() {
             head.data.clear();
         }
         RecordWrite::put(UNLOADED, self.store.key(&[self.id]), seal(&head))

@@ -7,6 +7,7 @@ use tables::backend::{ConditionalWrite, RecordWrite};
 
 use super::records::{Head, Spec};
 use super::{DATA, EXPIRIES, MatchStore, Part, StoredHead, UNLOADED, seal};
+use crate::game::zone::shorten;
 
 /// The wake time of a sleeping zone, which only its mail wakes.
 pub(crate) const NEVER: u64 = u64::MAX;
@@ -68,6 +69,17 @@ pub(crate) struct ZoneHead {
     /// The size of its latest snapshot.
     #[prost(uint64, tag = "19")]
     pub snapshot_bytes: u64,
+    /// After a failed eviction, each seat from this one on gets a tick of its own, so that the others keep their payloads.
+    #[prost(uint32, optional, tag = "20")]
+    pub next_evicted: Option<u32>,
+}
+
+impl ZoneHead {
+    pub fn start_closing(&mut self, failure: &str) {
+        self.is_closing = true;
+        self.must_evict = true;
+        self.failure = shorten(failure);
+    }
 }
 
 impl Head {

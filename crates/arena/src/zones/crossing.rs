@@ -11,7 +11,7 @@ use super::{Address, Directory};
 use crate::allocation::zone_records::{Location, Mail, ZoneRecord};
 use crate::config::unix_millis;
 use crate::error::Error;
-use crate::game::zone::{CrossingCause, RawCrossing, ZoneEvent, ZoneEventKind, shorten};
+use crate::game::zone::{CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, ZoneEvent, ZoneEventKind, shorten};
 
 /// The arrivals in one mailbox, which must fit in a record.
 const ARRIVALS_MAX: usize = 160;
@@ -100,9 +100,33 @@ impl Directory<'_> {
         crossing: &RawCrossing,
     ) -> Result<bool, Error> {
         let Ok(address) = self.address(name) else { return Ok(false) };
-        let same = refusable(self.choose_copy(tx, address.exact(), 1))?;
-        let address = same.unwrap_or(Address { copy: None, ..address });
-        Ok(refusable(self.admit(tx, location, address, crossing))?.is_ok())
+        let address = self.same_or_any(tx, address)?;
+        match self.admit(tx, location, address, crossing) {
+            // The player has no other place to go, so the caller retries.
+            Err(error @ Error::Refused(Refusal::Recovering, _)) => Err(error),
+            admitted => Ok(refusable(admitted)?.is_ok()),
+        }
+    }
+
+    fn same_or_any<'n>(&self, tx: &mut Tx, address: Address<'n>) -> Result<Address<'n>, Error> {
+        Ok(refusable(self.choose_copy(tx, address.exact(), 1))?.unwrap_or(Address { copy: None, ..address }))
+    }
+
+    fn payload_of(&self, tx: &mut Tx, event: &ZoneEvent, location: &Location) -> Vec<u8> {
+        if event.oversize == 0 {
+            return event.body.clone();
+        }
+
+        let failures = self.shared.stats.failed_deliveries.clone();
+        let ZoneEvent { account, oversize, .. } = event.clone();
+        tx.on_commit(move || {
+            failures.increment(1);
+            tracing::error!(
+                account, bytes = oversize, limit = PAYLOAD_BYTES_MAX,
+                "failed to save a payload: it is too large; the player keeps that of its entry; return less from `Zone::left`"
+            );
+        });
+        location.payload.clone()
     }
 
     /// Ends a visit to the zone `name`, and takes the player to its next place.
@@ -126,7 +150,7 @@ impl Directory<'_> {
             from: self.base(name),
             to: self.base(&to),
             cause: if is_expelled { event.cause } else { cause.into() },
-            payload: event.body.clone(),
+            payload: self.payload_of(tx, &event, &location),
         };
         if let Some(hook) = &self.shared.hooks()?.leave {
             hook(tx, &mut crossing).map_err(Error::Unavailable)?;
@@ -141,18 +165,22 @@ impl Directory<'_> {
             client: location.client,
             session: location.session,
             result: location.result,
+            accepts_any_copy: location.accepts_any_copy,
             ..Location::default()
         };
 
         crossing.cause = cause.into();
         let sent = match cause {
-            CrossingCause::Returned if event.reason.is_empty() && event.cause() == CrossingCause::Closed => {
+            CrossingCause::Returned if event.cause() == CrossingCause::Closed => {
                 Err(closure(name, &*self.zone(tx, name)?))
             }
             CrossingCause::Returned => Err(event.reason.clone()),
             _ if to.is_empty() => Ok(()),
             _ => {
                 let target = match cause {
+                    CrossingCause::Moved if location.accepts_any_copy => {
+                        self.address(&to).and_then(|it| self.same_or_any(tx, it))
+                    }
                     CrossingCause::Moved => self.address(&to).map(Address::exact),
                     _ => self.target(tx, &to, &event),
                 };

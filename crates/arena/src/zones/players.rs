@@ -70,7 +70,8 @@ impl Directory<'_> {
         let is_single = address.copy.is_some() || address.layout.copies == 1;
         let arriving = locations.iter().filter(|it| !is_single || !is_in(it, &address.name())).count();
         let copy = self.choose_copy(tx, address, arriving as u32)?;
-        tx.nested(|tx| tx.each(accounts, |tx, account| self.send_to_copy(tx, account, copy))).map(drop)
+        tx.nested(|tx| tx.each(accounts, |tx, account| self.send_to_copy(tx, account, copy, !is_single)))
+            .map(drop)
     }
 
     pub fn follow(&self, tx: &mut Tx, account: &str, leader: &str) -> Result<(), Error> {
@@ -80,10 +81,10 @@ impl Directory<'_> {
         if !followed.is_inside() || zone.is_empty() {
             return Err(Error::Refused(Refusal::NoMatch, format!("account {leader:?} is in no zone")));
         }
-        self.send_to_copy(tx, account, self.address(zone)?.exact())
+        self.send_to_copy(tx, account, self.address(zone)?.exact(), false)
     }
 
-    fn send_to_copy(&self, tx: &mut Tx, account: &str, copy: Address<'_>) -> Result<(), Error> {
+    fn send_to_copy(&self, tx: &mut Tx, account: &str, copy: Address<'_>, or_any: bool) -> Result<(), Error> {
         let mut location = self.location(tx, account)?;
         if !location.is_inside() {
             self.admit(tx, &mut location, copy, &arrival(account, CrossingCause::Moved))?;
@@ -95,6 +96,7 @@ impl Directory<'_> {
         } else if location.destination.is_none() {
             return Ok(());
         }
+        location.accepts_any_copy = or_any;
         self.redirect(tx, account, location, copy.name())
     }
 

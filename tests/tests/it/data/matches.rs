@@ -34,7 +34,7 @@ async fn upload(world: &World, price: u64) -> Result<Value> {
     Ok(report["hash"].take())
 }
 
-async fn publish(world: &World, price: u64) -> Result {
+pub async fn publish(world: &World, price: u64) -> Result {
     let hash = upload(world, price).await?;
     world.cluster.call_function("data.publish", json!({ "hash": hash }))?.await?;
     Ok(())

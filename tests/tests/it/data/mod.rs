@@ -6,6 +6,7 @@ mod matches;
 mod publishing;
 mod settings;
 mod stored;
+mod zones;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

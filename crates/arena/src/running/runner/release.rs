@@ -47,7 +47,13 @@ impl Runner {
                 let snapshot = self.snapshots.replace(&mut self.journal, &bytes);
                 self.commit().await?;
                 self.reply(!self.is_logged());
-                self.shared.store.snapshot(id, snapshot).await.map(|_| snapshot).map_err(|it| it.to_string())
+                let store = &self.shared.store;
+                let read = || store.snapshot(id, snapshot);
+                // A zone that sleeps without this snapshot could never move to another build.
+                match self.zone {
+                    Some(_) => self.shared.read(id, read).await.map(|_| snapshot).map_err(|it| it.details),
+                    None => read().await.map(|_| snapshot).map_err(|it| it.to_string()),
+                }
             }
             Err(why) => Err(why),
         };

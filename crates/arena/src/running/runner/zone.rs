@@ -21,6 +21,8 @@ use crate::zones::result_of;
 
 /// Further mail waits for the next tick.
 const MAIL_PER_TICK: usize = 64;
+/// The events behind a failing hook or a full mailbox. With more, the zone closes.
+const UNDELIVERED_MAX: u64 = 50_000;
 /// How long a zone without players and mail stays loaded.
 const UNLOAD_DELAY: Duration = Duration::from_secs(2);
 const DATA_INTERVAL: Duration = Duration::from_millis(500);
@@ -47,6 +49,8 @@ pub(crate) enum Suspect {
     /// The only entry of its tick.
     Mail(u64),
     Data(MatchData),
+    /// The only player that its tick evicts.
+    Seat(u32),
 }
 
 pub(crate) struct ZoneState {
@@ -80,11 +84,13 @@ impl Runner {
     /// Does the work between two ticks, and waits for the next. `took` is the time of the last.
     pub(super) async fn await_zone_tick(&mut self, due: Instant, took: Duration) -> Result<(), Stop> {
         let record = self.zone_record();
+        let is_stuck = record.is_awake && self.journal.head.events > record.delivered + UNDELIVERED_MAX;
         let zone = self.journal.head.zone_mut();
         zone.tick_us = took.as_micros() as u64;
-        if !zone.is_closing && record.is_closed(self.shared.now_ms()) {
-            zone.is_closing = true;
-            zone.must_evict = true;
+        if !zone.is_closing && is_stuck {
+            zone.start_closing(&format!("more than {UNDELIVERED_MAX} of its events are not delivered"));
+        } else if !zone.is_closing && record.is_closed(self.shared.now_ms()) {
+            zone.start_closing("");
         }
 
         if zone.must_evict {
@@ -155,6 +161,7 @@ impl Runner {
             return Ok(());
         }
         self.journal.head.data.clone_from(&data.hash);
+        self.journal.head.zone_mut().data_refused.clear();
         self.zone.iter_mut().for_each(|state| state.suspect = Some(Suspect::Data(data.clone())));
         Ok(self.state.set_data(data).await?)
     }
@@ -189,8 +196,12 @@ impl Runner {
 
         let mut entries = Vec::new();
         if evicts {
-            let visitors = ledger.visitors().take(MAIL_PER_TICK);
-            entries.extend(visitors.map(|(seat, _)| evict(seat, CrossingCause::Closed)));
+            let seats = || ledger.visitors().map(|(seat, _)| seat);
+            let single = zone.next_evicted.and_then(|first| seats().find(|seat| *seat >= first));
+            self.zone.iter_mut().for_each(|state| state.suspect = single.map(Suspect::Seat));
+
+            let seats = seats().filter(|seat| single.is_none_or(|single| *seat == single));
+            entries.extend(seats.take(MAIL_PER_TICK).map(|seat| evict(seat, CrossingCause::Closed)));
             zone.must_evict = entries.len() < ledger.visitors().count();
             entries.push(Entry::new(EntryKind::Close, 0));
         } else {
@@ -214,6 +225,11 @@ impl Runner {
     /// Returns whether the tick must have no other entries.
     fn select_mail(&mut self, selection: &mut Selection) -> bool {
         let record = self.zone_record();
+        // After a reset, the messages are for the zone's successor.
+        if record.is_closed(self.shared.now_ms()) {
+            return false;
+        }
+
         let ledger = &mut self.state.ledger;
         let zone = self.journal.head.zone_mut();
         let Some(state) = &mut self.zone else { return false };

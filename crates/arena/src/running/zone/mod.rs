@@ -11,8 +11,8 @@ use wire::arena::Refusal;
 use super::runner::zone::{Progress, Suspect};
 use super::runner::{Runner, Stop};
 use crate::abort::Abort;
+use crate::environment::Condition;
 use crate::error::Error;
-use crate::game::zone::shorten;
 use crate::shared::Shared;
 use crate::shared::inbox::Inbox;
 use crate::storage::journal::Journal;
@@ -93,6 +93,7 @@ async fn unload(shared: &Shared, journal: &mut Journal) {
     zone.is_closing = false;
     zone.failure.clear();
     zone.failures = 0;
+    zone.next_evicted = None;
     journal.unload(NEVER).await;
 }
 
@@ -107,12 +108,16 @@ pub(super) async fn fail(shared: &Shared, inbox: &Inbox, mut runner: Box<Runner>
     let Some(mut journal) = stored.and_then(|stored| failed.rewind(stored)) else { return false };
     journal.head.crashes = 0;
     let zone = journal.head.zone_mut();
-    if zone.must_evict || zone.is_closing {
-        give_up(shared, inbox, journal, abort).await;
-        return false;
+    match suspect {
+        Some(Suspect::Seat(seat)) => zone.next_evicted = Some(seat + 1),
+        _ if zone.is_closing && zone.next_evicted.is_none() => zone.next_evicted = Some(0),
+        _ if zone.must_evict || zone.is_closing => {
+            give_up(shared, inbox, journal, abort).await;
+            return false;
+        }
+        _ => record_failure(zone, suspect, abort, shared.now_ms()),
     }
 
-    record_failure(zone, suspect, abort, shared.now_ms());
     shared.stats.zone_restarts().increment(1);
     tracing::error!(
         zone = zone.name, cause = %abort.cause, details = abort.details,
@@ -138,23 +143,17 @@ fn record_failure(zone: &mut ZoneHead, suspect: Option<Suspect>, abort: &Abort, 
             zone.suspect_mail = last;
             zone.failures += 1;
         }
-        None => zone.failures += 1,
+        Some(Suspect::Seat(_)) | None => zone.failures += 1,
     }
 
     if zone.failures >= FAILURES_MAX {
-        start_closing(zone, abort);
+        zone.start_closing(&abort.to_string());
     }
-}
-
-fn start_closing(zone: &mut ZoneHead, abort: &Abort) {
-    zone.is_closing = true;
-    zone.must_evict = true;
-    zone.failure = shorten(&abort.to_string());
 }
 
 /// Closes a zone whose rules cannot run. If they run again, their first tick removes the players that they still have.
 pub(super) async fn give_up(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
-    start_closing(journal.head.zone_mut(), abort);
+    journal.head.zone_mut().start_closing(&abort.to_string());
     Box::pin(close(shared, inbox, &mut journal)).await;
 }
 
@@ -167,7 +166,7 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
     let owner = Owner::new(shared, journal);
     let progress = Progress::of(&journal.head);
 
-    let failure = &journal.head.zone_mut().failure;
+    let failure = journal.head.zone_mut().failure.clone();
     if !failure.is_empty() {
         shared.stats.zone_failures().increment(1);
         tracing::error!(
@@ -194,8 +193,19 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
             Some(_) => shared.zones()?.evacuate(tx, &owner.name, progress.received),
         }
     };
-    while shared.transact(owner.id, "return the players of a closed zone", step).await {
-        shared.persist(owner.id, "deliver an event of a zone", || owner.deliver(progress)).await;
+    let mut returning = Box::pin(async {
+        while shared.transact(owner.id, "return the players of a closed zone", step).await {
+            shared.persist(owner.id, "deliver an event of a zone", || owner.deliver(progress)).await;
+        }
+    });
+
+    // A hook may fail until a corrected build has the zone.
+    while tokio::time::timeout(SLEEP_TIMEOUT, &mut returning).await.is_err() {
+        if matches!(shared.condition(), Condition::Draining | Condition::Leaving) {
+            journal.head.released = true;
+            let _ = journal.commit().await;
+            return;
+        }
     }
     unload(shared, journal).await;
 }

@@ -1,5 +1,6 @@
 //! Where the restore of a zone differs from that of a match: its first start, its data tables and a damaged head.
 
+use crate::abort::AbortCause;
 use crate::config::CommitMode;
 use crate::running::opening::{Restored, count_events, replay_or_migrate};
 use crate::shared::Shared;
@@ -17,11 +18,19 @@ pub(in crate::running) async fn restore(
     let config = &shared.config;
     let configured = if config.commit == CommitMode::EveryTick { 1 } else { config.commit_every };
     let address = shared.zones().and_then(|zones| zones.address(name));
+    if let Some(error) = address.as_ref().err().filter(|_| old.is_new_zone()) {
+        return Err(AbortCause::NoHost.because(format!("only another build can start it: {error}")).into());
+    }
     spec.ticks_per_commit = address.ok().and_then(|it| it.layout.ticks_per_commit).unwrap_or(configured);
 
     let mut head = old.clone();
     if head.is_new_zone() || head.data.is_empty() && head.is_zone_without_log() {
         head.data = shared.current_data().await?;
+    }
+    if head.build != shared.game.build {
+        head.zone_mut().data_refused.clear();
+    } else if head.final_snapshot().is_some() {
+        head.content = shared.content;
     }
     if !head.is_new_zone() {
         let restored = replay_or_migrate(shared, id, &head, spec).await?;

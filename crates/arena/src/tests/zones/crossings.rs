@@ -2,7 +2,7 @@
 
 use servers::paused;
 
-use super::game::Room;
+use super::game::{Pack, Room};
 use super::{Land, repeat};
 use crate::storage::HOSTS;
 use crate::tests::world::Fault;
@@ -120,6 +120,21 @@ fn party_and_follower_share_a_copy() {
     });
 }
 
+#[test]
+fn players_sent_in_one_tick_spread_over_the_copies() {
+    paused(async {
+        let land = Land::new();
+        let accounts = ["ann", "bob", "eve", "joe"];
+        let mut players = Vec::new();
+        for account in accounts {
+            players.push(land.enter(account, "hall").await);
+        }
+
+        land.world.run(|tx| tx.each(accounts, |tx, it| land.zones.send(tx, &[it], "inn"))).await.unwrap();
+        assert_eq!(players[3].follow().await, ["inn#2", ""]);
+    });
+}
+
 /// Both have the same seat and session number, and Ann's third input waits for her second.
 #[test]
 fn next_player_of_a_seat_gets_nothing_of_the_last() {
@@ -146,15 +161,15 @@ fn next_player_of_a_seat_gets_nothing_of_the_last() {
 #[test]
 fn rewind_does_not_show_the_last_players_view() {
     let mut room = MatchTester::<Room>::zone("hall").unwrap();
-    room.enter(0, "ann", &7);
+    room.enter(0, "ann", &Pack { steps: 7, ..Pack::default() });
     room.tick().unwrap();
     room.input(0, &"go field".to_owned());
     room.input(0, &"step".to_owned());
     assert_eq!(room.tick().unwrap(), [Ok("8".to_owned()), Err(Refusal::Ended as i32)]);
     let left = room.departures().remove(0);
-    assert_eq!((&*left.account, &*left.to, left.payload), ("ann", "field", 8));
+    assert_eq!((&*left.account, &*left.to, left.payload.steps), ("ann", "field", 8));
 
-    room.enter(0, "bob", &0);
+    room.enter(0, "bob", &Pack::default());
     for expected in ["{}", "{}", "{0: 1}"] {
         room.input(0, &"recall".to_owned());
         assert_eq!(room.tick().unwrap(), [Ok(expected.to_owned())]);

@@ -6,10 +6,12 @@ use serde_json::json;
 use servers::paused;
 use tables::backend::{ConditionalWrite, RecordWrite};
 
+use super::game::Room;
 use super::{Land, Visitor};
-use crate::Refusal;
+use crate::host::Condition;
 use crate::storage::HEADS;
 use crate::tests::world::World;
+use crate::{Hooks, Refusal};
 
 const FAILED: &str = r#"zone "field" is closed: it has failed"#;
 
@@ -69,13 +71,16 @@ fn only_the_failing_messages_are_set_aside() {
     });
 }
 
-/// If `left` fails too, the player has the payload of its entry. A corrected build then continues the zone.
+/// If `left` fails for a player, only that one has the payload of its entry. A corrected build then continues the zone.
 #[test]
 fn failing_zone_returns_its_players_and_keeps_its_state() {
     for (command, payload) in [("step", 4), ("break left", 1)] {
         paused(async {
             let land = Land::new();
             let mut ann = in_field(&land).await;
+            let mut bob = land.enter("bob", "hall").await;
+            bob.go("field").await;
+            bob.send("step").await;
             for command in ["note kept", command, "fuse"] {
                 ann.send(command).await;
             }
@@ -86,6 +91,7 @@ fn failing_zone_returns_its_players_and_keeps_its_state() {
                     .await
                     .ends_with(&format!("-field Closed {payload}, +hall Returned {payload}"))
             );
+            assert!(land.hook_runs("bob").await.ends_with("+hall Returned 2"));
             assert_eq!(ann.go("field").await, ["hall", FAILED]);
             land.check().await;
 
@@ -169,5 +175,34 @@ fn full_mailbox_of_a_closed_zone_holds_no_player_back() {
         ann.leave().await;
         assert_eq!(land.router.zone("field").await.unwrap()["waiting"], 256);
         assert_eq!(land.message("field", "").await.unwrap_err().refusal(), Some(Refusal::QueueFull));
+    });
+}
+
+#[test]
+fn player_with_too_large_a_payload_keeps_its_last() {
+    paused(async {
+        let land = Land::new();
+        let mut ann = land.enter("ann", "hall").await;
+        ann.go("quarry").await;
+        assert_eq!(ann.go("hall").await, ["hall", ""]);
+        assert!(land.hook_runs("ann").await.ends_with("-quarry Rules 1, +hall Rules 1"));
+    });
+}
+
+#[test]
+fn zone_with_a_failing_hook_closes_and_moves_to_a_corrected_build() {
+    paused(async {
+        let land = Land::new();
+        let mut ann = in_field(&land).await;
+        ann.join().await.unwrap().set_zone_hooks(Hooks::<Room>::new().on_event(|_, _| Err("a bug"))).unwrap();
+        for _ in 0..196 {
+            ann.send("harvest").await;
+        }
+        land.until("field", "closed", "it has failed").await;
+
+        land.start::<2>("b").set_zone_hooks(Hooks::<Room>::new()).unwrap();
+        land.world.network.conditions.lock().insert("a".to_owned(), Condition::Draining);
+        assert_eq!(until_returned(&mut ann).await, FAILED);
+        assert_eq!(ann.send("step").await, "198");
     });
 }

@@ -23,6 +23,14 @@ pub struct Room<const BUILD: u8 = 1> {
     broken: Vec<String>,
 }
 
+#[derive(Clone, PartialEq, Message)]
+pub struct Pack {
+    #[prost(uint32, tag = "1")]
+    pub steps: u32,
+    #[prost(bytes = "vec", tag = "2")]
+    pub ballast: Vec<u8>,
+}
+
 impl<const BUILD: u8> Room<BUILD> {
     fn check(&self, method: &str) {
         assert!(BUILD == 2 || self.broken.iter().all(|it| it != method), "a bug in {method}");
@@ -36,6 +44,7 @@ impl<const BUILD: u8> Room<BUILD> {
             ["send", zone, count] => {
                 (0..count.parse().unwrap()).for_each(|it: u32| cx.send_message(zone, &format!("note {it}")))
             }
+            ["harvest"] => (0..256).for_each(|_| cx.emit(String::new())),
             ["report"] => cx.emit(self.notes.join(" ")),
             ["note", text] => self.notes.push(text.to_owned()),
             ["break", method] => self.broken.push(method.to_owned()),
@@ -100,11 +109,12 @@ impl<const BUILD: u8> Match for Room<BUILD> {
 }
 
 impl<const BUILD: u8> Zone for Room<BUILD> {
-    type Payload = u32;
+    type Payload = Pack;
 
     fn layout(name: &str) -> Option<Layout> {
         match name {
             "void" => None,
+            "cave" if BUILD == 1 => None,
             "hall" => Some(Layout::new(10).entrance()),
             "inn" => Some(Layout::new(3).copies(3).spare_seats(1).entrance()),
             "closet" => Some(Layout::new(1).entrance()),
@@ -118,13 +128,16 @@ impl<const BUILD: u8> Zone for Room<BUILD> {
         if self.name == "club" {
             return Err("members only".to_owned());
         }
-        assert!(self.steps.insert(seat, player.payload).is_none());
+        assert!(self.steps.insert(seat, player.payload.steps).is_none());
         Ok(())
     }
 
-    fn left(&mut self, _: &mut Context<Self>, seat: u32) -> u32 {
-        self.check("left");
-        self.steps.remove(&seat).unwrap()
+    fn left(&mut self, _: &mut Context<Self>, seat: u32) -> Pack {
+        if seat == 0 {
+            self.check("left");
+        }
+        let ballast = vec![0; if self.name == "quarry" { 2_048 } else { 0 }];
+        Pack { steps: self.steps.remove(&seat).unwrap(), ballast }
     }
 
     fn woke(&mut self, _: &mut Context<Self>, slept: Duration) {
@@ -154,11 +167,11 @@ pub fn hooks(runs: &Table<String, HookRuns>) -> Hooks<Room> {
             enter
                 .get_or_default(tx, &it.account)?
                 .lines
-                .push(format!("+{} {:?} {}", it.to, it.cause, it.payload));
+                .push(format!("+{} {:?} {}", it.to, it.cause, it.payload.steps));
             if it.to == "vault" { Err(Error::Unavailable("the toll is too high".to_owned())) } else { Ok(()) }
         })
         .on_leave(move |tx, it| {
-            let line = format!("-{} {:?} {}", it.from, it.cause, it.payload);
+            let line = format!("-{} {:?} {}", it.from, it.cause, it.payload.steps);
             leave.get_or_default(tx, &it.account).map(|runs| runs.lines.push(line))
         })
         .on_event(move |tx, it: Delivery<Room>| {

@@ -1,4 +1,4 @@
-//! Sleep, messages, new builds and data, and the size of what a zone stores.
+//! Sleep, messages, new builds and data, and the size of a zone's stored data.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,7 +8,7 @@ use servers::paused;
 
 use super::Land;
 use super::game::Room;
-use crate::host::{Condition, data_in_use};
+use crate::host::{Condition, MatchType, data_in_use};
 use crate::storage::{DATA, HOSTS};
 use crate::tests::world::{Fault, World, eventually, store_rows};
 
@@ -176,6 +176,63 @@ fn zone_adopts_new_data_unless_that_panics() {
         assert_eq!(in_use().await, "2");
         ann.go("field").await;
         assert_eq!(ann.send("notes").await, "data");
+
+        // It keeps its version in its sleep too, until a corrected build has it.
+        land.until("hall", "state", "sleeping").await;
+        assert_eq!(ann.go("hall").await, ["hall", ""]);
+        land.start::<2>("c");
+        ann.join().await.unwrap().suspend().await;
+        eventually(async || (ann.send("notes").await == "data data").then_some(())).await;
+    });
+}
+
+#[test]
+fn message_after_a_reset_reaches_the_new_zone() {
+    paused(async {
+        let land = Land::new();
+        let mut ann = land.enter("ann", "hall").await;
+        ann.send("note old").await;
+        let reset = |tx: &mut _| {
+            land.zones.reset(tx, "hall")?;
+            land.zones.message(tx, "hall", &"note new".to_owned())
+        };
+        land.world.run(reset).await.unwrap();
+
+        land.until("hall", "state", "sleeping").await;
+        assert_eq!(land.enter("ann", "hall").await.send("notes").await, "new");
+    });
+}
+
+#[test]
+fn sleeping_zone_wakes_with_other_content() {
+    paused(async {
+        let land = Land::new();
+        land.message("hall", "note old").await.unwrap();
+        land.until("hall", "state", "sleeping").await;
+        land.world.kill("a").await;
+
+        let host = land.world.host_with("b", |game, _| {
+            *game = MatchType { content_hash: || 7, ..MatchType::of_zone::<Room>() }
+        });
+        host.set_zone_hooks(super::game::hooks(&land.runs)).unwrap();
+        host.start();
+        assert_eq!(land.enter("ann", "hall").await.send("notes").await, "old");
+    });
+}
+
+#[test]
+fn zone_of_a_new_build_never_starts_on_an_old_one() {
+    paused(async {
+        let land = Land::new();
+        let new = super::start::<2>(&land.world, &land.runs, "full", 0);
+        let zones = new.zones_of::<Room<2>>().unwrap();
+        land.world.run(|tx| zones.message(tx, "cave", &String::new())).await.unwrap();
+
+        // Sleep: several attempts to wake it, on the paused clock.
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        assert_eq!(new.zone("cave").await.unwrap()["state"], "waking");
+        land.start::<2>("b");
+        assert_eq!(land.until("cave", "state", "sleeping").await["build"], "2");
     });
 }
 
