@@ -7,12 +7,15 @@ use tables::tx::{Committed, Invalidation, Watch};
 use super::invariants::Seen;
 use super::item::Event;
 use super::keys::Keys;
+use super::phase::Phase;
 use super::provider::Process;
 use super::work::{Op, Worker};
 use super::world::World;
 
 /// The subscriptions of each provider in a run with views. They are its first workers.
 pub const VIEWS: usize = 2;
+/// The time for an evicted view's pause and its evaluation.
+const LAST_EVALUATION: Span = Span::secs(3);
 
 /// The state of a subscription between its evaluations.
 #[derive(Debug, Default)]
@@ -45,6 +48,12 @@ impl World {
         let is_evicted = cause == Invalidation::Evicted;
         self.watch.tally.views_evicted += u64::from(is_evicted);
         worker.view.watch = None;
+        // In a cache that is too small for them, views evict each other once a second for ever. They stop before the
+        // final check, which would mistake a running evaluation for a stuck one.
+        if is_evicted && matches!(self.phase, Phase::Rest(until) if self.now + LAST_EVALUATION >= until) {
+            return true;
+        }
+
         let pause = if is_evicted { Span::secs(1) } else { self.rng.millis(0, 20) };
         self.later(process.pid, pause, Event::Work { worker: at, ticket: worker.ticket });
         true

@@ -180,7 +180,8 @@ fn records_hold_with_deferred_tables() {
 #[test]
 fn live_views_hold_with_crashes_and_evictions() {
     let mut tally = Tally::default();
-    (0..8).for_each(|seed| tally.add(&check_seed(Setting::Views, seed)));
+    // The cache of seed 12 is smaller than one view's records.
+    (0..8).chain([12]).for_each(|seed| tally.add(&check_seed(Setting::Views, seed)));
     assert!(tally.views_sent > 1_000 && tally.views_evicted > 0 && tally.evicted > 0, "{tally:?}");
 }
 
