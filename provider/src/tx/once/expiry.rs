@@ -98,7 +98,8 @@ async fn remove_expired(
                 // The next scan finds those of an account that was too busy.
                 Ok(_) | Err(Error::Conflict { .. }) => {}
                 Err(error) if error.retry() == Retry::Never && !matches!(error, Error::Stopping) => {
-                    tracing::warn!(%error, "failed to remove expired replies; skipping them until the next scan");
+                    let first_key = batch.first().map(|(slot, _)| slot);
+                    tracing::warn!(%error, ?first_key, "failed to remove expired replies; skipping them until the next scan");
                 }
                 Err(error) => return Err(error),
             }
