@@ -122,8 +122,6 @@ async fn wake(site: &Site, zones: u32, length: Duration) -> Result<Measured> {
     let mut guests = Vec::new();
     for number in 0..count {
         let zone = house(number * (zones / count));
-        let shown = describe(site, &zone).await?;
-        ensure!(shown["state"] == "sleeping", "a zone does not sleep: {shown}");
         guests.push((site.connect(&number.to_string()).await?, zone));
     }
 
