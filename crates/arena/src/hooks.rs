@@ -175,7 +175,9 @@ fn crossing_hook<Z: Zone, E: Display>(
 ) -> CrossingHook {
     Box::new(move |tx, raw| {
         let mut crossing = raw.typed()?;
-        run(|| hook(tx, &mut crossing))?;
+        // The panic hook logs the text, which is not meant for a player.
+        let outcome = catch_unwind(AssertUnwindSafe(|| hook(tx, &mut crossing)));
+        outcome.map_err(|_| "the game's hook has failed")?.map_err(|error| error.to_string())?;
 
         raw.payload = crossing.payload.encode_to_vec();
         match raw.payload.len() {

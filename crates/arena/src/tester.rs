@@ -38,7 +38,7 @@ impl From<Abort> for TestError {
 /// omits, and any use of clocks, hash map order or other randomness.
 pub struct MatchTester<M: Match> {
     spec: Spec,
-    /// The account that has last entered each seat of a zone.
+    /// The accounts in the seats of a zone during the last tick.
     visitors: BTreeMap<u32, String>,
     engine: Engine<M>,
     replayed: Engine<M>,
@@ -176,6 +176,7 @@ impl<M: Match> MatchTester<M> {
         if M::EVENT_DRIVEN {
             self.entries.push(Entry { sequence: millis(self.clock), ..Entry::new(EntryKind::Time, 0) });
         }
+        self.seat_visitors()?;
         let call = Call {
             entries: std::mem::take(&mut self.entries),
             tick: true,
@@ -229,6 +230,24 @@ impl<M: Match> MatchTester<M> {
             code => Err(code),
         };
         Ok(inputs.map(reply).collect())
+    }
+
+    /// Frees the seats that were left in the last tick, and fills those of the next.
+    fn seat_visitors(&mut self) -> Result<(), TestError> {
+        for event in self.last.zone_events.iter().filter(|event| event.kind() == ZoneEventKind::Departure) {
+            self.visitors.remove(&event.seat);
+        }
+
+        for entry in self.entries.iter().filter(|entry| entry.kind() == EntryKind::Arrive) {
+            let account = RawCrossing::decode(&entry.body[..]).unwrap_or_default().account;
+            if let Some(other) = self.visitors.insert(entry.seat, account) {
+                return Err(TestError(format!(
+                    "{other:?} has seat {} until the tick after its exit",
+                    entry.seat
+                )));
+            }
+        }
+        Ok(())
     }
 
     fn compare(&self, other: &Output, replica: &str, remedy: &str) -> Result<(), TestError> {
@@ -317,7 +336,6 @@ impl<Z: Zone> MatchTester<Z> {
 
         self.entries
             .push(Entry { body: crossing.encode_to_vec().into(), ..Entry::new(EntryKind::Arrive, seat) });
-        self.visitors.insert(seat, crossing.account);
         self.connect(seat, account);
     }
 

@@ -85,7 +85,7 @@ pub async fn run(Options { drain, moves, deadline }: &Options) -> Result<(), Fai
         };
         return Err(Failed::Unreachable(format!(
             "timed out after {limit:?} draining {}: {count} and {left} sessions remain; it stays closed to \
-             new players. {why}; the others must finish there. Wait longer, or stop or undrain the node",
+             new players. {why}; the others must finish there, or sleep if they are zones. Wait longer, or stop or undrain the node",
             drain.node
         )));
     }

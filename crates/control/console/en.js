@@ -232,6 +232,8 @@ export const en = {
   "zone.more": "There are more zones. Search by the beginning of a name.",
   "zone.tickTime": "Tick time",
   "zone.milliseconds": "{0} ms",
+  "zone.undelivered": "Undelivered events",
+  "zone.failure": "Last failure",
   "zone.snapshotBytes": "Snapshot bytes",
   "zone.waiting": "Waiting entries and messages",
   "zone.setAside": "Messages set aside",

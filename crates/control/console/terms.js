@@ -87,6 +87,7 @@ export const TERMS = {
   full: ["full", "已满"],
   unloaded: ["unloaded", "已卸载"],
   sleeping: ["sleeping", "休眠中"],
+  unused: ["unused", "未使用"],
   waking: ["waking", "唤醒中"],
   resetting: ["resetting", "重置中"],
   orphaned: ["orphaned", "无主机"],

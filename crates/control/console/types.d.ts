@@ -230,7 +230,13 @@ export type Zone = {
   closed: string | null;
 };
 export type ZoneType = { type: string; module: number; zones: Zone[]; more: boolean };
-export type ZoneDetail = Zone & { snapshot_bytes: number | null; accounts: string[]; set_aside: string[] };
+export type ZoneDetail = Zone & {
+  snapshot_bytes: number | null;
+  undelivered: number;
+  failure: string | null;
+  accounts: string[];
+  set_aside: string[];
+};
 
 export type Entry = {
   seq: number;

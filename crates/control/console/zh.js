@@ -233,6 +233,8 @@ export const zh = {
   "zone.more": "还有更多区域，请按名称开头搜索。",
   "zone.tickTime": "帧耗时",
   "zone.milliseconds": "{0} 毫秒",
+  "zone.undelivered": "未投递的事件",
+  "zone.failure": "最近一次故障",
   "zone.snapshotBytes": "快照字节数",
   "zone.waiting": "待处理的进入和消息",
   "zone.setAside": "已搁置的消息",

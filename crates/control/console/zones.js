@@ -111,6 +111,8 @@ async function detail(page, target, refresh) {
     [t("zone.tickTime"), tickTime(zone)],
     [t("build"), mono(zone.build)],
     [t("zone.snapshotBytes"), number(zone.snapshot_bytes ?? 0)],
+    [t("zone.undelivered"), number(zone.undelivered)],
+    [t("zone.failure"), zone.failure ?? "–"],
     [t("zone.waiting"), number(zone.waiting)],
     [t("match"), zone.state === "running" && link(page.href("matches", { id: String(zone.id) }), mono(zone.id))],
   ]);

@@ -12,7 +12,8 @@ use crate::runtime::start::Builder;
 
 /// The data tables in the rules of a match.
 pub trait ContextExt {
-    /// Returns the version that was current when the match started: `cx.data().get::<Card, _>(&id)`.
+    /// Returns the version that was current when the match started, or that a zone has last adopted:
+    /// `cx.data().get::<Card, _>(&id)`.
     ///
     /// # Panics
     ///

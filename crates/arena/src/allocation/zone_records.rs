@@ -95,9 +95,9 @@ pub(crate) struct Location {
     /// As of its last entry or exit.
     #[prost(bytes = "vec", tag = "4")]
     pub payload: Vec<u8>,
-    /// The zone that it would return to, or empty.
-    #[prost(string, tag = "5")]
-    pub previous: String,
+    /// The zones that it would return to, the latest last.
+    #[prost(string, repeated, tag = "5")]
+    pub previous: Vec<String>,
     /// Where a handler has sent it; empty for a logout. It overrides the rules' choice.
     #[prost(string, optional, tag = "6")]
     pub destination: Option<String>,
@@ -120,7 +120,7 @@ pub(crate) struct Location {
     pub secret: Vec<u8>,
     #[prost(bool, tag = "13")]
     pub was_awake: bool,
-    /// Any copy of the destination will do if that one has filled up.
+    /// The copy of the destination is chosen again at the departure.
     #[prost(bool, tag = "14")]
     pub accepts_any_copy: bool,
 }

@@ -29,6 +29,7 @@ impl Host {
         let mut status = host_json(&self.0.record());
         status["type"] = self.0.game.name.into();
         status["module"] = self.0.game.module.into();
+        status["zones"] = self.0.game.is_zone().into();
         status["reply_delay_us"] = (self.0.reply_delay().as_micros() as u64).into();
         status["state_percent"] = self.0.state_share().into();
         status["ticks"] = self.0.stats.json(reset);

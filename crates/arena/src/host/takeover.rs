@@ -15,6 +15,7 @@ use super::Shared;
 use crate::abort::AbortCause;
 use crate::config::duration;
 use crate::running::opening::unrecoverable;
+use crate::running::zone::orphan;
 use crate::running::{self, Beginning};
 use crate::shared::membership::{self, HostId};
 use crate::storage::records::{Head, HostRecord};
@@ -58,7 +59,15 @@ pub(super) async fn watch(shared: Arc<Shared>) {
         }
         shared.stats.orphans.set(orphans.len() as f64);
         let overdue = orphans.values().filter(|since| since.elapsed() > OVERDUE).count();
-        if !std::mem::replace(&mut has_overdue, overdue > 0) && overdue > 0 {
+        let is_new = !std::mem::replace(&mut has_overdue, overdue > 0) && overdue > 0;
+        if is_new && shared.game.is_zone() {
+            tracing::warn!(
+                zones = overdue,
+                "failed to find a host for the orphaned or released zones in `linkstead zone list`; their players wait; \
+                 start a host of their build, or of one that has it in `Match::CONTINUES` if they were stopped cleanly; \
+                 `zone close` and `zone reset` give up the players' changes since their entry"
+            );
+        } else if is_new {
             tracing::warn!(
                 matches = overdue,
                 "failed to find a host for orphaned matches: none of their build and region has free capacity and can \
@@ -108,12 +117,16 @@ async fn scan(shared: &Arc<Shared>, orphans: &mut Orphans) -> Result<bool, Backe
         let failed = failed.filter(|failed| failed.applies_to(&stored));
         let can_run =
             failed.is_none() && can_run(&HostRecord { matches: hosted, ..own.clone() }, &stored.head);
-        let timeout = duration(shared.config.orphan_timeout);
-        let verdict = (needs_simulation && !can_run && age >= timeout).then(|| {
-            let Head { build, region, .. } = &stored.head;
-            let details = format!("no host of build {build:?} and region {region:?} took it for {timeout:?}");
-            failed.map_or(AbortCause::NoHost.because(details), |failed| failed.abort)
-        });
+        let is_zone = shared.game.is_zone();
+        let timeout = if is_zone { orphan::WAIT } else { duration(shared.config.orphan_timeout) };
+        let is_overdue = needs_simulation && !can_run && age >= timeout;
+        let verdict = (is_overdue && (!is_zone || Box::pin(orphan::has_work(shared, &stored.head)).await))
+            .then(|| {
+                let Head { build, region, .. } = &stored.head;
+                let details =
+                    format!("no host of build {build:?} and region {region:?} took it for {timeout:?}");
+                failed.map_or(AbortCause::NoHost.because(details), |failed| failed.abort)
+            });
         if verdict.is_some()
             || (can_run || !needs_simulation) && age >= wait(&stored, &own, &hosts, needs_simulation)
         {

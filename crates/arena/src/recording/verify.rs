@@ -116,7 +116,19 @@ impl Recording {
         let writer = migration.map_or(&*head.build, |it| &it.from);
         let migrates = game.continues.contains(&writer) && (migration.is_some() || writer != game.build);
         let (ledger, call) = first_call(spec, snapshot.as_deref(), migrates.then_some(writer))?;
-        engine.call(call).map(|_| ledger)
+        let hash = engine.call(Call { hash: head.is_zone_without_log(), ..call })?.hash;
+
+        // No tick would show that a sleeping zone cannot wake.
+        if game.is_zone() && head.build != game.build && !game.continues.contains(&&*head.build) {
+            return Err(
+                AbortCause::NoHost.because(format!("add build {:?} to `Match::CONTINUES`", head.build))
+            );
+        }
+        if head.build == game.build && hash.is_some_and(|hash| ledger.state_hash(hash) != head.hash) {
+            return Err(AbortCause::HashMismatch
+                .because("its snapshot restores to another state; change `Match::BUILD`"));
+        }
+        Ok(ledger)
     }
 
     fn run(

@@ -6,7 +6,7 @@ pub(crate) mod runner;
 pub(crate) mod settle;
 pub(crate) mod snapshots;
 mod viewers;
-mod zone;
+pub(crate) mod zone;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,6 +89,7 @@ pub(crate) fn spawn(shared: &Arc<Shared>, id: u64, beginning: Beginning) {
 }
 
 async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Beginning) -> Exit {
+    let is_orphan = matches!(beginning, Beginning::TakeOver { verdict: Some(_), .. });
     let (opening, opened) = match beginning {
         Beginning::Start => (Box::pin(opening::start(shared, inbox, id)).await, None),
         Beginning::TakeOver { old, verdict, opened } => {
@@ -121,6 +122,7 @@ async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Begin
             drop(opened);
             let (journal, result, cause) = *aborted;
             match shared.game.is_zone() {
+                true if is_orphan => Box::pin(zone::orphan::settle(shared, inbox, journal, &cause)).await,
                 true => zone::give_up(shared, inbox, journal, &cause).await,
                 false => abort(shared, inbox, (journal, result), &cause, Vec::new()).await,
             }

@@ -14,7 +14,6 @@ use crate::abort::{Abort, AbortCause};
 use crate::allocation::records::AllocationRecord;
 use crate::allocation::request::AllocationState;
 use crate::config::duration;
-use crate::data::DataError;
 use crate::shared::Shared;
 use crate::shared::inbox::{Inbox, Opened};
 use crate::simulation::{Call, Identity, Instance};
@@ -329,9 +328,7 @@ async fn migrate(shared: &Shared, id: u64, old: &Head, spec: Spec) -> Result<Res
     };
     let bytes = shared.store.snapshot(id, snapshot).await?;
     // A build with a new table or required column refuses the match's version, and takes the current one.
-    if old.data.is_empty()
-        || matches!(shared.env.data(Some(&old.data)).await, Ok(None) | Err(DataError::Permanent(_)))
-    {
+    if shared.lacks_data(&old.data).await {
         head.data = shared.current_data().await?;
     }
     let instance = shared.launch_for(&head).await?;

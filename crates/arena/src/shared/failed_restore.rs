@@ -25,7 +25,17 @@ impl Shared {
     pub fn record_failed_restore(&self, old: &StoredHead, abort: Abort) {
         self.stats.failed_restores.increment(1);
         let failed = FailedRestore { version: old.version, at: Instant::now(), abort: abort.clone() };
-        if self.failed_restores.lock().insert(old.id, failed).is_none() {
+        if self.failed_restores.lock().insert(old.id, failed).is_some() {
+            return;
+        }
+
+        if let Some(zone) = &old.head.zone {
+            tracing::warn!(
+                zone = zone.name, cause = %abort.cause, details = abort.details,
+                "failed to restore a zone; start a host of the release that ran it, or delete its state with \
+                 `linkstead zone reset`"
+            );
+        } else {
             tracing::warn!(
                 match_id = old.id, cause = %abort.cause, details = abort.details,
                 "failed to restore a match; leaving it to another host; start one of the release that ran it before \

@@ -249,6 +249,11 @@ impl Shared {
         Ok(instance)
     }
 
+    /// Returns whether this build can never load a version of the data tables.
+    pub async fn lacks_data(&self, hash: &str) -> bool {
+        hash.is_empty() || matches!(self.env.data(Some(hash)).await, Ok(None) | Err(DataError::Permanent(_)))
+    }
+
     /// Returns the hash of the current data tables; empty for none.
     pub async fn current_data(&self) -> Result<String, ReadError> {
         match self.env.data(None).await {

@@ -87,7 +87,7 @@ impl MatchState {
     /// Returns an immutable copy of the current tick, or why the game's snapshot is unusable.
     pub async fn snapshot(&mut self) -> Result<Result<Vec<u8>, String>, Abort> {
         let output = self.inspect(Call { snapshot: true, ..Call::default() }).await?;
-        let snapshot = Snapshot { ledger: self.ledger.clone(), simulation: output.snapshot.into() };
+        let snapshot = Snapshot { ledger: self.ledger.for_snapshot(), simulation: output.snapshot.into() };
         Ok(output.snapshot_error.map_or_else(|| Ok(snapshot.encode_to_vec()), Err))
     }
 

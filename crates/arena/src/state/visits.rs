@@ -15,6 +15,15 @@ impl Ledger {
         (0..).zip(&self.seats).filter(|(_, seat)| seat.visit != 0)
     }
 
+    /// Returns a copy without the empty seats that an earlier crowd has left at the end of a zone.
+    pub fn for_snapshot(&self) -> Self {
+        let mut copy = self.clone();
+        if self.received > 0 {
+            copy.seats.truncate(self.visitors().last().map_or(0, |(seat, _)| seat as usize + 1));
+        }
+        copy
+    }
+
     pub fn free_seat(&self) -> u32 {
         self.seats.iter().position(|seat| seat.visit == 0).unwrap_or(self.seats.len()) as u32
     }

@@ -15,6 +15,8 @@ use crate::game::zone::{CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, ZoneEvent
 
 /// The arrivals in one mailbox, which must fit in a record.
 const ARRIVALS_MAX: usize = 160;
+/// With two, a player that has returned can return again.
+const PREVIOUS_MAX: usize = 2;
 /// The players that one transaction takes out of a closed zone.
 const EVACUATED_MAX: usize = 16;
 
@@ -142,7 +144,9 @@ impl Directory<'_> {
         let (to, cause) = match location.destination.take() {
             Some(to) if to.is_empty() => (to, CrossingCause::Logout),
             Some(to) => (to, CrossingCause::Moved),
-            None if is_expelled => (location.previous.clone(), CrossingCause::Returned),
+            None if is_expelled => {
+                (location.previous.last().cloned().unwrap_or_default(), CrossingCause::Returned)
+            }
             None => (event.to.clone(), event.cause()),
         };
         let mut crossing = RawCrossing {
@@ -156,10 +160,12 @@ impl Directory<'_> {
             hook(tx, &mut crossing).map_err(Error::Unavailable)?;
         }
 
-        // A player never returns to a zone that has expelled it, not even with its next login.
-        let origin = if is_expelled { location.previous.clone() } else { name.to_owned() };
+        // A player does not return to a zone that has expelled it, not even with its next login.
+        let mut previous = location.previous;
+        previous.extend((!is_expelled).then(|| name.to_owned()));
+        previous.drain(..previous.len().saturating_sub(PREVIOUS_MAX));
         location = Location {
-            zone: origin.clone(),
+            zone: previous.last().cloned().unwrap_or_default(),
             payload: std::mem::take(&mut crossing.payload),
             has_timed_out: cause == CrossingCause::Timeout,
             client: location.client,
@@ -177,36 +183,53 @@ impl Directory<'_> {
             CrossingCause::Returned => Err(event.reason.clone()),
             _ if to.is_empty() => Ok(()),
             _ => {
-                let target = match cause {
+                let target = self.address(&to).and_then(|address| match cause {
                     CrossingCause::Moved if location.accepts_any_copy => {
-                        self.address(&to).and_then(|it| self.same_or_any(tx, it))
+                        Ok(Address { copy: None, ..address })
                     }
-                    CrossingCause::Moved => self.address(&to).map(Address::exact),
-                    _ => self.target(tx, &to, &event),
-                };
+                    CrossingCause::Moved => Ok(address.exact()),
+                    _ if to == crossing.from => self.same_or_any(tx, self.address(name)?),
+                    _ => self.copy_for_party(tx, address, &event),
+                });
                 let admitted = target.and_then(|address| self.admit(tx, &mut location, address, &crossing));
                 crossing.from = self.base(&to);
                 refusable(admitted)?
             }
         };
 
-        match sent {
-            Ok(()) => location.previous = origin,
-            Err(reason) => {
-                crossing.cause = CrossingCause::Returned.into();
-                let has_returned = self.readmit(tx, &mut location, &origin, &crossing)?;
-                location.reason = reason;
-                let crossings =
-                    self.shared.stats.crossings(if has_returned { "returned" } else { "stranded" });
-                tx.on_commit(move || crossings.increment(1));
-            }
+        if let Err(reason) = sent {
+            self.send_back(tx, &mut location, &mut previous, crossing)?;
+            location.reason = reason;
         }
-        self.put_location(tx, &event.account, location)
+        self.put_location(tx, &event.account, Location { previous, ..location })
+    }
+
+    /// Returns a player to the latest of its previous zones that takes it. Without one, it stays logged out.
+    fn send_back(
+        &self,
+        tx: &mut Tx,
+        location: &mut Location,
+        previous: &mut Vec<String>,
+        crossing: RawCrossing,
+    ) -> Result<(), Error> {
+        let crossing = RawCrossing { cause: CrossingCause::Returned.into(), ..crossing };
+        while let Some(zone) = previous.pop()
+            && !self.readmit(tx, location, &zone, &crossing)?
+        {}
+
+        let crossings =
+            self.shared.stats.crossings(if location.is_inside() { "returned" } else { "stranded" });
+        tx.on_commit(move || crossings.increment(1));
+        Ok(())
     }
 
     /// Keeps a party in one copy if that is possible.
-    fn target<'n>(&self, tx: &mut Tx, to: &'n str, event: &ZoneEvent) -> Result<Address<'n>, Error> {
-        let address = self.address(to)?;
+    fn copy_for_party<'n>(
+        &self,
+        tx: &mut Tx,
+        address: Address<'n>,
+        event: &ZoneEvent,
+    ) -> Result<Address<'n>, Error> {
         if event.party_size <= 1 || address.copy.is_some() {
             return Ok(address);
         }
@@ -240,22 +263,34 @@ impl Directory<'_> {
         Ok(Some(location).filter(|it| it.match_id == id && it.visit == event.visit))
     }
 
-    /// Returns some players without the zone's rules, which have applied the mail up to `received` and must apply no
-    /// more. Returns whether any were left.
-    pub fn evacuate(&self, tx: &mut Tx, name: &str, received: u64) -> Result<bool, Error> {
+    /// Ends some visits from the number `first` on without the zone's rules, which have applied the mail up to
+    /// `received` and must apply no more. Returns whether there were any.
+    pub fn evacuate(&self, tx: &mut Tx, name: &str, received: u64, first: u64) -> Result<bool, Error> {
         let zone = self.zone(tx, name)?;
-        tx.each(zone.visits.iter().take(EVACUATED_MAX), |tx, (visit, account)| {
+        let is_closed = zone.is_closed(unix_millis(tx.now()));
+        let reason = if is_closed { closure(name, &zone) } else { format!("zone {name:?} is unavailable") };
+
+        let ended = tx.each(zone.visits.range(first..).take(EVACUATED_MAX), |tx, (visit, account)| {
             let cause = if *visit > received { CrossingCause::Refused } else { CrossingCause::Closed };
             let event = ZoneEvent {
                 account: account.clone(),
                 visit: *visit,
                 body: self.location(tx, account)?.payload,
-                reason: closure(name, &zone),
+                reason: reason.clone(),
                 ..ZoneEvent::departure(0, cause)
             };
+            if cause == CrossingCause::Closed {
+                let account = account.clone();
+                tx.on_commit(move || {
+                    tracing::warn!(
+                        account,
+                        "failed to get a payload from a closed zone; the player keeps that of its entry"
+                    )
+                });
+            }
             self.depart(tx, name, event)
         })?;
-        Ok(!zone.visits.is_empty())
+        Ok(!ended.is_empty())
     }
 }
 

@@ -34,6 +34,10 @@ impl Directory<'_> {
         if !location.is_inside() && (enter.resume || !is_new) {
             let last = location.zone.clone();
             self.readmit(tx, &mut location, &last, &crossing)?;
+            // The last zone may still refuse it.
+            let is_fallback = |address: Address<'_>| address.layout.is_entrance && address.name() != last;
+            location.previous =
+                Vec::from_iter(self.address(&enter.zone).is_ok_and(is_fallback).then(|| enter.zone.clone()));
         }
         if !location.is_inside() {
             let address = self.address(&enter.zone)?;
@@ -70,8 +74,12 @@ impl Directory<'_> {
         let is_single = address.copy.is_some() || address.layout.copies == 1;
         let arriving = locations.iter().filter(|it| !is_single || !is_in(it, &address.name())).count();
         let copy = self.choose_copy(tx, address, arriving as u32)?;
-        tx.nested(|tx| tx.each(accounts, |tx, account| self.send_to_copy(tx, account, copy, !is_single)))
-            .map(drop)
+        tx.nested(|tx| {
+            tx.each(accounts, |tx, account| {
+                self.send_to_copy(tx, account, copy, !is_single && accounts.len() == 1)
+            })
+        })
+        .map(drop)
     }
 
     pub fn follow(&self, tx: &mut Tx, account: &str, leader: &str) -> Result<(), Error> {

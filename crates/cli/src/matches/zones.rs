@@ -106,6 +106,9 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             let arguments = json!({ "account": account, "zone": zone });
             let sent = world.call("send the player", "zone_send", arguments).await?;
             output(&world.args, &sent, location);
+            if sent["refused"] == true {
+                return Err(anyhow!("the zone has refused the player").into());
+            }
         }
         Command::Check(world) => world.check().await?,
     }
@@ -213,7 +216,10 @@ fn show(zone: &Value) -> Vec<String> {
     let column = |title, key: &str| table(&[title], items(&zone[key]).iter().map(|it| vec![cell(it)]));
     let title = format!("zone {}, snapshot bytes {}", cell(&zone["name"]), cell(&zone["snapshot_bytes"]));
     let row = rows(std::slice::from_ref(zone));
-    [vec![title], row, column("account", "accounts"), column("message set aside", "set_aside")].concat()
+    let problems = cells(zone, &["undelivered", "refused_data", "failure"]);
+    let problems = table(&["undelivered events", "refused data", "last failure"], std::iter::once(problems));
+    [vec![title], row, problems, column("account", "accounts"), column("message set aside", "set_aside")]
+        .concat()
 }
 
 fn location(player: &Value) -> Vec<String> {

@@ -85,7 +85,8 @@ fn other_hosts<'a>(node: &'a Node, own: &'a Value, nodes: &'a [Node]) -> impl It
 fn takes(other: &Value, own: &Value, build: &Value) -> bool {
     // A provider from before migrations reports no such list, and hands matches only to its own build.
     own["continues"].is_array() && items(&other["continues"]).contains(build)
-        || other["build"] == *build && (own["build"] != *build || other["content"] == own["content"])
+        || other["build"] == *build
+            && (own["build"] != *build || own["zones"] == true || other["content"] == own["content"])
 }
 
 /// The builds of which a provider is the last host, each after its module. Their unloaded matches belong to no
@@ -117,7 +118,7 @@ impl<'a> LastBuilds<'a> {
             .with_context(|| format!("{cause}, and stays drained; undrain it, so that they can load"))?;
         bail!(
             "{cause}, so it is open again. Resume when they have ended, or abandon the rollout and start one with \
-             that build in Match::CONTINUES. --retire-old-version restarts it regardless"
+             that build in Match::CONTINUES (zones never end). --retire-old-version restarts it regardless"
         )
     }
 
@@ -175,6 +176,15 @@ mod tests {
         nodes[0].status["matches"][0]["continues"] = json!([]);
         let [forth, back] = nodes.each_ref().map(|node| remaining(node, &nodes).unwrap());
         assert!(forth.contains("they are moving") && back.contains("must finish"), "{forth} / {back}");
+        assert!(LastBuilds::of(&nodes[0], &nodes).is_none());
+    }
+
+    #[test]
+    fn only_zones_move_to_other_content() {
+        let mut nodes = [host("a", "1", 2, 9), host("b", "1", 1, 9)];
+        nodes[1].status["matches"][0]["content"] = json!("other");
+        assert!(LastBuilds::of(&nodes[0], &nodes).is_some());
+        nodes[0].status["matches"][0]["zones"] = json!(true);
         assert!(LastBuilds::of(&nodes[0], &nodes).is_none());
     }
 

@@ -66,7 +66,7 @@ impl Rules {
             return Err(format!("failed to replay match {id}: {}", printable(failure)));
         }
 
-        if report.from_tick > 0 {
+        if report.from_tick > 0 && !game.is_zone() {
             let remedy = if recording.is_truncated() { KEEP_LOG } else { "the match migrated there" };
             warn(&format!("warning: the log begins after tick {}; {remedy}", report.from_tick));
         }
@@ -141,7 +141,7 @@ impl Verifier {
         let report = recording.replay(&declared.game, rules.data.clone(), None);
         counts.truncated += u64::from(report.from_tick > 0 && recording.is_truncated());
 
-        if report.from_tick == report.to_tick && report.failure.is_none() {
+        if report.from_tick == report.to_tick && report.failure.is_none() && !declared.game.is_zone() {
             counts.empty += 1;
             return print(&format!("{label}: its log has no tick after {}", report.from_tick));
         }

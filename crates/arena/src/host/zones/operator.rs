@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tables::{Record, Table, Tx};
 use wire::arena::Refusal;
 
-use crate::allocation::zone_records::ZoneRecord;
+use crate::allocation::zone_records::{Location, ZoneRecord};
 use crate::environment::PeerAction;
 use crate::error::Error;
 use crate::host::operator::hex;
@@ -25,7 +25,15 @@ impl Host {
         loaded.retain(|name, _| name.starts_with(prefix));
 
         // It reads the storage, so that it takes no record away from a host.
-        let records = scan(&zones.tables.zones, zones.key(prefix), limit.saturating_add(1)).await?;
+        let mut records =
+            scan(&zones.tables.zones, zones.key(prefix), limit.saturating_add(1), |_| true).await?;
+        for name in loaded.keys().take(limit) {
+            if !records.contains_key(name) {
+                let found = zones.tables.zones.scan(zones.key(name)..=zones.key(name), 1).await?;
+                records.extend(found.into_iter().map(|((_, name), record)| (name, record)));
+            }
+        }
+
         let unread = Arc::default();
         let running =
             loaded.iter().map(|(name, it)| shared.row(name, records.get(name).unwrap_or(&unread), Some(it)));
@@ -45,7 +53,12 @@ impl Host {
         let mut row = self.0.row(&name, &record, stored.as_ref());
         row["accounts"] = record.visits.values().cloned().collect();
         row["set_aside"] = record.set_aside.iter().map(|message| hex(message)).collect();
-        row["snapshot_bytes"] = json!(stored.and_then(|it| it.head.zone).map(|zone| zone.snapshot_bytes));
+        let head = stored.map(|stored| stored.head).unwrap_or_default();
+        let zone = head.zone.unwrap_or_default();
+        row["snapshot_bytes"] = zone.snapshot_bytes.into();
+        row["undelivered"] = head.events.saturating_sub(record.delivered).into();
+        row["failure"] = json!(Some(zone.failure).filter(|it| !it.is_empty()));
+        row["refused_data"] = json!(Some(zone.data_refused).filter(|it| !it.is_empty()));
         Ok(row)
     }
 
@@ -78,7 +91,11 @@ impl Host {
 
     /// Resets a zone, and waits until its state is removed.
     pub async fn reset_zone(&self, zone: &str) -> Result<Value, Error> {
-        let (name, _) = self.0.find_zone(zone).await?;
+        let (name, record) = self.0.find_zone(zone).await?;
+        if record.match_id == 0 {
+            return Err(Error::invalid(format!("zone {name:?} has no state to reset")));
+        }
+
         self.0.db().run(|tx| self.0.zones()?.reset(tx, &name)).await?;
         self.0.until_zone(&name, |zone| !zone.is_resetting).await?;
         Ok(self.0.row(&name, &ZoneRecord::default(), None))
@@ -106,12 +123,19 @@ impl Host {
         let send = |tx: &mut Tx| match zones.location(tx, account)?.session {
             // A mistyped account would get a seat and a payload.
             0 => Err(Error::invalid(format!("account {account:?} has never been in a zone"))),
-            _ => zones.send(tx, &[account.to_owned()], zone),
+            session => zones.send(tx, &[account.to_owned()], zone).map(|()| session),
         };
 
-        self.0.db().run(send).await?;
-        self.0.until(|tx| Ok(zones.location(tx, account)?.destination.is_none().then_some(()))).await?;
-        self.zone_player(account).await
+        let session = self.0.db().run(send).await?;
+        let moved = self
+            .0
+            .until(|tx| Ok(Some(zones.location(tx, account)?).filter(|it| it.destination.is_none())))
+            .await?;
+
+        let mut player = self.zone_player(account).await?;
+        let has_moved = moved.session != session || !moved.is_inside() && !zone.is_empty();
+        player["refused"] = (has_moved && !moved.reason.is_empty()).into();
+        Ok(player)
     }
 
     /// Compares the locations of all players with the records and the seats of all zones, and returns the first
@@ -119,17 +143,20 @@ impl Host {
     pub async fn check_zones(&self) -> Result<Option<String>, Error> {
         let zones = self.0.zones()?;
         let mut located: BTreeMap<String, BTreeMap<u64, String>> = BTreeMap::new();
-        for (account, location) in scan(&zones.tables.locations, zones.key(""), usize::MAX).await? {
-            if location.is_inside() {
-                located.entry(location.zone.clone()).or_default().insert(location.visit, account);
-            }
+        for (account, location) in
+            scan(&zones.tables.locations, zones.key(""), usize::MAX, Location::is_inside).await?
+        {
+            located.entry(location.zone.clone()).or_default().insert(location.visit, account);
         }
 
-        for (name, record) in scan(&zones.tables.zones, zones.key(""), usize::MAX).await? {
+        let is_active = |zone: &ZoneRecord| zone.is_awake || zone.due_ms != 0 || !zone.visits.is_empty();
+        for (name, record) in scan(&zones.tables.zones, zones.key(""), usize::MAX, is_active).await? {
             let located = located.remove(&name).unwrap_or_default();
-            let seated = match record.is_awake {
-                true => self.0.seated(record.match_id).await?,
-                false => BTreeMap::new(),
+            let seated = match self.0.seated(record.match_id).await {
+                // It may have fallen asleep since the scan.
+                Err(_) if !self.0.find_zone(&name).await?.1.is_awake => BTreeMap::new(),
+                Err(error) => return Ok(Some(format!("zone {name:?} does not respond: {error}"))),
+                Ok(seated) => seated,
             };
             if located != record.visits || located != seated {
                 let visits = &record.visits;
@@ -141,7 +168,9 @@ impl Host {
                 return Ok(Some(format!("zone {name:?} has mail and sleeps")));
             }
         }
-        Ok(located.pop_first().map(|(name, visits)| format!("zone {name:?} of {visits:?} does not exist")))
+        Ok(located
+            .pop_first()
+            .map(|(name, visits)| format!("zone {name:?} of {visits:?} sleeps or does not exist")))
     }
 }
 
@@ -175,6 +204,7 @@ impl Shared {
             _ if record.is_resetting => "resetting",
             _ if closed.is_some() => "closed",
             Some(stored) => self.head_state(stored),
+            None if record.match_id == 0 => "unused",
             None if record.due_ms != 0 => "waking",
             None => "sleeping",
         };
@@ -194,6 +224,7 @@ async fn scan<V: Record<Key = (i32, String)>>(
     table: &Table<(i32, String), V>,
     first: (i32, String),
     count: usize,
+    is_wanted: fn(&V) -> bool,
 ) -> Result<BTreeMap<String, Arc<V>>, Error> {
     let (module, prefix) = first.clone();
     let mut found = BTreeMap::new();
@@ -204,6 +235,7 @@ async fn scan<V: Record<Key = (i32, String)>>(
         let Some((last, _)) = page.last() else { break };
 
         from = Bound::Excluded(last.clone());
+        page.retain(|(_, record)| is_wanted(record));
         found.extend(page.into_iter().map(|((_, name), record)| (name, record)));
     }
     Ok(found)

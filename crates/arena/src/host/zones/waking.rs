@@ -95,7 +95,7 @@ async fn attend(shared: &Arc<Shared>, name: &str) -> Result<(), Error> {
 
     let evacuate = |tx: &mut Tx| match zones.zone(tx, name)? {
         zone if zone.is_awake || !zone.is_closed(shared.now_ms()) => Ok(None),
-        _ => zones.evacuate(tx, name, 0).map(Some),
+        _ => zones.evacuate(tx, name, 0, 0).map(Some),
     };
     while let Some(had_players) = shared.db().run(evacuate).await? {
         if !had_players {

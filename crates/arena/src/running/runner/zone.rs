@@ -88,7 +88,7 @@ impl Runner {
         let zone = self.journal.head.zone_mut();
         zone.tick_us = took.as_micros() as u64;
         if !zone.is_closing && is_stuck {
-            zone.start_closing(&format!("more than {UNDELIVERED_MAX} of its events are not delivered"));
+            zone.start_closing(&format!("more than {UNDELIVERED_MAX} of its events wait behind a failing hook or a full mailbox, which a reset does not cure"));
         } else if !zone.is_closing && record.is_closed(self.shared.now_ms()) {
             zone.start_closing("");
         }

@@ -1,6 +1,7 @@
 //! The life of a loaded zone around its ticks: it goes to sleep, restarts after a failure, or closes.
 
 mod exchange;
+pub(crate) mod orphan;
 pub(super) mod restoring;
 
 use std::time::Duration;
@@ -91,7 +92,6 @@ async fn unload(shared: &Shared, journal: &mut Journal) {
         zone.slept_at_ms = shared.now_ms();
     }
     zone.is_closing = false;
-    zone.failure.clear();
     zone.failures = 0;
     zone.next_evicted = None;
     journal.unload(NEVER).await;
@@ -172,7 +172,7 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
         tracing::error!(
             zone = owner.name,
             failure,
-            "failed to continue a zone; returning its players and closing it for a minute; correct its rules or reset it"
+            "failed to continue a zone; closing it for a minute, and returning its players after its events; correct the cause"
         );
     }
 
@@ -190,7 +190,7 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
             None => Ok(false),
             // A departure among the events has a newer payload.
             Some(delivered) if delivered < progress.events => Ok(true),
-            Some(_) => shared.zones()?.evacuate(tx, &owner.name, progress.received),
+            Some(_) => shared.zones()?.evacuate(tx, &owner.name, progress.received, 0),
         }
     };
     let mut returning = Box::pin(async {

@@ -24,7 +24,7 @@ pub(in crate::running) async fn restore(
     spec.ticks_per_commit = address.ok().and_then(|it| it.layout.ticks_per_commit).unwrap_or(configured);
 
     let mut head = old.clone();
-    if head.is_new_zone() || head.data.is_empty() && head.is_zone_without_log() {
+    if head.is_new_zone() || head.is_zone_without_log() && shared.lacks_data(&head.data).await {
         head.data = shared.current_data().await?;
     }
     if head.build != shared.game.build {

@@ -66,6 +66,7 @@ fn refused_player_returns_with_the_reason() {
         ("inn#4", r#"there is no zone "inn#4""#, String::new()),
         ("closet", r#"zone "closet" is full"#, String::new()),
         ("vault", "the toll is too high", String::new()),
+        ("swamp", "the game's hook has failed", String::new()),
         ("club", "members only", undone("club")),
         ("trap", r#"the rules of zone "trap" failed on this entry"#, undone("trap")),
         ("ruin", r#"zone "ruin" is closed: it has failed"#, undone("ruin")),
@@ -109,6 +110,7 @@ fn party_and_follower_share_a_copy() {
 
         ann.send("lead inn").await;
         assert_eq!([ann.follow().await[0], bob.follow().await[0]], ["inn#2"; 2]);
+        assert_eq!(ann.go("inn").await, ["inn#2", ""]);
 
         let mut joe = land.enter("joe", "inn").await;
         assert_eq!([&joe.ticket.zone, &land.enter("kim", "inn").await.ticket.zone], ["inn", "inn#3"]);
@@ -131,7 +133,9 @@ fn players_sent_in_one_tick_spread_over_the_copies() {
         }
 
         land.world.run(|tx| tx.each(accounts, |tx, it| land.zones.send(tx, &[it], "inn"))).await.unwrap();
-        assert_eq!(players[3].follow().await, ["inn#2", ""]);
+        for (player, zone) in players.iter_mut().zip(["inn", "inn", "inn#2", "inn#2"]) {
+            assert_eq!(player.follow().await, [zone, ""]);
+        }
     });
 }
 
@@ -174,6 +178,9 @@ fn rewind_does_not_show_the_last_players_view() {
         room.input(0, &"recall".to_owned());
         assert_eq!(room.tick().unwrap(), [Ok(expected.to_owned())]);
     }
+
+    room.enter(0, "eve", &Pack::default());
+    assert!(room.tick().unwrap_err().to_string().starts_with(r#""bob" has seat 0"#));
 }
 
 #[test]
@@ -188,7 +195,12 @@ fn new_login_finds_the_zone_and_closes_the_old_client() {
         assert_eq!(phone.try_follow().await.unwrap_err().refusal(), Some(Refusal::SessionClosed));
 
         tablet.leave().await;
-        assert_eq!(land.log_in("ann", "hall", true).await.unwrap().ticket.zone, "field");
+        let mut laptop = land.log_in("ann", "hall", true).await.unwrap();
+        assert_eq!(laptop.ticket.zone, "field");
+
+        laptop.send("break door").await;
+        laptop.leave().await;
+        assert_eq!(land.log_in("ann", "hall", true).await.unwrap().ticket.zone, "hall");
     });
 }
 

@@ -129,18 +129,47 @@ fn damaged_zone_returns_its_players_until_a_reset() {
     });
 }
 
+/// Only a host of the crashed build can replay the log.
 #[test]
-fn players_of_zones_without_a_host_are_logged_out() {
-    paused(async {
-        let land = Land::with(World::new(|config| config.orphan_timeout = node::config::Time::secs(1)));
-        let mut ann = in_field(&land).await;
-        land.until("hall", "state", "sleeping").await;
-        land.world.kill("a").await;
+fn orphan_keeps_its_players_and_returns_its_arrivals() {
+    for (is_given_up, steps) in [(false, "3"), (true, "2")] {
+        paused(async {
+            let land = Land::with(World::new(|config| config.orphan_timeout = node::config::Time::secs(1)));
+            let mut ann = in_field(&land).await;
+            land.until("hall", "state", "sleeping").await;
+            ann.send("step").await;
+            land.world.kill("a").await;
+            land.start::<2>("b");
 
-        land.until("hall", "state", "waking").await;
+            let mut bob = land.enter("bob", "hall").await;
+            assert_eq!(bob.go("field").await, ["hall", r#"zone "field" is unavailable"#]);
+            assert_eq!(land.router.zone("field").await.unwrap()["accounts"], json!(["ann"]));
+
+            if is_given_up {
+                land.router.reset_zone("field").await.unwrap();
+                until_returned(&mut ann).await;
+            } else {
+                land.start::<1>("c");
+            }
+            assert_eq!(ann.send("step").await, steps);
+        });
+    }
+}
+
+#[test]
+fn sleeping_zone_without_a_host_returns_its_arrivals() {
+    paused(async {
+        let land = Land::new();
+        land.world.kill("a").await;
+        land.world.run(|tx| land.zones.send(tx, &["ann"], "hall")).await.unwrap();
         land.world.clock.advance(Duration::from_secs(10));
-        assert_eq!(ann.follow().await, ["", r#"zone "hall" is closed: no host can load it"#]);
-        assert!(land.hook_runs("ann").await.ends_with("-field Closed 1, +hall Returned 1, -hall Refused 1"));
+
+        let ann = land.enter("ann", "hall").await;
+        assert_eq!(
+            [&*ann.ticket.zone, &*ann.ticket.reason],
+            ["", r#"zone "hall" is closed: no host can load it"#]
+        );
+        assert_eq!(land.hook_runs("ann").await, "+hall Moved 0, -hall Refused 0");
         land.check().await;
     });
 }
@@ -151,6 +180,8 @@ fn closed_zone_keeps_its_state_and_its_messages() {
         let land = Land::new();
         let mut ann = in_field(&land).await;
         ann.send("note before").await;
+        // A refusal does not make her forget the hall.
+        ann.go("club").await;
 
         assert_eq!(land.router.close_zone("field", "repairs").await.unwrap()["accounts"], json!([]));
         assert_eq!(ann.follow().await, ["hall", r#"zone "field" is closed: repairs"#]);
@@ -158,7 +189,7 @@ fn closed_zone_keeps_its_state_and_its_messages() {
 
         land.router.open_zone("field").await.unwrap();
         assert_eq!(ann.go("field").await, ["field", ""]);
-        assert_eq!([ann.send("notes").await, ann.send("step").await], ["before during", "5"]);
+        assert_eq!([ann.send("notes").await, ann.send("step").await], ["before during", "6"]);
     });
 }
 

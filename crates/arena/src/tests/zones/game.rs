@@ -40,6 +40,7 @@ impl<const BUILD: u8> Room<BUILD> {
         match command.split(' ').collect::<Vec<_>>()[..] {
             ["go", zone] => cx.send_player(seat, zone),
             ["lead", zone] => cx.send_party(self.steps.keys().copied(), zone),
+            ["home"] => cx.send_player(seat, if BUILD == 1 { "hut" } else { "house" }),
             ["gather"] => cx.emit("gathered".to_owned()),
             ["send", zone, count] => {
                 (0..count.parse().unwrap()).for_each(|it: u32| cx.send_message(zone, &format!("note {it}")))
@@ -125,7 +126,7 @@ impl<const BUILD: u8> Zone for Room<BUILD> {
 
     fn entered(&mut self, _: &mut Context<Self>, seat: u32, player: Crossing<Self>) -> Result<(), String> {
         assert!(self.name != "trap", "a bug in entered");
-        if self.name == "club" {
+        if self.name == "club" || self.broken.iter().any(|it| it == "door") {
             return Err("members only".to_owned());
         }
         assert!(self.steps.insert(seat, player.payload.steps).is_none());
@@ -168,6 +169,7 @@ pub fn hooks(runs: &Table<String, HookRuns>) -> Hooks<Room> {
                 .get_or_default(tx, &it.account)?
                 .lines
                 .push(format!("+{} {:?} {}", it.to, it.cause, it.payload.steps));
+            assert!(it.to != "swamp", "a secret");
             if it.to == "vault" { Err(Error::Unavailable("the toll is too high".to_owned())) } else { Ok(()) }
         })
         .on_leave(move |tx, it| {

@@ -104,6 +104,10 @@ fn stored_data_does_not_grow_with_visits_and_owners() {
         let land = Land::with(World::new(|config| config.keep_log = true));
         let mut sizes = Vec::new();
         for rounds in [1, 4] {
+            for zone in ["hall", ""] {
+                let crowd = &["bob", "eve", "joe", "kim"][..rounds];
+                land.world.run(|tx| land.zones.send(tx, crowd, zone)).await.unwrap();
+            }
             for _ in 0..rounds {
                 for visit in 0..60 {
                     let mut ann = land.enter("ann", "hall").await;
@@ -183,6 +187,25 @@ fn zone_adopts_new_data_unless_that_panics() {
         land.start::<2>("c");
         ann.join().await.unwrap().suspend().await;
         eventually(async || (ann.send("notes").await == "data data").then_some(())).await;
+    });
+}
+
+#[test]
+fn verify_finds_other_crossings_and_a_dropped_build() {
+    paused(async {
+        let land = Land::new();
+        let mut ann = land.enter("ann", "hall").await;
+        let id = ann.ticket.match_id;
+        ann.send("home").await;
+        assert!(land.zones.recording(id).await.unwrap().verify_zone::<Room<2>>(()).has_other_crossings);
+
+        land.until("hall", "state", "sleeping").await;
+        let asleep = land.zones.recording(id).await.unwrap();
+        assert!(
+            asleep.verify_zone::<Room>(()).is_identical() && asleep.verify_zone::<Room<2>>(()).is_identical()
+        );
+        let forgetful = MatchType { continues: &[], ..MatchType::of_zone::<Room<2>>() };
+        assert!(asleep.replay(&forgetful, None, None).failure.unwrap().contains("CONTINUES"));
     });
 }
 

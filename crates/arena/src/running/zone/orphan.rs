@@ -1,0 +1,62 @@
+//! A zone that no host can run. Only its state has the payloads of its seated players, so they wait for a host or for
+//! an operator's closure. All other players move on.
+
+use std::time::Duration;
+
+use tables::Tx;
+
+use super::exchange::Owner;
+use super::{SLEEP_TIMEOUT, give_up};
+use crate::abort::Abort;
+use crate::allocation::zone_records::ZoneRecord;
+use crate::error::Error;
+use crate::running::runner::zone::Progress;
+use crate::shared::Shared;
+use crate::shared::inbox::Inbox;
+use crate::storage::journal::Journal;
+use crate::storage::records::Head;
+use crate::storage::zone::NEVER;
+
+/// How long an orphan is left to the hosts that can run it.
+pub(crate) const WAIT: Duration = Duration::from_secs(10);
+
+/// Returns whether [`settle`] would do anything. It reads the storage, since a dead host may hold the record.
+pub(crate) async fn has_work(shared: &Shared, head: &Head) -> bool {
+    let (Ok(zones), Some(zone)) = (shared.zones(), &head.zone) else { return true };
+    let Ok(found) = zones.tables.zones.scan(zones.key(&zone.name)..=zones.key(&zone.name), 1).await else {
+        return false;
+    };
+
+    found.first().is_none_or(|(_, record)| {
+        let has_arrivals = record.visits.keys().any(|visit| *visit > zone.received);
+        has_arrivals || record.delivered < head.events || may_close(record)
+    })
+}
+
+/// Completes the crossings from and to an orphan. It then closes the zone if it may, or else releases it again.
+pub(in crate::running) async fn settle(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
+    let owner = Owner::new(shared, &journal);
+    let progress = Progress::of(&journal.head);
+    let return_arrivals = |tx: &mut Tx| match owner.update(tx, |_| ())? {
+        Some(()) => shared.zones()?.evacuate(tx, &owner.name, progress.received, progress.received + 1),
+        None => Ok(false),
+    };
+
+    let settling = async {
+        owner.deliver(progress).await?;
+        while shared.db().run(return_arrivals).await? {}
+        let record = shared.db().run(|tx| owner.record(tx)).await?;
+        Ok::<_, Error>(record.is_none_or(|record| may_close(&record)))
+    };
+    if let Ok(Ok(true)) = tokio::time::timeout(SLEEP_TIMEOUT, Box::pin(settling)).await {
+        return give_up(shared, inbox, journal, abort).await;
+    }
+
+    journal.head.released = true;
+    // After a failure, another host has the zone.
+    let _ = journal.commit().await;
+}
+
+fn may_close(record: &ZoneRecord) -> bool {
+    record.visits.is_empty() || record.closed_until_ms == NEVER
+}
