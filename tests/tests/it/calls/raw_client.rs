@@ -10,13 +10,22 @@ use linkstead::{Code, code};
 use net::calls::CallError;
 use net::hello::{self, LocalIdentity, Role};
 use net::inbox::SCRATCH_BYTES;
-use net::link::{IgnoreFrames, Link};
+use net::link::{Closed, Handler, Link};
 use net::tls::HANDSHAKE_TIMEOUT;
 use net::{NetIo, Network, Security};
-use wire::node::Meta;
+use wire::node::{Frame, Meta};
 use wire::redirect::{CALL, Chain, Head, Held, method};
 
 use crate::calls::world::{CLUSTER, World};
+
+/// Ignores the peer's service tables and heartbeat acks.
+struct Ignores;
+
+impl Handler for Ignores {
+    fn frame(&mut self, _frame: Frame<'_>) -> Result<(), Closed> {
+        Ok(())
+    }
+}
 
 /// Connects to a provider's mesh.
 async fn connect_raw(world: &World, at: usize) -> Link {
@@ -31,7 +40,7 @@ async fn connect_raw(world: &World, at: usize) -> Link {
     let link = Link::new(peer, Generation(1), write);
     let served = link.clone();
     tokio::spawn(async move {
-        net::link::serve(&served, &mut read, &mut vec![0; SCRATCH_BYTES], &mut IgnoreFrames).await;
+        net::link::serve(&served, &mut read, &mut vec![0; SCRATCH_BYTES], &mut Ignores).await;
         served.calls.close();
     });
     link
