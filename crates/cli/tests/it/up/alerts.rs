@@ -19,9 +19,9 @@ async fn counters_of_alerts_exist_before_their_first_event() {
         game.args(["dev", "--base-port", "0", "--data-dir", name]).current_dir(&dir);
         game
     };
-    // The first game has timers and matches, and the second a ledger.
+    // The first game has timers and matches, the second a ledger, and the third zones.
     let up = linkstead(&[&FREE[..], &["--certs", &certs]].concat());
-    let mut clusters = [dev("race-game"), dev("cards"), up].map(Process::spawn);
+    let mut clusters = [dev("race-game"), dev("cards"), dev("village"), up].map(Process::spawn);
     let ports = clusters.each_mut().map(|up| addr_after(&up.wait_for("service-manager-1"), "ops "));
     let began = std::time::Instant::now();
     while !missing.is_empty() {
