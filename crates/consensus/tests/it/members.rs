@@ -68,19 +68,11 @@ async fn group_survives_restarts_and_member_changes() {
     // Add a member, transfer leadership to it, and remove another.
     groups.push(start(&setups[3], &[], config.clone()).await.unwrap());
     second.add(setups[3].member.clone()).await.unwrap();
-    // On the real clock, a stall can let another member win. The simulated elections require the target to win.
-    let candidates = match second.transfer(&node("d")).await {
-        Ok(()) => &groups[3..],
-        Err(Error::Unknown) => &groups[..],
-        Err(error) => panic!("{error}"),
-    };
-    let third = leader(candidates).await;
-    if third.status().node == "a" {
-        groups.swap(0, 1);
-    }
-    let removed = node(&groups[0].status().node);
-    third.remove(&removed).await.unwrap();
-    assert!(matches!(third.remove(&removed).await, Err(Error::Refused(_))));
+    second.transfer(&node("d")).await.unwrap();
+    let third = leader(&groups[3..]).await;
+    assert_eq!(third.status().node, "d");
+    third.remove(&node("a")).await.unwrap();
+    assert!(matches!(third.remove(&node("a")).await, Err(Error::Refused(_))));
     assert_eq!(third.propose(add("account-3")).await.unwrap(), 52);
     let voters = third.status().members;
     assert_eq!(voters.iter().map(|seen| seen.member.node.as_str()).collect::<Vec<_>>().len(), 3);
