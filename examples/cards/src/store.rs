@@ -1,7 +1,7 @@
 //! A store that takes no money. A real game adds `AppStore` and `GooglePlay` instead.
 
 use linkstead::prelude::*;
-use linkstead_kit::economy::Product;
+use linkstead_kit::economy::{Price, Product};
 use linkstead_kit::messages::{Goods, Receipt};
 use linkstead_kit::purchases::{Payment, Status, Store};
 
@@ -22,4 +22,5 @@ impl Store for TestStore {
 /// The product with the ID `chest`.
 pub fn chest() -> Product {
     Product::consumable([Goods::new("coins", 500), Goods::new(MEDAL, 1)])
+        .with_price(Price::new("USD", 4_990_000))
 }

@@ -47,17 +47,41 @@ pub trait Catalog: Send + Sync + 'static {
 pub struct Product {
     pub(crate) goods: Vec<Goods>,
     pub(crate) is_consumable: bool,
+    pub(crate) price: Option<Price>,
+}
+
+/// An amount of real money, which the part `analytics` counts as revenue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Price {
+    /// The three letters of ISO 4217. A price with any other text is ignored.
+    pub currency: String,
+    /// Millionths of the currency's unit.
+    pub micros: u64,
+}
+
+impl Price {
+    /// `Price::new("USD", 4_990_000)` is $4.99.
+    pub fn new(currency: &str, micros: u64) -> Self {
+        Self { currency: currency.to_ascii_uppercase(), micros }
+    }
 }
 
 impl Product {
     /// A product that can be bought repeatedly.
     pub fn consumable(goods: impl IntoIterator<Item = Goods>) -> Self {
-        Self { goods: goods.into_iter().collect(), is_consumable: true }
+        Self { goods: goods.into_iter().collect(), is_consumable: true, price: None }
     }
 
     /// A product that the store sells once to each customer.
     pub fn non_consumable(goods: impl IntoIterator<Item = Goods>) -> Self {
         Self { is_consumable: false, ..Self::consumable(goods) }
+    }
+
+    /// Sets the list price of one unit, which counts as revenue if the store reports no price.
+    #[must_use]
+    pub fn with_price(self, price: Price) -> Self {
+        Self { price: Some(price), ..self }
     }
 
     /// Returns the goods of several units.

@@ -39,6 +39,8 @@ pub struct Ledger {
     #[cfg(feature = "guilds")]
     pub(super) guilds: Option<crate::guilds::Guilds>,
     pub(crate) catalog: Arc<dyn Catalog>,
+    #[cfg(feature = "analytics")]
+    pub(super) analytics: Option<crate::analytics::Analytics>,
     pub(super) server: u32,
     pub(super) assets: Table<String, Asset>,
     pub(super) books: Table<BookKey, Book>,
@@ -68,6 +70,8 @@ impl Ledger {
                     .then(|| crate::guilds::Guilds::open(setup))
                     .transpose()?,
                 catalog: setup.settings::<MakeCatalog>()?(setup)?,
+                #[cfg(feature = "analytics")]
+                analytics: Common::open_if(setup, "analytics", crate::analytics::Analytics::open)?,
                 server: setup.server_id().0,
                 assets: setup.table()?,
                 segments: setup.dependents(&books, |(book, _): &(BookKey, u64)| Some(book.clone()))?,

@@ -16,7 +16,7 @@ mod trades;
 use linkstead::prelude::*;
 
 pub use self::audit::{AuditReport, Auditor, Mismatch};
-pub use self::catalog::{AssetKind, Catalog, FixedCatalog, Product};
+pub use self::catalog::{AssetKind, Catalog, FixedCatalog, Price, Product};
 pub use self::entry::{Entry, Holder, Posted};
 pub use self::history::DailyFlow;
 pub use self::ledger::Ledger;

@@ -191,7 +191,30 @@ impl Ledger {
             self.append(tx, &one.to, Posting { amount, counterpart: payer.clone(), previous, ..both })?;
             posted.goods.push(Goods { data: before.data, ..one.goods.clone() });
         }
+        #[cfg(feature = "analytics")]
+        self.emit_moves(tx, entry)?;
         Ok(posted)
+    }
+
+    /// Emits an event for each side of a move that is a player.
+    #[cfg(feature = "analytics")]
+    fn emit_moves(&self, tx: &mut DbTx, entry: &Entry) -> Result<()> {
+        let Some(analytics) = self.analytics.as_ref().filter(|it| it.has_destination()) else {
+            return Ok(());
+        };
+        let emit = |tx: &mut DbTx, holder: &Holder, other: &Holder, asset: &str, amount: i64| {
+            let Some(player) = holder.account() else { return Ok(()) };
+            // The names of other holders may be account IDs, which no event has.
+            let other = if other.is_external() { &other.0 } else { other.kind() };
+            let properties = serde_json::json!({ "reason": entry.reason, "asset": asset, "amount": amount, "other": other });
+            analytics.record(tx, &player, "kit.ledger", properties.to_string())
+        };
+        let emitted = tx.each(&entry.moves, |tx, Move { from, to, goods }| {
+            let amount = goods.amount.cast_signed();
+            emit(tx, from, to, &goods.asset, -amount)?;
+            emit(tx, to, from, &goods.asset, amount)
+        });
+        emitted.map(drop)
     }
 
     /// Fetches the books and items, and returns the positions that the postings will get.

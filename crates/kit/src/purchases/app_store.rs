@@ -12,6 +12,7 @@ use x509_parser::pem::Pem;
 
 use super::{ConsumptionRequest, Event, Payment, PurchaseError, Status, Store, invalid, parse};
 use crate::common::error::{ensure, misconfigured};
+use crate::economy::Price;
 use crate::external::required;
 use crate::messages::Receipt;
 
@@ -48,6 +49,9 @@ struct Transaction {
     environment: Environment,
     r#type: String,
     quantity: Option<u32>,
+    /// In thousandths of the currency's unit, for the whole quantity.
+    price: Option<u64>,
+    currency: Option<String>,
     app_account_token: Option<String>,
     purchase_date: u64,
     signed_date: u64,
@@ -135,7 +139,9 @@ impl Store for AppStore {
         let unsupported = Error::detailed(&PurchaseError::UnknownProduct, "subscriptions are not supported");
         ensure(transaction.r#type != "Auto-Renewable Subscription", unsupported)?;
         let status = transaction.status(transaction.revocation_date.is_some());
+        let price = transaction.currency.zip(transaction.price);
         Ok(Payment {
+            price: price.map(|(currency, millis)| Price::new(&currency, millis.saturating_mul(1_000))),
             quantity: transaction.quantity.unwrap_or(1),
             is_sandbox: transaction.environment == Environment::Sandbox,
             account_token: transaction.app_account_token.unwrap_or_default(),

@@ -11,6 +11,8 @@ mod records;
 mod refunds;
 mod requests;
 mod restores;
+#[cfg(feature = "analytics")]
+mod revenue;
 pub(crate) mod store;
 
 use std::fmt::Display;
@@ -29,7 +31,8 @@ pub use self::app_store::AppStore;
 #[cfg(feature = "purchases")]
 pub use self::google_play::GooglePlay;
 pub(crate) use self::notifications::routes;
-use self::records::{Acknowledgement, Buyer, Listed, Sale, SaleKey, WHOLE};
+pub(crate) use self::records::Listed;
+use self::records::{Acknowledgement, Buyer, Sale, SaleKey, WHOLE};
 pub use self::requests::PurchaseRequests;
 use self::store::Stores;
 pub use self::store::{ConsumptionRequest, Event, Payment, Status, Store};
@@ -102,6 +105,8 @@ pub struct Purchases {
     profiles: Profiles,
     ledger: Ledger,
     trades: Trades,
+    #[cfg(feature = "analytics")]
+    analytics: Option<crate::analytics::Analytics>,
     stores: Arc<Stores>,
     sales: Table<SaleKey, Sale>,
     by_player: OrderedMap<Account, u64, Listed>,
@@ -131,6 +136,8 @@ impl Purchases {
                 profiles: Profiles::open(setup)?,
                 ledger: Ledger::open(setup)?,
                 trades: Trades::open(setup)?,
+                #[cfg(feature = "analytics")]
+                analytics: Common::open_if(setup, "analytics", crate::analytics::Analytics::open)?,
                 stores,
                 sales: setup.table()?,
                 by_player: setup.ordered_map()?,
@@ -193,6 +200,8 @@ impl Purchases {
         let mut purchase = self.deliver(tx, player, verified)?;
         self.list_under(tx, player, &key)?;
         self.sales.get_or_default(tx, &key)?.purchase = Some(purchase.clone());
+        #[cfg(feature = "analytics")]
+        self.report_purchase(tx, &purchase, payment)?;
         self.common.action(tx, player, Action::Purchase { purchase: &purchase })?;
         if refund.billionths > 0 {
             self.settle(tx, &mut purchase, refund.billionths)?;

@@ -43,6 +43,23 @@ pub(super) struct Sale {
     /// A notification has granted the goods, and no client has sent the receipt yet.
     #[prost(bool, tag = "7")]
     pub is_unreported: bool,
+    #[prost(message, optional, tag = "8")]
+    pub charge: Option<Charge>,
+}
+
+/// The revenue that the part `analytics` has counted for a sale, and that a refund subtracts.
+#[derive(Clone, PartialEq, prost::Message, Shape)]
+pub(super) struct Charge {
+    /// Empty if the price is unknown.
+    #[prost(string, tag = "1")]
+    pub currency: String,
+    #[prost(uint64, tag = "2")]
+    pub micros: u64,
+    #[prost(bool, tag = "3")]
+    pub is_sandbox: bool,
+    /// It counts for the variants that the buyer had at this time.
+    #[prost(uint64, tag = "4")]
+    pub at_ms: u64,
 }
 
 /// The account of an [`account_token`](super::account_token), until an erasure. A notification names only the token.
@@ -57,7 +74,7 @@ pub(super) struct Buyer {
 /// leaves the former player's record in place.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_sale_player", id = 0xF100_0091, key = (Account, u64), durability = "sync")]
-pub(super) struct Listed {
+pub(crate) struct Listed {
     #[prost(string, tag = "1")]
     pub store: String,
     #[prost(string, tag = "2")]
@@ -78,6 +95,13 @@ impl Sale {
     pub fn listed_at(&self, player: &Account, position: u64) -> Option<&Purchase> {
         let is_current = self.position.is_none_or(|current| current == position);
         self.purchase.as_ref().filter(|purchase| is_current && purchase.account == player.as_str())
+    }
+}
+
+impl Charge {
+    /// Keeps a refund from counting for the variants of a later holder.
+    pub fn without_buyer(self) -> Self {
+        Self { at_ms: 0, ..self }
     }
 }
 

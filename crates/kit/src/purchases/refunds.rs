@@ -14,11 +14,16 @@ use crate::messages::{Goods, Purchase, PurchasedGoods};
 impl Purchases {
     /// Applies a store's status of a transaction, unless it is outdated. The purchase may be redeemed only later.
     pub fn apply(&self, tx: &mut DbTx, store: &str, status: &Status) -> Result<()> {
-        let sale = self.sales.get_or_default(tx, &self.key(store, &status.transaction)?)?;
+        let key = self.key(store, &status.transaction)?;
+        let sale = self.sales.get_or_default(tx, &key)?;
         let before = sale.refund;
         sale.refund = before.max(status.refund);
         let billionths = sale.refund.billionths;
-        match sale.purchase.clone() {
+        let purchase = sale.purchase.clone();
+
+        #[cfg(feature = "analytics")]
+        self.report_refund(tx, &key, before.billionths, billionths)?;
+        match purchase {
             Some(mut purchase) if billionths != before.billionths && !purchase.account.is_empty() => {
                 self.settle(tx, &mut purchase, billionths)
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use linkstead::prelude::*;
 
-use super::records::{Sale, SaleKey};
+use super::records::{Charge, Sale, SaleKey};
 use super::{PurchaseError, Purchases, Verified, source};
 use crate::common::error::{KitError, ensure};
 use crate::common::{account, now_ms};
@@ -101,6 +101,7 @@ impl Purchases {
             restored_ms: std::mem::take(&mut sale.restored_ms),
             missing,
             banned_account,
+            charge: sale.charge.take().map(Charge::without_buyer),
             ..Sale::default()
         };
         Ok(())
@@ -127,6 +128,7 @@ impl Purchases {
             position: Some(self.list_under(tx, player, &key)?),
             refund: sale.refund,
             restored_ms: sale.restored_ms,
+            charge: sale.charge.map(Charge::without_buyer),
             ..Sale::default()
         };
         self.sales.put(tx, &key, restored)?;

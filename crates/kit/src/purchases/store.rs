@@ -9,6 +9,7 @@ use linkstead::routes::http::HeaderMap;
 use super::PurchaseError;
 use super::records::{RefundState, WHOLE};
 use crate::common::error::misconfigured;
+use crate::economy::Price;
 use crate::messages::Receipt;
 
 /// Verifies one store's receipts and notifications, outside transactions. Add it with
@@ -133,6 +134,8 @@ pub struct Payment {
     pub paid_ms: u64,
     /// Whether [`Store::acknowledge`] must run.
     pub needs_acknowledgement: bool,
+    /// The price of all units together, if the store reports it.
+    pub price: Option<Price>,
 }
 
 impl Payment {
@@ -146,6 +149,7 @@ impl Payment {
             account_token: String::new(),
             paid_ms: 0,
             needs_acknowledgement: false,
+            price: None,
         }
     }
 }

@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use linkstead::testing::{Result, eventually, simulated};
-use linkstead_kit::economy::{LedgerError, TradeRequests, WalletRequests};
+use linkstead_kit::economy::{LedgerError, Price, TradeRequests, WalletRequests};
 use linkstead_kit::privacy::PrivacyRequests;
 use linkstead_kit::purchases::{AppStore, PurchaseError};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, CustomExtension, IsCa, KeyPair};
@@ -121,6 +121,15 @@ async fn chain_signature_and_app_are_checked() {
         apple.refuses(proof, "malformed").await;
     }
     assert!(AppStore::new(APP, b"AppleRootCA-G3.cer").is_err());
+}
+
+#[tokio::test]
+async fn payment_has_the_signed_price() -> Result {
+    let apple = Signer::new();
+    let proof = apple.transaction(1, &json!({ "price": 3_980, "currency": "EUR", "quantity": 2 }));
+    let payment = AppStore::new(APP, apple.root.der())?.verify(&Receipt::default().with_proof(proof)).await?;
+    assert_eq!(payment.price, Some(Price::new("EUR", 3_980_000)));
+    Ok(())
 }
 
 #[simulated]
