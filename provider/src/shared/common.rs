@@ -28,7 +28,13 @@ use super::records_config::RecordsExtra;
 use super::sessions_config::SessionsConfig;
 use super::settings::GameSettings;
 use super::stored_result::Results;
+use super::wake_queue::{Time, WakeQueue};
 use crate::shared::lock_order;
+
+/// Views per second that run again because their moment has come.
+const VIEW_REFRESH_RATE_MAX: u32 = 4_000;
+/// Views per second that run again to poll an index. Each reads the storage.
+const VIEW_POLL_RATE_MAX: u32 = 500;
 
 /// The identity of this provider.
 #[derive(Debug, Clone)]
@@ -85,6 +91,10 @@ pub(crate) struct Common {
     pub draining: AtomicBool,
     /// The views that have read the time. Their subscribers may be behind without any change of a record.
     pub timed_views: Mutex<BTreeSet<&'static str>>,
+    /// The views that have named a moment of the game time.
+    pub view_refreshes: Arc<WakeQueue>,
+    /// The views that have read a page of an index.
+    pub view_polls: Arc<WakeQueue>,
     /// The open tables, one per record type.
     tables: Mutex<Vec<Box<dyn Any + Send>>, { lock_order::DECLARATIONS }>,
     generations: Mutex<Generations>,
@@ -103,16 +113,19 @@ impl Common {
         pool: Handle,
     ) -> Arc<Self> {
         let thresholds = config.overload.thresholds(game.overload.request_age_max.span());
+        let clock = Clock::start();
         Arc::new(Self {
             identity,
             security,
             service_manager,
             gauge: Gauge::default(),
             scheduler: Scheduler::new(thresholds, config.worker_count()),
+            view_refreshes: WakeQueue::new(Time::Game(game.clock.clone()), VIEW_REFRESH_RATE_MAX),
+            view_polls: WakeQueue::new(Time::Monotonic(clock), VIEW_POLL_RATE_MAX),
             config,
             game,
             timed_views: Mutex::default(),
-            clock: Clock::start(),
+            clock,
             metrics: Metrics::new(),
             db: OnceLock::new(),
             once: OnceLock::new(),

@@ -22,6 +22,7 @@ pub(crate) mod start_error;
 pub(crate) mod stored_result;
 pub(crate) mod subscription;
 pub(crate) mod unix_time;
+pub(crate) mod wake_queue;
 
 pub(crate) use client_types::method;
 pub(crate) use game_program::settings;

@@ -2,6 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Once};
+use std::time::SystemTime;
 
 use base::fault::panic_text;
 use base::{ModuleId, Mono, Retry, Span};
@@ -23,6 +24,8 @@ use crate::shared::game_codes::GameCodes;
 const PERIOD: Span = Span::millis(20);
 /// The wait after an eviction. Views that do not fit into the cache would otherwise evict each other without pause.
 const EVICTION_WAIT: Span = Span::secs(1);
+/// The wait before a view looks for records that have entered its page of an index.
+const INDEX_POLL_WAIT: Span = Span::secs(1);
 
 /// A function of the game that takes the subscriber and the encoded arguments.
 pub(crate) type PerSubscriber<T> = Box<dyn Fn(&mut Tx, &Subscriber, &[u8]) -> Result<T> + Send + Sync>;
@@ -158,14 +161,34 @@ fn client_error(error: tables::Error) -> Error {
 }
 
 impl Reads {
-    /// Waits until a record may have changed and the evaluation may be repeated. Cancel-safe.
+    /// Waits until the value may have changed and the evaluation may be repeated. Cancel-safe.
     pub async fn outdated(&self, common: &Common) {
         let Some(watch) = &self.watch else { return std::future::pending().await };
+        if watch.refresh_at().is_some() || watch.has_index_page() {
+            // Boxed, so that other subscriptions do not pay for its memory.
+            Box::pin(self.changed_or_due(watch, common)).await;
+        } else {
+            self.changed(watch, common).await;
+        }
+        self.next_period(common).await;
+    }
+
+    async fn changed_or_due(&self, watch: &Watch, common: &Common) {
+        let refresh = watch.refresh_at().and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
+        let poll = (self.at + INDEX_POLL_WAIT).since(Mono::ZERO).into();
+        tokio::select! {
+            biased;
+            () = self.changed(watch, common) => {}
+            () = common.view_refreshes.wait(common.pool(), refresh.unwrap_or_default()), if refresh.is_some() => {}
+            () = common.view_polls.wait(common.pool(), poll), if watch.has_index_page() => {}
+        }
+    }
+
+    async fn changed(&self, watch: &Watch, common: &Common) {
         if watch.invalidated().await == Invalidation::Evicted {
             let due = self.at + EVICTION_WAIT;
             tokio::time::sleep(due.since(common.clock.now()).into()).await;
         }
-        self.next_period(common).await;
     }
 
     /// Waits for the end of the period in which the evaluation ended.

@@ -14,6 +14,7 @@ impl Db {
     /// Fails if `code` writes, reads a `memory` table or more than 1,000 records, or if a record is unavailable.
     pub async fn watch<T>(&self, mut code: impl FnMut(&mut Tx) -> T) -> Result<(T, Watch), Error> {
         let watched = |tx: &mut Tx| {
+            tx.is_watched = true;
             let result = code(tx);
             tx.watch().map(|(watch, committed)| (result, watch, committed))
         };

@@ -6,12 +6,14 @@
 //! | `entry` | the stored entries |
 //! | `maintain` | updates the entries when a transaction commits |
 //! | `query` | lookups and range reads |
+//! | `live` | range reads in a view |
 //! | `build` | the job that builds an index, and removes it |
 //! | `check` | compares an index with its table |
 
 mod build;
 mod check;
 mod entry;
+mod live;
 mod maintain;
 mod query;
 

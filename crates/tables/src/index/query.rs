@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::marker::PhantomData;
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
 
 use base64::Engine;
@@ -21,7 +21,7 @@ use crate::record::{Durability, Record};
 use crate::scan::{self, Order, end_of_prefix};
 use crate::table::catalog::decode;
 use crate::table::{Table, typed};
-use crate::tx::{Attempt, CacheHandle, Options, Tx};
+use crate::tx::{Attempt, CacheHandle, Options, StoredEntry, Tx};
 
 /// Records that one page of a query may ask for.
 pub const PAGE_RECORDS_MAX: usize = 1_000;
@@ -63,12 +63,12 @@ pub struct Query<'t, K, V, I> {
 }
 
 /// The part of a query that does not depend on its types. Keys lack the index's prefix.
-struct EntryRange {
-    spec: &'static IndexSpec,
+pub(super) struct EntryRange {
+    pub spec: &'static IndexSpec,
     start: Vec<u8>,
     /// Excluded. `None` is the end of the index.
     end: Option<Vec<u8>>,
-    order: Order,
+    pub order: Order,
     cursor: String,
     error: Option<&'static str>,
 }
@@ -93,7 +93,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         Ok(found.and_then(decoded))
     }
 
-    /// Begins a range read of an index, outside any transaction.
+    /// Begins a range read of an index, outside any transaction or [in a view](Query::live_page).
     ///
     /// Each returned record is read in a transaction and still has the value that selected it. A record that keeps
     /// its value during the whole read appears exactly once, if this provider committed it or its commit is durable.
@@ -171,6 +171,20 @@ impl<K: Key, V: Record<Key = K>, I> Query<'_, K, V, I> {
         let (found, next) = indexes.page(&cache, self.range, count, &read).await?;
         Ok(IndexPage { records: found.into_iter().filter_map(decoded).collect(), next })
     }
+
+    /// Reads up to `count` records in a view. They are read by `tx`, meet the conditions, are in order, and are watched
+    /// like any others. The range itself is not serializable: the view runs again every second, and then finds the
+    /// records that have entered the page by a durable commit.
+    ///
+    /// # Errors
+    ///
+    /// As for [`page`](Self::page). [`Error::Unfit`] outside a view, and for the ninth page of one run.
+    pub fn live_page(self, tx: &mut Tx, count: usize) -> Result<IndexPage<K, V>, Error> {
+        let table = self.table;
+        let read = |tx: &mut Tx, key: &[u8]| table.read_encoded(tx, key);
+        let (found, next) = table.indexes(tx)?.live_page(tx, self.range, count, &read)?;
+        Ok(IndexPage { records: found.into_iter().filter_map(decoded).collect(), next })
+    }
 }
 
 fn encoded(spec: &IndexSpec, value: &impl Key) -> Vec<u8> {
@@ -184,6 +198,15 @@ fn decoded<K: Key, V: Record>((key, record): Found) -> Option<(K, Arc<V>)> {
 }
 
 impl EntryRange {
+    /// Returns the range of the stored keys.
+    pub fn keys(&self, prefix: &[u8]) -> Range<Vec<u8>> {
+        let end = match &self.end {
+            Some(end) => [prefix, end].concat(),
+            None => end_of_prefix(prefix).unwrap_or_default(),
+        };
+        [prefix, &self.start].concat()..end
+    }
+
     fn narrow(&mut self, start: Bound<Vec<u8>>, end: Bound<Vec<u8>>) {
         let start = match start {
             Bound::Included(value) => Some(value),
@@ -219,7 +242,7 @@ impl EntryRange {
 }
 
 /// Encodes an entry's key without the index's prefix. Its hash exposes a cursor that is damaged or of another index.
-fn write_cursor(key: &[u8], prefix_bytes: usize) -> String {
+pub(super) fn write_cursor(key: &[u8], prefix_bytes: usize) -> String {
     URL_SAFE_NO_PAD.encode([&key[prefix_bytes..], &base::hash::bytes(key).to_be_bytes()].concat())
 }
 
@@ -231,8 +254,8 @@ fn read_cursor(prefix: &[u8], cursor: &str) -> Option<Vec<u8>> {
 }
 
 /// A record with its encoded key.
-type Found = (Bytes, Held);
-type Read<'a> = &'a (dyn Fn(&mut Tx, &[u8]) -> Result<Held, Error> + Sync);
+pub(super) type Found = (Bytes, Held);
+pub(super) type Read<'a> = &'a (dyn Fn(&mut Tx, &[u8]) -> Result<Held, Error> + Sync);
 
 impl Indexes {
     fn find(
@@ -272,31 +295,22 @@ impl Indexes {
         read: Read<'_>,
     ) -> Result<(Vec<Found>, Option<String>), Error> {
         let spec = range.spec;
-        let bad_count = !(1..=PAGE_RECORDS_MAX).contains(&count);
-        if let Some(what) = range.error.or(bad_count.then_some("a query must request 1 to 1,000 records")) {
-            return Err(Error::Unfit { table: self.table, what });
-        }
-        let prefix = self.regular_prefix(spec);
-        if !range.cursor.is_empty() {
-            let cursor = read_cursor(&prefix, &range.cursor);
-            range.skip_to(cursor.ok_or(Error::Cursor { table: self.table, index: spec.name })?);
-        }
+        let prefix = self.prepare(&mut range, count)?;
         let attempt = || Attempt::new(cache.clone(), Options::default());
         let state = attempt().run(|tx| self.ready(tx, spec)).await?;
-        let mut entries = self.stored_entries(cache, &prefix, &range, count + 1).await?;
-        let next = (entries.len() > count).then(|| write_cursor(&entries[count - 1].0, prefix.len()));
+        let mut entries = stored_entries(cache, spec, range.keys(&prefix), range.order, count + 1).await?;
+        let next = (entries.len() > count).then(|| write_cursor(&entries[count - 1].key, prefix.len()));
         entries.truncate(count);
         let reread = |tx: &mut Tx| {
             if self.ready(tx, spec)? != state {
                 return Err(Error::IndexNotReady { table: self.table, index: spec.name });
             }
             // All are requested before a cache miss ends the attempt.
-            let records: Vec<_> = entries.iter().map(|(_, entry)| read(tx, &entry.record)).collect();
+            let records: Vec<_> = entries.iter().map(|entry| read(tx, &entry.record)).collect();
             let mut found = Vec::new();
-            for ((key, entry), record) in entries.iter().zip(records) {
+            for (entry, record) in entries.iter().zip(records) {
                 let record = record?;
-                if self.expected_key(spec, &entry.record, &record).is_some_and(|expected| expected.0 == *key)
-                {
+                if self.expected_key(spec, &entry.record, &record).is_some_and(|key| key.0 == entry.key) {
                     found.push((entry.record.clone(), record));
                 }
             }
@@ -305,28 +319,40 @@ impl Indexes {
         Ok((attempt().run(reread).await?, next))
     }
 
-    async fn stored_entries(
-        &self,
-        cache: &CacheHandle,
-        prefix: &[u8],
-        range: &EntryRange,
-        count: usize,
-    ) -> Result<Vec<(Bytes, Entry)>, Error> {
-        let start = [prefix, &range.start].concat();
-        let end = range
-            .end
-            .as_ref()
-            .map(|end| [prefix, end].concat())
-            .or_else(|| end_of_prefix(prefix))
-            .unwrap_or_default();
-        let from = match range.order {
-            Order::Ascending => Bound::Included(start.clone()),
-            Order::Descending => Bound::Excluded(end.clone()),
-        };
-        let rows = scan::stored_rows_in_order(cache, Entry::ID, from, range.order, count).await?;
-        let within = rows.into_iter().take_while(|(key, _)| (&start[..]..&end[..]).contains(&&key[..]));
-        let damaged =
-            |error| BackendError::Damaged { what: format!("an entry of index {}: {error}", range.spec.name) };
-        within.map(|(key, stored)| Ok((key, Entry::decode(stored.value).map_err(damaged)?))).collect()
+    /// Checks a query, applies its cursor, and returns the index's prefix.
+    pub(super) fn prepare(&self, range: &mut EntryRange, count: usize) -> Result<Vec<u8>, Error> {
+        let bad_count = !(1..=PAGE_RECORDS_MAX).contains(&count);
+        if let Some(what) = range.error.or(bad_count.then_some("a query must request 1 to 1,000 records")) {
+            return Err(Error::Unfit { table: self.table, what });
+        }
+
+        let prefix = self.regular_prefix(range.spec);
+        if !range.cursor.is_empty() {
+            let cursor = read_cursor(&prefix, &range.cursor);
+            range.skip_to(cursor.ok_or(Error::Cursor { table: self.table, index: range.spec.name })?);
+        }
+        Ok(prefix)
     }
+}
+
+pub(super) async fn stored_entries(
+    cache: &CacheHandle,
+    spec: &IndexSpec,
+    keys: Range<Vec<u8>>,
+    order: Order,
+    count: usize,
+) -> Result<Vec<StoredEntry>, Error> {
+    let from = match order {
+        Order::Ascending => Bound::Included(keys.start.clone()),
+        Order::Descending => Bound::Excluded(keys.end.clone()),
+    };
+    let rows = scan::stored_rows_in_order(cache, Entry::ID, from, order, count).await?;
+
+    let within = rows.into_iter().take_while(|(key, _)| (&keys.start[..]..&keys.end[..]).contains(&&key[..]));
+    let damaged = |error| BackendError::Damaged { what: format!("an entry of index {}: {error}", spec.name) };
+    within
+        .map(|(key, stored)| {
+            Ok(StoredEntry { key, record: Entry::decode(stored.value).map_err(damaged)?.record })
+        })
+        .collect()
 }

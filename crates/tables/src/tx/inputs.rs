@@ -2,11 +2,13 @@
 //! otherwise change, and miss the cache in every attempt.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use node::lock::Mutex;
+
+use super::refresh::{RangeId, RangeResult, Refresh};
 
 #[derive(Default)]
 pub(crate) struct Inputs {
@@ -20,6 +22,10 @@ pub(crate) struct Inputs {
     pub drawn: Vec<Arc<Taken>>,
     /// The IDs of earlier attempts that this one has not drawn yet, in order.
     pub carried: VecDeque<Arc<Taken>>,
+    /// The index ranges that any attempt of a view has requested.
+    pub ranges: BTreeMap<RangeId, RangeResult>,
+    /// Each attempt has its own.
+    pub refresh: Refresh,
 }
 
 impl Inputs {
@@ -30,7 +36,7 @@ impl Inputs {
         }
 
         let carried = self.drawn.into_iter().chain(self.carried).collect();
-        Self { drawn: Vec::new(), carried, ..self }
+        Self { drawn: Vec::new(), carried, refresh: Refresh::default(), ..self }
     }
 }
 

@@ -14,6 +14,7 @@
 //! | `pins` | acquiring records in order, and pinning them for the next attempt |
 //! | `waits` | waiting for the lease, backpressure and durability |
 //! | `watch` | watching the records of a read-only transaction |
+//! | `refresh` | the time and the index ranges that a watched transaction depends on |
 
 mod commit;
 mod dependents;
@@ -24,6 +25,7 @@ mod inputs;
 mod options;
 mod pins;
 mod random;
+mod refresh;
 mod run;
 mod savepoint;
 mod set;
@@ -58,6 +60,7 @@ use inputs::Inputs;
 pub(crate) use inputs::{SpareIds, Taken};
 pub use options::{Options, RUN_TIMEOUT};
 pub use random::Random;
+pub(crate) use refresh::{RangeId, StoredEntry};
 pub use run::{Attempt, End, OVERTAKEN_MAX};
 pub use savepoint::Savepoint;
 use set::Set;
@@ -134,6 +137,8 @@ pub struct Tx {
     /// Whether its history row also has the tables that keep no history.
     history_forced: bool,
     by: Option<Box<By>>,
+    /// Whether it computes a view.
+    pub(crate) is_watched: bool,
     /// An error that prevents the commit even if the code ignores it.
     refused: Option<Error>,
 }
@@ -166,6 +171,7 @@ impl Tx {
             recorded: false,
             history_forced: false,
             by: None,
+            is_watched: false,
             refused: None,
         }
     }
@@ -191,6 +197,10 @@ impl Tx {
 
     pub(crate) fn now_unix_micros(&self) -> u64 {
         *self.inputs.get_or_init(Box::default).now.get_or_init(|| self.cache.game_unix_micros())
+    }
+
+    pub(crate) fn cache_handle(&self) -> &CacheHandle {
+        &self.cache
     }
 
     pub(crate) fn level(&self) -> Level {

@@ -198,7 +198,9 @@ impl Attempt {
         let left = until.since(now);
         let cache = self.cache.cache().clone();
         let other_wait = match again {
-            RetryAfter::Prerequisites(_) => "a table's registration or a range of IDs from the storage",
+            RetryAfter::Prerequisites(_) => {
+                "a table's registration or a range of IDs or index entries from the storage"
+            }
             _ => CONFLICTS,
         };
         let waiting = async {

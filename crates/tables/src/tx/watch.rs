@@ -1,7 +1,9 @@
 //! Watches the records that a read-only transaction has read. It does not run the transaction again.
 
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
+use super::refresh::Refresh;
 use super::{Committed, Tx};
 use crate::cache::Cache;
 use crate::cache::watchers::{Invalidation, Watcher};
@@ -18,6 +20,7 @@ pub struct Watch {
     watcher: Arc<Watcher>,
     /// The session at the global cache in which the records were read.
     term: u64,
+    refresh: Refresh,
 }
 
 impl std::fmt::Debug for Watch {
@@ -43,8 +46,24 @@ impl Watch {
         self.watcher.cause.get().copied()
     }
 
-    /// Returns whether no provider has changed the records. Without a valid lease that is unknown, and it returns false.
+    /// Returns the moment that the transaction has named with [`Tx::refresh_at`]. It causes no invalidation.
+    pub fn refresh_at(&self) -> Option<SystemTime> {
+        self.refresh.at
+    }
+
+    /// Returns whether the transaction has read a page of an index. A record that enters it causes no invalidation.
+    pub fn has_index_page(&self) -> bool {
+        self.refresh.index_pages > 0
+    }
+
+    /// Returns whether no provider has changed the records, and no refresh is due. Without a valid lease, or with a page of
+    /// an index, that is unknown, and it returns false.
     pub fn is_current(&self) -> bool {
+        let is_due = |at| at <= SystemTime::UNIX_EPOCH + Duration::from_micros(self.cache.game_unix_micros());
+        if self.has_index_page() || self.refresh.at.is_some_and(is_due) {
+            return false;
+        }
+
         self.cache.lease.term(self.cache.now()) == Some(self.term) && self.invalidation().is_none()
     }
 }
@@ -78,7 +97,8 @@ impl Tx {
             cache.watchers.add(cell, &watcher);
         }
         let committed = Committed { cut: batch, losses, waits: batch > cache.pipeline.durable() };
-        Ok((Watch { cache, cells, watcher, term }, committed))
+        let refresh = self.inputs.get().map(|inputs| inputs.refresh).unwrap_or_default();
+        Ok((Watch { cache, cells, watcher, term, refresh }, committed))
     }
 
     fn check_watchable(&self) -> Result<(), Error> {

@@ -3,6 +3,9 @@
 mod authorization;
 mod faults;
 mod flow;
+mod indexes;
+#[cfg(feature = "data")]
+mod time;
 mod values;
 
 use std::collections::BTreeMap;
