@@ -71,24 +71,25 @@ export function chart({ title, unit, tone, series }, points) {
 }
 
 /**
- * Returns a bar for each day in UTC. The last day is today.
- * @param {{ title: string, tone: string, values: number[] }} options
+ * Returns a bar for each day in UTC. Without a `headline` and a `note`, the last day is today.
+ * @param {{ title: string, tone: string, values: number[], range?: number[], headline?: string, note?: string,
+ *   format?: (value: number) => string }} options the scale covers the values of `range`
  * @param {number} firstDayMs
  */
-export function dailyChart({ title, tone, values }, firstDayMs) {
-  const top = ceiling(Math.max(2, ...values.map(Math.abs)));
-  const bottom = values.some((value) => value < 0) ? -top : 0;
+export function dailyChart({ title, tone, values, range = values, headline, note, format = number }, firstDayMs) {
+  const top = ceiling(Math.max(2, ...range.map(Math.abs)));
+  const bottom = range.some((value) => value < 0) ? -top : 0;
   const width = WIDTH / values.length;
   const y = (/** @type {number} */ value) => (HEIGHT * (top - value)) / (top - bottom);
   const date = (/** @type {number} */ day) =>
     new Date(firstDayMs + day * DAY_MS).toLocaleDateString(locale(), { month: "short", day: "numeric", timeZone: "UTC" });
   const bars = values.map((value, day) => `M${day * width + 1} ${y(0)}V${y(value)}h${width - 2}V${y(0)}Z`);
   const readouts = values.map((value, day) =>
-    svg("rect", { x: day * width, width, height: HEIGHT }, svg("title", {}, `${date(day)}: ${number(value)}`)),
+    svg("rect", { x: day * width, width, height: HEIGHT }, svg("title", {}, `${date(day)}: ${format(value)}`)),
   );
-  const note = t("todayAndTotal", number(values.reduce((sum, value) => sum + value)), values.length);
+  note ??= t("todayAndTotal", number(values.reduce((sum, value) => sum + value)), values.length);
   const axes = { x: [0, values.length - 1].map(date), y: [top, (top + bottom) / 2, bottom] };
-  const labels = { title, tone, latest: number(values[values.length - 1]), peak: Math.max(...values), note };
+  const labels = { title, tone, latest: headline ?? number(values[values.length - 1]), peak: Math.max(...values), note };
   return frame({ ...labels, ...axes }, [svg("path", { class: "bars", d: bars.join("") }), ...readouts]);
 }
 

@@ -9,6 +9,7 @@ import { boardEntries } from "./leaderboards.js";
 import { live, pager } from "./live.js";
 import { compose, letters } from "./mail.js";
 import { banActions, banFacts, lookup, lookupCards } from "./players.js";
+import { progression } from "./progression.js";
 import { confirmedAction, download, loadPlayers, muteAction, playerLink, searchForm, searchOf } from "./support.js";
 import { action, badge, card, facts, hint, link, mono, muted, padded, row, table, text, time } from "./widgets.js";
 
@@ -155,6 +156,7 @@ async function details(page, refresh) {
     await trades(page, account),
     await purchases(page, account, refresh),
     await boardEntries(page, account),
+    ...(await progression(page, account)),
     player.access && loginsCard(player.access),
     ...(page.refusal("support.mail.list") ? [] : await letters(page, account, refresh)),
     ...(mayLookUp ? await lookupCards(page, refresh) : []),

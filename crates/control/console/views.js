@@ -1,6 +1,7 @@
 /** The table of views, in the order of the navigation. */
 
 import { operators, roles, tokens } from "./access.js";
+import { analytics } from "./analytics.js";
 import { approvals } from "./approvals.js";
 import { audit } from "./audit.js";
 import { contention, rollout, topology } from "./cluster.js";
@@ -81,6 +82,7 @@ export const VIEWS = [
     optional: true,
     icon: "M4 7c0-4 16-4 16 0S4 11 4 7v10c0 4 16 4 16 0V7M4 12c0 4 16 4 16 0",
   },
+  { name: "analytics", render: analytics, needs: "analytics.daily", optional: true, icon: "M4 4v16h16M8 15l4-5 3 3 5-7" },
   {
     name: "erasures",
     render: erasures,

@@ -44,7 +44,7 @@ const TONES = {
     "disconnected",
     "orphaned",
   ],
-  info: ["current", "overridden", "running", "queued", "task"],
+  info: ["current", "overridden", "running", "queued", "task", "in_progress", "in_segment", "met"],
 };
 
 /** @param {string} tag @param {Record<string, string | number>} attributes @param {(Node | string)[]} children */
