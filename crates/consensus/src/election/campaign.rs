@@ -128,7 +128,8 @@ impl<N: NetIo> Campaign<N> {
     /// Polls all other `members` concurrently.
     fn poll(&self, members: BTreeMap<u64, Member>) -> JoinSet<Option<(u64, Answer)>> {
         let Server { log, view, .. } = &*self.server;
-        let poll = message::Poll { sender: Some(view.sender()), last: log.last().as_ref().map(write_id) };
+        let last = log.last().as_ref().map(write_id);
+        let poll = message::Poll { sender: Some(view.sender()), last, transfers: false };
         let ask = |(id, member)| {
             let (peer_conn, poll) = (self.peer_conns.to(id, &member), poll.clone());
             async move {

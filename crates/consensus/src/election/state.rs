@@ -19,6 +19,8 @@ pub(crate) const LEASE: Duration = Duration::from_millis(400);
 /// Election timeout of the first voter. Each further voter waits one more [`SLOT`].
 pub(crate) const ELECTION: Duration = Duration::from_millis(600);
 const SLOT: Duration = Duration::from_millis(50);
+/// How long the other members leave the election to the target of a leadership transfer. It covers a second attempt.
+const TRANSFER: Duration = Duration::from_millis(2_500);
 /// An ID that no member has.
 pub(super) const NOBODY: u64 = 0;
 
@@ -38,6 +40,8 @@ pub(crate) struct ElectionState {
     pub unanswered: Option<Duration>,
     /// Its disk is too full for new entries.
     pub full: bool,
+    /// The vote of the last leader that announced a transfer to another member, and the time since.
+    pub transfer: Option<(Ballot, Duration)>,
 }
 
 /// The next election step.
@@ -68,7 +72,7 @@ impl ElectionState {
             };
         }
         let slot = self.membership.voter_ids().position(|voter| voter == self.member);
-        let fit = self.last >= self.owed && (alone || !self.full);
+        let fit = self.last >= self.owed && (alone || !self.full) && !self.awaits_transfer();
         let Some(slot) = slot.filter(|_| fit) else { return Next::Wait(HEARTBEAT) };
         let patience = match self.vote {
             Ballot { committed: true, .. } => ELECTION,
@@ -78,6 +82,12 @@ impl ElectionState {
         };
         let due = patience + SLOT * slot as u32;
         if alone || self.quiet >= due { Next::Campaign } else { Next::Wait(HEARTBEAT.min(due - self.quiet)) }
+    }
+
+    /// Whether the target of a transfer may still be elected. The wait ends with any new leader.
+    fn awaits_transfer(&self) -> bool {
+        self.transfer
+            .is_some_and(|(vote, since)| since < TRANSFER && (self.vote == vote || !self.vote.committed))
     }
 
     /// Its vote, if that leader has sent nothing for an election timeout.

@@ -10,14 +10,15 @@ use net::NetIo;
 use node::admin::Change;
 use openraft::ChangeMembers;
 use prost::Message;
+use tokio::task::JoinSet;
 use tokio_util::sync::DropGuard;
 use wire::raft as message;
 
 use super::{Error, Group, RaftRole};
-use crate::election::{self, LEASE};
+use crate::election::{self, CALL, HEARTBEAT, LEASE};
 use crate::machine::Machine;
 use crate::transport::{PeerConnection, PeerConnections};
-use crate::types::{Member, member_id, write_vote};
+use crate::types::{Member, member_id, voters, write_vote};
 
 /// Timeout of each step of a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -120,7 +121,7 @@ impl<M: Machine> Group<M> {
     /// it.
     async fn greet(&self, member: &Member) -> Result<election::Answer, Error> {
         let (peer_conn, _visit) = self.0.dialler.visit(member.clone());
-        let poll = message::Poll { sender: Some(self.0.view.sender()), last: None };
+        let poll = message::Poll { sender: Some(self.0.view.sender()), last: None, transfers: false };
         election::ask(&peer_conn, &poll, PROBE_TIMEOUT).await.map_err(|why| {
             let Member { node, address } = member;
             Error::Refused(format!(
@@ -171,7 +172,7 @@ impl<M: Machine> Group<M> {
     }
 
     /// Transfers leadership: stops sending heartbeats until the followers' leases expire, then has `node`
-    /// start an election ahead of the others. Concurrent proposals may need a retry.
+    /// start an election while the others wait. Concurrent proposals may need a retry.
     ///
     /// # Errors
     ///
@@ -199,9 +200,13 @@ impl<M: Machine> Group<M> {
         if self.wait(TRANSFER_TIMEOUT, caught_up).await.is_err() {
             return Err(Error::Refused(format!("{node} is too far behind to become the leader")));
         }
-        silent.deepen();
-        tokio::time::sleep(LEASE).await;
+
         let vote = self.0.raft.metrics().borrow().vote;
+        silent.deepen();
+        self.0.view.observe_transfer(vote);
+        self.announce_transfer(id).await;
+        tokio::time::sleep(LEASE).await;
+
         let elect = message::Elect { sender: Some(self.0.view.sender()), vote: Some(write_vote(&vote)) };
         let peer_conn = self.0.dialler.to(id, &member);
         let asked = peer_conn
@@ -212,6 +217,25 @@ impl<M: Machine> Group<M> {
         let elected = self.wait(TRANSFER_TIMEOUT, leads).await;
         drop(silent);
         elected.map(drop).map_err(|_| Error::Unknown)
+    }
+
+    /// Asks the other voters to leave the election to `target`. Their timers expire soon after their leases, so
+    /// any delay would otherwise let one of them win.
+    async fn announce_transfer(&self, target: u64) {
+        let mut others = voters(&self.0.view.membership());
+        others.retain(|id, _| ![target, self.0.view.member].contains(id));
+
+        let mut asked = JoinSet::new();
+        for (id, member) in others {
+            let peer_conn = self.0.dialler.to(id, &member);
+            let poll = message::Poll { sender: Some(self.0.view.sender()), last: None, transfers: true };
+            asked.spawn(async move { election::ask(&peer_conn, &poll, CALL).await });
+        }
+
+        // A lease starts when the last entries arrive, which the responses follow. A dead voter must not delay this.
+        let _ = tokio::time::timeout(HEARTBEAT, async { while asked.join_next().await.is_some() {} }).await;
+        // A cancelled call would mark its connection as unresponsive.
+        asked.detach_all();
     }
 }
 

@@ -167,6 +167,10 @@ async fn poll(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refu
         Err(refused) => return Err(refused),
     };
     let election_state = server.election_state().await.map_err(over)?;
+    if poll.transfers && is_member && election_state.vote.leader_id.node_id == asks {
+        server.view.observe_transfer(election_state.vote);
+    }
+
     let answer = Answer {
         would_vote: is_member && election_state.would_vote(last),
         vote: election_state.vote,
@@ -183,6 +187,10 @@ async fn elect(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Ref
     let vote = read_vote(&elect.vote).map_err(bad)?;
     server.admit(peer, &elect.sender, &vote)?;
     let ours = server.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(over)?;
+    // The request is late, and this member's own timer has started the election.
+    if ours > vote && ours.leader_id.node_id == server.view.member {
+        return Ok(encode(&message::ElectAnswer {}));
+    }
     if ours != vote {
         return Err((&code::NOT_MEMBER, "the sender is not this member's leader".to_owned()));
     }

@@ -86,6 +86,7 @@ impl Server {
             leads,
             unanswered: self.raft.metrics().borrow().millis_since_quorum_ack.map(Duration::from_millis),
             full: self.room.is_short(),
+            transfer: self.view.transfer(),
         })
     }
 

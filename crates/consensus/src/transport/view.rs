@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use openraft::RaftMetrics;
 use parking_lot::Mutex;
@@ -22,6 +23,7 @@ pub(crate) struct View {
     pub member: u64,
     metrics: Arc<OnceLock<watch::Receiver<Metrics>>>,
     mute: Arc<AtomicBool>,
+    transfer: Arc<Mutex<Option<(Ballot, Instant)>>>,
     waits: Arc<Mutex<Option<JoinBlocked>>>,
     lapsed: Arc<Mutex<Option<Ballot>>>,
     catch_up: Arc<Mutex<CatchUp>>,
@@ -34,6 +36,7 @@ impl View {
             member,
             metrics: Arc::default(),
             mute: Arc::default(),
+            transfer: Arc::default(),
             waits: Arc::default(),
             lapsed: Arc::default(),
             catch_up: Arc::default(),
@@ -99,6 +102,16 @@ impl View {
 
     pub fn is_mute(&self) -> bool {
         self.mute.load(Ordering::Acquire)
+    }
+
+    /// Records that the leader with this vote is handing over to another member.
+    pub fn observe_transfer(&self, vote: Ballot) {
+        *self.transfer.lock() = Some((vote, Instant::now()));
+    }
+
+    /// The vote of the last such leader, and the time since.
+    pub fn transfer(&self) -> Option<(Ballot, Duration)> {
+        self.transfer.lock().map(|(vote, began)| (vote, began.elapsed()))
     }
 
     /// Why the member has not joined yet, for operators.

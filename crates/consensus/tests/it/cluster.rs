@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::NodeId;
 use bytes::Bytes;
 use consensus::machine::files::Folder;
-use consensus::{Config, DiskSpace, Env, Error, Group, LogError, Member, StartError, Status, Storage};
+use consensus::{Config, DiskSpace, Env, Error, Group, LogError, Member, StartError, Storage};
 use net::hello::Role;
 use net::{Security, Tcp};
 use node::Placement;
@@ -76,13 +76,19 @@ pub async fn start_in(
 
 /// Waits for a leader.
 pub async fn leader(groups: &[Group<Ledger>]) -> Group<Ledger> {
-    let leads = |status: &Status| status.leader.is_some();
-    let status = groups[0].wait(SOON, leads).await.unwrap();
-    let leader = status.leader.unwrap().node;
-    let group = groups.iter().find(|group| group.status().node == leader).unwrap();
-    // The leader may learn of its election later than the followers.
-    group.wait(SOON, |status| status.leader.as_ref().is_some_and(|l| l.node == leader)).await.unwrap();
-    group.clone()
+    loop {
+        let seen = groups[0].wait(SOON, |status| status.leader.is_some()).await.unwrap();
+        let leader = &seen.leader.as_ref().unwrap().node;
+        let group = groups.iter().find(|group| group.status().node == *leader).unwrap();
+
+        // The leader may learn of its election later than the followers. A restarted follower at first names the
+        // leader of its stored vote, which need not win again.
+        tokio::select! {
+            Ok(_) = group.wait(SOON, |status| status.leader == seen.leader) => return group.clone(),
+            Ok(_) = groups[0].wait(SOON, |status| status.leader != seen.leader) => {}
+            else => panic!("{leader} does not lead: {:?}", group.status()),
+        }
+    }
 }
 
 /// Proposes on the leader, retrying errors that had no effect.

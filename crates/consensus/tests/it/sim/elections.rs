@@ -172,6 +172,46 @@ fn former_leader_can_lead_after_snapshot_install() {
     world.settle(&all(3));
 }
 
+/// The target stalls until the election timers of all others have expired.
+#[test]
+fn transfer_elects_a_slow_target() {
+    for seed in 0..4 {
+        let mut world = World::new(seed, 5, 5, config());
+        let [others @ .., target]: [String; 5] = cast(&mut world);
+        let node = NodeId::new(&target).unwrap();
+        world.operate(move |group| async move { group.transfer(&node).await });
+
+        world.pass(SECOND * 3 / 10);
+        others.iter().for_each(|other| world.sim.hold(other.as_str(), target.as_str()));
+        world.pass(SECOND * 6 / 10);
+        others.iter().for_each(|other| world.sim.release(other.as_str(), target.as_str()));
+
+        world.sim.run().unwrap();
+        assert_eq!(world.leader(), target, "seed {seed}");
+
+        // The others no longer wait once the transfer is complete.
+        world.pass(SECOND / 10);
+        world.crash(&target);
+        assert!(pause(&mut world) < SECOND, "seed {seed}");
+    }
+}
+
+#[test]
+fn group_recovers_if_both_sides_of_a_transfer_vanish() {
+    let mut world = World::new(5, 5, 5, config());
+    let [leader, target, ..]: [String; 5] = cast(&mut world);
+    let node = NodeId::new(&target).unwrap();
+    world.operate(move |group| async move {
+        group.transfer(&node).await.unwrap_err();
+        Ok(())
+    });
+
+    world.pass(SECOND / 5);
+    world.isolate(&leader);
+    world.isolate(&target);
+    assert!(pause(&mut world) < 3 * SECOND);
+}
+
 /// A single member would lose its quorum for good.
 #[test]
 fn unreachable_node_is_not_added() {
