@@ -57,6 +57,8 @@ pub mod players {
     pub use crate::runtime::setup::OnlineHandle;
     pub use crate::runtime::transmit::Action;
     pub use crate::views::subscriber::Subscriber;
+    #[doc(inline)]
+    pub use ::arena::host::ZonePlayer;
 }
 
 /// Logins that the game validates. See [`Builder::authenticator_with`](crate::Builder::authenticator_with).

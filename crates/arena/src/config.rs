@@ -31,7 +31,7 @@ pub struct Config {
     pub ticket_life: Time,
     /// A match without a connected player for this long is aborted.
     pub abandon_after: Time,
-    /// A match that no host of its region and build takes over for this long is aborted.
+    /// A match that no host of its region and build takes over for this long is aborted. Zones ignore it.
     pub orphan_timeout: Time,
     /// A host takes no new matches while a quarter of its replies are later than this, from when their tick is due.
     pub tick_delay_max: Time,
@@ -39,7 +39,7 @@ pub struct Config {
     pub state_gap_max: Time,
     /// Spectators of one match, at most 1,000.
     pub spectators_max: u32,
-    /// Do not truncate the log at snapshots, so that `match replay` starts at the first tick.
+    /// Do not truncate the log at snapshots, so that `match replay` starts at the first tick. Zones ignore it.
     pub keep_log: bool,
     /// How long the log and the snapshot of an ended match are stored. Results are stored indefinitely.
     pub replay_retention: Time,

@@ -111,6 +111,13 @@ impl Hosts {
                 }
                 types.into()
             }
+            "unloaded_builds" => {
+                let mut types = Vec::new();
+                for host in self.all() {
+                    types.push(host.unloaded_builds().await?);
+                }
+                types.into()
+            }
             "show" | "end" => {
                 let host = self.host_of(id).await?;
                 let shown = if method == "end" { host.end(id).await? } else { host.show(id).await? };

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::{Arc, Weak};
 
+use arena::host::{ZonePlayer, ZoneTables};
 use base::Account;
 use tables::{Db, Key, Record, Tx};
 use wire::code;
@@ -43,6 +44,8 @@ pub struct PersonalData {
     db: Db,
     /// Open even if bans are off, since an earlier run may have stored some.
     bans: Bans,
+    /// Open even without a zone type, since other providers may have some.
+    zones: ZoneTables,
 }
 
 /// A ban that applies now.
@@ -74,7 +77,9 @@ impl Setup {
     ///
     /// Fails if the storage cannot be opened.
     pub fn personal_data(&self) -> Result<PersonalData> {
-        Ok(PersonalData { parts: Arc::downgrade(&self.parts), db: self.db()?, bans: self.table()? })
+        let db = self.db()?;
+        let zones = self.parts.matches.zone_tables(&db)?;
+        Ok(PersonalData { parts: Arc::downgrade(&self.parts), db, bans: self.table()?, zones })
     }
 }
 
@@ -126,6 +131,19 @@ impl PersonalData {
         Ok(matches)
     }
 
+    /// Returns the account's location and payload in each zone type, also in those of other providers.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage or a record is unavailable.
+    pub async fn zones(&self, account: &Account) -> Result<Vec<ZonePlayer>> {
+        let mut players = Vec::new();
+        for module in self.zones.modules().await? {
+            players.extend(self.db.run(|tx| self.zones.player(tx, module, account.as_str())).await?);
+        }
+        Ok(players)
+    }
+
     /// Erases the account's personal text from the framework's tables. First refuse its logins and remove its records.
     ///
     /// | data | result |
@@ -152,8 +170,10 @@ impl PersonalData {
         if accounts.is_empty() {
             return Ok(());
         }
+
+        let zone_modules = self.zones.modules().await?;
         for account in accounts {
-            self.erase_records(account).await?;
+            self.erase_records(account, &zone_modules).await?;
         }
 
         // A number may have the same bytes as a short account. A table that is not open here may have any key.
@@ -183,7 +203,7 @@ impl PersonalData {
         Ok(self.db.erase_history(&|id, key| id == V::ID && keys.contains(key)).await?)
     }
 
-    async fn erase_records(&self, account: &Account) -> Result<()> {
+    async fn erase_records(&self, account: &Account, zone_modules: &[i32]) -> Result<()> {
         let parts = self.parts()?;
         let end = self.db.transact(|tx| {
             if parts.gateways.presence.get().is_some() {
@@ -193,9 +213,7 @@ impl PersonalData {
             if let Some(ban) = self.bans.get_mut(tx, account)? {
                 ban.reason.clear();
             }
-            for host in parts.matches.hosts() {
-                host.erase(tx, account.as_str())?;
-            }
+            tx.each(zone_modules, |tx, module| self.zones.erase(tx, *module, account.as_str()))?;
             Ok(())
         });
         end.await?;

@@ -49,6 +49,17 @@ fn examples_replay_in_separate_processes() {
     }
 }
 
+/// Most rounds of these bots send only inputs.
+#[test]
+fn bots_that_only_use_zones_get_no_warning() {
+    let output = |seed: u32| {
+        let flags = ["--seeds", &format!("{seed}..{}", seed + 1), "--bots", "1", "--seconds", "1"];
+        run(&mut simulate(program("village").unwrap(), &flags))
+    };
+    let (code, text) = (0..10).map(output).find(|(_, text)| text.contains("requests: 0,")).unwrap();
+    assert!(code == 0 && !text.contains("tested little"), "{text}");
+}
+
 #[test]
 fn seed_that_does_not_replay_is_reported() {
     let (code, text) =

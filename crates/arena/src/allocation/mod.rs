@@ -80,14 +80,9 @@ impl Tables {
         })
     }
 
-    /// Also opens the tables of zones.
-    ///
-    /// # Errors
-    ///
-    /// As [`open`](Self::open).
-    pub fn open_with_zones(db: &Db) -> Result<Self, OpenError> {
-        let zones = ZoneTables { zones: db.table()?, locations: db.table()?, due: db.table()? };
-        Ok(Self { zones: Some(zones), ..Self::open(db)? })
+    /// Adds the tables of zones.
+    pub fn with_zones(self, zones: ZoneTables) -> Self {
+        Self { zones: Some(zones), ..self }
     }
 }
 

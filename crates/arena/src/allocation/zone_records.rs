@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 
 use prost::Message;
-use tables::{Record, Shape, Table};
+use tables::{Db, OpenError, Record, Shape, Table};
 
 use crate::game::zone::RawCrossing;
 
+/// The tables that all zone types share.
 #[derive(Clone)]
-pub(crate) struct ZoneTables {
-    pub zones: Table<(i32, String), ZoneRecord>,
-    pub locations: Table<(i32, String), Location>,
-    pub due: Table<(i32, String), DueZone>,
+pub struct ZoneTables {
+    pub(crate) zones: Table<(i32, String), ZoneRecord>,
+    pub(crate) locations: Table<(i32, String), Location>,
+    pub(crate) due: Table<(i32, String), DueZone>,
 }
 
 /// A zone, by its name with the copy's number.
@@ -123,6 +124,23 @@ pub(crate) struct Location {
     /// The copy of the destination is chosen again at the departure.
     #[prost(bool, tag = "14")]
     pub accepts_any_copy: bool,
+    /// The clients that later logins have replaced, the latest last.
+    #[prost(fixed64, repeated, tag = "15")]
+    pub replaced_clients: Vec<u64>,
+    /// The zone that its client has named, if this visit was resumed in another one; otherwise empty.
+    #[prost(string, tag = "16")]
+    pub entrance: String,
+}
+
+impl ZoneTables {
+    /// Opens the tables.
+    ///
+    /// # Errors
+    ///
+    /// Fails if they are already open.
+    pub fn open(db: &Db) -> Result<Self, OpenError> {
+        Ok(Self { zones: db.table()?, locations: db.table()?, due: db.table()? })
+    }
 }
 
 impl ZoneRecord {

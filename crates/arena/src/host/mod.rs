@@ -17,6 +17,7 @@ use std::sync::Arc;
 use node::watchdog::essential;
 
 pub use crate::allocation::Tables;
+pub use crate::allocation::zone_records::ZoneTables;
 pub use crate::data::{DataError, LoadedData, MatchData};
 pub use crate::environment::{
     Condition, Connection, Environment, PeerReply, PeerRequest, Pending, Push, Sessions,
@@ -33,6 +34,7 @@ pub use crate::simulation::process::{serve as serve_process, serve_with as serve
 use crate::storage::MatchStore;
 pub use crate::storage::Storage;
 pub use crate::storage::data_use::data_in_use;
+pub use crate::zones::personal_data::ZonePlayer;
 
 /// Runs one match type on one provider. Clones share it.
 #[derive(Clone)]

@@ -56,6 +56,13 @@ impl Host {
         }))
     }
 
+    /// Lists one unloaded match of each build, in the form of [`list`](Self::list).
+    pub async fn unloaded_builds(&self) -> Result<Value, Error> {
+        let unloaded = self.0.store.unloaded_of_each_build().await?;
+        let matches: Vec<_> = unloaded.iter().map(|stored| self.0.head_json(stored)).collect();
+        Ok(json!({ "type": self.0.game.name, "module": self.0.game.module, "matches": matches }))
+    }
+
     /// Returns the matches that are allocated and have not started.
     pub async fn starting(&self) -> Result<Vec<u64>, Error> {
         let allocator = &self.0.allocator;

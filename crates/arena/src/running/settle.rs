@@ -3,6 +3,7 @@
 //! The allocation stores the number of the last delivered event, and each hook runs in the transaction that advances
 //! it. A repeated delivery, by any owner, therefore changes nothing.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use net::InOrder;
@@ -22,9 +23,12 @@ use crate::storage::records::{Head, StoredResult};
 use crate::storage::{DATA, Part, last_number, unseal};
 
 /// Events that share a transaction, and so a flush.
-pub(super) const EVENTS_PER_BATCH: u64 = 32;
+const EVENTS_PER_BATCH: u64 = 32;
 /// How long the notification waits for the rewards, so that a player usually has them on seeing the result.
 const REWARDS_WAIT: Duration = Duration::from_millis(500);
+
+/// Consecutive events. A missing or damaged one is `None`.
+pub(super) type Events = Arc<[Option<Vec<u8>>]>;
 
 /// Returns a result at the journal's tick, without a summary. `accounts` has one item per seat.
 pub(crate) fn result_of<'a>(
@@ -63,29 +67,38 @@ pub(crate) async fn deliver(shared: &Shared, id: u64, last: u64) -> Result<(), E
     // Without its allocation, the match was settled long ago.
     let delivered =
         |tx: &mut Tx| Ok::<_, Error>(shared.allocator.get(tx, id)?.map_or(u64::MAX, |it| it.delivered));
-    let mut delivered = shared.db().run(delivered).await?;
+    let delivered = shared.db().run(delivered).await?;
+    let apply = |after, events: Events| async move { apply_events(shared, id, after, &events).await };
+    deliver_batches(shared, id, delivered, last, apply).await
+}
+
+/// Passes the events after number `delivered` up to `last` to `apply`, each batch with the number before it.
+pub(super) async fn deliver_batches<F: Future<Output = Result<(), Error>>>(
+    shared: &Shared,
+    id: u64,
+    mut delivered: u64,
+    last: u64,
+    apply: impl Fn(u64, Events) -> F,
+) -> Result<(), Error> {
     while delivered < last {
-        let events = read_events(shared, id, delivered, (last - delivered).min(EVENTS_PER_BATCH)).await?;
-        if let Err(error) = apply_events(shared, id, delivered, &events).await {
+        let count = (last - delivered).min(EVENTS_PER_BATCH);
+        let events = read_events(shared, id, delivered, count).await?;
+        match apply(delivered, events.clone()).await {
             // A failing event must not hold back the earlier ones, and a batch may exceed a transaction's limits.
-            let is_divisible = events.len() > 1;
-            is_divisible.then_some(()).ok_or(error)?;
-            for (before, event) in (delivered..).zip(events.chunks(1)) {
-                apply_events(shared, id, before, event).await?;
+            Err(_) if count > 1 => {
+                for (before, event) in (delivered..).zip(events.chunks(1)) {
+                    apply(before, event.into()).await?;
+                }
             }
+            applied => applied?,
         }
-        delivered += events.len() as u64;
+        delivered += count;
     }
     Ok(())
 }
 
-/// Reads the `count` events that follow number `after`. A missing or damaged one is `None`.
-pub(super) async fn read_events(
-    shared: &Shared,
-    id: u64,
-    after: u64,
-    count: u64,
-) -> Result<Vec<Option<Vec<u8>>>, Error> {
+/// Reads the `count` events that follow number `after`.
+async fn read_events(shared: &Shared, id: u64, after: u64, count: u64) -> Result<Events, Error> {
     let store = &shared.store;
     let first = store.part_key(id, Part::Event(after));
     let rows = store.page(DATA, &first[..first.len() - 8], Some(&first), count as usize).await?;

@@ -189,6 +189,27 @@ impl MatchStore {
         }
     }
 
+    /// Returns the first unloaded match of each build. It reads their whole table, a page at a time.
+    pub async fn unloaded_of_each_build(&self) -> Result<Vec<StoredHead>, BackendError> {
+        let mut found: Vec<StoredHead> = Vec::new();
+        let mut after: Option<Bytes> = None;
+        loop {
+            let page = self.page(UNLOADED, &self.key(&[]), after.as_deref(), PAGE).await?;
+            after = page.get(PAGE - 1).map(|(key, _)| key.clone());
+
+            for (key, row) in page {
+                let stored = StoredHead::from_unloaded(last_number(&key), row);
+                let is_first = found.iter().all(|other| other.head.build != stored.head.build);
+                if is_first && stored.is_unloaded && !stored.head.is_new_zone() {
+                    found.push(stored);
+                }
+            }
+            if after.is_none() {
+                return Ok(found);
+            }
+        }
+    }
+
     /// Returns the unloaded matches in the first page of their table.
     pub async fn first_unloaded(&self) -> Result<Vec<StoredHead>, BackendError> {
         let rows = self.page(UNLOADED, &self.key(&[]), None, PAGE).await?.into_iter();

@@ -1,5 +1,7 @@
 //! Migrations to a new build, and recordings under other rules.
 
+use std::sync::atomic::Ordering;
+
 use servers::paused;
 
 use super::crashes::play;
@@ -47,6 +49,23 @@ fn unloaded_match_without_a_host_is_aborted_after_its_deadline() {
         world.kill("old").await;
         world.clock.advance(DAY);
         assert_eq!(abort_cause(&start::<3>(&world, "new"), id).await, AbortCause::NoHost);
+    });
+}
+
+#[test]
+fn failed_read_does_not_cost_an_unloaded_match_its_snapshot() {
+    paused(async {
+        let world = World::new(|_| {});
+        let old = start::<1>(&world, "old");
+        let (id, mut ann) = open(&world, &old, "r").await;
+        assert_eq!(play(&world, &mut ann, 1, 5).await, Some(Ok(5)));
+
+        world.network.fails_next_read.store(true, Ordering::Relaxed);
+        old.disconnected(&ann.connection);
+        unloaded(&world, &old, id, 1).await;
+
+        assert!(!world.network.fails_next_read.load(Ordering::Relaxed));
+        assert!(old.0.store.find_head(id).await.unwrap().unwrap().head.final_snapshot().is_some());
     });
 }
 

@@ -9,7 +9,7 @@ use base::{Epoch, LinkSid, NodeId};
 use parking_lot::Mutex;
 use prost::Message;
 use servers::is_paused;
-use tables::backend::{Answer, Applied, Batch, ConditionalWrite, Over, RecordWrite, StoreId};
+use tables::backend::{Answer, Applied, Batch, ConditionalWrite, Over, RecordWrite, StoreId, Stored};
 use tables::{Backend, BackendError, Db, GameClock, Local, Record, Settings, Table, TableId, Tx};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -67,6 +67,8 @@ pub struct Network {
     /// `None` for a game without cluster-wide sessions.
     pub sessions: Mutex<Option<Sessions>>,
     pub are_gateways_drained: AtomicBool,
+    /// The next read of a part of a match's data fails.
+    pub fails_next_read: AtomicBool,
     /// The hosts that hang.
     pub hanging: watch::Sender<Vec<String>>,
     /// The hash of the current data tables.
@@ -155,6 +157,14 @@ impl Over for Faulty {
         &*self.1
     }
 
+    fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {
+        let network = self.2.upgrade().unwrap_or_default();
+        if table == crate::storage::DATA && network.fails_next_read.swap(false, Ordering::Relaxed) {
+            return Box::pin(async { Err(BackendError::Busy { waiting: 0 }) });
+        }
+        self.1.load(table, key)
+    }
+
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
         if let Some(network) = self.2.upgrade() {
             network.on_batch.lock().iter_mut().for_each(|call| call());
@@ -224,8 +234,11 @@ impl World {
             config = Config { lease: long, tick_delay_max: long, start_timeout: long, ..config };
         }
         change(&mut config);
-        let (tables, rewards, clock) =
-            (Tables::open_with_zones(&db).unwrap(), db.table().unwrap(), GameClock::default());
+        let (tables, rewards, clock) = (
+            Tables::open(&db).unwrap().with_zones(crate::host::ZoneTables::open(&db).unwrap()),
+            db.table().unwrap(),
+            GameClock::default(),
+        );
         db.set_game_clock(clock.clone());
         let (backends, last_number) = Default::default();
         Self { storage, network, db, config, clock, tables, rewards, backends, last_number }

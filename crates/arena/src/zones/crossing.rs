@@ -7,6 +7,7 @@ use wire::arena::Refusal;
 use wire::arena::message::{MatchResult, Participant};
 use wire::arena::zone::{DEPARTED, RESTARTED};
 
+use super::players::arrival;
 use super::{Address, Directory};
 use crate::allocation::zone_records::{Location, Mail, ZoneRecord};
 use crate::config::unix_millis;
@@ -103,11 +104,7 @@ impl Directory<'_> {
     ) -> Result<bool, Error> {
         let Ok(address) = self.address(name) else { return Ok(false) };
         let address = self.same_or_any(tx, address)?;
-        match self.admit(tx, location, address, crossing) {
-            // The player has no other place to go, so the caller retries.
-            Err(error @ Error::Refused(Refusal::Recovering, _)) => Err(error),
-            admitted => Ok(refusable(admitted)?.is_ok()),
-        }
+        is_admitted(self.admit(tx, location, address, crossing))
     }
 
     fn same_or_any<'n>(&self, tx: &mut Tx, address: Address<'n>) -> Result<Address<'n>, Error> {
@@ -120,11 +117,12 @@ impl Directory<'_> {
         }
 
         let failures = self.shared.stats.failed_deliveries.clone();
+        let zone = location.zone.clone();
         let ZoneEvent { account, oversize, .. } = event.clone();
         tx.on_commit(move || {
             failures.increment(1);
             tracing::error!(
-                account, bytes = oversize, limit = PAYLOAD_BYTES_MAX,
+                zone, account, bytes = oversize, limit = PAYLOAD_BYTES_MAX,
                 "failed to save a payload: it is too large; the player keeps that of its entry; return less from `Zone::left`"
             );
         });
@@ -141,14 +139,7 @@ impl Directory<'_> {
         let Some(mut location) = self.visitor(tx, id, &event)? else { return Ok(()) };
 
         let is_expelled = matches!(event.cause(), CrossingCause::Refused | CrossingCause::Closed);
-        let (to, cause) = match location.destination.take() {
-            Some(to) if to.is_empty() => (to, CrossingCause::Logout),
-            Some(to) => (to, CrossingCause::Moved),
-            None if is_expelled => {
-                (location.previous.last().cloned().unwrap_or_default(), CrossingCause::Returned)
-            }
-            None => (event.to.clone(), event.cause()),
-        };
+        let (to, cause) = next_place(&location, &event, is_expelled);
         let mut crossing = RawCrossing {
             account: event.account.clone(),
             from: self.base(name),
@@ -164,11 +155,13 @@ impl Directory<'_> {
         let mut previous = location.previous;
         previous.extend((!is_expelled).then(|| name.to_owned()));
         previous.drain(..previous.len().saturating_sub(PREVIOUS_MAX));
+        let entrance = location.entrance;
         location = Location {
             zone: previous.last().cloned().unwrap_or_default(),
             payload: std::mem::take(&mut crossing.payload),
             has_timed_out: cause == CrossingCause::Timeout,
             client: location.client,
+            replaced_clients: location.replaced_clients,
             session: location.session,
             result: location.result,
             accepts_any_copy: location.accepts_any_copy,
@@ -198,24 +191,34 @@ impl Directory<'_> {
         };
 
         if let Err(reason) = sent {
-            self.send_back(tx, &mut location, &mut previous, crossing)?;
+            self.send_back(tx, &mut location, &mut previous, &entrance, crossing)?;
             location.reason = reason;
         }
         self.put_location(tx, &event.account, Location { previous, ..location })
     }
 
-    /// Returns a player to the latest of its previous zones that takes it. Without one, it stays logged out.
+    /// Returns a player to the latest of its previous zones that takes it, or else logs it in at `entrance`.
+    /// If that fails too, it stays logged out.
     fn send_back(
         &self,
         tx: &mut Tx,
         location: &mut Location,
         previous: &mut Vec<String>,
+        entrance: &str,
         crossing: RawCrossing,
     ) -> Result<(), Error> {
         let crossing = RawCrossing { cause: CrossingCause::Returned.into(), ..crossing };
         while let Some(zone) = previous.pop()
             && !self.readmit(tx, location, &zone, &crossing)?
         {}
+
+        // The client has chosen this zone, so the checks and the seats of a login apply.
+        if !location.is_inside()
+            && let Ok(address) = self.entrance(entrance)
+        {
+            let login = arrival(&crossing.account, CrossingCause::Login);
+            is_admitted(self.admit(tx, location, address, &login))?;
+        }
 
         let crossings =
             self.shared.stats.crossings(if location.is_inside() { "returned" } else { "stranded" });
@@ -280,9 +283,11 @@ impl Directory<'_> {
                 ..ZoneEvent::departure(0, cause)
             };
             if cause == CrossingCause::Closed {
+                let zone = name.to_owned();
                 let account = account.clone();
                 tx.on_commit(move || {
                     tracing::warn!(
+                        zone,
                         account,
                         "failed to get a payload from a closed zone; the player keeps that of its entry"
                     )
@@ -291,6 +296,18 @@ impl Directory<'_> {
             self.depart(tx, name, event)
         })?;
         Ok(!ended.is_empty())
+    }
+}
+
+/// Returns the zone that a departing player tries first, or an empty name, and the cause.
+fn next_place(location: &Location, event: &ZoneEvent, is_expelled: bool) -> (String, CrossingCause) {
+    match location.destination.clone() {
+        Some(to) if to.is_empty() => (to, CrossingCause::Logout),
+        Some(to) => (to, CrossingCause::Moved),
+        None if is_expelled => {
+            (location.previous.last().unwrap_or(&location.entrance).clone(), CrossingCause::Returned)
+        }
+        None => (event.to.clone(), event.cause()),
     }
 }
 
@@ -309,6 +326,14 @@ fn closure(name: &str, zone: &ZoneRecord) -> String {
     match zone.closed_reason.as_str() {
         "" => format!("zone {name:?} is closed"),
         reason => format!("zone {name:?} is closed: {reason}"),
+    }
+}
+
+/// Returns whether a zone has taken a player that has no other place to go. The caller retries if the zone is busy.
+fn is_admitted(result: Result<(), Error>) -> Result<bool, Error> {
+    match result {
+        Err(error @ Error::Refused(Refusal::Recovering, _)) => Err(error),
+        admitted => Ok(refusable(admitted)?.is_ok()),
     }
 }
 

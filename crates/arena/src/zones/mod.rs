@@ -4,6 +4,7 @@
 //! stores the last number that it has applied, so both directions work in order and once, with constant state.
 
 mod crossing;
+pub(crate) mod personal_data;
 mod players;
 
 use std::sync::Arc;
@@ -95,6 +96,12 @@ impl Directory<'_> {
     /// Returns the default for a zone that was never used.
     pub fn zone(&self, tx: &mut Tx, name: &str) -> Result<Arc<ZoneRecord>, Error> {
         Ok(self.tables.zones.get(tx, &self.key(name))?.unwrap_or_default())
+    }
+
+    /// Reads a zone's record from the storage, without taking it away from the provider that holds it.
+    pub async fn stored_zone(&self, name: &str) -> Result<Option<Arc<ZoneRecord>>, Error> {
+        let mut found = self.tables.zones.scan(self.key(name)..=self.key(name), 1).await?;
+        Ok(found.pop().map(|(_, record)| record))
     }
 
     pub fn location(&self, tx: &mut Tx, account: &str) -> Result<Location, Error> {

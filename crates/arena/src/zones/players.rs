@@ -11,12 +11,16 @@ use crate::allocation::zone_records::{Location, Mail};
 use crate::error::Error;
 use crate::game::zone::{CrossingCause, RawCrossing};
 
+/// The replaced clients that a location remembers.
+const REPLACED_MAX: usize = 8;
+
 impl Directory<'_> {
     /// Gives the player to a new client, or brings it back for its old one after the grace period.
     pub fn log_in(&self, tx: &mut Tx, account: &str, enter: &Enter, may_replace: bool) -> Result<(), Error> {
         let mut location = self.location(tx, account)?;
         let is_new = location.client != enter.client;
-        if is_new && !may_replace {
+        // A replaced client that never got a ticket still repeats its first request.
+        if is_new && (!may_replace || location.replaced_clients.contains(&enter.client)) {
             return Err(Refusal::SessionClosed.into());
         }
         if !is_new && !location.has_timed_out {
@@ -26,6 +30,11 @@ impl Directory<'_> {
             return Err(Error::Refused(Refusal::Recovering, "the player is logging out".to_owned()));
         }
 
+        if is_new && location.client != 0 {
+            let replaced = &mut location.replaced_clients;
+            replaced.push(location.client);
+            replaced.drain(..replaced.len().saturating_sub(REPLACED_MAX));
+        }
         location.client = enter.client;
         location.session += 1;
         location.reason.clear();
@@ -33,22 +42,26 @@ impl Directory<'_> {
         let crossing = arrival(account, CrossingCause::Login);
         if !location.is_inside() && (enter.resume || !is_new) {
             let last = location.zone.clone();
-            self.readmit(tx, &mut location, &last, &crossing)?;
-            // The last zone may still refuse it.
-            let is_fallback = |address: Address<'_>| address.layout.is_entrance && address.name() != last;
-            location.previous =
-                Vec::from_iter(self.address(&enter.zone).is_ok_and(is_fallback).then(|| enter.zone.clone()));
+            // The rules of the last zone may still refuse it.
+            let is_other = self.entrance(&enter.zone).is_ok_and(|address| address.name() != last);
+            if self.readmit(tx, &mut location, &last, &crossing)? && is_other {
+                location.entrance.clone_from(&enter.zone);
+            }
         }
         if !location.is_inside() {
-            let address = self.address(&enter.zone)?;
-            if !address.layout.is_entrance {
-                let details =
-                    format!("clients cannot log in to zone {:?}; see `Layout::entrance`", enter.zone);
-                return Err(Error::invalid(details));
-            }
-            self.admit(tx, &mut location, address, &crossing)?;
+            self.admit(tx, &mut location, self.entrance(&enter.zone)?, &crossing)?;
         }
         self.put_location(tx, account, location)
+    }
+
+    /// Returns the address of a zone that a client may name.
+    pub(super) fn entrance<'n>(&self, name: &'n str) -> Result<Address<'n>, Error> {
+        let address = self.address(name)?;
+        if !address.layout.is_entrance {
+            let details = format!("clients cannot log in to zone {name:?}; see `Layout::entrance`");
+            return Err(Error::invalid(details));
+        }
+        Ok(address)
     }
 
     pub fn log_out(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
@@ -119,14 +132,8 @@ impl Directory<'_> {
         }
         self.put_location(tx, account, location)
     }
-
-    /// Without a location, the player's departure runs no hook and saves nothing.
-    pub fn erase(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
-        self.log_out(tx, account)?;
-        Ok(self.tables.locations.remove(tx, &self.key(account)).map(drop)?)
-    }
 }
 
-fn arrival(account: &str, cause: CrossingCause) -> RawCrossing {
+pub(super) fn arrival(account: &str, cause: CrossingCause) -> RawCrossing {
     RawCrossing { account: account.to_owned(), cause: cause.into(), ..RawCrossing::default() }
 }

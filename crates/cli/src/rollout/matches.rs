@@ -7,6 +7,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use node::admin::{Call, Client};
 use serde::Serialize;
 use serde_json::Value;
+use wire::code;
 
 use super::capacity::Strategy;
 use super::survey::Node;
@@ -122,11 +123,22 @@ impl<'a> LastBuilds<'a> {
         )
     }
 
-    /// Describes an unloaded match of these builds. A provider lists only the first unloaded matches.
+    /// Describes an unloaded match of these builds.
     async fn find_unloaded(&self, provider: &mut Client) -> Result<Option<String>> {
-        let call =
-            Call { service: SERVICE.into(), method: "list".into(), json: "{}".into(), timeout: LIST_TIMEOUT };
-        let listed = provider.call(call).await?.map_err(|failure| anyhow!(failure.text))?;
+        let call = |method: &str| Call {
+            service: SERVICE.into(),
+            method: method.into(),
+            json: "{}".into(),
+            timeout: LIST_TIMEOUT,
+        };
+        let listed = match provider.call(call("unloaded_builds")).await? {
+            // A provider of 0.1.2 can list only its first unloaded matches.
+            Err(failure) if failure.code == code::METHOD_NOT_FOUND.number => {
+                provider.call(call("list")).await?
+            }
+            listed => listed,
+        };
+        let listed = listed.map_err(|failure| anyhow!(failure.text))?;
         Ok(self.unloaded_in(&listed.parse()?))
     }
 

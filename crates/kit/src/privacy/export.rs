@@ -75,10 +75,25 @@ impl Exporter {
     pub async fn chunk(&self, account: &Account, position: &Position) -> Result<(String, Option<Position>)> {
         let section = self.sections.get(position.section).ok_or(KitError::InvalidCursor)?;
         let read = self.eraser.common.db.run_uncached(|tx| self.read(tx, account, section, position));
-        let (text, within) = read.await?;
+        let (mut text, within) = read.await?;
+        if matches!(section, Section::Head) {
+            text += &self.zones(account).await?;
+        }
 
         let following = Position { section: position.section + 1, ..Position::default() };
         Ok((text, within.or(Some(following).filter(|next| next.section < self.sections.len()))))
+    }
+
+    /// Returns the field with the player's places in zones, or nothing if there are none.
+    async fn zones(&self, account: &Account) -> Result<String> {
+        let players = self.eraser.common.framework.zones(account).await?;
+        if players.is_empty() {
+            return Ok(String::new());
+        }
+
+        let zones =
+            players.iter().map(|it| json!({ "module": it.module, "zone": it.zone, "payload": it.payload }));
+        Ok(format!(",\"zones\":{}", Value::from_iter(zones)))
     }
 
     /// Returns the whole chunks that fit into a piece, or a part of a larger one.
@@ -160,6 +175,12 @@ fn open_lists(setup: &Setup, part: &str) -> Result<Vec<Section>> {
         let history: ReadPage =
             Box::new(move |tx, account, after| economy.export_history(tx, account, after));
         return Ok(vec![Section::List("history", history)]);
+    }
+    #[cfg(feature = "saves")]
+    if part == "saves" {
+        let saves = crate::saves::Saves::open(setup)?;
+        let slots: ReadPage = Box::new(move |tx, account, after| saves.export_next(tx, account, after));
+        return Ok(vec![Section::List("slots", slots)]);
     }
     Ok(Vec::new())
 }

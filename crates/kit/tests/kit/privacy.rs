@@ -1,6 +1,7 @@
 //! Export and erasure.
 
 mod pages;
+mod zones;
 
 use linkstead::authentication::Credential;
 use linkstead::testing::{Player, Result, eventually, simulated};

@@ -4,9 +4,10 @@
 mod data;
 mod environment;
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use arena::host::{Host, MatchType, Resources, Storage, Tables};
+use arena::host::{Host, MatchType, Resources, Storage, Tables, ZoneTables};
 use arena::{Arena, Hooks, Match, Zone, Zones};
 use base::NodeId;
 use client_types::matches::MatchMessages;
@@ -17,6 +18,7 @@ use node::config::BadSetting;
 use node::lock::Mutex;
 use node::{Directory, Placement};
 use serde_json::Value;
+use tables::Db;
 use wire::code;
 
 use super::prepare::Make;
@@ -36,6 +38,7 @@ use environment::ProviderEnvironment;
 #[derive(Default)]
 pub(crate) struct Matches {
     hosts: Hosts,
+    zone_tables: OnceLock<Result<ZoneTables, String>>,
     /// Matches have their own threads, so that busy handlers delay no tick and no heartbeat.
     pool: Mutex<Option<Pool>>,
 }
@@ -170,14 +173,17 @@ fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
     let backend = parts.records.get().map(|records| records.backend());
     let backend = backend.ok_or_else(|| Error::framework(&code::EXCEPTION, "the records are not open"))?;
 
-    let has_zones = catalog.types.iter().any(|declared| declared.game.is_zone());
-    let tables = if has_zones { Tables::open_with_zones(&db) } else { Tables::open(&db) };
+    let mut tables =
+        Tables::open(&db).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
+    if catalog.types.iter().any(|declared| declared.game.is_zone()) {
+        tables = tables.with_zones(parts.matches.zone_tables(&db)?);
+    }
     let resources = Resources {
         node: common.identity.node.clone(),
         incarnation: common.identity.epoch.0,
         region: common.config.region.clone(),
         config: common.game.matches.clone(),
-        tables: tables.map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?,
+        tables,
         storage: Storage::start(backend, &pool.handle),
         runtime: pool.handle.clone(),
         clock: common.game.clock.clone(),
@@ -196,6 +202,12 @@ fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
 }
 
 impl Matches {
+    /// Opens the tables of zones, or returns them if they are already open.
+    pub fn zone_tables(&self, db: &Db) -> Result<ZoneTables> {
+        let opened = self.zone_tables.get_or_init(|| ZoneTables::open(db).map_err(|error| error.to_string()));
+        opened.clone().map_err(|text| Error::framework(&code::EXCEPTION, text))
+    }
+
     pub fn hosts(&self) -> &[Host] {
         self.hosts.all()
     }

@@ -92,6 +92,7 @@ impl Trial {
             check_bots(&summary)?;
             check_views(&cluster, &conditions)?;
             progress::check(&cluster).await?;
+            report.has_matches = cluster.on_provider(0, progress::has_matches).await.unwrap_or(false);
             invariants::check(&mut cluster, &game.program.invariants).await
         };
         let checked = boxed_local(checks).await;

@@ -196,6 +196,16 @@ async fn has_ticked(host: &Host, id: u64) -> bool {
     before.is_some() && tick().await > before
 }
 
+/// Returns whether any match or zone has a log.
+pub(super) async fn has_matches(parts: Arc<Parts>) -> Result<bool> {
+    for host in parts.matches.hosts() {
+        if host.archive().next_id(0).await?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 async fn check_matches_replay(parts: Arc<Parts>) -> Result {
     for host in parts.matches.hosts() {
         let archive = host.archive();

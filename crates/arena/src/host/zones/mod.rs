@@ -83,11 +83,6 @@ impl Host {
         };
         timeout(REQUEST_WAIT, leaving).await.unwrap_or(Err(Refusal::Recovering.into()))
     }
-
-    /// Removes a player's location and payload, if this is a zone type.
-    pub fn erase(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
-        self.0.zones().map_or(Ok(()), |zones| zones.erase(tx, account))
-    }
 }
 
 impl Shared {

@@ -29,8 +29,7 @@ impl Host {
             scan(&zones.tables.zones, zones.key(prefix), limit.saturating_add(1), |_| true).await?;
         for name in loaded.keys().take(limit) {
             if !records.contains_key(name) {
-                let found = zones.tables.zones.scan(zones.key(name)..=zones.key(name), 1).await?;
-                records.extend(found.into_iter().map(|((_, name), record)| (name, record)));
+                records.extend(zones.stored_zone(name).await?.map(|record| (name.clone(), record)));
             }
         }
 

@@ -49,11 +49,8 @@ impl Runner {
                 self.reply(!self.is_logged());
                 let store = &self.shared.store;
                 let read = || store.snapshot(id, snapshot);
-                // A zone that sleeps without this snapshot could never move to another build.
-                match self.zone {
-                    Some(_) => self.shared.read(id, read).await.map(|_| snapshot).map_err(|it| it.details),
-                    None => read().await.map(|_| snapshot).map_err(|it| it.to_string()),
-                }
+                // Without this snapshot, an unloaded or released match could not move to another build.
+                self.shared.read(id, read).await.map(|_| snapshot).map_err(|it| it.details)
             }
             Err(why) => Err(why),
         };

@@ -12,7 +12,7 @@ use crate::allocation::zone_records::ZoneRecord;
 use crate::error::Error;
 use crate::game::zone::ZoneEvent;
 use crate::running::runner::zone::Progress;
-use crate::running::settle::{EVENTS_PER_BATCH, count_failure, read_events};
+use crate::running::settle::{Events, count_failure, deliver_batches};
 use crate::shared::Shared;
 use crate::shared::inbox::Inbox;
 use crate::storage::journal::Journal;
@@ -94,26 +94,13 @@ impl<'a> Owner<'a> {
     /// Delivers the committed events in order, and removes applied mail.
     pub async fn deliver(&self, progress: Progress) -> Result<(), Error> {
         let Some(zone) = self.shared.db().run(|tx| self.record(tx)).await? else { return Ok(()) };
-        let mut delivered = zone.delivered;
+        let delivered = zone.delivered;
         if zone.mailbox.partition_point(|mail| mail.number <= progress.received) >= APPLIED_MAX {
             self.apply(progress, delivered, &[]).await?;
         }
 
-        while delivered < progress.events {
-            let count = (progress.events - delivered).min(EVENTS_PER_BATCH);
-            let events = read_events(self.shared, self.id, delivered, count).await?;
-            match self.apply(progress, delivered, &events).await {
-                // A failing event must not hold back the earlier ones.
-                Err(_) if count > 1 => {
-                    for (before, event) in (delivered..).zip(events.chunks(1)) {
-                        self.apply(progress, before, event).await?;
-                    }
-                }
-                applied => applied?,
-            }
-            delivered += count;
-        }
-        Ok(())
+        let apply = |after, events: Events| async move { self.apply(progress, after, &events).await };
+        deliver_batches(self.shared, self.id, delivered, progress.events, apply).await
     }
 
     /// Applies the events that follow number `after` in one transaction, except those that are already delivered.

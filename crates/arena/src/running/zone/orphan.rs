@@ -23,13 +23,11 @@ pub(crate) const WAIT: Duration = Duration::from_secs(10);
 /// Returns whether [`settle`] would do anything. It reads the storage, since a dead host may hold the record.
 pub(crate) async fn has_work(shared: &Shared, head: &Head) -> bool {
     let (Ok(zones), Some(zone)) = (shared.zones(), &head.zone) else { return true };
-    let Ok(found) = zones.tables.zones.scan(zones.key(&zone.name)..=zones.key(&zone.name), 1).await else {
-        return false;
-    };
+    let Ok(found) = zones.stored_zone(&zone.name).await else { return false };
 
-    found.first().is_none_or(|(_, record)| {
+    found.is_none_or(|record| {
         let has_arrivals = record.visits.keys().any(|visit| *visit > zone.received);
-        has_arrivals || record.delivered < head.events || may_close(record)
+        has_arrivals || record.delivered < head.events || may_close(&record)
     })
 }
 

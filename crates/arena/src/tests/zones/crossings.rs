@@ -204,6 +204,50 @@ fn new_login_finds_the_zone_and_closes_the_old_client() {
     });
 }
 
+/// The last zone refuses the resumed player, or closes later. The first copy of the inn has only a spare seat left.
+#[test]
+fn fallback_of_a_resumed_player_is_a_login() {
+    for command in ["break door", "step"] {
+        paused(async {
+            let land = Land::new();
+            let mut ann = land.enter("ann", "hall").await;
+            ann.send(command).await;
+            ann.leave().await;
+            land.enter("bob", "inn").await;
+            land.enter("eve", "inn").await;
+
+            let mut ann = land.log_in("ann", "inn", true).await.unwrap();
+            if command == "step" {
+                land.router.close_zone("hall", "").await.unwrap();
+                ann.follow().await;
+            }
+
+            let runs = land.hook_runs("ann").await;
+            assert!(runs.ends_with("+inn Login 1"), "{runs}");
+            assert_eq!(ann.ticket.zone, "inn#2");
+            land.check().await;
+        });
+    }
+}
+
+#[test]
+fn repeated_first_request_replaces_no_newer_login() {
+    paused(async {
+        let land = Land::new();
+        let phone = land.enter("ann", "hall").await;
+        let tablet = land.enter("ann", "hall").await;
+        let mut laptop = land.enter("ann", "hall").await;
+        laptop.go("field").await;
+
+        for replaced in [phone, tablet] {
+            assert_eq!(replaced.enter.after, 0);
+            let repeated = land.router.enter("ann", &replaced.enter).await;
+            assert_eq!(repeated.unwrap_err().refusal(), Some(Refusal::SessionClosed));
+        }
+        assert_eq!(laptop.send("step").await, "2");
+    });
+}
+
 #[test]
 fn absent_player_is_saved_after_its_grace_and_comes_back() {
     paused(async {
@@ -227,7 +271,8 @@ fn erased_player_leaves_without_a_payload() {
     paused(async {
         let land = Land::new();
         land.enter("ann", "hall").await.send("step").await;
-        land.world.run(|tx| land.router.erase(tx, "ann")).await.unwrap();
+        let tables = land.router.0.zones().unwrap().tables;
+        land.world.db.run(|tx| tables.erase(tx, land.router.game().module, "ann")).await.unwrap();
 
         assert_eq!(land.enter("ann", "hall").await.send("step").await, "1");
         assert_eq!(land.hook_runs("ann").await, "+hall Login 0, +hall Login 0");

@@ -276,3 +276,28 @@ fn zones_of_format_1_continue() {
         land.check().await;
     });
 }
+
+/// The only zone of build 2 follows a full page of others.
+#[test]
+fn builds_of_all_sleeping_zones_are_listed() {
+    paused(async {
+        let land = Land::new();
+        let names = Vec::from_iter((0..crate::storage::PAGE).map(|number| format!("house {number}")));
+        for name in &names {
+            land.message(name, "step").await.unwrap();
+        }
+        for name in &names {
+            land.until(name, "state", "sleeping").await;
+        }
+
+        land.world.kill("a").await;
+        land.start::<2>("b");
+        land.message("tower", "step").await.unwrap();
+        land.until("tower", "state", "sleeping").await;
+
+        let listed = land.router.unloaded_builds().await.unwrap();
+        let found =
+            listed["matches"].as_array().unwrap().iter().map(|it| [it["state"].clone(), it["build"].clone()]);
+        assert_eq!(Vec::from_iter(found), [["unloaded", "1"], ["unloaded", "2"]]);
+    });
+}

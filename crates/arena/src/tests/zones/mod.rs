@@ -1,5 +1,6 @@
 //! Tests of zones on the paused clock, and a client for them. A provider without capacity serves its requests.
 
+mod counters;
 mod crossings;
 mod failures;
 mod game;

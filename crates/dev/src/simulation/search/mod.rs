@@ -161,6 +161,7 @@ struct Progress {
     failed: u64,
     faults: usize,
     requests: u64,
+    has_matches: bool,
     milliseconds: u64,
     began: Instant,
     shown: Instant,
@@ -170,13 +171,24 @@ impl Progress {
     fn new(total: u64) -> Self {
         let bar = ProgressBar::new(total).with_finish(indicatif::ProgressFinish::AndClear);
         let began = Instant::now();
-        Self { bar, total, failed: 0, faults: 0, requests: 0, milliseconds: 0, began, shown: began }
+        Self {
+            bar,
+            total,
+            failed: 0,
+            faults: 0,
+            requests: 0,
+            has_matches: false,
+            milliseconds: 0,
+            began,
+            shown: began,
+        }
     }
 
     fn add(&mut self, report: &Report) {
         self.failed += u64::from(report.failure.is_some());
         self.faults += report.faults.len();
         self.requests += report.requests;
+        self.has_matches |= report.has_matches;
         self.milliseconds += report.milliseconds;
         self.bar.inc(1);
 
@@ -187,7 +199,7 @@ impl Progress {
     }
 
     fn finish(self) -> Result<(), Error> {
-        let Self { bar, total, failed, faults, requests, milliseconds, began, .. } = self;
+        let Self { bar, total, failed, faults, requests, has_matches, milliseconds, began, .. } = self;
         drop(bar);
 
         print_line(&format!(
@@ -196,7 +208,7 @@ impl Progress {
             milliseconds / 1_000,
             began.elapsed().as_secs_f64(),
         ));
-        if requests == 0 {
+        if requests == 0 && !has_matches {
             error_line(
                 "warning: the bots have sent no request with `bot.request`, so the seeds have tested little",
             );

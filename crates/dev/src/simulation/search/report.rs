@@ -14,6 +14,9 @@ pub struct Report {
     pub failure: Option<Violation>,
     /// The requests that were answered.
     pub requests: u64,
+    /// Whether a match or a zone has run. Their inputs do not count as requests.
+    #[serde(default)]
+    pub has_matches: bool,
     /// The virtual time of the whole run.
     pub milliseconds: u64,
     /// The hash of all packets, in hexadecimal.
