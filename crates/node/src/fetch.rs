@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::header::HeaderValue;
-use hyper::{Request, StatusCode, Uri, header};
+use hyper::{Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
 use net::tls::{ClientTls, is_loopback};
 use net::{NetIo, Secured};
@@ -111,14 +111,27 @@ impl Url {
     pub async fn send<N: NetIo>(
         &self,
         net: &N,
-        mut request: Request<String>,
+        request: Request<String>,
         timeout: Duration,
     ) -> Result<(StatusCode, Vec<u8>), String> {
+        let response = self.request(net, request, timeout, StatusCode::is_success).await?;
+        Ok((response.status(), response.into_body()))
+    }
+
+    /// Like [`send`](Self::send), and also returns the headers. It reads the body if `needs_body` accepts the status.
+    pub async fn request<N: NetIo>(
+        &self,
+        net: &N,
+        mut request: Request<String>,
+        timeout: Duration,
+        needs_body: fn(&StatusCode) -> bool,
+    ) -> Result<Response<Vec<u8>>, String> {
         let host = self.uri.authority().map_or("", |authority| authority.as_str());
         let headers = request.headers_mut();
         headers.insert(header::HOST, HeaderValue::from_str(host).map_err(|error| error.to_string())?);
         headers.insert(header::USER_AGENT, HeaderValue::from_static("linkstead"));
-        let fetched = tokio::time::timeout(timeout, Box::pin(self.exchange(net, request, timeout))).await;
+        let fetched =
+            tokio::time::timeout(timeout, Box::pin(self.exchange(net, request, timeout, needs_body))).await;
         fetched.unwrap_or_else(|_| Err(format!("the request timed out after {timeout:?}")))
     }
 
@@ -127,7 +140,8 @@ impl Url {
         net: &N,
         request: Request<String>,
         timeout: Duration,
-    ) -> Result<(StatusCode, Vec<u8>), String> {
+        needs_body: fn(&StatusCode) -> bool,
+    ) -> Result<Response<Vec<u8>>, String> {
         let stream = net.connect(&self.address).await.map_err(|error| error.to_string())?;
         let stream = match &self.tls {
             Some(tls) => tls.connect(stream, timeout).await.map_err(|error| error.to_string())?,
@@ -137,12 +151,12 @@ impl Url {
         let (mut sender, connection) = handshake.map_err(|error| chain(&error))?;
         let exchange = async {
             let response = sender.send_request(request).await.map_err(|error| chain(&error))?;
-            let status = response.status();
-            if !status.is_success() {
-                return Ok((status, Vec::new()));
+            let (head, body) = response.into_parts();
+            if !needs_body(&head.status) {
+                return Ok(Response::from_parts(head, Vec::new()));
             }
-            match Limited::new(response.into_body(), BYTES_MAX).collect().await {
-                Ok(body) => Ok((status, body.to_bytes().into())),
+            match Limited::new(body, BYTES_MAX).collect().await {
+                Ok(body) => Ok(Response::from_parts(head, body.to_bytes().into())),
                 Err(error) if error.is::<LengthLimitError>() => {
                     Err(format!("it is larger than {BYTES_MAX} bytes"))
                 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use linkstead::crates::net::Tcp;
 use linkstead::crates::node::fetch::Url;
 use linkstead::routes::http::header::CONTENT_LENGTH;
-use linkstead::routes::http::{StatusCode, request};
+use linkstead::routes::http::{Request, StatusCode, request};
 use linkstead::{Error, Result};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -86,10 +86,30 @@ impl Endpoint {
         body: String,
     ) -> Result<(StatusCode, Vec<u8>), String> {
         let _permit = self.permit()?;
+        self.url.send(&Tcp, self.complete(request, suffix, body)?, self.timeout).await
+    }
+
+    /// Like [`send`](Self::send), and also returns the headers and the body of a failure.
+    #[cfg(feature = "push")]
+    pub(crate) async fn request(
+        &self,
+        request: request::Builder,
+        suffix: &str,
+        body: String,
+    ) -> Result<linkstead::routes::http::Response<Vec<u8>>, String> {
+        let _permit = self.permit()?;
+        self.url.request(&Tcp, self.complete(request, suffix, body)?, self.timeout, |_| true).await
+    }
+
+    fn complete(
+        &self,
+        request: request::Builder,
+        suffix: &str,
+        body: String,
+    ) -> Result<Request<String>, String> {
         let path = format!("{}{suffix}", self.url.path().trim_end_matches('/'));
         // Google refuses an empty POST without a length.
-        let request = request.uri(path).header(CONTENT_LENGTH, body.len()).body(body);
-        self.url.send(&Tcp, request.map_err(|error| error.to_string())?, self.timeout).await
+        request.uri(path).header(CONTENT_LENGTH, body.len()).body(body).map_err(|error| error.to_string())
     }
 
     fn permit(&self) -> Result<SemaphorePermit<'_>, String> {

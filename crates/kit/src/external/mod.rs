@@ -17,6 +17,8 @@ mod endpoint;
 mod key_cache;
 #[cfg(feature = "external")]
 mod open_id;
+#[cfg(any(feature = "purchases", feature = "push"))]
+pub(crate) mod service_account;
 mod steam;
 mod wechat;
 
