@@ -49,15 +49,10 @@ fn examples_replay_in_separate_processes() {
     }
 }
 
-/// Most rounds of these bots send only inputs.
 #[test]
 fn bots_that_only_use_zones_get_no_warning() {
-    let output = |seed: u32| {
-        let flags = ["--seeds", &format!("{seed}..{}", seed + 1), "--bots", "1", "--seconds", "1"];
-        run(&mut simulate(program("village").unwrap(), &flags))
-    };
-    let (code, text) = (0..10).map(output).find(|(_, text)| text.contains("requests: 0,")).unwrap();
-    assert!(code == 0 && !text.contains("tested little"), "{text}");
+    let (code, text) = run(simulate(test_game("game_zones").unwrap(), &["--seeds", "0..1"]).args(SMALL));
+    assert!(code == 0 && text.contains("requests: 0,") && !text.contains("tested little"), "{text}");
 }
 
 #[test]

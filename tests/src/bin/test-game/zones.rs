@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 
 use linkstead::arena::{Context, Crossing, Hooks, Layout, Match, Rejection, Seat, View, Zone};
+use linkstead::client::arena::ZoneClient;
+use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::{Record, Result, Table, Tx, module};
 use prost::Message;
 
@@ -153,11 +155,26 @@ impl Tallies {
     }
 }
 
+/// A bot that sends no request of its own.
+struct Visitor;
+
+impl Scenario for Visitor {
+    async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
+        // A fault may interrupt either step, and the next round then logs in again.
+        if let Ok(world) = ZoneClient::enter(&bot.client(), Meadow::MODULE, "town").await {
+            let _ = world.leave().await;
+        }
+        bot.think().await;
+        Ok(())
+    }
+}
+
 pub async fn run() -> Result<()> {
     linkstead::run(|| {
         linkstead::provider("meadows")
             .zones::<Meadow>(|setup| Ok(hooks(&setup.table()?)))
             .module(|setup| Ok(Tallies(setup.table()?)))
+            .bots(|| Visitor)
     })
     .await
 }
