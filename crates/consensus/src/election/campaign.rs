@@ -128,8 +128,7 @@ impl<N: NetIo> Campaign<N> {
     /// Polls all other `members` concurrently.
     fn poll(&self, members: BTreeMap<u64, Member>) -> JoinSet<Option<(u64, Answer)>> {
         let Server { log, view, .. } = &*self.server;
-        let last = log.last().as_ref().map(write_id);
-        let poll = message::Poll { sender: Some(view.sender()), last, transfers: false };
+        let poll = message::Poll { sender: Some(view.sender()), last: log.last().as_ref().map(write_id) };
         let ask = |(id, member)| {
             let (peer_conn, poll) = (self.peer_conns.to(id, &member), poll.clone());
             async move {

@@ -19,8 +19,9 @@ pub(crate) const LEASE: Duration = Duration::from_millis(400);
 /// Election timeout of the first voter. Each further voter waits one more [`SLOT`].
 pub(crate) const ELECTION: Duration = Duration::from_millis(600);
 const SLOT: Duration = Duration::from_millis(50);
-/// How long the other members leave the election to the target of a leadership transfer. It covers a second attempt.
-const TRANSFER: Duration = Duration::from_millis(2_500);
+/// How long the other members leave the election to the target of a leadership transfer. If the target fails, the
+/// group must have a leader again before the shortest lease of a provider ends.
+const TRANSFER: Duration = Duration::from_millis(1_100);
 /// An ID that no member has.
 pub(super) const NOBODY: u64 = 0;
 

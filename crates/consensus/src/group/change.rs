@@ -121,7 +121,7 @@ impl<M: Machine> Group<M> {
     /// it.
     async fn greet(&self, member: &Member) -> Result<election::Answer, Error> {
         let (peer_conn, _visit) = self.0.dialler.visit(member.clone());
-        let poll = message::Poll { sender: Some(self.0.view.sender()), last: None, transfers: false };
+        let poll = message::Poll { sender: Some(self.0.view.sender()), last: None };
         election::ask(&peer_conn, &poll, PROBE_TIMEOUT).await.map_err(|why| {
             let Member { node, address } = member;
             Error::Refused(format!(
@@ -228,8 +228,12 @@ impl<M: Machine> Group<M> {
         let mut asked = JoinSet::new();
         for (id, member) in others {
             let peer_conn = self.0.dialler.to(id, &member);
-            let poll = message::Poll { sender: Some(self.0.view.sender()), last: None, transfers: true };
-            asked.spawn(async move { election::ask(&peer_conn, &poll, CALL).await });
+            let poll = message::Poll { sender: Some(self.0.view.sender()), last: None };
+            let body =
+                [poll.encode_to_vec(), message::PollOptions { transfers: true }.encode_to_vec()].concat();
+            asked.spawn(async move {
+                peer_conn.call::<message::PollAnswer>(message::POLL, &[], &body, CALL).await
+            });
         }
 
         // A lease starts when the last entries arrive, which the responses follow. A dead voter must not delay this.

@@ -158,6 +158,7 @@ async fn install(server: &Server, peer: &Peer, head: Bytes, body: Bytes) -> Resu
 
 /// Responds to non-members too, which might otherwise assume that the group is new and bootstrap another.
 async fn poll(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refused> {
+    let options = message::PollOptions::decode(body.clone()).map_err(bad)?;
     let poll = message::Poll::decode(body).map_err(bad)?;
     let (asks, last) = (member_id(&peer.node), read_id_if(&poll.last).map_err(bad)?);
     let of_ours = |sender: &message::Sender| *sender.group == *server.view.group && sender.member == asks;
@@ -167,7 +168,7 @@ async fn poll(server: &Server, peer: &Peer, body: Bytes) -> Result<Vec<u8>, Refu
         Err(refused) => return Err(refused),
     };
     let election_state = server.election_state().await.map_err(over)?;
-    if poll.transfers && is_member && election_state.vote.leader_id.node_id == asks {
+    if options.transfers && is_member && election_state.vote.leader_id.node_id == asks {
         server.view.observe_transfer(election_state.vote);
     }
 

@@ -176,7 +176,7 @@ async fn polls_change_nothing() {
     let pair = pair().await;
     let stranger = connect(&pair.address, "c", "stranger", Role::Arbiter).await.unwrap();
     let poll = async |sender, term| {
-        let poll = Poll { sender, last: Some(LogId { term, member: 1, index: 9 }), transfers: false };
+        let poll = Poll { sender, last: Some(LogId { term, member: 1, index: 9 }) };
         ask::<PollAnswer>(&stranger, wire::raft::POLL, &poll, &[]).await
     };
     let answer = poll(sender("stranger"), 500).await.unwrap();
@@ -320,7 +320,7 @@ async fn new_learner_persists_nothing_from_invalid_calls() {
     let group = start(&setup, &[], Config::new("g")).await.unwrap();
     let third = connect(&setup.member.address, "c", "third", Role::Arbiter).await.unwrap();
     let sender = Some(Sender { membership: meta().last, ..sender("third").unwrap() });
-    let poll = Poll { sender: sender.clone(), ..Poll::default() };
+    let poll = Poll { sender: sender.clone(), last: None };
     let owed = async || ask::<PollAnswer>(&third, wire::raft::POLL, &poll, &[]).await.unwrap().last;
     let waits = async {
         while group.json()["waits"].is_null() {

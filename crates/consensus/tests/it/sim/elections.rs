@@ -196,10 +196,11 @@ fn transfer_elects_a_slow_target() {
     }
 }
 
+/// The shortest lease of a provider is 1.5 s.
 #[test]
-fn group_recovers_if_both_sides_of_a_transfer_vanish() {
+fn group_recovers_soon_if_a_transfer_target_vanishes() {
     let mut world = World::new(5, 5, 5, config());
-    let [leader, target, ..]: [String; 5] = cast(&mut world);
+    let [_, target, ..]: [String; 5] = cast(&mut world);
     let node = NodeId::new(&target).unwrap();
     world.operate(move |group| async move {
         group.transfer(&node).await.unwrap_err();
@@ -207,9 +208,8 @@ fn group_recovers_if_both_sides_of_a_transfer_vanish() {
     });
 
     world.pass(SECOND / 5);
-    world.isolate(&leader);
     world.isolate(&target);
-    assert!(pause(&mut world) < 3 * SECOND);
+    assert!(pause(&mut world) < SECOND * 12 / 10);
 }
 
 /// A single member would lose its quorum for good.
