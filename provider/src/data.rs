@@ -38,9 +38,10 @@ pub use game_data::{
     Built, Bundle, Check, CompositeKey, Data, Field, ItemCount, Json, Problem, Problems, ReadOptions, Row,
     Schema,
 };
+pub use publishing::Section;
 pub use redirect_macros::{Choice, Row};
 
-pub use self::declare::Live;
+pub use self::declare::{Live, LiveSection};
 pub use self::error::DataError;
 pub use self::matches::ContextExt;
 pub use self::module::{Fetch, GameData, Version};

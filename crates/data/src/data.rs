@@ -1,17 +1,55 @@
 //! One version of all tables, in memory. It never changes, so reads need no lock.
 
+use std::any::Any;
 use std::borrow::Borrow;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::row::{CompositeKey, Row, TypedRows};
 
 /// One version of a game's data tables. Cheap to clone. Reading takes no lock and allocates nothing.
 #[derive(Debug, Clone)]
 pub struct Data {
-    pub(crate) tables: Arc<[TypedRows]>,
+    tables: Arc<[TypedRows]>,
+    derived: Arc<OnceLock<Derived>>,
+}
+
+/// A list of values that only grows.
+#[derive(Debug)]
+struct Derived {
+    value: Box<dyn Any + Send + Sync>,
+    next: Box<OnceLock<Derived>>,
 }
 
 impl Data {
+    pub(crate) fn new(tables: Arc<[TypedRows]>) -> Self {
+        Self { tables, derived: Arc::default() }
+    }
+
+    /// Returns this version's value of type `T`, such as an index, and computes it at the first call. Concurrent first
+    /// calls may each run `make`, and all get one result.
+    pub fn derived<T: Send + Sync + 'static>(&self, make: impl Fn(&Self) -> T) -> &T {
+        let mut slot = &*self.derived;
+        let mut made = None;
+        loop {
+            let Some(Derived { value, next }) = slot.get() else {
+                // Not `get_or_init`, because `make` may derive other values.
+                let new =
+                    made.unwrap_or_else(|| Derived { value: Box::new(make(self)), next: Box::default() });
+                made = slot.set(new).err();
+                continue;
+            };
+            match value.downcast_ref() {
+                Some(value) => return value,
+                None => slot = next,
+            }
+        }
+    }
+
+    /// Returns whether the schema has the table `R`.
+    pub fn has<R: Row>(&self) -> bool {
+        self.tables.iter().any(|rows| rows.is::<Vec<R>>())
+    }
+
     /// Returns the row with this key, by binary search: `data.get::<Item, _>("sword")`.
     ///
     /// # Panics

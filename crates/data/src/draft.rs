@@ -9,7 +9,7 @@ use crate::bundle::{Document, StoredTable};
 use crate::convert::{self, Cell, Locale, Medium, damage};
 use crate::data::Data;
 use crate::problem::{Problem, Problems, quoted};
-use crate::row::TableSpec;
+use crate::row::{Context, TableSpec};
 
 pub(crate) const ROWS_MAX: usize = 2_000_000;
 /// The rows times the columns of all tables.
@@ -92,6 +92,7 @@ struct DraftTable {
 
 pub(crate) struct Draft<'a> {
     pub specs: &'a [TableSpec],
+    pub context: &'a [Context],
     pub problems: Problems,
     pub warnings: Vec<Problem>,
     origins: Vec<Origin>,
@@ -100,10 +101,11 @@ pub(crate) struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    pub fn new(specs: &'a [TableSpec]) -> Self {
+    pub fn new(specs: &'a [TableSpec], context: &'a [Context]) -> Self {
         let tables = specs.iter().map(|_| DraftTable::default()).collect();
         Self {
             specs,
+            context,
             problems: Problems::default(),
             warnings: Vec::new(),
             origins: Vec::new(),
@@ -168,13 +170,13 @@ impl<'a> Draft<'a> {
             let valid = table.rows.iter().filter(|row| row.is_valid).map(|row| &row.values[..]);
             (spec.collect)(&valid.collect::<Vec<_>>())
         });
-        let data = Data { tables: typed.collect() };
+        let data = Data::new(typed.collect());
         let mut problems = std::mem::take(&mut self.problems);
         for (spec, table) in self.specs.iter().zip(&self.tables) {
             self.check_keys(spec, table, &mut problems);
             for row in &table.rows {
                 if self.check_references(spec, row, &mut problems) && row.is_valid {
-                    for (column, text) in (spec.failed_rules)(&row.values, &data) {
+                    for (column, text) in (spec.failed_rules)(&row.values, &data, self.context) {
                         problems.add(self.problem(row, spec.column(&column), text));
                     }
                 }

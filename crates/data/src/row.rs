@@ -4,6 +4,7 @@ use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use serde_json::Value;
 
@@ -61,6 +62,7 @@ pub struct Column {
 /// Collects the failed rules of one row. Rules run only for a row whose cells and references are valid.
 pub struct Check<'a> {
     data: &'a Data,
+    context: &'a [Context],
     failed: FailedRules,
 }
 
@@ -68,6 +70,12 @@ impl<'a> Check<'a> {
     /// Returns all tables, without their rows that have invalid cells.
     pub fn data(&self) -> &'a Data {
         self.data
+    }
+
+    /// Returns the values of type `T` from [`Schema::context`](crate::Schema::context). A stored bundle is checked
+    /// without any, so that a new build still starts on it.
+    pub fn context<T: 'static>(&self) -> impl Iterator<Item = &'a T> + use<'a, T> {
+        self.context.iter().filter_map(|value| value.0.downcast_ref())
     }
 
     /// Reports `text` at this row's `column`, unless the rule holds.
@@ -78,6 +86,9 @@ impl<'a> Check<'a> {
     }
 }
 
+/// A fact about the game for its rules. The wrapper keeps `Schema` usable in `catch_unwind`.
+pub(crate) type Context = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
+
 /// Pairs of a column and a text.
 type FailedRules = Vec<(String, String)>;
 
@@ -87,13 +98,15 @@ pub(crate) type TypedRows = Box<dyn Any + Send + Sync>;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct TableSpec {
     pub name: &'static str,
-    aliases: &'static [&'static str],
+    pub aliases: &'static [&'static str],
     pub columns: &'static [Column],
     pub key: usize,
     pub further_keys: &'static [usize],
     /// Leaves out the rows that do not convert.
     pub collect: fn(&[&[Value]]) -> TypedRows,
-    pub failed_rules: fn(&[Value], &Data) -> FailedRules,
+    pub failed_rules: fn(&[Value], &Data, &[Context]) -> FailedRules,
+    /// It is empty in a bundle that lacks it.
+    pub is_optional: bool,
 }
 
 impl TableSpec {
@@ -106,6 +119,7 @@ impl TableSpec {
             further_keys: R::FURTHER_KEY_COLUMNS,
             collect: collect::<R>,
             failed_rules: failed_rules::<R>,
+            is_optional: false,
         }
     }
 
@@ -142,8 +156,8 @@ fn collect<R: Row>(rows: &[&[Value]]) -> TypedRows {
     Box::new(rows)
 }
 
-fn failed_rules<R: Row>(values: &[Value], data: &Data) -> FailedRules {
-    let mut check = Check { data, failed: Vec::new() };
+fn failed_rules<R: Row>(values: &[Value], data: &Data, context: &[Context]) -> FailedRules {
+    let mut check = Check { data, context, failed: Vec::new() };
     match catch_unwind(AssertUnwindSafe(|| R::from_values(values).map(|row| row.check(&mut check)))) {
         Ok(converted) => check.require(converted.is_some(), "", "the values do not fit the row type"),
         Err(panic) => {

@@ -1,6 +1,8 @@
 //! A game's list of tables, and the two ways to fill them: from designers' files and from a bundle.
 
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -11,7 +13,7 @@ use crate::data::Data;
 use crate::draft::{Draft, Origin};
 use crate::field::Kind;
 use crate::problem::{Problem, Problems};
-use crate::row::{Column, Row, TableSpec};
+use crate::row::{Column, Context, Row, TableSpec};
 use crate::source::{self, ReadOptions, Reader};
 
 /// The row types of a game: `Schema::new().table::<Item>().table::<Offer>()`.
@@ -19,6 +21,7 @@ use crate::source::{self, ReadOptions, Reader};
 #[must_use]
 pub struct Schema {
     pub(crate) tables: Vec<TableSpec>,
+    context: Vec<Context>,
 }
 
 /// Data that has passed every check.
@@ -62,6 +65,26 @@ impl Schema {
     /// Adds a table.
     pub fn table<R: Row>(mut self) -> Self {
         self.tables.push(TableSpec::of::<R>());
+        self
+    }
+
+    /// Adds a table that is empty in a bundle that lacks it, so that a build can be rolled out before its data. The
+    /// designers' directory must have it.
+    pub fn optional_table<R: Row>(mut self) -> Self {
+        self.tables.push(TableSpec { is_optional: true, ..TableSpec::of::<R>() });
+        self
+    }
+
+    /// Adds a fact about the game, such as the names that its code uses, for [`Check::context`](crate::Check::context).
+    pub fn context(mut self, value: impl Send + Sync + 'static) -> Self {
+        self.context.push(Arc::new(AssertUnwindSafe(Box::new(value))));
+        self
+    }
+
+    /// Adds the tables and the context of another schema.
+    pub fn merge(mut self, other: Self) -> Self {
+        self.tables.extend(other.tables);
+        self.context.extend(other.context);
         self
     }
 
@@ -141,6 +164,7 @@ impl Schema {
 
     fn read_bundle(&self, bundle: &Bundle) -> Result<(Data, Document), Problems> {
         let mut draft = self.draft()?;
+        draft.context = &[];
         let mut document = bundle.document()?;
         for (table, spec) in self.tables.iter().enumerate() {
             match take_table(&mut document, spec) {
@@ -173,7 +197,7 @@ impl Schema {
                 }
             }
         }
-        problems.into_result().map(|()| Draft::new(&self.tables))
+        problems.into_result().map(|()| Draft::new(&self.tables, &self.context))
     }
 
     fn check_column(&self, spec: &TableSpec, at: usize) -> Result<(), String> {
@@ -214,7 +238,13 @@ fn is_bundle(path: &Path) -> bool {
 }
 
 fn take_table(document: &mut Document, spec: &TableSpec) -> Option<StoredTable> {
-    document.extract_if(.., |name, _| spec.is_named(name)).next().map(|(_, stored)| stored)
+    let stored = document.extract_if(.., |name, _| spec.is_named(name)).next().map(|(_, stored)| stored);
+    if stored.is_some() || !spec.is_optional {
+        return stored;
+    }
+
+    let columns = spec.columns.iter().map(|column| column.name.to_owned()).collect();
+    Some(StoredTable { columns, ..StoredTable::default() })
 }
 
 fn add_stored(table: usize, stored: StoredTable, draft: &mut Draft<'_>) {

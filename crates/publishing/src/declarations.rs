@@ -3,7 +3,7 @@
 use std::any::TypeId;
 use std::sync::Arc;
 
-use game_data::Data;
+use game_data::{Data, Schema};
 use game_program::settings::GameSettings;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -17,6 +17,8 @@ use crate::settings::Section;
 #[derive(Clone, Default)]
 pub struct Declarations {
     pub(crate) contents: Vec<Content>,
+    /// The additions that precede the declaration of the tables.
+    early: Schema,
     /// The files are published whenever they are saved, as in `dev`.
     pub reloads_on_save: bool,
 }
@@ -31,15 +33,28 @@ impl Declarations {
         self.contents.is_empty()
     }
 
-    pub fn add_tables(&mut self, files: Files) {
+    pub fn add_tables(&mut self, mut files: Files) {
+        files.schema = files.schema.merge(std::mem::take(&mut self.early));
         self.contents.push(Content::Tables(files));
+    }
+
+    /// Adds to the schema of the tables, before or after their declaration.
+    pub fn extend_schema(&mut self, more: Schema) {
+        let declared = self.contents.iter_mut().find_map(|content| match content {
+            Content::Tables(files) => Some(&mut files.schema),
+            Content::Settings(_) => None,
+        });
+        let schema = declared.unwrap_or(&mut self.early);
+        *schema = std::mem::take(schema).merge(more);
     }
 
     pub fn add_settings<T>(&mut self, section: &'static str)
     where
         T: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static,
     {
-        self.contents.push(Content::Settings(Section::of::<T>(section)));
+        let section = Section::of::<T>(section);
+        self.extend_schema(Schema::new().context(section.clone()));
+        self.contents.push(Content::Settings(section));
     }
 
     /// Returns the declaration of the tables.

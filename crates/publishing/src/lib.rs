@@ -45,6 +45,7 @@ pub use operations::{Cancel, Compare, Publish, Rollback, Set, Subjects};
 pub use preview::previewed;
 pub use provider::{Game, Provider};
 pub use publish::Outcome;
+pub use settings::Section;
 pub use staging::{Finish, Piece, Report, Staging};
 pub use subject::{Loaded, Subject};
 use wire::code;

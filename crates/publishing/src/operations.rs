@@ -126,7 +126,7 @@ impl Subjects {
         self.0.iter().find(|subject| subject.content.value_type() == value_type)
     }
 
-    pub(crate) fn all(&self) -> &[Arc<Subject>] {
+    pub fn all(&self) -> &[Arc<Subject>] {
         &self.0
     }
 

@@ -1,6 +1,6 @@
 //! Runs the game's checks of a version that is not yet current.
 
-use std::any::Any;
+use std::any::{Any, TypeId};
 use std::sync::Arc;
 
 use crate::error::{Result, refused};
@@ -24,7 +24,11 @@ pub(crate) enum Checks {
 
 /// Returns the version that this task is checking, if it has this type.
 pub fn previewed<T: Send + Sync + 'static>() -> Option<Arc<T>> {
-    PREVIEW.try_with(Arc::clone).ok()?.downcast().ok()
+    previewed_of(TypeId::of::<T>())?.downcast().ok()
+}
+
+pub(crate) fn previewed_of(value_type: TypeId) -> Option<Arc<dyn Any + Send + Sync>> {
+    PREVIEW.try_with(Arc::clone).ok().filter(|value| (**value).type_id() == value_type)
 }
 
 impl Subject {

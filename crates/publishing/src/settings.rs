@@ -9,8 +9,12 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
+use tables::Tx;
 
+use crate::declarations::Content;
 use crate::error::{Result, invalid, refused};
+use crate::preview::previewed_of;
+use crate::subject::Subject;
 use agent::schema;
 use game_program::settings::GameSettings;
 
@@ -19,18 +23,21 @@ const OVERRIDES_BYTES_MAX: usize = 16 * 1024;
 pub(crate) type Overrides = Map<String, Value>;
 type Values = Arc<dyn Any + Send + Sync>;
 
-/// A section of live settings, with the functions of its type.
+/// The declaration of a section of live settings. A table's rules get each from `Check::context`.
 #[derive(Clone)]
-pub(crate) struct Section {
+pub struct Section {
+    /// The section's name, such as `game.event`.
     pub name: &'static str,
-    pub value_type: TypeId,
+    pub(crate) value_type: TypeId,
     schema: Value,
     configured: fn(&GameSettings) -> Value,
+    to_json: fn(&Values) -> Value,
+    check_types: fn(Value) -> Result<(), String>,
     parse: fn(GameSettings, Value) -> Result<Values>,
 }
 
 impl Section {
-    pub fn of<T: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static>(
+    pub(crate) fn of<T: Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static>(
         name: &'static str,
     ) -> Self {
         Self {
@@ -38,12 +45,34 @@ impl Section {
             value_type: TypeId::of::<T>(),
             schema: schema::of_input::<T>(),
             configured: |settings| serde_json::to_value(settings.get::<T>()).unwrap_or_default(),
+            to_json: |values| serde_json::to_value(values.downcast_ref::<T>()).unwrap_or_default(),
+            check_types: check_types::<T>,
             parse: parse::<T>,
         }
     }
 
+    /// Converts a cell's text to a value of the setting `key`: as a string if it takes one, or else as JSON.
+    ///
+    /// # Errors
+    ///
+    /// Returns the cause if the key is unknown, or the value has the wrong type.
+    pub fn parse_value(&self, key: &str, text: &str) -> Result<Value, String> {
+        let checked = |value: Value| {
+            let alone = json!({ key: value });
+            let checked = schema::check(&self.schema, &alone).map_err(|(path, why)| format!("{path}: {why}"));
+            checked
+                .and_then(|()| (self.check_types)(alone))
+                .map(|()| value)
+                .map_err(|why| format!("{}.{why}", self.name))
+        };
+
+        // A spreadsheet writes TRUE.
+        let json = text.parse().or_else(|_| text.to_lowercase().parse());
+        checked(text.into()).or_else(|why| json.map_or(Err(why), checked))
+    }
+
     /// Only this rejects an unknown key. A stored one must not stop a later build that has removed the setting.
-    pub fn pack(&self, overrides: &Overrides) -> Result<Bundle> {
+    pub(crate) fn pack(&self, overrides: &Overrides) -> Result<Bundle> {
         let mut all = Value::Object(overrides.clone());
         all.sort_all_objects();
         schema::check(&self.schema, &all)
@@ -63,7 +92,7 @@ impl Section {
         Bundle::pack(&Document::from([(self.name.to_owned(), table)])).map_err(invalid)
     }
 
-    pub fn load(&self, bundle: &Bundle, settings: &GameSettings) -> Result<Values> {
+    pub(crate) fn load(&self, bundle: &Bundle, settings: &GameSettings) -> Result<Values> {
         if has_secret(&self.schema) {
             return Err(refused(
                 "live settings are stored and shown as text; move the `Secret` to another section",
@@ -72,7 +101,7 @@ impl Section {
         (self.parse)(settings.clone(), self.effective(self.overrides(bundle)?, settings))
     }
 
-    pub fn describe(&self, bundle: &Bundle, settings: &GameSettings) -> Result<Value> {
+    pub(crate) fn describe(&self, bundle: &Bundle, settings: &GameSettings) -> Result<Value> {
         let overrides = self.overrides(bundle)?;
         Ok(json!({
             "schema": self.schema,
@@ -100,6 +129,35 @@ impl Section {
     }
 }
 
+impl Subject {
+    /// Returns the declaration, unless this subject is the tables.
+    pub fn section(&self) -> Option<&Section> {
+        match &self.content {
+            Content::Settings(section) => Some(section),
+            Content::Tables(_) => None,
+        }
+    }
+
+    /// Returns the current settings with further overrides, each a key and a cell's text, typed and as JSON.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`current`](Self::current) does, or if the section's type or the game's rules refuse the result.
+    pub fn overridden(self: &Arc<Self>, tx: &mut Tx, overrides: &[(&str, &str)]) -> Result<(Values, Value)> {
+        let section = self.section().ok_or_else(|| invalid("only settings have overrides"))?;
+        let current = match previewed_of(section.value_type) {
+            Some(values) => values,
+            None => self.current(tx)?.value.clone(),
+        };
+
+        let mut json = (section.to_json)(&current).as_object().cloned().unwrap_or_default();
+        for (key, text) in overrides {
+            json.insert((*key).to_owned(), section.parse_value(key, text).map_err(refused)?);
+        }
+        Ok(((section.parse)(self.provider.settings.clone(), json.clone().into())?, json.into()))
+    }
+}
+
 fn parse<T: DeserializeOwned + Send + Sync + 'static>(
     mut settings: GameSettings,
     values: Value,
@@ -110,6 +168,14 @@ fn parse<T: DeserializeOwned + Send + Sync + 'static>(
     match settings.get::<T>() {
         Some(value) if violations.is_empty() => Ok(value),
         _ => Err(refused(violations.join("; "))),
+    }
+}
+
+/// Accepts some of the keys, since the configuration has the others.
+fn check_types<T: DeserializeOwned>(values: Value) -> Result<(), String> {
+    match serde_path_to_error::deserialize::<_, T>(values).map_err(|error| error.to_string()) {
+        Err(why) if !why.starts_with("missing field") => Err(why),
+        _ => Ok(()),
     }
 }
 

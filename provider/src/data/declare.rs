@@ -47,6 +47,42 @@ impl<T: Send + Sync + 'static> Live<T> {
         }
         self.subject.current(tx)?.value.clone().downcast().map_err(|_| undeclared::<T>())
     }
+
+    /// Returns the name of the settings' section, such as `game.event`; empty for the data tables.
+    pub fn section(&self) -> &'static str {
+        self.subject.section().map_or("", |section| section.name)
+    }
+
+    /// Returns the current settings with further overrides, each a key and its value as a cell has it.
+    ///
+    /// # Errors
+    ///
+    /// Fails as [`current`](Self::current) does, and with a [`DataError`](super::DataError) if the section's type or
+    /// the game's `check_settings` refuse the result.
+    pub fn overridden(&self, tx: &mut tables::Tx, overrides: &[(&str, &str)]) -> Result<Arc<T>> {
+        let (value, _) = self.subject.overridden(tx, overrides)?;
+        value.downcast().map_err(|_| undeclared::<T>())
+    }
+}
+
+/// A section of live settings, for code that does not know its type. See [`Setup::live_sections`].
+#[derive(Clone)]
+pub struct LiveSection {
+    /// The section's name, such as `game.event`.
+    pub name: &'static str,
+    subject: Arc<Subject>,
+}
+
+impl LiveSection {
+    /// Returns the result of [`Live::overridden`] as a JSON object.
+    ///
+    /// # Errors
+    ///
+    /// Fails as that method does.
+    pub fn overridden(&self, tx: &mut tables::Tx, overrides: &[(&str, &str)]) -> Result<serde_json::Value> {
+        let (_, json) = self.subject.overridden(tx, overrides)?;
+        Ok(json)
+    }
 }
 
 struct DataPlugin;
@@ -70,6 +106,13 @@ impl Builder {
     /// directory or a bundle, which becomes version 1 of a new cluster. Later versions are published.
     pub fn data(self, path: impl Into<PathBuf>, schema: Schema) -> Self {
         self.declare_tables(Files { path: path.into(), schema })
+    }
+
+    /// Adds a plugin's tables to those of [`data`](Self::data), which the game calls before or after this.
+    pub fn extend_data(mut self, schema: Schema) -> Self {
+        self.program.data.extend_schema(schema);
+        self.describe_data();
+        self
     }
 
     /// Like [`settings`](Self::settings), for a section whose values operators can override at run time.
@@ -158,6 +201,16 @@ impl Setup {
     pub fn live_settings<T: Send + Sync + 'static>(&self) -> Result<Live<T>> {
         let subject = self.subject(TypeId::of::<T>())?.ok_or_else(undeclared::<T>)?;
         Ok(Live { subject, value: PhantomData })
+    }
+
+    /// Returns all sections of live settings.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the records cannot be opened.
+    pub fn live_sections(&self) -> Result<Vec<LiveSection>> {
+        let section = |it: &Arc<Subject>| Some(LiveSection { name: it.section()?.name, subject: it.clone() });
+        Ok(subjects::open(self)?.all().iter().filter_map(section).collect())
     }
 
     fn subject(&self, value_type: TypeId) -> Result<Option<Arc<Subject>>> {

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::{Account, LinkSid};
+use base::{Account, AppVersion, LinkSid};
 use node::trace::{Context, Kind, Span, fail_current};
 use prost::Message;
 use tables::Durability;
@@ -32,7 +32,7 @@ const CONFIRMATIONS_MAX: usize = 64;
 
 /// The operation that an Attach requests.
 enum Request {
-    Login { device: String, follows: u64, secret: Option<[u8; SECRET_BYTES]> },
+    Login { device: String, follows: u64, secret: Option<[u8; SECRET_BYTES]>, version: AppVersion },
     Resume { id: u64, offered: Vec<Digest>, next: Digest, received: u64 },
     Reattach { id: u64 },
 }
@@ -134,7 +134,8 @@ impl Service {
                 Request::Resume { id: resume.session, offered, next, received: resume.received }
             }
             None if device.len() <= DEVICE_BYTES_MAX => {
-                Request::Login { device, follows, secret: resumable.then(net::machine::random) }
+                let secret = resumable.then(net::machine::random);
+                Request::Login { device, follows, secret, version: AppVersion(attach.app_version) }
             }
             _ => return Err(&code::DECODE_ERROR),
         };
@@ -176,11 +177,12 @@ impl Service {
             self.accounts.prefetch_mut(machine.store.tx, std::slice::from_ref(&to.account))?;
         }
         match request {
-            Request::Login { device, follows, secret } => {
+            Request::Login { device, follows, secret, version } => {
                 if let Some(others) = machine.possibly_newer(to, older)? {
                     return Ok(ControlFlow::Continue(others));
                 }
                 let id = self.ids.next(machine.store.tx)?;
+                machine.store.client_version = *version;
                 machine.login(to, id, *follows, device, secret.map(|secret| digest(&secret)).as_ref())?;
                 result.account = to.account.to_string();
                 result.secret = secret.map(Vec::from).unwrap_or_default().into();

@@ -1,6 +1,6 @@
 //! The hooks that a game runs inside the transitions of a session, and the view of a session that it gets.
 
-use base::{Account, NodeId, Role};
+use base::{Account, AppVersion, NodeId, Role};
 
 use super::records::Session;
 use crate::gateway::link_ref::LinkRef;
@@ -62,8 +62,8 @@ pub enum LogoutReason {
 /// A hook runs inside the transaction that changes the session, on any provider, so its changes commit exactly once.
 /// Like every transaction it may be retried: propagate table errors with `?`, and cause effects only through `tx`.
 ///
-/// An error or panic in `login`, `reconnect` or `role_login` refuses the change. In the other hooks it is logged and
-/// undoes only the hook's own changes.
+/// An error or panic in `login`, `login_version`, `reconnect` or `role_login` refuses the change. In the other hooks it
+/// is logged and undoes only the hook's own changes.
 ///
 /// ```
 /// use linkstead::players::{SessionHooks, SessionInfo};
@@ -83,6 +83,11 @@ pub enum LogoutReason {
 pub trait SessionHooks: Send + Sync + 'static {
     /// A session begins. Sessions that it replaces have been logged out.
     fn login(&self, tx: &mut tables::Tx, session: &SessionInfo) -> Result<()> {
+        Ok(())
+    }
+
+    /// Follows `login` with the version that the client has stated, which it can choose freely.
+    fn login_version(&self, tx: &mut tables::Tx, session: &SessionInfo, version: AppVersion) -> Result<()> {
         Ok(())
     }
 

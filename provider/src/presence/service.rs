@@ -70,6 +70,8 @@ pub(super) struct TxStore<'a> {
     pub tx: &'a mut Tx,
     /// Skips the hooks that cannot refuse a change.
     skips_hooks: bool,
+    /// The version of a client that logs in.
+    pub client_version: base::AppVersion,
 }
 
 /// Separates a failure to commit from an error of the transaction's code.
@@ -164,7 +166,8 @@ impl Service {
 
     pub(super) fn machine<'a>(&'a self, tx: &'a mut Tx) -> Machine<TxStore<'a>> {
         let now = unix_millis(tx.now());
-        Machine { store: TxStore { service: self, tx, skips_hooks: false }, rules: self.rules, now }
+        let store = TxStore { service: self, tx, skips_hooks: false, client_version: Default::default() };
+        Machine { store, rules: self.rules, now }
     }
 
     /// Runs a transition durably. If a hook makes the commit impossible, for example with an oversized record, it is
@@ -259,7 +262,13 @@ impl Store for TxStore<'_> {
     fn emit(&mut self, account: &Account, session: &Session, event: Event) -> Result<()> {
         let info = &SessionInfo::new(account, session);
         match event {
-            Event::Login => return self.hook("login", |hooks, tx| hooks.login(tx, info)),
+            Event::Login => {
+                let version = self.client_version;
+                return self.hook("login", |hooks, tx| {
+                    hooks.login(tx, info)?;
+                    hooks.login_version(tx, info, version)
+                });
+            }
             Event::Reconnect => return self.hook("reconnect", |hooks, tx| hooks.reconnect(tx, info)),
             Event::RoleLogin(role) => {
                 return self.hook("role_login", |hooks, tx| hooks.role_login(tx, info, Role(role)));

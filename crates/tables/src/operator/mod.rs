@@ -43,6 +43,10 @@ pub(crate) async fn execute(
     request: &RecordRequest,
 ) -> Result<Value, RecordFailure> {
     let table = JsonTable::find(catalog, collections, &request.table)?;
+    if table.entry.info.is_of_kit() && table.entry.info.name.starts_with("kit_secret_") {
+        return Err(RecordFailure::Invalid(format!("the table {} is secret", table.entry.info.name)));
+    }
+
     let mut reply = match request.operation {
         RecordOperation::Get => get(cache, &table, request).await?,
         RecordOperation::Set | RecordOperation::Delete => write::write(cache, &table, request).await?,
