@@ -277,7 +277,7 @@ feature_sets() {
 kit_parts() {
     local part
     for part in "" accounts passwords external friends guilds parties chat mail economy purchases leaderboards seasons \
-        external-core purchases-core seasons-core; do
+        external-core purchases-core seasons-core rewards counters quests loot energy segments saves analytics push; do
         record_warnings cargo clippy -p linkstead-kit --no-default-features --features "$part" || return
     done
 }

@@ -7,7 +7,7 @@ use std::{env, fs};
 use prost_types::FieldDescriptorProto;
 use prost_types::field_descriptor_proto::{Label, Type};
 
-const PARTS: [&str; 10] = [
+const PARTS: &[&str] = &[
     "accounts",
     "friends",
     "guilds",
@@ -18,9 +18,15 @@ const PARTS: [&str; 10] = [
     "purchases",
     "leaderboards",
     "seasons",
+    "rewards",
+    "quests",
+    "loot",
+    "energy",
+    "saves",
+    "push",
 ];
 /// The messages that are also parts of records.
-const STORED: [&str; 11] = [
+const STORED: &[&str] = &[
     "Attachment",
     "GuildRank",
     "Identity",
@@ -32,6 +38,7 @@ const STORED: [&str; 11] = [
     "Purchase",
     "PurchasedGoods",
     "SeasonReward",
+    "SaveSlot",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -72,9 +79,11 @@ fn setter(field: &FieldDescriptorProto) -> String {
     let named = field.type_name().rsplit('.').next().unwrap_or_default();
     let (parameter, value) = match field.r#type() {
         Type::String => ("impl ToString", "value.to_string()"),
+        Type::Bytes => ("impl Into<Vec<u8>>", "value.into()"),
         Type::Enum => (named, "value.into()"),
         Type::Message => (named, "value"),
         Type::Bool => ("bool", "value"),
+        Type::Double => ("f64", "value"),
         Type::Uint32 => ("u32", "value"),
         Type::Sint64 => ("i64", "value"),
         _ => ("u64", "value"),

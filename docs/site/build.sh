@@ -32,6 +32,7 @@ mdbook build "$book" --dest-dir "$target/site" 2>&1 | tee "$book/log"
 
 # The libraries that a game links, which are the kit and those that `linkstead` can refer to.
 packages=$(cargo tree -p linkstead -p linkstead-kit --all-features --edges normal --prefix none | grep -oE '^linkstead[a-z-]*' | sort -u)
-RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --keep-going $(printf -- '-p %s ' $packages) --features linkstead/dev,linkstead/data "$@"
+RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --keep-going $(printf -- '-p %s ' $packages) --features linkstead/dev,linkstead/data \
+    --features "$(printf 'linkstead-kit/%s ' quests loot energy segments saves analytics push)" "$@"
 cp -R "$target/doc" "$target/site/api"
 echo "open $target/site/index.html"

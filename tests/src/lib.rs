@@ -79,14 +79,28 @@ mod pages {
     struct IdentityProviders;
     #[doc = include_str!("../../docs/guides/mail.md")]
     struct Mail;
+    #[doc = include_str!("../../docs/guides/push.md")]
+    struct Push;
     #[doc = include_str!("../../docs/guides/economy.md")]
     struct Economy;
+    #[doc = include_str!("../../docs/guides/analytics.md")]
+    struct Analytics;
     #[doc = include_str!("../../docs/guides/purchases.md")]
     struct Purchases;
     #[doc = include_str!("../../docs/guides/leaderboards.md")]
     struct LeaderboardsAndSeasons;
+    #[doc = include_str!("../../docs/guides/rewards.md")]
+    struct Rewards;
+    #[doc = include_str!("../../docs/guides/quests.md")]
+    struct Quests;
+    #[doc = include_str!("../../docs/guides/energy.md")]
+    struct Energy;
+    #[doc = include_str!("../../docs/guides/experiments.md")]
+    struct Experiments;
     #[doc = include_str!("../../docs/guides/privacy.md")]
     struct Privacy;
+    #[doc = include_str!("../../docs/guides/saves.md")]
+    struct Saves;
     #[doc = include_str!("../../docs/guides/restarts.md")]
     struct Restarts;
     #[doc = include_str!("../../docs/guides/modules.md")]

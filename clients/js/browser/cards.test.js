@@ -177,6 +177,17 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
     await shows(bob, "#turn", "You lost");
   });
 
+  it("collect a daily quest, refill the energy and read the odds", async () => {
+    await shows(ann, "#energy", "Energy 8 of 10");
+    await press(ann, "Collect");
+    await shows(ann, "#quests", /Win a duel.*Collected/);
+    await press(ann, "Refill");
+    await shows(ann, "#energy", "Energy 10 of 10");
+    await press(ann, "Odds");
+    await shows(ann, "#odds", /Crown 5%, certain within .* Ember 17.5%/);
+    await picture(ann, "quests");
+  });
+
   it("see a friend leave, also on a phone", async () => {
     await ann.setViewportSize({ width: 375, height: 700 });
     await bob.close();

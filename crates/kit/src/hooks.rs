@@ -99,6 +99,19 @@ pub trait Hooks: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Returns the notification to send in place of one that is due, such as its translation. `None` or an error code
+    /// of the game drops it.
+    #[cfg(feature = "push")]
+    fn notification(
+        &self,
+        tx: &mut DbTx,
+        account: &Account,
+        key: &str,
+        notification: crate::push::Notification,
+    ) -> Result<Option<crate::push::Notification>> {
+        Ok(Some(notification))
+    }
+
     /// Returns the game's own data of a player, which an export has under the key `game`.
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
         Ok(Value::Null)
@@ -306,6 +319,15 @@ pub enum Action<'a> {
     Refund {
         purchase: &'a crate::messages::Purchase,
     },
+    #[cfg(feature = "saves")]
+    WriteSave {
+        slot: &'a crate::messages::SaveSlot,
+        data: &'a [u8],
+    },
+    #[cfg(feature = "saves")]
+    RemoveSave {
+        name: &'a str,
+    },
     BeginTrade {
         trade: u64,
         other: &'a Account,
@@ -320,6 +342,28 @@ pub enum Action<'a> {
     CompleteTrade {
         trade: u64,
         other: &'a Account,
+    },
+    /// `group` is empty for a quest without one.
+    ClaimQuest {
+        quest: &'a str,
+        group: &'a str,
+    },
+    Draw {
+        table: &'a str,
+        count: u32,
+    },
+    SpendEnergy {
+        energy: &'a str,
+        amount: u32,
+    },
+    RefillEnergy {
+        energy: &'a str,
+    },
+    RegisterPush {
+        device: &'a str,
+    },
+    UnregisterPush {
+        device: &'a str,
     },
 }
 

@@ -1,5 +1,6 @@
-//! Accounts, friends, guilds, parties, chat, mail, an economy, store purchases, leaderboards and seasons for a Linkstead
-//! game. It uses only the public API of `linkstead`. [`Kit`] enables the parts, and [`Hooks`] adds the game's rules.
+//! Accounts, friends, guilds, parties, chat, mail, an economy, store purchases, leaderboards, progression and live
+//! operations for a Linkstead game. It uses only the public API of `linkstead`. [`Kit`] enables the parts, and [`Hooks`]
+//! adds the game's rules.
 //!
 //! Each part has client requests, and a handle whose methods take the game's transaction. Propagate their errors
 //! with `?`, or call them in `tx.nested`: a method that fails may have made some of its changes.
@@ -39,18 +40,27 @@
         feature = "mail",
         feature = "seasons-core",
         feature = "purchases",
-        feature = "economy"
+        feature = "quests",
+        feature = "loot",
+        feature = "energy",
+        feature = "segments"
     )),
     allow(unused)
 )]
 
 #[cfg(feature = "accounts")]
 pub mod accounts;
+#[cfg(feature = "analytics")]
+pub mod analytics;
 #[cfg(feature = "chat")]
 pub mod chat;
 mod common;
+#[cfg(feature = "counters")]
+pub mod counters;
 #[cfg(feature = "economy")]
 pub mod economy;
+#[cfg(feature = "energy")]
+pub mod energy;
 #[cfg(feature = "external-core")]
 pub mod external;
 #[cfg(feature = "friends")]
@@ -61,6 +71,8 @@ pub mod guilds;
 pub mod hooks;
 #[cfg(feature = "leaderboards")]
 pub mod leaderboards;
+#[cfg(feature = "loot")]
+pub mod loot;
 #[cfg(feature = "mail")]
 pub mod mail;
 #[cfg(feature = "parties")]
@@ -70,8 +82,18 @@ pub mod privacy;
 pub mod profiles;
 #[cfg(feature = "purchases-core")]
 pub mod purchases;
+#[cfg(feature = "push")]
+pub mod push;
+#[cfg(feature = "quests")]
+pub mod quests;
+#[cfg(feature = "rewards")]
+pub mod rewards;
+#[cfg(feature = "saves")]
+pub mod saves;
 #[cfg(feature = "seasons-core")]
 pub mod seasons;
+#[cfg(feature = "segments")]
+pub mod segments;
 pub mod settings;
 mod support;
 

@@ -27,9 +27,9 @@ type MakeHooks = Box<dyn FnOnce(&Setup) -> Result<Arc<dyn Hooks>> + Send>;
 /// ```
 #[must_use]
 pub struct Kit {
-    enabled: Enabled,
+    pub(crate) enabled: Enabled,
     /// Each adds a part's module or session hooks.
-    steps: Vec<Box<dyn FnOnce(Builder) -> Builder>>,
+    pub(crate) steps: Vec<Box<dyn FnOnce(Builder) -> Builder>>,
     /// The IDs of the modules that have `requests`.
     modules: Vec<i32>,
     requests: Vec<&'static str>,
@@ -254,7 +254,7 @@ impl Kit {
         )
     }
 
-    fn part<M: Module>(
+    pub(crate) fn part<M: Module>(
         mut self,
         name: &'static str,
         open: impl FnOnce(&Setup) -> Result<M> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Scripted players that claim mail, buy from the shop and trade. They play on through the crash of a provider.
+//! Scripted players that claim mail, finish quests, buy and trade. They play on through the crash of a provider.
 
 use std::sync::OnceLock;
 
@@ -11,8 +11,13 @@ use linkstead_kit::economy::{
 };
 use linkstead_kit::mail::{MailError, MailRequests};
 use linkstead_kit::messages::{
-    Buy, ConfirmTrade, Goods, LetterId, Offer, Paging, PlayerId, PutGoods, Trade, TradeId,
+    Buy, ClaimQuest, ConfirmTrade, Goods, LetterId, ListQuests, Offer, Paging, PlayerId, PutGoods, Trade,
+    TradeId,
 };
+use linkstead_kit::quests::{QuestError, QuestRequests};
+
+use crate::collection::{CardError, Cards};
+use crate::messages::OpenPack;
 
 /// The summary counts the steps `Mail.claim`, `buy`, `buy at a new price` and `complete a trade`.
 #[derive(Default)]
@@ -23,9 +28,10 @@ pub struct Collector {
 
 impl Scenario for Collector {
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
-        let result = match bot.random.below(4) {
+        let result = match bot.random.below(5) {
             0 => claim(bot).await,
             1 => self.buy(bot).await,
+            2 => pursue_quest(bot).await,
             _ => trade(bot).await,
         };
         bot.think().await;
@@ -58,6 +64,8 @@ fn is_outage(error: &Error) -> bool {
 /// Bots choose at random, and race with each other and with their own requests from before an outage.
 fn is_expected_refusal(error: &Error) -> bool {
     error.is(LedgerError::InsufficientFunds)
+        || error.is(CardError::NotEnoughCoins)
+        || matches!(error.game(), Some(QuestError::AlreadyClaimed | QuestError::NotFinished))
         || matches!(
             error.game(),
             Some(
@@ -85,6 +93,29 @@ async fn claim(bot: &mut Bot) -> Result<(), Failure> {
             bot.request(MailRequests::CLAIM, id).await?;
         }
         bot.request(MailRequests::REMOVE, id).await?;
+    }
+    Ok(())
+}
+
+/// Sends each claim twice, and also for quests that are already claimed, which must not pay again.
+async fn pursue_quest(bot: &mut Bot) -> Result<(), Failure> {
+    let client = bot.client();
+    for quest in bot.request(QuestRequests::LIST, ListQuests::default()).await?.quests {
+        if quest.progress == quest.goal && (!quest.is_claimed || bot.random.below(4) == 0) {
+            let step = "claim a quest";
+            let claim =
+                || client.request_once(QuestRequests::CLAIM, ClaimQuest::default().with_quest(&quest.id));
+            let twice = async {
+                let (first, second) = tokio::join!(claim(), claim());
+                first.or(second)
+            };
+            bot.timed(step, twice).await.map_err(|error| Failure::Request { step, error })?;
+        } else if quest.id == "packs" && !quest.is_claimed {
+            let step = "open a pack";
+            let open = client.request_once(Cards::OPEN_PACK, OpenPack::default());
+            bot.timed(step, open).await.map_err(|error| Failure::Request { step, error })?;
+            bot.request(Cards::COLLECTION, ()).await?;
+        }
     }
     Ok(())
 }

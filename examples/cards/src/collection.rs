@@ -2,16 +2,17 @@
 
 use linkstead::data::{Data, Live};
 use linkstead::prelude::*;
-use linkstead_kit::economy::{Entry, Holder, Ledger, LedgerError};
+use linkstead_kit::economy::{Holder, Ledger, LedgerError};
 use linkstead_kit::leaderboards::Leaderboards;
+use linkstead_kit::loot::Loot;
 use linkstead_kit::messages::Goods;
+use linkstead_kit::segments::Segments;
 
 use crate::design::{CardRow, Event};
 use crate::messages::{Card, Collection, OpenPack, Pack};
 use crate::ranking::PACKS;
 
 pub const COINS: &str = "coins";
-const PACK_SIZE: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
 pub enum CardError {
@@ -33,6 +34,8 @@ pub fn pay(ledger: &Ledger, tx: &mut DbTx, player: &Account, sink: &str, price: 
 
 pub struct Cards {
     ledger: Ledger,
+    loot: Loot,
+    segments: Segments,
     boards: Leaderboards,
     data: Live<Data>,
     event: Live<Event>,
@@ -42,6 +45,8 @@ impl Cards {
     pub fn open(setup: &Setup) -> Result<Self> {
         Ok(Self {
             ledger: Ledger::open(setup)?,
+            loot: Loot::open(setup)?,
+            segments: Segments::open(setup)?,
             boards: Leaderboards::open(setup)?,
             data: setup.data()?,
             event: setup.live_settings()?,
@@ -61,7 +66,7 @@ impl Cards {
             cards.push(Card { name: name.clone(), rarity: *rarity as _, count, strength: *strength });
         }
         cards.sort_by_key(|card| card.rarity);
-        let Event { pack_price, guild_price } = *self.event.current(tx)?;
+        let Event { pack_price, guild_price } = *self.segments.settings(tx, player.account(), &self.event)?;
         Ok(Collection { coins, cards, pack_price, guild_price })
     }
 
@@ -69,27 +74,15 @@ impl Cards {
     #[handler(once = "request_id")]
     async fn open_pack(&self, tx: &mut Tx, request: OpenPack) -> Result<Pack> {
         let player = tx.account().clone();
-        let price = self.event.current(tx)?.pack_price;
+        let price = self.segments.settings(tx, &player, &self.event)?.pack_price;
         // No pack is free, so 0 comes from a client that does not have the field.
         if request.price != 0 && request.price != price {
             return Err(CardError::PriceChanged.into());
         }
         pay(&self.ledger, tx, &player, "packs", price)?;
 
-        let data = self.data.current(tx)?;
-        let names: Vec<String> = (0..PACK_SIZE).map(|_| draw(tx, data.rows())).collect::<Result<_>>()?;
-        let cards = names.iter().map(|name| Goods::new(name, 1));
-        let entry =
-            Entry::new("packs", "").transfer(&Holder::source("packs"), &Holder::player(&player), cards);
-        self.ledger.post(tx, &entry)?;
+        let drops = self.loot.draw(tx, &player, "pack", 1)?.drops;
         self.boards.submit(tx, PACKS, &player, 1)?;
-        Ok(Pack { names })
+        Ok(Pack { names: drops.into_iter().map(|card| card.asset).collect() })
     }
-}
-
-fn draw(tx: &mut Tx, cards: &[CardRow]) -> Result<String> {
-    let mut draws = cards.iter().flat_map(|card| std::iter::repeat_n(&card.name, card.weight.into()));
-    let at = tx.random().below(draws.clone().count() as u64);
-    let name = draws.nth(at as usize);
-    Ok(name.ok_or_else(|| std::io::Error::other("the table of cards is empty"))?.clone())
 }

@@ -28,7 +28,7 @@ pub struct CardRow {
     pub rarity: Rarity,
     #[row(client)]
     pub text: String,
-    /// Its share of the draws, which players do not receive.
+    /// Providers of release 0.1.2 draw by it, and refuse a bundle without it.
     pub weight: u16,
     /// The stronger card takes a trick in a duel.
     pub strength: u32,
@@ -37,7 +37,6 @@ pub struct CardRow {
 fn check_card(card: &CardRow, check: &mut Check<'_>) {
     check.require(card.name.len() <= 64, "name", "a name has at most 64 bytes");
     check.require(card.name != COINS && card.name != MEDAL, "name", "another asset has this name");
-    check.require(card.weight > 0, "weight", "every card must be possible in a pack");
 }
 
 #[derive(Row)]
@@ -56,6 +55,7 @@ fn check_offer(offer: &OfferRow, check: &mut Check<'_>) {
     check.require(offer.price > 0, "price", "an offer costs at least one coin");
 }
 
+/// The kit adds the tables of quests, loot, energy and segments.
 pub fn schema() -> Schema {
     Schema::new().table::<CardRow>().table::<OfferRow>()
 }
@@ -84,6 +84,14 @@ impl Event {
     }
 }
 
+pub fn asset(data: &Data, name: &str) -> Option<AssetKind> {
+    match name {
+        COINS => Some(AssetKind::Countable),
+        MEDAL => Some(AssetKind::Unique),
+        _ => data.get::<CardRow, _>(name).map(|_| AssetKind::Countable),
+    }
+}
+
 /// Gives the kit the assets and offers of the current tables.
 pub struct TableCatalog(Live<Data>);
 
@@ -95,11 +103,7 @@ impl TableCatalog {
 
 impl Catalog for TableCatalog {
     fn asset(&self, tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>> {
-        Ok(match name {
-            COINS => Some(AssetKind::Countable),
-            MEDAL => Some(AssetKind::Unique),
-            _ => self.0.current(tx)?.get::<CardRow, _>(name).map(|_| AssetKind::Countable),
-        })
+        Ok(asset(&*self.0.current(tx)?, name))
     }
 
     /// Only cards, because coins and medals are sold for money.

@@ -6,6 +6,7 @@ use linkstead::prelude::*;
 use linkstead::serde_json::{Value, json};
 use linkstead_kit::economy::Ledger;
 use linkstead_kit::mail::{Draft, Mail};
+use linkstead_kit::segments::Segments;
 use linkstead_kit::{Action, Hooks};
 
 use crate::collection::{COINS, pay};
@@ -19,6 +20,7 @@ const TRADE_BONUS_COINS: u64 = 10;
 pub struct CardHooks {
     ledger: Ledger,
     mail: Mail,
+    segments: Segments,
     event: Live<Event>,
     arena: Arena<Duel>,
 }
@@ -28,6 +30,7 @@ impl CardHooks {
         Ok(Self {
             ledger: Ledger::open(setup)?,
             mail: Mail::open(setup)?,
+            segments: Segments::open(setup)?,
             event: setup.live_settings()?,
             arena: setup.arena()?,
         })
@@ -50,7 +53,7 @@ impl Hooks for CardHooks {
             }
             // The payment and the guild are one commit, so too few coins leave no guild.
             Action::FoundGuild { .. } => {
-                let price = self.event.current(tx)?.guild_price;
+                let price = self.segments.settings(tx, account, &self.event)?.guild_price;
                 pay(&self.ledger, tx, account, "guilds", price)
             }
             _ => Ok(()),

@@ -1,11 +1,12 @@
-//! An example on the kit: players collect cards, make friends, found guilds and claim mail. The game itself has only
-//! coins, cards and duels.
+//! An example on the kit: players collect cards, finish quests, make friends, found guilds and claim mail. The game
+//! itself has only coins, cards and duels.
 
 mod bots;
 pub mod collection;
 pub mod design;
 pub mod duels;
 mod hooks;
+mod notifications;
 mod ranking;
 mod store;
 mod web;
@@ -27,8 +28,15 @@ pub fn provider() -> linkstead::Builder {
 
 /// Builds a provider with these rules for duels, so that a test can run two builds.
 pub fn provider_with<M: Match<Setup = DuelSetup, Summary = DuelSummary>>() -> linkstead::Builder {
-    let kit = Kit::new().accounts().passwords().friends().guilds().parties().chat().mail().check_goods();
+    provider_on::<M>(Kit::new().analytics().saves().push(|_| Ok(notifications::Printer)))
+}
+
+/// Builds a provider on a kit with further parts, or with none for the comparison with Nakama.
+pub fn provider_on<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(kit: Kit) -> linkstead::Builder {
+    let kit = kit.accounts().passwords().friends().guilds().parties().chat().mail().check_goods();
     let kit = kit.purchases("test", |_| Ok(store::TestStore));
+    let kit = kit.quests().loot().energy().segments();
+    let kit = kit.counter_names(&[duels::WINS]).asset_names(|data, name| design::asset(data, name).is_some());
     let kit = ranking::add_to(kit);
     linkstead::provider("cards")
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/cards.bin")))

@@ -19,6 +19,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/cards.js", SCRIPT, include_str!("../web/cards.js")),
     ("/duels.js", SCRIPT, include_str!("../web/duels.js")),
     ("/page.js", SCRIPT, include_str!("../web/page.js")),
+    ("/progress.js", SCRIPT, include_str!("../web/progress.js")),
     ("/shop.js", SCRIPT, include_str!("../web/shop.js")),
     ("/social.js", SCRIPT, include_str!("../web/social.js")),
     ("/tables.js", SCRIPT, include_str!("../web/tables.js")),

@@ -5,6 +5,7 @@ import { showDeck, showDuels } from "./duels.js";
 import { connect } from "./linkstead.js";
 import { guest, webStorage } from "./login.js";
 import { button, create, find, follow, notify, onClick, onSubmit, row, show } from "./page.js";
+import { showProgress } from "./progress.js";
 import { showShop } from "./shop.js";
 import { showFriends, showGuild } from "./social.js";
 import { followCards } from "./tables.js";
@@ -24,6 +25,7 @@ let texts = new Map();
 showConnection();
 showCollection();
 showDuels(client);
+showProgress(client);
 showShop(client);
 showFriends(client);
 showGuild(client);
@@ -77,6 +79,7 @@ function showCollection() {
   });
   onClick(find("#open"), async () => {
     drawn = (await client.requestOnce(Cards.open_pack, { price: collection.value?.packPrice })).names;
+    show("#odds");
     notify(`You drew ${drawn.join(", ")}.`);
     showCards();
   });

@@ -171,6 +171,15 @@
  */
 
 /**
+ * @typedef {object} KitBuyDraws
+ * @property {bigint} requestId
+ * @property {string} table
+ * @property {number} count
+ * @property {KitGoods[]} price The price of one draw and the revision that the player has seen. The purchase fails if either has changed.
+ * @property {number} revision
+ */
+
+/**
  * One change of one balance.
  * @typedef {object} KitChange
  * @property {bigint} number A holder's changes are numbered 1, 2, 3 and so on.
@@ -217,6 +226,12 @@
  * @property {string} text
  * @property {bigint} sentMs
  * @property {boolean} isDeleted A deleted line keeps only its number and time.
+ */
+
+/**
+ * @typedef {object} KitClaimQuest
+ * @property {bigint} requestId
+ * @property {string} quest
  */
 
 /**
@@ -277,6 +292,12 @@
  */
 
 /**
+ * @typedef {object} KitDrawn
+ * @property {KitGoods[]} drops The goods in the order in which they were drawn.
+ * @property {KitPaid} [paid]
+ */
+
+/**
  * Changes the fields that are set.
  * @typedef {object} KitEditGuild
  * @property {string} [name]
@@ -287,6 +308,23 @@
 /**
  * A request without arguments.
  * @typedef {object} KitEmpty
+ */
+
+/**
+ * A player's amount of one kind of energy.
+ * @typedef {object} KitEnergyLevel
+ * @property {string} id
+ * @property {number} amount
+ * @property {number} cap Regeneration stops here.
+ * @property {bigint} nextMs The times of the next point and of reaching the cap; 0 at the cap or above it.
+ * @property {bigint} fullMs
+ * @property {number} refill The points that a refill adds; 0 if it fills to the cap.
+ * @property {KitGoods[]} refillPrice Empty if no refill is sold.
+ */
+
+/**
+ * @typedef {object} KitEnergyLevels
+ * @property {KitEnergyLevel[]} levels Ordered by id.
  */
 
 /**
@@ -508,8 +546,44 @@
  */
 
 /**
+ * @typedef {object} KitListQuests
+ * @property {string} group Empty for all groups.
+ * @property {KitPaging} [page]
+ */
+
+/**
+ * @typedef {object} KitListSaves
+ * @property {string} account Empty for the player's own slots.
+ */
+
+/**
  * @typedef {object} KitLoginMethod
  * @property {string} method
+ */
+
+/**
+ * One entry of a table, or of a table inside it.
+ * @typedef {object} KitLootChance
+ * @property {string} path The ids of the entries that lead to it, and its own, such as "rare/moon".
+ * @property {KitGoods[]} goods
+ * @property {number} chance The probability from 0 to 1 that the player's next roll of each table on the path gives this entry.
+ * @property {number} baseChance The same from the weights alone, without pity and earlier draws.
+ * @property {number} weight 0 for an entry that its table gives in every draw.
+ * @property {number} rolls The rolls of its table in one draw of that table.
+ * @property {number} rollsUntilPity The entry is due at the latest in this many rolls of its table; 0 without pity.
+ */
+
+/**
+ * @typedef {object} KitLootOdds
+ * @property {KitLootChance[]} chances
+ * @property {KitGoods[]} price The price of one draw; empty if clients cannot buy draws.
+ * @property {number} revision Changes with the table's entries, weights and rules.
+ * @property {bigint} untilMs The end of the sale; 0 for none.
+ */
+
+/**
+ * @typedef {object} KitLootTableId
+ * @property {string} table
  */
 
 /**
@@ -540,6 +614,7 @@
  * @property {bigint} untilMs The end of the sale; 0 for none.
  * @property {number} limit Purchases per player; 0 for no limit.
  * @property {number} bought The player's purchases so far, if there is a limit.
+ * @property {string} audience The segment or the EXPERIMENT/VARIANT that gets the offer; empty for all. Clients do not receive it.
  */
 
 /**
@@ -577,6 +652,12 @@
  * @typedef {object} KitPaging
  * @property {string} after The `next` of the previous page; empty for the first.
  * @property {number} count The most entries to return; 0 for 50.
+ */
+
+/**
+ * @typedef {object} KitPaid
+ * @property {KitGoods[]} goods The goods that are now in the inventory. New unique items have their ids.
+ * @property {KitGoods[]} mailed The goods that did not fit, and wait in letters.
  */
 
 /**
@@ -667,10 +748,52 @@
  */
 
 /**
+ * @typedef {object} KitPushDevice
+ * @property {string} device
+ * @property {bigint} registeredMs The time of its last registration, in Unix milliseconds.
+ */
+
+/**
+ * @typedef {object} KitPushDeviceName
+ * @property {string} device
+ */
+
+/**
+ * @typedef {object} KitPushDevices
+ * @property {KitPushDevice[]} devices The latest registration is last.
+ */
+
+/**
+ * @typedef {object} KitPushRegistration
+ * @property {string} device A name that this installation keeps, of 1 to 64 characters. Its new token replaces its old one.
+ * @property {string} token The token from the push service.
+ */
+
+/**
  * Replaces the player's side of a trade.
  * @typedef {object} KitPutGoods
  * @property {bigint} id
  * @property {KitGoods[]} goods
+ */
+
+/**
+ * A quest in its current period.
+ * @typedef {object} KitQuest
+ * @property {string} id
+ * @property {string} group
+ * @property {string} text The designers' text, such as a title or the key of a translation.
+ * @property {bigint} progress At most `goal`.
+ * @property {bigint} goal
+ * @property {KitGoods[]} reward
+ * @property {boolean} isClaimed
+ * @property {boolean} isLocked The player must first claim another quest, or own certain goods.
+ * @property {bigint} endsMs The next reset or the end of the quest; 0 for none.
+ */
+
+/**
+ * @typedef {object} KitQuestPage
+ * @property {KitQuest[]} quests Ordered by id.
+ * @property {string} next Empty after the last page.
  */
 
 /**
@@ -701,6 +824,12 @@
  */
 
 /**
+ * @typedef {object} KitReadSave
+ * @property {string} account Empty for the player's own slot.
+ * @property {string} name
+ */
+
+/**
  * @typedef {object} KitReadiness
  * @property {boolean} isReady False ends the ready check, and takes the party out of its queue.
  */
@@ -727,10 +856,46 @@
  */
 
 /**
+ * @typedef {object} KitRefillEnergy
+ * @property {bigint} requestId
+ * @property {string} id
+ * @property {number} refill The `refill` and `refill_price` that the player has seen. The purchase fails if either has changed.
+ * @property {KitGoods[]} price
+ */
+
+/**
+ * @typedef {object} KitRemoveSave
+ * @property {string} name
+ * @property {bigint} version The version that this device has last read or written.
+ */
+
+/**
  * @typedef {object} KitReportLine
  * @property {KitConversation} [conversation]
  * @property {bigint} number
  * @property {string} reason
+ */
+
+/**
+ * @typedef {object} KitSave
+ * @property {KitSaveSlot} [slot] Absent if the slot does not exist, or the player may not read it.
+ * @property {Uint8Array} data
+ */
+
+/**
+ * A slot without its data.
+ * @typedef {object} KitSaveSlot
+ * @property {string} name
+ * @property {bigint} version Grows with each write, not always by 1. A slot that is removed and created again does not repeat one.
+ * @property {number} visibility
+ * @property {boolean} isReadOnly Whether only the server can write or remove it.
+ * @property {number} sizeBytes
+ * @property {bigint} writtenMs
+ */
+
+/**
+ * @typedef {object} KitSaveSlots
+ * @property {KitSaveSlot[]} slots Ordered by name.
  */
 
 /**
@@ -820,12 +985,23 @@
  * @property {string} code
  */
 
+/**
+ * @typedef {object} KitWriteSave
+ * @property {bigint} requestId
+ * @property {string} name 1 to 64 ASCII letters, digits, underscores and hyphens.
+ * @property {bigint} version The version that this device has last read or written; 0 creates the slot.
+ * @property {Uint8Array} data
+ * @property {number} [visibility] Without it, a slot keeps its visibility, and a new one is for its owner only.
+ */
+
 /** Names of numbers. */
 export const enums = Object.freeze({
   KitChatKind: Object.freeze({ ROOM: 0, DIRECT: 1, GUILD: 2, PARTY: 3 }),
   KitFriendList: Object.freeze({ FRIENDS: 0, INCOMING: 1, OUTGOING: 2, BLOCKED: 3 }),
   KitGuildAccess: Object.freeze({ OPEN: 0, BY_APPLICATION: 1, BY_INVITATION: 2 }),
   KitPartyState: Object.freeze({ IDLE: 0, CHECKING: 1, READY: 2, QUEUED: 3 }),
+  /** The players who can read a slot. */
+  KitSaveVisibility: Object.freeze({ OWNER_ONLY: 0, OWNER_AND_FRIENDS: 1, ALL_PLAYERS: 2 }),
 });
 
 /**
@@ -856,12 +1032,14 @@ export const enums = Object.freeze({
  *   KitBoardName: MessageType<KitBoardName>,
  *   KitBought: MessageType<KitBought>,
  *   KitBuy: MessageType<KitBuy>,
+ *   KitBuyDraws: MessageType<KitBuyDraws>,
  *   KitChange: MessageType<KitChange>,
  *   KitChangeEmail: MessageType<KitChangeEmail>,
  *   KitChangePage: MessageType<KitChangePage>,
  *   KitChangePassword: MessageType<KitChangePassword>,
  *   KitChatHistory: MessageType<KitChatHistory>,
  *   KitChatLine: MessageType<KitChatLine>,
+ *   KitClaimQuest: MessageType<KitClaimQuest>,
  *   KitClaimed: MessageType<KitClaimed>,
  *   KitConfirmResult: MessageType<KitConfirmResult>,
  *   KitConfirmTrade: MessageType<KitConfirmTrade>,
@@ -871,8 +1049,11 @@ export const enums = Object.freeze({
  *   KitDevice: MessageType<KitDevice>,
  *   KitDeviceId: MessageType<KitDeviceId>,
  *   KitDisplayName: MessageType<KitDisplayName>,
+ *   KitDrawn: MessageType<KitDrawn>,
  *   KitEditGuild: MessageType<KitEditGuild>,
  *   KitEmpty: MessageType<KitEmpty>,
+ *   KitEnergyLevel: MessageType<KitEnergyLevel>,
+ *   KitEnergyLevels: MessageType<KitEnergyLevels>,
  *   KitExportOffset: MessageType<KitExportOffset>,
  *   KitExportPiece: MessageType<KitExportPiece>,
  *   KitFoundGuild: MessageType<KitFoundGuild>,
@@ -903,7 +1084,12 @@ export const enums = Object.freeze({
  *   KitLineSent: MessageType<KitLineSent>,
  *   KitLinkIdentity: MessageType<KitLinkIdentity>,
  *   KitListFriends: MessageType<KitListFriends>,
+ *   KitListQuests: MessageType<KitListQuests>,
+ *   KitListSaves: MessageType<KitListSaves>,
  *   KitLoginMethod: MessageType<KitLoginMethod>,
+ *   KitLootChance: MessageType<KitLootChance>,
+ *   KitLootOdds: MessageType<KitLootOdds>,
+ *   KitLootTableId: MessageType<KitLootTableId>,
  *   KitMailArrived: MessageType<KitMailArrived>,
  *   KitMute: MessageType<KitMute>,
  *   KitNameSearch: MessageType<KitNameSearch>,
@@ -913,6 +1099,7 @@ export const enums = Object.freeze({
  *   KitOwnParty: MessageType<KitOwnParty>,
  *   KitOwnProfile: MessageType<KitOwnProfile>,
  *   KitPaging: MessageType<KitPaging>,
+ *   KitPaid: MessageType<KitPaid>,
  *   KitParty: MessageType<KitParty>,
  *   KitPartyId: MessageType<KitPartyId>,
  *   KitPartyInvited: MessageType<KitPartyInvited>,
@@ -924,15 +1111,27 @@ export const enums = Object.freeze({
  *   KitPurchase: MessageType<KitPurchase>,
  *   KitPurchasePage: MessageType<KitPurchasePage>,
  *   KitPurchasedGoods: MessageType<KitPurchasedGoods>,
+ *   KitPushDevice: MessageType<KitPushDevice>,
+ *   KitPushDeviceName: MessageType<KitPushDeviceName>,
+ *   KitPushDevices: MessageType<KitPushDevices>,
+ *   KitPushRegistration: MessageType<KitPushRegistration>,
  *   KitPutGoods: MessageType<KitPutGoods>,
+ *   KitQuest: MessageType<KitQuest>,
+ *   KitQuestPage: MessageType<KitQuestPage>,
  *   KitReadAround: MessageType<KitReadAround>,
  *   KitReadBoard: MessageType<KitReadBoard>,
  *   KitReadHistory: MessageType<KitReadHistory>,
+ *   KitReadSave: MessageType<KitReadSave>,
  *   KitReadiness: MessageType<KitReadiness>,
  *   KitReadyCheck: MessageType<KitReadyCheck>,
  *   KitReceipt: MessageType<KitReceipt>,
  *   KitRedeemed: MessageType<KitRedeemed>,
+ *   KitRefillEnergy: MessageType<KitRefillEnergy>,
+ *   KitRemoveSave: MessageType<KitRemoveSave>,
  *   KitReportLine: MessageType<KitReportLine>,
+ *   KitSave: MessageType<KitSave>,
+ *   KitSaveSlot: MessageType<KitSaveSlot>,
+ *   KitSaveSlots: MessageType<KitSaveSlots>,
  *   KitSeasonInfo: MessageType<KitSeasonInfo>,
  *   KitSeasonReward: MessageType<KitSeasonReward>,
  *   KitSendLine: MessageType<KitSendLine>,
@@ -944,6 +1143,7 @@ export const enums = Object.freeze({
  *   KitTradePage: MessageType<KitTradePage>,
  *   KitTradeSide: MessageType<KitTradeSide>,
  *   KitVerificationCode: MessageType<KitVerificationCode>,
+ *   KitWriteSave: MessageType<KitWriteSave>,
  * }>}
  */
 export const messages = Object.freeze({
@@ -1055,6 +1255,13 @@ export const messages = Object.freeze({
     { tag: 3, name: "price", kind: "message", type: () => messages.KitGoods, repeated: true },
     { tag: 4, name: "goods", kind: "message", type: () => messages.KitGoods, repeated: true },
   ] },
+  KitBuyDraws: { name: "linkstead.kit.BuyDraws", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "table", kind: "string" },
+    { tag: 3, name: "count", kind: "uint32" },
+    { tag: 4, name: "price", kind: "message", type: () => messages.KitGoods, repeated: true },
+    { tag: 5, name: "revision", kind: "uint32" },
+  ] },
   KitChange: { name: "linkstead.kit.Change", fields: [
     { tag: 1, name: "number", kind: "uint64" },
     { tag: 2, name: "entry", kind: "uint64" },
@@ -1090,6 +1297,10 @@ export const messages = Object.freeze({
     { tag: 4, name: "text", kind: "string" },
     { tag: 5, name: "sentMs", kind: "uint64" },
     { tag: 6, name: "isDeleted", kind: "bool" },
+  ] },
+  KitClaimQuest: { name: "linkstead.kit.ClaimQuest", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "quest", kind: "string" },
   ] },
   KitClaimed: { name: "linkstead.kit.Claimed", fields: [
     { tag: 1, name: "attachments", kind: "message", type: () => messages.KitAttachment, repeated: true },
@@ -1129,12 +1340,28 @@ export const messages = Object.freeze({
   KitDisplayName: { name: "linkstead.kit.DisplayName", fields: [
     { tag: 1, name: "name", kind: "string" },
   ] },
+  KitDrawn: { name: "linkstead.kit.Drawn", fields: [
+    { tag: 1, name: "drops", kind: "message", type: () => messages.KitGoods, repeated: true },
+    { tag: 2, name: "paid", kind: "message", type: () => messages.KitPaid },
+  ] },
   KitEditGuild: { name: "linkstead.kit.EditGuild", fields: [
     { tag: 1, name: "name", kind: "string", optional: true },
     { tag: 2, name: "description", kind: "string", optional: true },
     { tag: 3, name: "access", kind: "enum", optional: true },
   ] },
   KitEmpty: { name: "linkstead.kit.Empty", fields: [] },
+  KitEnergyLevel: { name: "linkstead.kit.EnergyLevel", fields: [
+    { tag: 1, name: "id", kind: "string" },
+    { tag: 2, name: "amount", kind: "uint32" },
+    { tag: 3, name: "cap", kind: "uint32" },
+    { tag: 4, name: "nextMs", kind: "uint64" },
+    { tag: 5, name: "fullMs", kind: "uint64" },
+    { tag: 6, name: "refill", kind: "uint32" },
+    { tag: 7, name: "refillPrice", kind: "message", type: () => messages.KitGoods, repeated: true },
+  ] },
+  KitEnergyLevels: { name: "linkstead.kit.EnergyLevels", fields: [
+    { tag: 1, name: "levels", kind: "message", type: () => messages.KitEnergyLevel, repeated: true },
+  ] },
   KitExportOffset: { name: "linkstead.kit.ExportOffset", fields: [
     { tag: 1, name: "offset", kind: "uint32" },
   ] },
@@ -1283,8 +1510,33 @@ export const messages = Object.freeze({
     { tag: 1, name: "list", kind: "enum" },
     { tag: 2, name: "page", kind: "message", type: () => messages.KitPaging },
   ] },
+  KitListQuests: { name: "linkstead.kit.ListQuests", fields: [
+    { tag: 1, name: "group", kind: "string" },
+    { tag: 2, name: "page", kind: "message", type: () => messages.KitPaging },
+  ] },
+  KitListSaves: { name: "linkstead.kit.ListSaves", fields: [
+    { tag: 1, name: "account", kind: "string" },
+  ] },
   KitLoginMethod: { name: "linkstead.kit.LoginMethod", fields: [
     { tag: 1, name: "method", kind: "string" },
+  ] },
+  KitLootChance: { name: "linkstead.kit.LootChance", fields: [
+    { tag: 1, name: "path", kind: "string" },
+    { tag: 2, name: "goods", kind: "message", type: () => messages.KitGoods, repeated: true },
+    { tag: 3, name: "chance", kind: "double" },
+    { tag: 4, name: "baseChance", kind: "double" },
+    { tag: 5, name: "weight", kind: "uint32" },
+    { tag: 6, name: "rolls", kind: "uint32" },
+    { tag: 7, name: "rollsUntilPity", kind: "uint32" },
+  ] },
+  KitLootOdds: { name: "linkstead.kit.LootOdds", fields: [
+    { tag: 1, name: "chances", kind: "message", type: () => messages.KitLootChance, repeated: true },
+    { tag: 2, name: "price", kind: "message", type: () => messages.KitGoods, repeated: true },
+    { tag: 3, name: "revision", kind: "uint32" },
+    { tag: 4, name: "untilMs", kind: "uint64" },
+  ] },
+  KitLootTableId: { name: "linkstead.kit.LootTableId", fields: [
+    { tag: 1, name: "table", kind: "string" },
   ] },
   KitMailArrived: { name: "linkstead.kit.MailArrived", fields: [
     { tag: 1, name: "id", kind: "uint64" },
@@ -1305,6 +1557,7 @@ export const messages = Object.freeze({
     { tag: 5, name: "untilMs", kind: "uint64" },
     { tag: 6, name: "limit", kind: "uint32" },
     { tag: 7, name: "bought", kind: "uint32" },
+    { tag: 8, name: "audience", kind: "string" },
   ] },
   KitOfferPage: { name: "linkstead.kit.OfferPage", fields: [
     { tag: 1, name: "offers", kind: "message", type: () => messages.KitOffer, repeated: true },
@@ -1330,6 +1583,10 @@ export const messages = Object.freeze({
   KitPaging: { name: "linkstead.kit.Paging", fields: [
     { tag: 1, name: "after", kind: "string" },
     { tag: 2, name: "count", kind: "uint32" },
+  ] },
+  KitPaid: { name: "linkstead.kit.Paid", fields: [
+    { tag: 1, name: "goods", kind: "message", type: () => messages.KitGoods, repeated: true },
+    { tag: 2, name: "mailed", kind: "message", type: () => messages.KitGoods, repeated: true },
   ] },
   KitParty: { name: "linkstead.kit.Party", fields: [
     { tag: 1, name: "id", kind: "uint64" },
@@ -1394,9 +1651,38 @@ export const messages = Object.freeze({
     { tag: 5, name: "takenBack", kind: "uint64" },
     { tag: 6, name: "leftBehind", kind: "uint64" },
   ] },
+  KitPushDevice: { name: "linkstead.kit.PushDevice", fields: [
+    { tag: 1, name: "device", kind: "string" },
+    { tag: 2, name: "registeredMs", kind: "uint64" },
+  ] },
+  KitPushDeviceName: { name: "linkstead.kit.PushDeviceName", fields: [
+    { tag: 1, name: "device", kind: "string" },
+  ] },
+  KitPushDevices: { name: "linkstead.kit.PushDevices", fields: [
+    { tag: 1, name: "devices", kind: "message", type: () => messages.KitPushDevice, repeated: true },
+  ] },
+  KitPushRegistration: { name: "linkstead.kit.PushRegistration", fields: [
+    { tag: 1, name: "device", kind: "string" },
+    { tag: 2, name: "token", kind: "string" },
+  ] },
   KitPutGoods: { name: "linkstead.kit.PutGoods", fields: [
     { tag: 1, name: "id", kind: "uint64" },
     { tag: 2, name: "goods", kind: "message", type: () => messages.KitGoods, repeated: true },
+  ] },
+  KitQuest: { name: "linkstead.kit.Quest", fields: [
+    { tag: 1, name: "id", kind: "string" },
+    { tag: 2, name: "group", kind: "string" },
+    { tag: 3, name: "text", kind: "string" },
+    { tag: 4, name: "progress", kind: "uint64" },
+    { tag: 5, name: "goal", kind: "uint64" },
+    { tag: 6, name: "reward", kind: "message", type: () => messages.KitGoods, repeated: true },
+    { tag: 7, name: "isClaimed", kind: "bool" },
+    { tag: 8, name: "isLocked", kind: "bool" },
+    { tag: 9, name: "endsMs", kind: "uint64" },
+  ] },
+  KitQuestPage: { name: "linkstead.kit.QuestPage", fields: [
+    { tag: 1, name: "quests", kind: "message", type: () => messages.KitQuest, repeated: true },
+    { tag: 2, name: "next", kind: "string" },
   ] },
   KitReadAround: { name: "linkstead.kit.ReadAround", fields: [
     { tag: 1, name: "board", kind: "string" },
@@ -1416,6 +1702,10 @@ export const messages = Object.freeze({
     { tag: 3, name: "before", kind: "uint64" },
     { tag: 4, name: "count", kind: "uint32" },
   ] },
+  KitReadSave: { name: "linkstead.kit.ReadSave", fields: [
+    { tag: 1, name: "account", kind: "string" },
+    { tag: 2, name: "name", kind: "string" },
+  ] },
   KitReadiness: { name: "linkstead.kit.Readiness", fields: [
     { tag: 1, name: "isReady", kind: "bool" },
   ] },
@@ -1433,10 +1723,35 @@ export const messages = Object.freeze({
     { tag: 2, name: "isRepeated", kind: "bool" },
     { tag: 3, name: "isRestored", kind: "bool" },
   ] },
+  KitRefillEnergy: { name: "linkstead.kit.RefillEnergy", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "id", kind: "string" },
+    { tag: 3, name: "refill", kind: "uint32" },
+    { tag: 4, name: "price", kind: "message", type: () => messages.KitGoods, repeated: true },
+  ] },
+  KitRemoveSave: { name: "linkstead.kit.RemoveSave", fields: [
+    { tag: 1, name: "name", kind: "string" },
+    { tag: 2, name: "version", kind: "uint64" },
+  ] },
   KitReportLine: { name: "linkstead.kit.ReportLine", fields: [
     { tag: 1, name: "conversation", kind: "message", type: () => messages.KitConversation },
     { tag: 2, name: "number", kind: "uint64" },
     { tag: 3, name: "reason", kind: "string" },
+  ] },
+  KitSave: { name: "linkstead.kit.Save", fields: [
+    { tag: 1, name: "slot", kind: "message", type: () => messages.KitSaveSlot },
+    { tag: 2, name: "data", kind: "bytes" },
+  ] },
+  KitSaveSlot: { name: "linkstead.kit.SaveSlot", fields: [
+    { tag: 1, name: "name", kind: "string" },
+    { tag: 2, name: "version", kind: "uint64" },
+    { tag: 3, name: "visibility", kind: "enum" },
+    { tag: 4, name: "isReadOnly", kind: "bool" },
+    { tag: 5, name: "sizeBytes", kind: "uint32" },
+    { tag: 6, name: "writtenMs", kind: "uint64" },
+  ] },
+  KitSaveSlots: { name: "linkstead.kit.SaveSlots", fields: [
+    { tag: 1, name: "slots", kind: "message", type: () => messages.KitSaveSlot, repeated: true },
   ] },
   KitSeasonInfo: { name: "linkstead.kit.SeasonInfo", fields: [
     { tag: 1, name: "season", kind: "uint64" },
@@ -1501,6 +1816,13 @@ export const messages = Object.freeze({
   KitVerificationCode: { name: "linkstead.kit.VerificationCode", fields: [
     { tag: 1, name: "code", kind: "string" },
   ] },
+  KitWriteSave: { name: "linkstead.kit.WriteSave", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "name", kind: "string" },
+    { tag: 3, name: "version", kind: "uint64" },
+    { tag: 4, name: "data", kind: "bytes" },
+    { tag: 5, name: "visibility", kind: "enum", optional: true },
+  ] },
 });
 
 /** Which modules there are, and how a gateway picks a provider for them. */
@@ -1509,6 +1831,8 @@ export const modules = Object.freeze([
   { id: 1, name: "Cards", choice: "hash_account", dynamic: false },
   { id: 11200, name: "Profiles", choice: "hash_account", dynamic: false },
   { id: 11201, name: "Privacy", choice: "hash_account", dynamic: false },
+  { id: 11273, name: "Saves", choice: "hash_account", dynamic: false },
+  { id: 11274, name: "Notifications", choice: "hash_account", dynamic: false },
   { id: 11202, name: "Accounts", choice: "hash_account", dynamic: false },
   { id: 11203, name: "Passwords", choice: "hash_account", dynamic: false },
   { id: 11210, name: "Friends", choice: "hash_account", dynamic: false },
@@ -1517,6 +1841,9 @@ export const modules = Object.freeze([
   { id: 11240, name: "Chat", choice: "hash_account", dynamic: false },
   { id: 11250, name: "Mail", choice: "hash_account", dynamic: false },
   { id: 11263, name: "Purchases", choice: "hash_account", dynamic: false },
+  { id: 11265, name: "Quests", choice: "hash_account", dynamic: false },
+  { id: 11266, name: "Loot", choice: "hash_account", dynamic: false },
+  { id: 11267, name: "Energy", choice: "hash_account", dynamic: false },
   { id: 11270, name: "Leaderboards", choice: "hash_account", dynamic: false },
   { id: 11271, name: "Seasons", choice: "hash_account", dynamic: false },
   { id: 11260, name: "Wallet", choice: "hash_account", dynamic: false },
@@ -1566,6 +1893,28 @@ export const Privacy = Object.freeze({
   request_erasure: { name: "Privacy.request_erasure", module: 11201, protocol: -406073712, request: messages.KitEmpty, reply: messages.KitOwnProfile },
   /** @type {Rpc<KitEmpty, void>} */
   cancel_erasure: { name: "Privacy.cancel_erasure", module: 11201, protocol: 1622218305, request: messages.KitEmpty, reply: null },
+});
+
+/** The protocols of module `Saves`. */
+export const Saves = Object.freeze({
+  /** @type {import("./view.js").View<KitListSaves, KitSaveSlots>} */
+  list: { name: "Saves.list", module: 11273, protocol: -454741703, request: messages.KitListSaves, reply: messages.KitSaveSlots, view: true },
+  /** @type {import("./view.js").View<KitReadSave, KitSave>} */
+  read: { name: "Saves.read", module: 11273, protocol: 266468011, request: messages.KitReadSave, reply: messages.KitSave, view: true },
+  /** @type {Rpc<KitWriteSave, KitSaveSlot>} */
+  write: { name: "Saves.write", module: 11273, protocol: 178523832, request: messages.KitWriteSave, reply: messages.KitSaveSlot },
+  /** @type {Rpc<KitRemoveSave, void>} */
+  remove: { name: "Saves.remove", module: 11273, protocol: 1904335875, request: messages.KitRemoveSave, reply: null },
+});
+
+/** The protocols of module `Notifications`. */
+export const Notifications = Object.freeze({
+  /** @type {import("./view.js").View<KitEmpty, KitPushDevices>} */
+  devices: { name: "Notifications.devices", module: 11274, protocol: 324112836, request: messages.KitEmpty, reply: messages.KitPushDevices, view: true },
+  /** @type {Rpc<KitPushRegistration, void>} */
+  register: { name: "Notifications.register", module: 11274, protocol: 1539209303, request: messages.KitPushRegistration, reply: null },
+  /** @type {Rpc<KitPushDeviceName, void>} */
+  unregister: { name: "Notifications.unregister", module: 11274, protocol: 1238974502, request: messages.KitPushDeviceName, reply: null },
 });
 
 /** The protocols of module `Accounts`. */
@@ -1744,6 +2093,32 @@ export const Purchases = Object.freeze({
   list: { name: "Purchases.list", module: 11263, protocol: 97723048, request: messages.KitPaging, reply: messages.KitPurchasePage, view: true },
 });
 
+/** The protocols of module `Quests`. */
+export const Quests = Object.freeze({
+  /** @type {import("./view.js").View<KitListQuests, KitQuestPage>} */
+  list: { name: "Quests.list", module: 11265, protocol: -753449636, request: messages.KitListQuests, reply: messages.KitQuestPage, view: true },
+  /** @type {Rpc<KitClaimQuest, KitPaid>} */
+  claim: { name: "Quests.claim", module: 11265, protocol: 1608773126, request: messages.KitClaimQuest, reply: messages.KitPaid },
+  /** @type {Rpc<KitEmpty, void>} */
+  check_in: { name: "Quests.check_in", module: 11265, protocol: -130113855, request: messages.KitEmpty, reply: null },
+});
+
+/** The protocols of module `Loot`. */
+export const Loot = Object.freeze({
+  /** @type {Rpc<KitLootTableId, KitLootOdds>} */
+  odds: { name: "Loot.odds", module: 11266, protocol: -1883608455, request: messages.KitLootTableId, reply: messages.KitLootOdds },
+  /** @type {Rpc<KitBuyDraws, KitDrawn>} */
+  buy: { name: "Loot.buy", module: 11266, protocol: 833639917, request: messages.KitBuyDraws, reply: messages.KitDrawn },
+});
+
+/** The protocols of module `Energy`. */
+export const Energy = Object.freeze({
+  /** @type {import("./view.js").View<KitEmpty, KitEnergyLevels>} */
+  levels: { name: "Energy.levels", module: 11267, protocol: -294164109, request: messages.KitEmpty, reply: messages.KitEnergyLevels, view: true },
+  /** @type {Rpc<KitRefillEnergy, KitEnergyLevel>} */
+  refill: { name: "Energy.refill", module: 11267, protocol: 680443645, request: messages.KitRefillEnergy, reply: messages.KitEnergyLevel },
+});
+
 /** The protocols of module `Leaderboards`. */
 export const Leaderboards = Object.freeze({
   /** @type {Rpc<KitReadBoard, KitStandings>} */
@@ -1776,6 +2151,8 @@ export const Wallet = Object.freeze({
 
 /** The protocols of module `Shop`. */
 export const Shop = Object.freeze({
+  /** @type {import("./view.js").View<KitPaging, KitOfferPage>} */
+  live_offers: { name: "Shop.live_offers", module: 11261, protocol: -4026812, request: messages.KitPaging, reply: messages.KitOfferPage, view: true },
   /** @type {Rpc<KitPaging, KitOfferPage>} */
   offers: { name: "Shop.offers", module: 11261, protocol: 377318311, request: messages.KitPaging, reply: messages.KitOfferPage },
   /** @type {Rpc<KitBuy, KitBought>} */
@@ -1862,6 +2239,19 @@ export const errors = Object.freeze({
     "PLAYER_BANNED": { module: 11200, code: 1120018, name: "PLAYER_BANNED", text: "The player is banned." },
     "NAME_LOCKED": { module: 11200, code: 1120019, name: "NAME_LOCKED", text: "Support staff have locked the name." },
     "MIXED_SCRIPTS": { module: 11200, code: 1120025, name: "MIXED_SCRIPTS", text: "A word of the name has letters of several scripts, or a letter has too many marks." },
+    "INVALID_COUNTER": { module: 11200, code: 1120026, name: "INVALID_COUNTER", text: "The counter's name is malformed or reserved, or the player has too many counters." },
+  }),
+  Saves: Object.freeze({
+    "SAVE_CONFLICT": { module: 11273, code: 1127301, name: "SAVE_CONFLICT", text: "The slot has another version; read it, and then merge or choose." },
+    "SAVE_READ_ONLY": { module: 11273, code: 1127302, name: "SAVE_READ_ONLY", text: "Only the server can change this slot." },
+    "SAVE_TOO_LARGE": { module: 11273, code: 1127303, name: "SAVE_TOO_LARGE", text: "The data is larger than the game allows." },
+    "TOO_MANY_SAVES": { module: 11273, code: 1127304, name: "TOO_MANY_SAVES", text: "The player has too many slots." },
+    "INVALID_SAVE_NAME": { module: 11273, code: 1127305, name: "INVALID_SAVE_NAME", text: "A slot's name has 1 to 64 ASCII letters, digits, underscores and hyphens." },
+    "NO_SUCH_SAVE": { module: 11273, code: 1127306, name: "NO_SUCH_SAVE", text: "The player has no slot of this name." },
+  }),
+  Notifications: Object.freeze({
+    "INVALID_PUSH_TOKEN": { module: 11274, code: 1127401, name: "INVALID_PUSH_TOKEN", text: "A push token has 1 to 4,096 visible ASCII characters." },
+    "INVALID_NOTIFICATION_KEY": { module: 11274, code: 1127402, name: "INVALID_NOTIFICATION_KEY", text: "The key of a notification has 1 to 80 bytes." },
   }),
   Accounts: Object.freeze({
     "WRONG_CREDENTIAL": { module: 11202, code: 1120201, name: "WRONG_CREDENTIAL", text: "The name, password, device secret or token is wrong." },
@@ -1944,6 +2334,24 @@ export const errors = Object.freeze({
     "REFUNDED": { module: 11263, code: 1126308, name: "REFUNDED", text: "The store has refunded or cancelled the purchase." },
     "TOO_MANY_RESTORES": { module: 11263, code: 1126309, name: "TOO_MANY_RESTORES", text: "This purchase has been restored too often; try again tomorrow." },
     "NOT_RESTORABLE": { module: 11263, code: 1126310, name: "NOT_RESTORABLE", text: "The catalog does not have this product as a non-consumable." },
+  }),
+  Quests: Object.freeze({
+    "NO_SUCH_QUEST": { module: 11265, code: 1126501, name: "NO_SUCH_QUEST", text: "The quest does not exist, or is not open to this player now." },
+    "NOT_FINISHED": { module: 11265, code: 1126502, name: "NOT_FINISHED", text: "The goal has not been reached in this period." },
+    "ALREADY_CLAIMED": { module: 11265, code: 1126503, name: "ALREADY_CLAIMED", text: "The reward has already been claimed in this period." },
+    "LOCKED": { module: 11265, code: 1126504, name: "LOCKED", text: "The player must first claim another quest, or own certain goods." },
+  }),
+  Loot: Object.freeze({
+    "NO_SUCH_TABLE": { module: 11266, code: 1126601, name: "NO_SUCH_TABLE", text: "The loot table does not exist, or is not open to this player now." },
+    "NOT_FOR_SALE": { module: 11266, code: 1126602, name: "NOT_FOR_SALE", text: "The table has no price, so only the game draws from it." },
+    "ODDS_CHANGED": { module: 11266, code: 1126603, name: "ODDS_CHANGED", text: "The price or the odds differ from those in the request; fetch the odds again." },
+    "INVALID_COUNT": { module: 11266, code: 1126604, name: "INVALID_COUNT", text: "The number of draws is 0, or too large for one request." },
+  }),
+  Energy: Object.freeze({
+    "NO_SUCH_ENERGY": { module: 11267, code: 1126701, name: "NO_SUCH_ENERGY", text: "The game has no such kind of energy." },
+    "NOT_ENOUGH_ENERGY": { module: 11267, code: 1126702, name: "NOT_ENOUGH_ENERGY", text: "The player has too little energy." },
+    "ENERGY_FULL": { module: 11267, code: 1126703, name: "ENERGY_FULL", text: "The player has no room for this much energy." },
+    "REFILL_CHANGED": { module: 11267, code: 1126704, name: "REFILL_CHANGED", text: "No refill is sold at the price and size in the request; read the levels again." },
   }),
   Leaderboards: Object.freeze({
     "NO_SUCH_BOARD": { module: 11270, code: 1127001, name: "NO_SUCH_BOARD", text: "The game has no board of this name." },

@@ -111,6 +111,8 @@ pub struct Accounts {
     banned: BannedIdentities,
     signups: Arc<Throttle>,
     reuses: metrics::Counter,
+    #[cfg(feature = "push")]
+    push: Option<crate::push::Store>,
     /// Set late, because the game's verifiers may hold this handle.
     verifier_names: Arc<OnceLock<Vec<String>>>,
 }
@@ -129,6 +131,8 @@ impl Accounts {
                 spellings: login_names::open(setup)?,
                 banned: BannedIdentities::open(setup)?,
                 signups: Arc::new(signups.named("rates.signups_per_hour")),
+                #[cfg(feature = "push")]
+                push: Common::open_if(setup, "push", crate::push::Store::open)?,
                 reuses: metrics::counter!("linkstead_kit_token_reuses_total"),
                 verifier_names: Arc::default(),
             })
@@ -183,7 +187,15 @@ impl Accounts {
         if devices.remove(at).device.method == GUEST {
             self.unlink(tx, account, GUEST)?;
         }
+        #[cfg(feature = "push")]
+        self.revoke_push_tokens(tx, account)?;
         self.common.action(tx, account, Action::RevokeDevice { id })
+    }
+
+    /// Removes all of them, since a push token does not show which login has registered it.
+    #[cfg(feature = "push")]
+    fn revoke_push_tokens(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
+        self.push.as_ref().map_or(Ok(()), |push| push.remove_all_devices(tx, account))
     }
 
     fn add_identity(&self, tx: &mut DbTx, account: &Account, new: &StoredIdentity) -> Result<()> {
@@ -236,6 +248,9 @@ impl Accounts {
 
     /// Ends the sessions on other connections. A session resumes without a credential, so it would outlast a revoked one.
     fn end_sessions(&self, tx: &mut DbTx, account: &Account, except: Option<&LinkRef>) -> Result<()> {
+        #[cfg(feature = "push")]
+        self.revoke_push_tokens(tx, account)?;
+
         let presence = &self.common.presence;
         for session in presence.sessions(tx, account)? {
             if except.is_none() || session.link.as_ref() != except {

@@ -11,7 +11,7 @@ use linkstead::crates::net::Tcp;
 use linkstead::crates::node::fetch::{Url, UrlError};
 use linkstead::crates::node::task::spawn_blocking;
 use linkstead::routes::http::header::{AUTHORIZATION, CONTENT_TYPE};
-use linkstead::routes::http::{HeaderValue, Request, Uri};
+use linkstead::routes::http::{HeaderValue, Request, StatusCode, Uri};
 
 use crate::common::error::misconfigured;
 use crate::settings::AnalyticsSettings;
@@ -85,9 +85,27 @@ impl Endpoint {
         })
     }
 
+    /// Halves a batch that is too large for the endpoint, since its retries would hold back all later events.
     async fn post(&self, text: String) -> Result<(), String> {
-        let (status, _) = self.url.send(&Tcp, self.head.clone().map(|()| text), self.timeout).await?;
-        if status.is_success() { Ok(()) } else { Err(format!("HTTP {status}")) }
+        let lines: Vec<_> = text.split_inclusive('\n').collect();
+        let mut unsent = vec![&lines[..]];
+        while let Some(part) = unsent.pop() {
+            let (status, _) =
+                self.url.send(&Tcp, self.head.clone().map(|()| part.concat()), self.timeout).await?;
+            match status {
+                StatusCode::PAYLOAD_TOO_LARGE if part.len() > 1 => {
+                    let (first, second) = part.split_at(part.len() / 2);
+                    unsent.extend([second, first]);
+                }
+                StatusCode::PAYLOAD_TOO_LARGE => {
+                    metrics::counter!("linkstead_kit_analytics_dropped_total", "cause" => "too_large")
+                        .increment(1);
+                }
+                _ if status.is_success() => {}
+                _ => return Err(format!("HTTP {status}")),
+            }
+        }
+        Ok(())
     }
 }
 

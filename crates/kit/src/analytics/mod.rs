@@ -129,6 +129,18 @@ impl Analytics {
     ///
     /// `TEXT_TOO_SHORT` for an empty name, and `TEXT_TOO_LONG` for one above 128 bytes.
     pub fn exposed(&self, tx: &mut DbTx, player: &Account, experiment: &str, variant: &str) -> Result<()> {
+        self.expose(tx, player, experiment, variant, &|_| false)
+    }
+
+    /// At the limit, the player leaves the oldest experiment that is not current.
+    pub(crate) fn expose(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        experiment: &str,
+        variant: &str,
+        is_current: &dyn Fn(&str) -> bool,
+    ) -> Result<()> {
         let group = Group::variant(experiment, variant, now_ms(tx))?;
         let Some(tracked) = self.track(tx, player)? else { return Ok(()) };
         if tracked.variants.iter().any(|earlier| earlier.experiment == experiment) {
@@ -144,7 +156,7 @@ impl Analytics {
         let variants = &mut self.players.get_or_default(tx, player)?.variants;
         variants.push(group);
         if variants.len() > VARIANTS_MAX {
-            variants.remove(0);
+            variants.remove(variants.iter().position(|it| !is_current(&it.experiment)).unwrap_or(0));
         }
         let properties = json!({ "experiment": experiment, "variant": variant });
         self.record(tx, player, "kit.exposure", properties.to_string())

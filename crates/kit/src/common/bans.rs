@@ -26,6 +26,8 @@ pub(super) fn refuses(action: Action<'_>) -> bool {
     match action {
         #[cfg(feature = "chat")]
         Action::SendLine { .. } | Action::DeleteLine { .. } => true,
+        #[cfg(feature = "saves")]
+        Action::WriteSave { .. } | Action::RemoveSave { .. } => true,
         Action::Rename { .. }
         | Action::FoundGuild { .. }
         | Action::ApplyToGuild { .. }
@@ -34,6 +36,10 @@ pub(super) fn refuses(action: Action<'_>) -> bool {
         | Action::Report { .. }
         | Action::ClaimMail { .. }
         | Action::Buy { .. }
+        | Action::ClaimQuest { .. }
+        | Action::Draw { .. }
+        | Action::RefillEnergy { .. }
+        | Action::RegisterPush { .. }
         | Action::JoinSeason { .. } => true,
         _ => false,
     }

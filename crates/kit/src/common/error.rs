@@ -49,6 +49,8 @@ pub enum KitError {
     NameLocked = 1_120_019,
     /// A word of the name has letters of several scripts, or a letter has too many marks.
     MixedScripts = 1_120_025,
+    /// The counter's name is malformed or reserved, or the player has too many counters.
+    InvalidCounter = 1_120_026,
 }
 
 /// Returns `error` unless the condition holds.

@@ -1,17 +1,20 @@
 //! The state and helpers that all parts share. It knows no part's records.
 
+pub(crate) mod audiences;
 mod bans;
 pub(crate) mod error;
 pub(crate) mod invitations;
 pub(crate) mod names;
 pub(crate) mod paging;
+#[cfg(any(feature = "rewards", feature = "counters"))]
+pub(crate) mod rows;
 pub(crate) mod spelling;
 pub(crate) mod text;
 pub(crate) mod throttle;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use linkstead::code;
 use linkstead::players::PersonalData;
@@ -35,9 +38,14 @@ pub(crate) struct Common {
     pub db: Db,
     pub presence: Presence,
     pub framework: PersonalData,
+    #[cfg(feature = "counters")]
+    pub counters: Option<crate::counters::Counters>,
     enabled: Arc<Enabled>,
     /// Set late and weak, because the game's hooks may hold the kit's handles.
     pub hooks: OnceLock<Weak<dyn Hooks>>,
+    /// For the check of its notifications. Weak, because it holds the part `push`.
+    #[cfg(feature = "energy")]
+    pub energy: OnceLock<Weak<crate::energy::Energy>>,
 }
 
 /// A part that stores data of players.
@@ -54,7 +62,7 @@ impl Common {
         setup.shared(|| {
             let missing =
                 |_| misconfigured("kit", "it is not added; call `.with(Kit::new())` on the builder");
-            let enabled = setup.settings().map_err(missing)?;
+            let enabled = setup.settings::<Enabled>().map_err(missing)?;
             let settings = setup.settings::<Settings>()?;
             // An embedded provider reads no configuration, so nothing has checked its settings yet.
             settings.check().map_err(linkstead::embedding::StartError::from)?;
@@ -64,8 +72,16 @@ impl Common {
                 db: setup.db()?,
                 presence,
                 framework: setup.personal_data()?,
+                #[cfg(feature = "counters")]
+                counters: enabled
+                    .0
+                    .contains("counters")
+                    .then(|| crate::counters::Counters::new(setup))
+                    .transpose()?,
                 enabled,
                 hooks: OnceLock::new(),
+                #[cfg(feature = "energy")]
+                energy: OnceLock::new(),
             }))
         })
     }
@@ -75,6 +91,11 @@ impl Common {
         let common = Self::open(setup)?;
         let why = format!("the part `{part}` is not enabled; add `.{part}()` after `Kit::new()`");
         if common.has(part) { Ok(common) } else { Err(misconfigured("kit", why)) }
+    }
+
+    /// Opens a part's handle if the game has enabled the part.
+    pub fn open_if<T>(setup: &Setup, part: &str, open: fn(&Setup) -> Result<T>) -> Result<Option<T>> {
+        if Self::open(setup)?.has(part) { open(setup).map(Some) } else { Ok(None) }
     }
 
     pub fn has(&self, part: &str) -> bool {
@@ -93,6 +114,11 @@ impl Common {
     pub fn action(&self, tx: &mut DbTx, account: &Account, action: Action<'_>) -> Result<()> {
         if bans::refuses(action) {
             self.require_not_banned(tx, account)?;
+        }
+
+        #[cfg(feature = "counters")]
+        if let Some(counters) = &self.counters {
+            counters.count_action(tx, account, action)?;
         }
         self.hooks()?.action(tx, account, action)
     }
@@ -138,6 +164,17 @@ pub(crate) fn now_ms(tx: &DbTx) -> u64 {
 /// Returns the game time after a delay.
 pub(crate) fn after_ms(tx: &DbTx, delay: Duration) -> u64 {
     now_ms(tx).saturating_add(millis(delay))
+}
+
+/// Makes a view run again at this time, unless it is 0 or beyond any clock.
+pub(crate) fn refresh_at(tx: &mut DbTx, unix_ms: u64) {
+    if (1..1 << 47).contains(&unix_ms) {
+        tx.refresh_at(time_of(unix_ms));
+    }
+}
+
+pub(crate) fn time_of(unix_ms: u64) -> SystemTime {
+    UNIX_EPOCH + Duration::from_millis(unix_ms)
 }
 
 pub(crate) fn millis(time: Duration) -> u64 {

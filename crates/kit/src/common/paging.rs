@@ -1,5 +1,6 @@
 //! The size and the cursor of a page.
 
+use linkstead::collections::{OrderedMap, RANGE_ENTRIES_MAX};
 use linkstead::prelude::*;
 use linkstead::transactions::DbError;
 
@@ -46,6 +47,19 @@ pub(crate) fn fit(entries: &mut Vec<impl prost::Message>) -> bool {
         bytes <= BYTES_MAX
     });
     entries.len() < count
+}
+
+/// Returns a player's entries as a JSON object.
+pub(crate) fn export_map<V: Record<Key = (Account, String)> + serde::Serialize>(
+    tx: &mut DbTx,
+    map: &OrderedMap<Account, String, V>,
+    player: &Account,
+) -> Result<serde_json::Value> {
+    let entries = all(|paging| {
+        let page = map.page(tx, player, Some(&paging.after), RANGE_ENTRIES_MAX)?;
+        Ok((page.entries, page.next.unwrap_or_default()))
+    })?;
+    Ok(entries.into_iter().map(|(key, value)| (key, serde_json::json!(value))).collect())
 }
 
 /// Reads all pages of a list. `read` returns a page's entries and its `next`.

@@ -58,7 +58,13 @@ pub struct ShopRequests(pub(crate) Shop);
 
 #[module(id = 11261, name = "Shop", choice = "hash_account", movable, errors(ShopError))]
 impl ShopRequests {
-    /// No view, because the offers change with the time.
+    /// Follows the start and the end of each sale. It needs a catalog that only reads.
+    #[view]
+    fn live_offers(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<OfferPage> {
+        self.0.offers(tx, player.account(), &page)
+    }
+
+    /// No view, because the game's catalog may store a player's offers.
     #[handler]
     async fn offers(&self, tx: &mut Tx, page: Paging) -> Result<OfferPage> {
         let player = tx.account().clone();

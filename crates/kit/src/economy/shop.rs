@@ -4,8 +4,9 @@ use linkstead::collections::OrderedMap;
 use linkstead::prelude::*;
 
 use super::{Entry, Holder, Ledger};
+use crate::common::audiences::Audiences;
 use crate::common::error::ensure;
-use crate::common::{now_ms, paging};
+use crate::common::{now_ms, paging, refresh_at};
 use crate::hooks::Action;
 use crate::messages::{Buy, Goods, Offer, OfferPage, Paging};
 
@@ -60,20 +61,28 @@ impl Buy {
 #[derive(Clone)]
 pub struct Shop {
     ledger: Ledger,
+    audiences: Audiences,
+    #[cfg(feature = "rewards")]
+    rewards: Option<crate::rewards::Rewards>,
     pub(super) purchases: OrderedMap<Account, String, Purchases>,
 }
 
 impl Shop {
     /// Returns the handle. Fails without [`Kit::economy`](crate::Kit::economy).
     pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self { ledger: Ledger::open(setup)?, purchases: setup.ordered_map()? })
+        Ok(Self {
+            ledger: Ledger::open(setup)?,
+            audiences: Audiences::open(setup)?,
+            #[cfg(feature = "rewards")]
+            rewards: crate::common::Common::open_if(setup, "rewards", crate::rewards::Rewards::open)?,
+            purchases: setup.ordered_map()?,
+        })
     }
 
     /// Returns a page of the offers that are on sale now.
     pub fn offers(&self, tx: &mut DbTx, player: &Account, page: &Paging) -> Result<OfferPage> {
         let count = self.ledger.common.page_size(page.count)?;
-        let mut offers = self.on_sale(tx, player)?;
-        offers.retain(|offer| offer.id > page.after);
+        let mut offers = self.on_sale(tx, player, |id| *id > page.after)?;
         offers.sort_by(|one, other| one.id.cmp(&other.id));
         let total = offers.len();
         offers.truncate(count);
@@ -94,7 +103,7 @@ impl Shop {
     /// Sells an offer once, if it still has the request's price and goods, and returns the goods.
     pub fn buy_as_seen(&self, tx: &mut DbTx, player: &Account, request: &Buy) -> Result<Vec<Goods>> {
         self.ledger.profiles.require_not_banned(tx, player)?;
-        let offer = self.on_sale(tx, player)?.into_iter().find(|it| it.id == request.offer);
+        let offer = self.on_sale(tx, player, |id| *id == request.offer)?.into_iter().next();
         let offer = offer.ok_or(ShopError::NotOnSale)?;
         ensure(offer.price == request.price, ShopError::PriceChanged)?;
         // No offer on sale is empty, so an empty list comes from a client that does not have the field.
@@ -104,21 +113,54 @@ impl Shop {
             ensure(before.count < offer.limit, ShopError::LimitReached)?;
             self.purchases.insert(tx, player, &offer.id, Purchases { count: before.count + 1, ..before })?;
         }
+
+        let goods = self.exchange(tx, player, offer)?;
+        self.ledger.common.action(tx, player, Action::Buy { offer: &request.offer })?;
+        Ok(goods)
+    }
+
+    fn exchange(&self, tx: &mut DbTx, player: &Account, offer: Offer) -> Result<Vec<Goods>> {
+        #[cfg(feature = "rewards")]
+        if let Some(rewards) = &self.rewards {
+            let Offer { id, price, goods, .. } = &offer;
+            let payout = crate::rewards::Payout { origin: "shop", reference: id, price, goods };
+            return rewards.pay_out(tx, player, payout).map(|paid| [paid.goods, paid.mailed].concat());
+        }
+
+        let price_moves = offer.price.len();
         let buyer = Holder::player(player);
         let entry = Entry::new("shop", &offer.id).transfer(&buyer, &Holder::sink("shop"), offer.price);
         let mut posted =
             self.ledger.post(tx, &entry.transfer(&Holder::source("shop"), &buyer, offer.goods))?;
-        self.ledger.common.action(tx, player, Action::Buy { offer: &offer.id })?;
-        Ok(posted.goods.split_off(request.price.len()))
+        Ok(posted.goods.split_off(price_moves))
     }
 
-    fn on_sale(&self, tx: &mut DbTx, player: &Account) -> Result<Vec<Offer>> {
+    fn on_sale(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        is_wanted: impl Fn(&String) -> bool,
+    ) -> Result<Vec<Offer>> {
         let now = now_ms(tx);
         let mut offers = self.ledger.catalog.offers(tx, player)?;
         // An empty cell of a spreadsheet must not charge players for nothing.
-        offers.retain(|offer| !offer.goods.is_empty());
-        offers.retain(|offer| offer.from_ms <= now && (offer.until_ms == 0 || now < offer.until_ms));
-        Ok(offers)
+        offers.retain(|offer| !offer.goods.is_empty() && is_wanted(&offer.id));
+        offers.sort_by_key(|offer| offer.audience.is_empty());
+
+        let mut on_sale = Vec::new();
+        let mut targeted = std::collections::BTreeSet::new();
+        for mut offer in offers {
+            refresh_at(tx, offer.from_ms);
+            refresh_at(tx, offer.until_ms);
+            let is_open = offer.from_ms <= now && (offer.until_ms == 0 || now < offer.until_ms);
+            let audience = std::mem::take(&mut offer.audience);
+            if is_open && !targeted.contains(&offer.id) && self.audiences.includes(tx, player, &audience)? {
+                // An audience's offer replaces the later ones with its id.
+                targeted.extend((!audience.is_empty()).then(|| offer.id.clone()));
+                on_sale.push(offer);
+            }
+        }
+        Ok(on_sale)
     }
 
     /// Only a later start resets the count, or two providers with different catalogs would reset it in turns.

@@ -30,6 +30,8 @@ pub(super) const INVITATIONS: Requests = &[
 
 pub(super) const SEARCHES: Requests = &[
     crate::profiles::ProfileRequests::SEARCH.name,
+    #[cfg(feature = "loot")]
+    crate::loot::LootRequests::ODDS.name,
     #[cfg(feature = "guilds")]
     crate::guilds::GuildRequests::SEARCH.name,
 ];
@@ -67,9 +69,25 @@ pub(super) const POSTINGS: Requests = &[
     crate::economy::ShopRequests::BUY.name,
     #[cfg(feature = "economy")]
     crate::economy::TradeRequests::PUT.name,
+    #[cfg(feature = "loot")]
+    crate::loot::LootRequests::BUY.name,
+    #[cfg(feature = "energy")]
+    crate::energy::EnergyRequests::REFILL.name,
+];
+
+pub(super) const SAVE_WRITES: Requests = &[
+    #[cfg(feature = "saves")]
+    crate::saves::SaveRequests::WRITE.name,
+];
+
+pub(super) const SAVE_READS: Requests = &[
+    #[cfg(feature = "saves")]
+    crate::saves::SaveRequests::READ.name,
 ];
 
 pub(super) const ATTEMPTS: Requests = &[
+    #[cfg(feature = "push")]
+    crate::push::PushRequests::REGISTER.name,
     #[cfg(feature = "accounts")]
     crate::accounts::AccountRequests::LINK.name,
     #[cfg(feature = "accounts")]

@@ -45,6 +45,12 @@ impl Gate {
         for name in disabled.iter().chain(&settings.disabled) {
             rules.insert(find(requests, name).map_err(StartError::from)?, None);
         }
+
+        // A game that has hidden its offers predates their view.
+        #[cfg(feature = "economy")]
+        if let Some(None) = rules.get(crate::economy::ShopRequests::OFFERS.name) {
+            rules.insert(crate::economy::ShopRequests::LIVE_OFFERS.name, None);
+        }
         Ok(Self(rules))
     }
 }
@@ -66,6 +72,14 @@ fn own_rates(rates: &Rates) -> Vec<Class> {
         (REPORTS, Throttle::per_hour(rates.reports_per_hour).named("rates.reports_per_hour")),
         (EXPORTS, Throttle::per_hour(rates.exports_per_hour).named("rates.exports_per_hour")),
         (RECEIPTS, Throttle::per_minute(rates.receipts_per_minute).named("rates.receipts_per_minute")),
+        (
+            classes::SAVE_WRITES,
+            Throttle::per_minute(rates.save_writes_per_minute).named("rates.save_writes_per_minute"),
+        ),
+        (
+            classes::SAVE_READS,
+            Throttle::per_minute(rates.save_reads_per_minute).named("rates.save_reads_per_minute"),
+        ),
         (ATTEMPTS, Throttle::per_minute(rates.attempts_per_minute).named("rates.attempts_per_minute")),
     ]
 }

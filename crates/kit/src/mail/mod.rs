@@ -118,6 +118,8 @@ pub struct Mail {
     ids: AutoKey,
     expiry: Timer<u64>,
     links: Links,
+    #[cfg(feature = "push")]
+    notifier: Option<crate::push::MailNotifier>,
     #[cfg(feature = "economy")]
     ledger: Option<crate::economy::Ledger>,
 }
@@ -138,6 +140,8 @@ impl Mail {
                 ids: setup.auto_key("kit_letter")?,
                 expiry: setup.timer("kit_letter_expiry", expire)?,
                 links: setup.links(),
+                #[cfg(feature = "push")]
+                notifier: Common::open_if(setup, "push", crate::push::MailNotifier::open)?,
                 #[cfg(feature = "economy")]
                 ledger: Common::open(setup)?
                     .has("economy")
@@ -186,6 +190,10 @@ impl Mail {
         }
         self.remove_private(tx, &dropped)?;
         self.common.presence.push_all(tx, &recipients, &MailArrived { id: entry.id })?;
+        #[cfg(feature = "push")]
+        if let Some(notifier) = self.notifier.as_ref().filter(|_| self.common.settings.push.mail) {
+            notifier.notify(tx, &recipients, entry.id, &draft.content.subject)?;
+        }
         Ok(entry.id)
     }
 

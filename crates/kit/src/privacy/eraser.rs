@@ -44,10 +44,10 @@ impl Eraser {
         let common = Common::open(setup)?;
         let mut parts: Parts = vec![("former_names", Box::new(Profiles::open(setup)?))];
         macro_rules! add {
-            ($($name:literal => $handle:ty,)*) => {$(
-                #[cfg(feature = $name)]
-                if common.has($name) {
-                    parts.push(($name, Box::new(<$handle>::open(setup)?)));
+            ($($feature:literal => $handle:ty,)*) => {$(
+                #[cfg(feature = $feature)]
+                if let Some(part) = Some($feature.trim_end_matches("-core")).filter(|part| common.has(part)) {
+                    parts.push((part, Box::new(<$handle>::open(setup)?)));
                 }
             )*};
         }
@@ -57,11 +57,20 @@ impl Eraser {
             "guilds" => crate::guilds::Guilds,
             "friends" => crate::friends::Friends,
             "chat" => crate::chat::Chat,
+            "saves" => crate::saves::Saves,
             "leaderboards" => crate::leaderboards::Store,
             "mail" => crate::mail::Mail,
+            "push" => crate::push::Push,
+            "counters" => crate::counters::Counters,
+            "quests" => crate::quests::Quests,
+            "loot" => crate::loot::Loot,
+            "energy" => crate::energy::Energy,
+            "segments" => crate::segments::Segments,
             // Before the goods, so that a reversed refund cannot return any afterwards.
-            "purchases" => crate::purchases::Purchases,
+            "purchases-core" => crate::purchases::Purchases,
             "economy" => crate::economy::Economy,
+            // After the goods, whose removal emits events.
+            "analytics" => crate::analytics::Analytics,
         }
         Ok(Self {
             common,

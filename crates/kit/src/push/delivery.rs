@@ -109,6 +109,13 @@ impl Dispatcher {
     }
 
     fn run_hook(&self, tx: &mut DbTx, player: &Account, pending: &Pending) -> Result<Option<Notification>> {
+        #[cfg(feature = "energy")]
+        if let Some(energy) = self.store.common.energy.get().and_then(std::sync::Weak::upgrade)
+            && energy.is_outdated(tx, player, &pending.key)?
+        {
+            return Ok(None);
+        }
+
         let hooks = self.store.common.hooks()?;
         let filtered = tx.nested(|tx| {
             let notification = hooks.notification(tx, player, &pending.key, pending.notification.clone())?;

@@ -23,7 +23,7 @@ pub(super) struct PushRecord {
     pub pending: Vec<Pending>,
 }
 
-#[derive(Clone, PartialEq, prost::Message, Shape, serde::Serialize)]
+#[derive(Clone, PartialEq, prost::Message, Shape)]
 pub(super) struct Device {
     #[prost(string, tag = "1")]
     pub name: String,
@@ -164,8 +164,10 @@ impl PlayerData for Push {
             let due_ms = millis(it.id.due().duration_since(UNIX_EPOCH).unwrap_or_default());
             json!({ "key": it.key, "due_ms": due_ms, "notification": it.notification })
         };
+        let devices =
+            record.devices.iter().map(|it| json!({ "device": it.name, "registered_ms": it.registered_ms }));
         Ok(
-            json!({ "devices": record.devices, "pending": Vec::from_iter(record.pending.iter().map(describe)) }),
+            json!({ "devices": Vec::from_iter(devices), "pending": Vec::from_iter(record.pending.iter().map(describe)) }),
         )
     }
 

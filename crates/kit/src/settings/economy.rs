@@ -19,6 +19,8 @@ section! {
         audit_interval: Time = Time::secs(DAY), TIMES;
         /// The time after which a scheduled audit replays all postings again.
         full_audit_interval: Time = Time::secs(30 * DAY), TIMES;
+        /// The subject of a letter with the part of a reward that did not fit into the inventory.
+        overflow_subject: String = "Your inventory was full".to_owned();
         /// Open trades per player.
         trades_max: u64 = 10, 1..=20;
         /// Goods on one side of a trade.

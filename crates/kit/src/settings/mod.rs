@@ -6,8 +6,11 @@ use linkstead::embedding::BadSetting;
 use linkstead::settings::Time;
 
 pub use self::accounts::AccountSettings;
+pub use self::analytics::AnalyticsSettings;
 pub use self::economy::EconomySettings;
 pub use self::purchases::PurchaseSettings;
+pub use self::push::PushSettings;
+pub use self::saves::SaveSettings;
 
 const DAY: u64 = 86_400;
 
@@ -41,8 +44,11 @@ macro_rules! section {
 
 // After the macro, which they use.
 mod accounts;
+mod analytics;
 mod economy;
 mod purchases;
+mod push;
+mod saves;
 
 /// The range of a time that is added to the game clock.
 const TIMES: RangeInclusive<Time> = Time::secs(1)..=Time::secs(3_650 * DAY);
@@ -86,6 +92,12 @@ section! {
         purchases: PurchaseSettings = PurchaseSettings::default();
         /// `[game.kit.leaderboards]`
         leaderboards: BoardSettings = BoardSettings::default();
+        /// `[game.kit.push]`
+        push: PushSettings = PushSettings::default();
+        /// `[game.kit.saves]`
+        saves: SaveSettings = SaveSettings::default();
+        /// `[game.kit.analytics]`
+        analytics: AnalyticsSettings = AnalyticsSettings::default();
     }
 }
 
@@ -98,11 +110,11 @@ section! {
         lines_per_minute: u32 = 60;
         /// Chat lines. Unless it is set, 60 times `lines_per_minute`.
         lines_per_day: Option<u32> = None;
-        /// Purchases in the shop and changes of a trade's goods, together. Unless it is set, twice `requests_per_minute`.
+        /// Purchases of offers, draws and refills, and changes of a trade's goods, together. Unless it is set, twice `requests_per_minute`.
         ledger_requests_per_day: Option<u32> = None;
         /// Friend requests, applications, invitations and new trades.
         invitations_per_minute: u32 = 30;
-        /// Searches by name.
+        /// Searches by name, and requests for the odds of loot.
         searches_per_minute: u32 = 60;
         /// Reads of leaderboards.
         rankings_per_minute: u32 = 120;
@@ -124,6 +136,10 @@ section! {
         receipts_per_minute: u32 = 30;
         /// Receipts of store purchases. Unless it is set, 20 times `receipts_per_minute`.
         receipts_per_day: Option<u32> = None;
+        /// Writes of cloud saves.
+        save_writes_per_minute: u32 = 30;
+        /// Reads of the data of cloud saves.
+        save_reads_per_minute: u32 = 120;
     }
 }
 
@@ -240,6 +256,9 @@ impl Settings {
         self.economy.check_ranges()?;
         self.purchases.check_ranges()?;
         self.leaderboards.check_ranges()?;
+        self.push.check_ranges()?;
+        self.saves.check_ranges()?;
+        self.analytics.check()?;
         check_range("name_min", self.name_min, 1..=self.name_max)?;
         check_range("mail.life", self.mail.life, *TIMES.start()..=self.mail.life_max)
     }

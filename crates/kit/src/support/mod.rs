@@ -6,6 +6,8 @@
 
 #[cfg(feature = "accounts")]
 mod accounts;
+#[cfg(feature = "analytics")]
+mod analytics;
 #[cfg(feature = "chat")]
 mod chat;
 #[cfg(feature = "economy")]
@@ -20,6 +22,8 @@ mod players;
 mod privacy;
 #[cfg(feature = "purchases-core")]
 mod purchases;
+#[cfg(feature = "saves")]
+mod saves;
 mod summaries;
 
 use linkstead::prelude::*;
@@ -55,6 +59,12 @@ pub(crate) fn add_to(builder: Builder, enabled: &Enabled) -> Builder {
     #[cfg(feature = "accounts")]
     let builder =
         if enabled.0.contains("accounts") { builder.module(accounts::AccountSupport::open) } else { builder };
+    #[cfg(feature = "analytics")]
+    let builder = if enabled.0.contains("analytics") {
+        builder.module(analytics::AnalyticsSupport::open)
+    } else {
+        builder
+    };
     #[cfg(feature = "guilds")]
     let builder =
         if enabled.0.contains("guilds") { builder.module(guilds::GuildSupport::open) } else { builder };
@@ -77,6 +87,9 @@ pub(crate) fn add_to(builder: Builder, enabled: &Enabled) -> Builder {
     } else {
         builder
     };
+    #[cfg(feature = "saves")]
+    let builder =
+        if enabled.0.contains("saves") { builder.module(saves::SaveSupport::open) } else { builder };
     builder
 }
 

@@ -164,6 +164,7 @@ impl World {
 #[derive(Default)]
 struct Collector {
     status: watch::Sender<Option<StatusCode>>,
+    body_bytes_max: std::sync::OnceLock<usize>,
     received: watch::Sender<Vec<String>>,
     accepted: watch::Sender<Vec<String>>,
 }
@@ -180,6 +181,9 @@ impl Collector {
                 [&headers["authorization"], &headers["content-type"]],
                 ["Bearer key", "application/x-ndjson"]
             );
+            if served.body_bytes_max.get().is_some_and(|max| body.len() > *max) {
+                return StatusCode::PAYLOAD_TOO_LARGE;
+            }
             let status = *served.status.borrow();
             served.received.send_modify(|batches| batches.push(body.clone()));
             let Some(status) = status else { return std::future::pending().await };
@@ -325,6 +329,15 @@ async fn silent_endpoint_gets_the_same_ids_again() -> testing::Result {
     let accepted = arrived(&collector.accepted, "step", 200).await?;
     assert_eq!(numbers(&accepted), Vec::from_iter(0..200));
     assert!(first.iter().all(|event| accepted.contains(event)));
+    Ok(())
+}
+
+#[tokio::test]
+async fn batch_is_split_to_fit_the_endpoint() -> testing::Result {
+    let (collector, world) = Collector::start(Some(StatusCode::OK), ("timeout", "10s")).await?;
+    collector.body_bytes_max.set(2_000).unwrap();
+    world.game(0).steps(0..100).await?;
+    assert_eq!(numbers(&arrived(&collector.accepted, "step", 100).await?), Vec::from_iter(0..100));
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod accounts;
+mod analytics;
 mod bans;
 mod cached_top;
 mod chat;
@@ -18,7 +19,10 @@ mod passwords;
 mod plugin;
 mod privacy;
 mod profiles;
+mod progression;
 mod purchases;
+mod push;
+mod saves;
 mod seasons;
 mod support;
 mod trades;

@@ -97,8 +97,8 @@ fn reference_lists_every_setting_with_its_default() -> testing::Result {
             None => {
                 let (_, rest) = page.split_once(&format!("| `{}` | `", &key[1..])).expect(&key);
                 let mut listed: serde_json::Value = serde_json::from_str(rest.split('`').next().unwrap())?;
-                if let Some(time) = listed.as_str() {
-                    listed = time.parse::<linkstead::settings::Time>()?.to_string().into();
+                if let Some(Ok(time)) = listed.as_str().map(str::parse::<linkstead::settings::Time>) {
+                    listed = time.to_string().into();
                 }
                 assert_eq!(listed, value, "{key}");
             }

@@ -377,14 +377,15 @@ async fn bad_input_is_refused() -> Result {
 }
 
 #[simulated]
-async fn erasure_removes_the_exported_tokens_and_texts() -> Result {
+async fn erasure_removes_the_tokens_and_texts() -> Result {
     let (world, _) = World::recorded(&[]).await?;
     let ann = world.cluster.player("ann").await?;
     register(&ann, "secret phone", "secret-token").await?;
     world.schedule("ann", "secret plan", 100_000).await?;
 
     let exported = &crate::privacy::export(&ann).await?["push"];
-    assert_eq!(exported["devices"][0]["token"], "secret-token");
+    assert_eq!(exported["devices"][0]["device"], "secret phone");
+    assert!(!exported.to_string().contains("secret-token"));
     assert_eq!(exported["pending"][0]["notification"]["title"], "secret plan");
 
     ann.request(PrivacyRequests::REQUEST_ERASURE, empty()).await?;

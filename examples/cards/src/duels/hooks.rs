@@ -12,7 +12,7 @@ use linkstead_kit::economy::{Entry, Holder};
 use linkstead_kit::mail::{Draft, MailError};
 use linkstead_kit::messages::Goods;
 
-use super::{Duels, FEE, LIVE, SLOW, account};
+use super::{Duels, ENERGY, FEE, LIVE, SLOW, WINS, account};
 use crate::collection::{COINS, pay};
 use crate::messages::{DuelSetup, DuelSummary};
 use crate::ranking::{RATING, next_rating};
@@ -43,19 +43,26 @@ impl Duels {
     fn charge(&self, tx: &mut DbTx, entrant: &mut Entrant) -> Result<()> {
         let player = account(&entrant.account)?;
         self.check_entry(tx, &player, &entrant.payload()?)?;
+        self.energy.spend(tx, &player, ENERGY, 1)?;
         entrant.fee = FEE;
         pay(&self.ledger, tx, &player, "duels", FEE)
     }
 
     fn refund(&self, tx: &mut DbTx, match_id: u64, player: &str, fee: u64) -> Result<()> {
         self.pay_out(tx, match_id, player, fee)?;
+        match self.energy.grant(tx, &account(player)?, ENERGY, 1) {
+            // The player is erased, or has no room for it.
+            Ok(_) | Err(Error::Game { .. }) => {}
+            Err(error) => return Err(error),
+        }
+
         let letter = Draft::new(format!("Duel {match_id} was cancelled"));
         self.notify(tx, player, &letter.body(format!("You got your {fee} coins back.")))
     }
 
     fn report_removal(&self, tx: &mut DbTx, party: &Removal) -> Result<()> {
         let body = match party.cause {
-            RemovalCause::EntryRefused(_) => "You no longer have the cards or the coins.",
+            RemovalCause::EntryRefused(_) => "You no longer have the cards, the coins or the energy.",
             RemovalCause::Absent => "Your connection was lost.",
             _ => "No opponent was found.",
         };
@@ -83,6 +90,7 @@ impl Duels {
                 None => ("drew", 0.5, seats[seat].fee),
             };
             let rating = next_rating(ratings[seat], ratings[1 - seat], score);
+            self.counters.add(tx, player, WINS, u64::from(winner == Some(seat as u32)))?;
             self.boards.submit(tx, RATING, player, rating.into())?;
             self.pay_out(tx, *match_id, player.as_str(), coins)?;
             let body = format!("You got {coins} coins, and your rating is {rating}.");

@@ -6,7 +6,9 @@ mod rules;
 use linkstead::arena::{Arena, Party, Refusal};
 use linkstead::data::{Data, Live};
 use linkstead::prelude::*;
+use linkstead_kit::counters::Counters;
 use linkstead_kit::economy::{Holder, Ledger};
+use linkstead_kit::energy::{Energy, EnergyError};
 use linkstead_kit::leaderboards::Leaderboards;
 use linkstead_kit::mail::Mail;
 use linkstead_kit::messages::Profile;
@@ -23,10 +25,14 @@ const LIVE: &str = "live";
 const SLOW: &str = "slow";
 const DECK_SIZE: usize = 3;
 const FEE: u64 = 10;
+const ENERGY: &str = "duels";
+pub(crate) const WINS: &str = "wins";
 
 pub struct Duels {
     arena: Arena<Duel>,
     ledger: Ledger,
+    energy: Energy,
+    counters: Counters,
     boards: Leaderboards,
     profiles: Profiles,
     mail: Mail,
@@ -38,6 +44,8 @@ impl Duels {
         Ok(Self {
             arena: setup.arena()?,
             ledger: Ledger::open(setup)?,
+            energy: Energy::open(setup)?,
+            counters: Counters::open(setup)?,
             boards: Leaderboards::open(setup)?,
             profiles: Profiles::open(setup)?,
             mail: Mail::open(setup)?,
@@ -45,7 +53,7 @@ impl Duels {
         })
     }
 
-    /// Checks that a player owns the deck and can pay the fee.
+    /// Checks that a player owns the deck, and has the fee and the energy.
     fn check_entry(&self, tx: &mut DbTx, player: &Account, deck: &Deck) -> Result<()> {
         let holder = Holder::player(player);
         let data = self.data.current(tx)?;
@@ -60,6 +68,9 @@ impl Duels {
         }
         if self.ledger.balance(tx, &holder, COINS)? < FEE {
             return Err(CardError::NotEnoughCoins.into());
+        }
+        if self.energy.get(tx, player, ENERGY)?.amount == 0 {
+            return Err(EnergyError::NotEnoughEnergy.into());
         }
         Ok(())
     }

@@ -15,7 +15,8 @@ use linkstead::testing::{Cluster, Player, Result, simulated};
 use linkstead_kit::economy::{TradeError, TradeRequests};
 use linkstead_kit::guilds::GuildRequests;
 use linkstead_kit::mail::MailRequests;
-use linkstead_kit::messages::{FoundGuild, Goods, LetterId, Paging, PlayerId, PutGoods};
+use linkstead_kit::messages::{ClaimQuest, FoundGuild, Goods, LetterId, Paging, PlayerId, PutGoods};
+use linkstead_kit::quests::QuestRequests;
 
 async fn claim_welcome(player: &Player) -> Result {
     let inbox = player.request(MailRequests::INBOX, Paging::default()).await?;
@@ -36,17 +37,29 @@ async fn guild_is_founded_only_with_its_price() -> Result {
 }
 
 #[simulated]
-async fn welcome_coins_buy_ten_packs() -> Result {
+async fn third_pack_finishes_a_quest_and_starts_the_experiment() -> Result {
     let cluster = Cluster::start(cards::provider).await?;
-    let ann = cluster.player("ann").await?;
-    claim_welcome(&ann).await?;
-    let open = || ann.request_once(Cards::OPEN_PACK, OpenPack::default());
-    for _ in 0..10 {
-        open().await?;
+    let mut prices = std::collections::BTreeSet::new();
+    for name in ["ann", "bob", "cat", "dan", "eve", "fay"] {
+        let player = cluster.player(name).await?;
+        claim_welcome(&player).await?;
+        let open = |price| player.request_once(Cards::OPEN_PACK, OpenPack { price, ..OpenPack::default() });
+        for _ in 0..3 {
+            open(20).await?;
+        }
+        player.request_once(QuestRequests::CLAIM, ClaimQuest::default().with_quest("packs")).await?;
+
+        let price = player.request(Cards::COLLECTION, ()).await?.pack_price;
+        for _ in 0..160 / price {
+            open(price).await?;
+        }
+        assert!(open(price).await.is_err_and(|error| error.is(CardError::NotEnoughCoins)));
+        let cards = player.request(Cards::COLLECTION, ()).await?.cards;
+        assert_eq!(cards.iter().map(|card| u64::from(card.count)).sum::<u64>(), 3 * (3 + 160 / price));
+        assert!(cards.iter().any(|card| card.name == "Crown" && card.count > 0), "its pity is 30 cards");
+        prices.insert(price);
     }
-    assert!(open().await.is_err_and(|error| error.is(CardError::NotEnoughCoins)));
-    let collection = ann.request(Cards::COLLECTION, ()).await?;
-    assert_eq!(collection.cards.iter().map(|card| card.count).sum::<u32>(), 30);
+    assert_eq!(prices, [15, 20].into());
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! Opens data in format 1 of the kit's tables. Never regenerate `kit-v1.tar.gz`. It has a store export of four guests,
 //! one guest's saved login, and that guest's data as the kit exported it then. `kit-dependents-v1.tar.gz` is the same
-//! game after its switch to dependent records and further play.
+//! game after its switch to dependent records and further play. `kit-progression-v1.tar.gz` is another game, with
+//! quests, loot, energy, an experiment, a cloud save, a push token and analytics.
 
 use std::process::Command;
 
@@ -21,6 +22,11 @@ async fn data_of_format_1_opens_whole() -> Result {
 #[tokio::test]
 async fn dependent_records_of_format_1_open_whole() -> Result {
     opens_whole("kit-dependents-v1").await
+}
+
+#[tokio::test]
+async fn progression_of_format_1_opens_whole() -> Result {
+    opens_whole("kit-progression-v1").await
 }
 
 async fn opens_whole(name: &str) -> Result {

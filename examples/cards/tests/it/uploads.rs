@@ -32,9 +32,6 @@ async fn upload_of_one_table_undoes_no_change_of_another() -> Result {
     assert_eq!(publish(&upload(&cluster, "cards.csv", &all).await?).await?["state"], "published");
 
     let broken = upload(&cluster, "cards.csv", &cards("Ember")).await?;
-    assert!(
-        broken["errors"][0]["text"].to_string().contains(r#"the stored row has the key \"crown\""#),
-        "{broken}"
-    );
+    assert!(broken["errors"].to_string().contains(r#"the stored row has the key \"crown\""#), "{broken}");
     Ok(())
 }

@@ -23,7 +23,7 @@ use crate::world::{empty, refused};
 const SENDER: &str = "push@example.com";
 
 /// An RSA key in PEM, which ring cannot generate.
-static KEY: LazyLock<String> = LazyLock::new(|| {
+pub static KEY: LazyLock<String> = LazyLock::new(|| {
     let output = Command::new("openssl")
         .args(["genpkey", "-algorithm", "RSA"])
         .output()

@@ -1,7 +1,7 @@
 //! Store purchases on two providers. The stores are a private certificate chain and a mock on loopback.
 
 mod app_store;
-mod google_play;
+pub mod google_play;
 mod restores;
 
 use linkstead::client::Error;

@@ -1,0 +1,129 @@
+//! The counters that the kit's own actions advance, and the check of a counter's name in a table.
+
+use linkstead::data::{Check, Data};
+use linkstead::identifiers::AppVersion;
+use linkstead::players::{SessionHooks, SessionInfo};
+use linkstead::prelude::*;
+
+use super::{Counters, KIT_PREFIX, is_counter_name};
+use crate::hooks::Action;
+
+pub(crate) const CHECK_INS: &str = "kit.check_ins";
+pub(crate) const LOGINS: &str = "kit.logins";
+const PLAIN: [&str; 7] =
+    [CHECK_INS, LOGINS, "kit.friends", "kit.guilds", "kit.parties", "kit.lines", "kit.trades"];
+/// These also have a counter for each subject, such as `kit.draws.pack`.
+const BY_SUBJECT: [&str; 6] =
+    ["kit.buys", "kit.purchases", "kit.scores", "kit.claims", "kit.draws", "kit.energy"];
+
+/// The argument of [`Kit::counter_names`](crate::Kit::counter_names).
+pub(super) struct CounterNames(pub &'static [&'static str]);
+
+pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
+    if !is_counter_name(name) {
+        let text = format!(
+            "{name:.64?} is no counter: a name has at most 128 bytes, and no space or any of < > = ! / | ; ,"
+        );
+        return check.require(false, column, text);
+    }
+
+    if name.starts_with(KIT_PREFIX) {
+        let is_of =
+            |base: &&str| name.strip_prefix(*base).is_some_and(|it| it.is_empty() || it.starts_with('.'));
+        if !PLAIN.contains(&name) && !BY_SUBJECT.iter().any(is_of) {
+            let known = [&PLAIN[..], &BY_SUBJECT].concat().join(", ");
+            check.require(false, column, format_args!("the kit has no counter {name:?}; use one of {known}"));
+        }
+        let text = format!("{name:?} ends with a loot table, kind of energy or group that does not exist");
+        return check.require(has_subject(check.data(), name), column, text);
+    }
+
+    let declared: Vec<&str> = check.context::<CounterNames>().flat_map(|names| names.0).copied().collect();
+    if !declared.is_empty() && !declared.contains(&name) {
+        check.require(
+            false,
+            column,
+            format_args!("the game has no counter {name:?}; use one of {:.500}", declared.join(", ")),
+        );
+    }
+}
+
+/// Accepts the subjects that are not in the kit's tables, such as offers.
+fn has_subject(data: &Data, name: &str) -> bool {
+    type Exists = fn(&Data, &str) -> bool;
+    let subjects: &[(&str, Exists)] = &[
+        #[cfg(feature = "quests")]
+        ("kit.claims.", crate::quests::has_group),
+        #[cfg(feature = "loot")]
+        ("kit.draws.", crate::loot::has_table),
+        #[cfg(feature = "energy")]
+        ("kit.energy.", crate::energy::has_kind),
+    ];
+    subjects
+        .iter()
+        .all(|(prefix, exists)| name.strip_prefix(prefix).is_none_or(|subject| exists(data, subject)))
+}
+
+impl Counters {
+    pub(crate) fn count_action(&self, tx: &mut DbTx, player: &Account, action: Action<'_>) -> Result<()> {
+        let (name, subject, amount) = match action {
+            Action::AddFriend { .. } => ("kit.friends", "", 1),
+            Action::JoinGuild { .. } => ("kit.guilds", "", 1),
+            Action::JoinParty { .. } => ("kit.parties", "", 1),
+            #[cfg(feature = "chat")]
+            Action::SendLine { .. } => ("kit.lines", "", 1),
+            Action::CompleteTrade { .. } => ("kit.trades", "", 1),
+            Action::Buy { offer } => ("kit.buys", offer, 1),
+            #[cfg(feature = "purchases-core")]
+            Action::Purchase { purchase } => ("kit.purchases", purchase.product.as_str(), 1),
+            Action::SubmitScore { board, .. } => ("kit.scores", board, 1),
+            Action::ClaimQuest { group, .. } => ("kit.claims", group, 1),
+            Action::Draw { table, count } => ("kit.draws", table, count),
+            Action::SpendEnergy { energy, amount } => ("kit.energy", energy, amount),
+            _ => return Ok(()),
+        };
+
+        if let Action::AddFriend { other } | Action::CompleteTrade { other, .. } = action {
+            self.count(tx, other, name, amount)?;
+        }
+        if !subject.is_empty() {
+            self.count(tx, player, &format!("{name}.{subject}"), amount)?;
+        }
+        self.count(tx, player, name, amount)
+    }
+
+    /// Advances one of the kit's counters if a table names it, so that the others cost no write.
+    pub(crate) fn count(&self, tx: &mut DbTx, player: &Account, name: &str, amount: u32) -> Result<()> {
+        let data = self.data.current(tx)?;
+        if is_named(&data, name) { self.advance(tx, &data, player, name, amount.into()) } else { Ok(()) }
+    }
+}
+
+fn is_named(data: &Data, name: &str) -> bool {
+    let tables: &[fn(&Data, &str) -> bool] = &[
+        #[cfg(feature = "quests")]
+        crate::quests::names_counter,
+        #[cfg(feature = "segments")]
+        crate::segments::names_counter,
+    ];
+    tables.iter().any(|names| names(data, name))
+}
+
+pub(super) struct CounterSessions(pub Counters);
+
+impl SessionHooks for CounterSessions {
+    fn login_version(&self, tx: &mut DbTx, session: &SessionInfo, version: AppVersion) -> Result<()> {
+        let player = &session.account;
+        self.0.count(tx, player, LOGINS, 1)?;
+        self.0.count(tx, player, CHECK_INS, 1)?;
+
+        if version != AppVersion::default() && self.0.all(tx, player)?.client_version != version.0 {
+            self.0.table.get_or_default(tx, player)?.client_version = version.0;
+        }
+        Ok(())
+    }
+
+    fn reconnect(&self, tx: &mut DbTx, session: &SessionInfo) -> Result<()> {
+        self.0.count(tx, &session.account, CHECK_INS, 1)
+    }
+}

@@ -1,0 +1,146 @@
+//! Named counters per player, which only grow. Quests and segments read them.
+
+pub(crate) mod actions;
+pub(crate) mod records;
+
+use std::sync::Arc;
+
+use linkstead::data::{Data, Live, Schema};
+use linkstead::prelude::*;
+use serde_json::{Value, json};
+
+use self::actions::{CounterNames, CounterSessions};
+use self::records::{Counter, PlayerCounters};
+use crate::common::error::misconfigured;
+use crate::common::{Common, PlayerData, now_ms, rows};
+use crate::profiles::records::{ProfileRecord, is_active};
+use crate::{Kit, KitError};
+
+const KIT_PREFIX: &str = "kit.";
+/// The game's own counters per player.
+const COUNTERS_MAX: usize = 256;
+const NAME_BYTES_MAX: usize = 128;
+
+impl Kit {
+    /// Lists the counters that the game's code advances, so that `data check` reports any other name in a table.
+    pub fn counter_names(mut self, names: &'static [&'static str]) -> Self {
+        self.steps
+            .push(Box::new(move |builder| builder.extend_data(Schema::new().context(CounterNames(names)))));
+        self
+    }
+
+    /// Enables [`Counters`], as quests and segments do. The game must declare data tables.
+    pub fn counters(mut self) -> Self {
+        if self.enabled.0.insert("counters") {
+            let open = |setup: &Setup| Counters::open(setup).map(CounterSessions);
+            self.steps.push(Box::new(move |builder| builder.session_hooks(open)));
+        }
+        self
+    }
+}
+
+/// Advances and reads counters, in a handler, a hook of the kit or a hook of a match. Cheap to clone.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::counters::Counters;
+///
+/// fn finish_stage(counters: &Counters, tx: &mut DbTx, player: &Account, stage: u64) -> Result<()> {
+///     counters.add(tx, player, "wins", 1)?;
+///     counters.raise_to(tx, player, "stage", stage)
+/// }
+/// ```
+#[derive(Clone)]
+pub struct Counters {
+    table: Table<Account, PlayerCounters>,
+    profiles: Table<Account, ProfileRecord>,
+    data: Live<Data>,
+}
+
+impl Counters {
+    /// Returns the handle. Fails without [`Kit::counters`], or a part that enables it.
+    pub fn open(setup: &Setup) -> Result<Self> {
+        let counters = Common::open(setup)?.counters.clone();
+        counters.ok_or_else(|| {
+            misconfigured("kit", "counters are not enabled; add `.counters()` after `Kit::new()`")
+        })
+    }
+
+    pub(crate) fn new(setup: &Setup) -> Result<Self> {
+        Ok(Self { table: setup.table()?, profiles: setup.table()?, data: setup.data()? })
+    }
+
+    /// Returns a counter's total over the account's life.
+    pub fn get(&self, tx: &mut DbTx, player: &Account, name: &str) -> Result<u64> {
+        Ok(self.all(tx, player)?.total(name))
+    }
+
+    /// Adds to a counter. It does nothing for an account without a profile, so a match can end after an erasure.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_COUNTER` for a malformed name, one that begins with `kit.`, or a player's 257th counter.
+    pub fn add(&self, tx: &mut DbTx, player: &Account, name: &str, amount: u64) -> Result<()> {
+        if !is_counter_name(name) || name.starts_with(KIT_PREFIX) {
+            return Err(Error::detailed(&KitError::InvalidCounter, format_args!("{name:.128}")));
+        }
+
+        let data = self.data.current(tx)?;
+        self.advance(tx, &data, player, name, amount)
+    }
+
+    /// Adds the amount that a counter lacks to reach `value`, such as a level or a best score.
+    pub fn raise_to(&self, tx: &mut DbTx, player: &Account, name: &str, value: u64) -> Result<()> {
+        let total = self.get(tx, player, name)?;
+        self.add(tx, player, name, value.saturating_sub(total))
+    }
+
+    pub(crate) fn all(&self, tx: &mut DbTx, player: &Account) -> Result<Arc<PlayerCounters>> {
+        Ok(self.table.get(tx, player)?.unwrap_or_default())
+    }
+
+    fn advance(&self, tx: &mut DbTx, data: &Data, player: &Account, name: &str, amount: u64) -> Result<()> {
+        if amount == 0 || !self.profiles.get(tx, player)?.is_some_and(|profile| is_active(&profile)) {
+            return Ok(());
+        }
+
+        let now = now_ms(tx);
+        #[cfg(feature = "quests")]
+        let moment = crate::quests::Timetable::of(data).at(now);
+        #[cfg(feature = "quests")]
+        let periods = moment.periods_of(name);
+        #[cfg(not(feature = "quests"))]
+        let periods = &[];
+
+        let record = self.table.get_or_default(tx, player)?;
+        let at = record.position(name).or_else(|at| insert(&mut record.counters, at, name))?;
+        record.counters[at].add(amount, periods, now);
+        Ok(())
+    }
+}
+
+fn insert(counters: &mut Vec<Counter>, at: usize, name: &str) -> Result<usize> {
+    let is_own = |name: &str| !name.starts_with(KIT_PREFIX);
+    if is_own(name) && counters.iter().filter(|counter| is_own(&counter.name)).count() >= COUNTERS_MAX {
+        let why = format!("{name}: the player already has {COUNTERS_MAX} counters");
+        return Err(Error::detailed(&KitError::InvalidCounter, why));
+    }
+
+    counters.insert(at, Counter { name: name.to_owned(), ..Counter::default() });
+    Ok(at)
+}
+
+fn is_counter_name(name: &str) -> bool {
+    name.len() <= NAME_BYTES_MAX && rows::is_name(name)
+}
+
+impl PlayerData for Counters {
+    fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
+        Ok(json!(*self.all(tx, account)?))
+    }
+
+    fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
+        self.table.remove(tx, account)?;
+        Ok(true)
+    }
+}

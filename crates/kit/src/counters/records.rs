@@ -1,0 +1,150 @@
+//! A player's counters, with their values in the periods of quests. Quests of equal timing share one tally, so the
+//! record does not grow with their number.
+
+use linkstead::prelude::*;
+use serde::Serialize;
+
+use crate::common::rows::Window;
+
+/// The different timings among the quests of one counter at one time.
+pub(crate) const PERIODS_MAX: usize = 32;
+
+/// It is as durable as the action that is counted.
+#[derive(Clone, PartialEq, prost::Message, Record, Serialize)]
+#[record(table = "kit_counters", id = 0xF100_00C0, key = Account)]
+pub(crate) struct PlayerCounters {
+    /// Ordered by name.
+    #[prost(message, repeated, tag = "1")]
+    pub counters: Vec<Counter>,
+    /// The last version that a client has stated at its login.
+    #[prost(uint64, tag = "2")]
+    pub client_version: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message, Shape, Serialize)]
+pub(crate) struct Counter {
+    #[prost(string, tag = "1")]
+    pub name: String,
+    #[prost(uint64, tag = "2")]
+    pub total: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub tallies: Vec<Tally>,
+}
+
+/// A counter's growth since the start of a period.
+#[derive(Clone, Copy, PartialEq, prost::Message, Shape, Serialize)]
+pub(crate) struct Tally {
+    #[prost(uint64, tag = "1")]
+    start_ms: u64,
+    #[prost(uint64, tag = "2")]
+    kept_until_ms: u64,
+    /// The [`Step::schedule`], or 0.
+    #[prost(fixed64, tag = "3")]
+    schedule: u64,
+    /// The sum of the amounts, or the number of steps.
+    #[prost(uint64, tag = "4")]
+    pub value: u64,
+    /// The start of the last counted step.
+    #[prost(uint64, tag = "5")]
+    step_ms: u64,
+    /// The consecutive steps up to that one, and the most that there have been.
+    #[prost(uint64, tag = "6")]
+    streak: u64,
+    #[prost(uint64, tag = "7")]
+    pub streak_best: u64,
+}
+
+/// The current period of one or more quests.
+#[derive(Clone, Copy)]
+pub(crate) struct Period {
+    pub window: Window,
+    pub step: Option<Step>,
+    pub kept_until_ms: u64,
+}
+
+/// The current step, such as today, of a quest that counts steps in place of amounts.
+#[derive(Clone, Copy)]
+pub(crate) struct Step {
+    /// The hash of its cron expression and zone.
+    pub schedule: u64,
+    pub start_ms: u64,
+    pub previous_ms: u64,
+}
+
+impl Period {
+    /// Leaves out the end, so that extending an event keeps its progress.
+    pub fn key(&self) -> (u64, u64) {
+        (self.window.start, self.step.map_or(0, |step| step.schedule))
+    }
+
+    /// Returns whether the counter's total is its value.
+    pub fn is_lifetime(&self) -> bool {
+        self.key() == (0, 0)
+    }
+}
+
+impl PlayerCounters {
+    pub fn position(&self, name: &str) -> Result<usize, usize> {
+        self.counters.binary_search_by(|counter| counter.name.as_str().cmp(name))
+    }
+
+    pub fn total(&self, name: &str) -> u64 {
+        self.position(name).map_or(0, |at| self.counters[at].total)
+    }
+
+    pub fn tally(&self, name: &str, period: &Period) -> Tally {
+        let Ok(at) = self.position(name) else { return Tally::default() };
+        let counter = &self.counters[at];
+        if period.is_lifetime() {
+            return Tally { value: counter.total, ..Tally::default() };
+        }
+        counter.tallies.iter().copied().find(|tally| tally.is_of(period)).unwrap_or_default()
+    }
+}
+
+impl Counter {
+    pub fn add(&mut self, amount: u64, periods: &[Period], now_ms: u64) {
+        self.total = self.total.saturating_add(amount);
+
+        for period in periods {
+            let at = self.tallies.iter().position(|tally| tally.is_of(period)).unwrap_or_else(|| {
+                let (start_ms, schedule) = period.key();
+                self.tallies.push(Tally { start_ms, schedule, ..Tally::default() });
+                self.tallies.len() - 1
+            });
+            self.tallies[at].add(amount, period);
+        }
+
+        // A tally without a quest stays for its time: a rollback may restore the quest, or this clock may be behind.
+        self.tallies.retain(|tally| now_ms < tally.kept_until_ms);
+        if self.tallies.len() > 2 * PERIODS_MAX {
+            self.tallies.retain(|tally| now_ms < tally.start_ms || periods.iter().any(|it| tally.is_of(it)));
+        }
+    }
+}
+
+impl Tally {
+    fn is_of(&self, period: &Period) -> bool {
+        (self.start_ms, self.schedule) == period.key()
+    }
+
+    fn add(&mut self, amount: u64, period: &Period) {
+        self.kept_until_ms = self.kept_until_ms.max(period.kept_until_ms);
+        let Some(step) = period.step else {
+            self.value = self.value.saturating_add(amount);
+            return;
+        };
+
+        if self.step_ms < step.start_ms {
+            self.value += 1;
+            self.streak = self.streak_at(step) + 1;
+            self.streak_best = self.streak_best.max(self.streak);
+            self.step_ms = step.start_ms;
+        }
+    }
+
+    /// Returns 0 once a whole step has been missed.
+    pub fn streak_at(&self, step: Step) -> u64 {
+        if self.step_ms >= step.previous_ms { self.streak } else { 0 }
+    }
+}

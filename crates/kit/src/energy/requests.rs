@@ -1,0 +1,44 @@
+//! The client requests of energy. Only the game spends it.
+
+use std::sync::Arc;
+
+use linkstead::prelude::*;
+
+use super::rows::EnergyRow;
+use super::{Energy, EnergyError};
+use crate::messages::{Empty, EnergyLevel, EnergyLevels, RefillEnergy};
+
+/// The module `Energy`.
+pub struct EnergyRequests(Arc<Energy>);
+
+impl EnergyRequests {
+    pub(super) fn open(setup: &Setup) -> Result<Self> {
+        let energy = Arc::new(Energy::open(setup)?);
+        energy.common.energy.get_or_init(|| Arc::downgrade(&energy));
+        Ok(Self(energy))
+    }
+}
+
+#[module(id = 11267, name = "Energy", choice = "hash_account", movable, errors(EnergyError))]
+impl EnergyRequests {
+    #[view]
+    fn levels(&self, tx: &mut DbTx, player: &Subscriber, _request: Empty) -> Result<EnergyLevels> {
+        let data = self.0.data.current(tx)?;
+        let levels =
+            tx.each(data.rows::<EnergyRow>(), |tx, row| self.0.get(tx, player.account(), &row.id))?;
+        Ok(EnergyLevels { levels })
+    }
+
+    #[handler(once = "request_id")]
+    async fn refill(&self, tx: &mut Tx, request: RefillEnergy) -> Result<EnergyLevel> {
+        let player = tx.account().clone();
+        self.0.refill(tx, &player, &request)
+    }
+
+    /// Records a changed cap or rate while no player reads it.
+    #[every("1m")]
+    async fn record_rules(&self, tx: &mut Tx) -> Result<()> {
+        let data = self.0.data.current(tx)?;
+        data.rows().iter().try_for_each(|row| self.0.rules(tx, row).map(drop))
+    }
+}

@@ -1,0 +1,78 @@
+//! The table `energy` and its rules.
+
+use std::time::Duration;
+
+use linkstead::data::{Check, Data, Row};
+
+use crate::common::rows::{check_id, check_row_count};
+use crate::rewards::{GoodsCell, Reward};
+
+const KINDS_MAX: usize = 16;
+const POINTS_MAX: u32 = 1_000_000;
+const INTERVALS: std::ops::RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_secs(31 * 86_400);
+const TEXT_CHARACTERS_MAX: usize = 100;
+
+#[derive(Row)]
+#[row(table = "energy", check = check_energy)]
+pub(super) struct EnergyRow {
+    #[row(key)]
+    pub id: String,
+    pub cap: u32,
+    /// The time for one point.
+    pub interval: Duration,
+    /// The points that grants and refills can add above the cap.
+    pub overfill: Option<u32>,
+    pub refill: Option<u32>,
+    pub refill_price: Reward,
+    /// The title of a push notification at the cap.
+    pub full_text: Option<String>,
+}
+
+impl EnergyRow {
+    pub fn amount_max(&self) -> u32 {
+        self.cap.saturating_add(self.overfill.unwrap_or(0))
+    }
+}
+
+pub(crate) fn has_kind(data: &Data, id: &str) -> bool {
+    data.has::<EnergyRow>() && data.get::<EnergyRow, _>(id).is_some()
+}
+
+pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
+    let rows = data.rows::<EnergyRow>().iter();
+    rows.map(|row| GoodsCell {
+        table: EnergyRow::TABLE,
+        row: &row.id,
+        goods: &row.refill_price,
+        copies_max: 0,
+    })
+    .collect()
+}
+
+fn check_energy(row: &EnergyRow, check: &mut Check<'_>) {
+    check_row_count(check, row, KINDS_MAX);
+    check_id(check, "id", &row.id);
+    check.require((1..=POINTS_MAX).contains(&row.cap), "cap", format_args!("use 1 to {POINTS_MAX}"));
+    check.require(INTERVALS.contains(&row.interval), "interval", "use 1s to 31d");
+
+    row.refill_price.check(check, "refill_price");
+    if let Some(refill) = row.refill {
+        let fits = (1..=row.amount_max()).contains(&refill);
+        check.require(
+            fits,
+            "refill",
+            "use 1 to the cap plus the overfill, or leave it empty to fill to the cap",
+        );
+        check.require(!row.refill_price.is_empty(), "refill_price", "a refill needs a price");
+    }
+
+    if let Some(text) = &row.full_text {
+        let is_valid = crate::common::text::prose(text, &(1..=TEXT_CHARACTERS_MAX)).is_ok();
+        check.require(
+            is_valid,
+            "full_text",
+            format_args!("use 1 to {TEXT_CHARACTERS_MAX} printable characters"),
+        );
+    }
+}

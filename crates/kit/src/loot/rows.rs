@@ -1,0 +1,214 @@
+//! The tables `loot` and `loot_entries`, and their rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::SystemTime;
+
+use linkstead::data::{Check, Choice, Data, Row};
+use serde_json::json;
+
+use crate::common::audiences::Audiences;
+use crate::common::rows::{ID_BYTES_MAX, Window, check_id, check_row_count, hash};
+use crate::rewards::{GoodsCell, Reward};
+
+const TABLES_MAX: usize = 10_000;
+/// The entries of a table and of those inside it, once for each path.
+pub(super) const PATHS_MAX: u64 = 1_000;
+/// The rolls, guaranteed entries and goods of one request.
+pub(super) const WORK_MAX: u64 = crate::rewards::UNITS_MAX;
+const DEPTH_MAX: usize = 8;
+
+#[derive(Row)]
+#[row(table = "loot", check = check_table)]
+pub(super) struct TableRow {
+    #[row(key)]
+    pub id: String,
+    pub rolls: u32,
+    pub no_repeats: Option<NoRepeats>,
+    pub price: Reward,
+    pub audience: Option<String>,
+    pub from: Option<SystemTime>,
+    pub until: Option<SystemTime>,
+}
+
+/// How long an entry stays out after a roll. A table that has run empty is filled again.
+#[derive(Clone, Copy, PartialEq, Choice)]
+pub(super) enum NoRepeats {
+    InDraw,
+    UntilEmpty,
+}
+
+#[derive(Row)]
+#[row(table = "loot_entries", check = check_entry)]
+pub(super) struct EntryRow {
+    #[row(key, references = TableRow)]
+    pub table: String,
+    #[row(key)]
+    pub id: String,
+    pub weight: Option<u32>,
+    pub guaranteed: Option<bool>,
+    pub reward: Reward,
+    #[row(references = TableRow)]
+    pub nested: Option<String>,
+    pub pity: Option<u32>,
+}
+
+impl EntryRow {
+    pub fn is_guaranteed(&self) -> bool {
+        self.guaranteed == Some(true)
+    }
+
+    pub fn nested<'a>(&self, data: &'a Data) -> Option<&'a TableRow> {
+        data.get(self.nested.as_ref()?)
+    }
+}
+
+/// The facts about a table together with those inside it.
+#[derive(Clone, Default)]
+pub(super) struct Summary {
+    pub revision: u32,
+    /// The most rolls, guaranteed entries and goods in one draw.
+    pub work: u64,
+    /// The tables whose odds depend on the player's earlier draws.
+    pub remembering: BTreeSet<String>,
+    paths: u64,
+    depth: usize,
+}
+
+/// Lacks the tables that are nested in a cycle or too deeply.
+struct Summaries(BTreeMap<String, Summary>);
+
+impl Summary {
+    pub fn of<'a>(data: &'a Data, table: &TableRow) -> Option<&'a Self> {
+        data.derived(Summaries::new).0.get(&table.id)
+    }
+
+    /// Returns `None` until the tables inside it are in `known`.
+    fn new(data: &Data, table: &TableRow, known: &BTreeMap<String, Self>) -> Option<Self> {
+        let none = Self::default();
+        let mut summary = Self::default();
+        let mut roll_work = 0;
+        let mut rules = vec![json!([table.rolls, table.no_repeats.map(|it| it as u8)])];
+
+        for entry in data.group::<EntryRow, _>(&table.id) {
+            let inner = entry.nested(data).map_or(Some(&none), |nested| known.get(&nested.id))?;
+            let work = inner.work.min(WORK_MAX) + 1 + entry.reward.len() as u64;
+            if entry.is_guaranteed() {
+                summary.work += work;
+            } else {
+                roll_work = work.max(roll_work);
+            }
+
+            summary.paths += inner.paths.min(PATHS_MAX) + 1;
+            summary.depth = summary.depth.max(inner.depth + 1);
+            summary.remembering.extend(inner.remembering.iter().cloned());
+            if entry.pity.is_some() || table.no_repeats == Some(NoRepeats::UntilEmpty) {
+                summary.remembering.insert(table.id.clone());
+            }
+
+            let goods: Vec<_> = entry.reward.iter().map(|it| (&it.asset, it.amount)).collect();
+            rules.push(json!([entry.id, entry.weight, entry.pity, goods, inner.revision]));
+        }
+
+        summary.work += roll_work * u64::from(table.rolls);
+        summary.revision = hash(&[json!(rules).to_string().as_bytes()]) as u32;
+        (summary.depth <= DEPTH_MAX).then_some(summary)
+    }
+}
+
+impl Summaries {
+    /// Each pass adds at least the tables of one further level.
+    fn new(data: &Data) -> Self {
+        let mut known = BTreeMap::new();
+        for table in (0..DEPTH_MAX).flat_map(|_| data.rows::<TableRow>()) {
+            if !known.contains_key(&table.id)
+                && let Some(summary) = Summary::new(data, table, &known)
+            {
+                known.insert(table.id.clone(), summary);
+            }
+        }
+        Self(known)
+    }
+}
+
+pub(crate) fn has_table(data: &Data, id: &str) -> bool {
+    data.has::<TableRow>() && data.get::<TableRow, _>(id).is_some()
+}
+
+pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
+    let tables = data.rows::<TableRow>().iter();
+    let entries = data.rows::<EntryRow>().iter();
+    tables
+        .map(|row| GoodsCell { table: TableRow::TABLE, row: &row.id, goods: &row.price, copies_max: 0 })
+        .chain(entries.map(|row| GoodsCell {
+            table: EntryRow::TABLE,
+            row: &row.id,
+            goods: &row.reward,
+            copies_max: 1,
+        }))
+        .collect()
+}
+
+fn check_table(table: &TableRow, check: &mut Check<'_>) {
+    check_row_count(check, table, TABLES_MAX);
+    check_id(check, "id", &table.id);
+    table.price.check(check, "price");
+    Audiences::check(check, table.audience.as_deref());
+    Window::new(table.from, table.until).check(check);
+
+    let entries = check.data().group::<EntryRow, _>(&table.id);
+    if entries.is_empty() {
+        return check.require(false, "id", "the table has no valid row in loot_entries");
+    }
+
+    let weighted = entries.iter().filter(|entry| entry.weight > Some(0)).count();
+    check.require(weighted > 0 || table.rolls == 0, "rolls", "a roll needs an entry with a weight above 0");
+    check.require(
+        weighted == 0 || table.rolls > 0,
+        "rolls",
+        "the entries with a weight need at least one roll",
+    );
+    let has_enough = table.no_repeats.is_none() || table.rolls as usize <= weighted;
+    check.require(has_enough, "rolls", format_args!("only {weighted} entries can be rolled without repeats"));
+
+    let Some(summary) = Summary::of(check.data(), table) else {
+        return check.require(
+            false,
+            "id",
+            format_args!(
+                "by the column nested of loot_entries, it is nested in a cycle, or over {DEPTH_MAX} deep"
+            ),
+        );
+    };
+    check.require(
+        summary.paths <= PATHS_MAX,
+        "id",
+        format_args!("it has over {PATHS_MAX} entries with its nested tables"),
+    );
+    check.require(
+        summary.work <= WORK_MAX,
+        "rolls",
+        format_args!("a draw may take over {WORK_MAX} rolls and goods"),
+    );
+}
+
+fn check_entry(entry: &EntryRow, check: &mut Check<'_>) {
+    check.require(
+        entry.id.len() <= ID_BYTES_MAX && !entry.id.contains('/'),
+        "id",
+        "use at most 64 bytes, and no /",
+    );
+    entry.reward.check(check, "reward");
+
+    let has_one = entry.weight.is_some() != entry.is_guaranteed();
+    check.require(has_one, "weight", "give an entry either a weight, or yes under guaranteed");
+
+    if let Some(pity) = entry.pity {
+        let repeats = check.data().get::<TableRow, _>(&entry.table).is_none_or(|it| it.no_repeats.is_none());
+        check.require(
+            repeats,
+            "pity",
+            "an entry with pity must be able to repeat; move no_repeats to a nested table",
+        );
+        check.require(pity >= 2 && entry.weight.is_some(), "pity", "pity is at least 2, and needs a weight");
+    }
+}

@@ -1,0 +1,169 @@
+//! The tables `segments`, `experiments` and `overrides`, and their rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::SystemTime;
+
+use linkstead::data::{Check, Data, ItemCount, Row, Section};
+
+use super::condition::Condition;
+use crate::common::rows::{Window, check_id, check_row_count};
+use crate::counters::actions::check_name;
+
+const SEGMENTS_MAX: usize = 200;
+pub(super) const EXPERIMENTS_MAX: usize = 32;
+const VARIANTS_MAX: usize = 8;
+const OVERRIDES_MAX: usize = 1_000;
+const VALUE_BYTES_MAX: usize = 4_096;
+
+#[derive(Row)]
+#[row(table = "segments", check = check_segment)]
+pub(super) struct SegmentRow {
+    #[row(key)]
+    id: String,
+    condition: String,
+}
+
+#[derive(Row)]
+#[row(table = "experiments", check = check_experiment)]
+pub(super) struct ExperimentRow {
+    #[row(key)]
+    pub id: String,
+    pub version: u32,
+    pub salt: Option<String>,
+    #[row(references = SegmentRow)]
+    pub segment: Option<String>,
+    /// The part of the segment that takes part.
+    pub share: f64,
+    /// Each with its weight.
+    pub variants: Vec<ItemCount>,
+    pub from: Option<SystemTime>,
+    pub until: Option<SystemTime>,
+}
+
+#[derive(Row)]
+#[row(table = "overrides", check = check_override)]
+pub(super) struct OverrideRow {
+    /// A section and a key, such as `game.event.pack_price`.
+    #[row(key)]
+    pub setting: String,
+    #[row(key)]
+    pub audience: String,
+    pub value: String,
+    pub priority: Option<i32>,
+}
+
+impl ExperimentRow {
+    pub fn has_variant(&self, name: &str) -> bool {
+        self.variants.iter().any(|variant| variant.item == name)
+    }
+}
+
+impl OverrideRow {
+    pub fn key_in(&self, section: &str) -> Option<&str> {
+        self.setting.strip_prefix(section)?.strip_prefix('.').filter(|key| !key.contains('.'))
+    }
+}
+
+/// The parsed conditions of one data version.
+#[derive(Default)]
+pub(super) struct Conditions {
+    pub by_segment: BTreeMap<String, Condition>,
+    counters: BTreeSet<String>,
+}
+
+impl Conditions {
+    pub fn of(data: &Data) -> &Self {
+        data.derived(|data| {
+            let mut conditions = Self::default();
+            for row in data.rows::<SegmentRow>() {
+                let condition = Condition::parse(&row.condition).unwrap_or_default();
+                conditions.counters.extend(condition.counters().cloned());
+                conditions.by_segment.insert(row.id.clone(), condition);
+            }
+            conditions
+        })
+    }
+}
+
+pub(crate) fn names_counter(data: &Data, name: &str) -> bool {
+    data.has::<SegmentRow>() && Conditions::of(data).counters.contains(name)
+}
+
+/// Returns the experiment and the variant of an audience that is no segment.
+pub(super) fn split_audience(audience: &str) -> Option<(&str, &str)> {
+    audience.split_once('/').map(|(experiment, variant)| (experiment.trim(), variant.trim()))
+}
+
+/// Reports an audience that is neither a segment nor `EXPERIMENT/VARIANT`, in the rule of a game's own table.
+pub fn check_audience(check: &mut Check<'_>, column: &str, audience: &str) {
+    let data = check.data();
+    if !data.has::<SegmentRow>() {
+        return check.require(false, column, "an audience needs the kit's part `segments`");
+    }
+
+    let exists = match split_audience(audience) {
+        Some((id, variant)) => data.get::<ExperimentRow, _>(id).is_some_and(|it| it.has_variant(variant)),
+        None => data.get::<SegmentRow, _>(audience).is_some(),
+    };
+    check.require(
+        exists,
+        column,
+        format_args!("{audience:.129?} is neither a segment nor EXPERIMENT/VARIANT"),
+    );
+}
+
+fn check_segment(row: &SegmentRow, check: &mut Check<'_>) {
+    check_row_count(check, row, SEGMENTS_MAX);
+    check_id(check, "id", &row.id);
+    match Condition::parse(&row.condition) {
+        Ok(condition) => condition.counters().for_each(|name| check_name(check, "condition", name)),
+        Err(why) => check.require(false, "condition", why),
+    }
+}
+
+fn check_experiment(row: &ExperimentRow, check: &mut Check<'_>) {
+    check_row_count(check, row, EXPERIMENTS_MAX);
+    check_id(check, "id", &row.id);
+    check.require((0.0..=1.0).contains(&row.share), "share", "use 0% to 100%, with the percent sign");
+    Window::new(row.from, row.until).check(check);
+
+    let names: BTreeSet<_> = row.variants.iter().map(|variant| &variant.item).collect();
+    names.iter().for_each(|name| check_id(check, "variants", name));
+    let has_weight = row.variants.iter().any(|variant| variant.count > 0);
+    let is_valid = has_weight && names.len() == row.variants.len() && names.len() <= VARIANTS_MAX;
+    let text =
+        format!("list up to {VARIANTS_MAX} different variants with their weights, such as control:1|cheap:1");
+    check.require(is_valid, "variants", text);
+}
+
+fn check_override(row: &OverrideRow, check: &mut Check<'_>) {
+    check_row_count(check, row, OVERRIDES_MAX);
+    check_audience(check, "audience", &row.audience);
+    check.require(
+        row.value.len() <= VALUE_BYTES_MAX,
+        "value",
+        format_args!("use at most {VALUE_BYTES_MAX} bytes"),
+    );
+
+    // A stored bundle may name a setting that this build has removed.
+    if check.context::<FromFiles>().next().is_none() {
+        return;
+    }
+    let parsed =
+        check.context::<Section>().find_map(|it| Some(it.parse_value(row.key_in(it.name)?, &row.value)));
+    match parsed {
+        None => {
+            let sections: Vec<_> = check.context::<Section>().map(|section| section.name).collect();
+            check.require(
+                false,
+                "setting",
+                format_args!("write SECTION.KEY; the live sections are {sections:?}"),
+            );
+        }
+        Some(Err(why)) => check.require(false, "value", why),
+        Some(Ok(_)) => {}
+    }
+}
+
+/// In the context of the rules unless they check a stored bundle.
+pub(super) struct FromFiles;
