@@ -99,3 +99,11 @@ fn nakama_workloads_get_right_replies_from_cards() {
     assert_eq!(rows.len(), 12);
     assert!(rows.iter().all(|row| row["subject"] == "linkstead" && row["server_us"].as_f64() > Some(0.0)));
 }
+
+/// The workloads themselves check the counters and audit the ledger.
+#[test]
+fn quests_and_draws_have_their_baselines() {
+    let rows = run("kit --workload quests --workload draws --count 100 --seconds 0.2 --json");
+    let subjects: Vec<_> = rows.iter().map(|row| &row["subject"]).collect();
+    assert_eq!(subjects, ["the action alone", "linkstead", "linkstead", "transfers", "linkstead"]);
+}

@@ -19,7 +19,7 @@ use crate::load::Measured;
 use crate::report::{self, Target};
 use crate::transfer::pgbench;
 
-const CLIENTS: u32 = 64;
+pub const CLIENTS: u32 = 64;
 const PLAYERS_MAX: u32 = 10_000;
 /// The entries of one request that fills the ledger.
 const BATCH: u32 = 10;
@@ -222,7 +222,7 @@ async fn fill(
 }
 
 /// Returns the clients and the number of players.
-async fn funded(options: &Options, addr: &str) -> anyhow::Result<(Vec<Client>, u32)> {
+pub async fn funded(options: &Options, addr: &str) -> anyhow::Result<(Vec<Client>, u32)> {
     let clients = new_guests(addr, CLIENTS).await?;
     let players = options.count.min(PLAYERS_MAX);
     let funding = (0..players).zip(clients.iter().cycle());
@@ -234,13 +234,13 @@ async fn funded(options: &Options, addr: &str) -> anyhow::Result<(Vec<Client>, u
     Ok((clients, players))
 }
 
-fn payments(random: &mut Rng, players: u32, count: u32) -> Payments {
+pub fn payments(random: &mut Rng, players: u32, count: u32) -> Payments {
     let payer = random.below(players.into()) as u32;
     Payments { payer, payee: (payer + 1 + random.below((players - 1).into()) as u32) % players, count }
 }
 
 /// Lets each client send one request after another, and returns their number and figures.
-async fn repeat<Q: prost::Message>(
+pub async fn repeat<Q: prost::Message>(
     clients: &[Client],
     duration: Duration,
     rpc: Rpc<Q, ()>,
@@ -268,6 +268,6 @@ async fn check(client: &Client, entries: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn ratio(measured: &Measured, baseline: &Measured, target: f64) -> Target {
+pub fn ratio(measured: &Measured, baseline: &Measured, target: f64) -> Target {
     Target { figure: "ratio_ops", least: true, measured: measured.ops_per_s / baseline.ops_per_s, target }
 }

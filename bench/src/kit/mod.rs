@@ -1,10 +1,12 @@
-//! `bench kit`: logins, mail, friends, chat, the ledger and ranks on PostgreSQL, from clients over TCP through a linkd.
+//! `bench kit`: logins, mail, friends, chat, the ledger, ranks and progression on PostgreSQL, from clients over TCP
+//! through a linkd.
 
 mod bulk;
 pub mod data;
 mod ledger;
 mod logins;
 mod mail;
+pub mod progression;
 mod ranks;
 mod social;
 
@@ -28,7 +30,7 @@ use crate::transfer::LINKD_SETTINGS;
 /// The program name under which this binary is a provider of the game.
 pub const PROVIDER: &str = "kit-provider";
 const BENCH: &str = "kit";
-const WORKLOADS: [&str; 12] = [
+const WORKLOADS: [&str; 15] = [
     "guests",
     "passwords",
     "mail",
@@ -41,6 +43,9 @@ const WORKLOADS: [&str; 12] = [
     "ranks",
     "workbook",
     "publication",
+    "quests",
+    "draws",
+    "reset",
 ];
 /// The rate limits that are raised, because all clients share one address and each sends for many.
 pub const RATES: [&str; 7] = [
@@ -99,6 +104,9 @@ async fn run_workload(options: &Options, name: &str) -> Result<()> {
     match name {
         "workbook" => return data::workbook(options).await,
         "publication" => return data::publication(options, duration).await,
+        "quests" => return progression::quests(options, duration).await,
+        "draws" => return progression::draws(options, duration).await,
+        "reset" => return progression::reset(options).await,
         _ => {}
     }
     let site = start(if matches!(name, "transfers" | "audit" | "reaudit") { 1 } else { 2 }).await?;
@@ -126,13 +134,18 @@ struct Site {
 }
 
 async fn start(providers: u32) -> Result<Site> {
+    start_program(PROVIDER, providers, "").await
+}
+
+async fn start_program(program: &'static str, providers: u32, settings: &str) -> Result<Site> {
+    let rates = RATES.map(|rate| format!("game.kit.rates.{rate}=100000000")).join(" ");
     let plan = Plan {
-        program: PROVIDER,
-        module: "Sender",
+        program,
+        module: "Treasury",
         providers,
         storage: Storage::Postgres,
         node_settings: "node.log.level=error",
-        provider_settings: &RATES.map(|rate| format!("game.kit.rates.{rate}=100000000")).join(" "),
+        provider_settings: &format!("{rates} {settings}"),
         provider_environment: &[],
     };
     let mut cluster = Cluster::start(&plan).await?;

@@ -33,12 +33,14 @@ pub struct Cards {
     linkd: Node,
     cluster: Cluster,
     addr: String,
+    _design: tempfile::TempDir,
 }
 
 impl Cards {
     pub async fn start(database: Server) -> Result<Self> {
         let rates =
             RATES.iter().chain(&["edits_per_hour"]).map(|rate| format!("game.kit.rates.{rate}=1000000 "));
+        let design = design_without_progression()?;
         let plan = Plan {
             program: PROVIDER,
             module: "Cards",
@@ -46,6 +48,7 @@ impl Cards {
             storage: Storage::Postgres,
             node_settings: "node.log.level=error",
             provider_settings: &(rates.collect::<String>()
+                + &format!("game.data.path={} ", design.path().display())
                 + "game.event.pack_price=1 game.kit.chat.unread_interval=500ms provider.sessions.sync_logins=false"),
             provider_environment: &[],
         };
@@ -53,8 +56,24 @@ impl Cards {
         let mut cluster = Cluster::start_on(&plan, Some(database)).await?;
         let addr = free_addr()?;
         let linkd = cluster.linkd("linkd", &addr, "linkd.auth=module").await?;
-        Ok(Self { linkd, cluster, addr })
+        Ok(Self { linkd, cluster, addr, _design: design })
     }
+}
+
+/// Copies the game's tables, without the rows for which the game on Nakama has no counterpart.
+fn design_without_progression() -> Result<tempfile::TempDir> {
+    let copy = tempfile::tempdir()?;
+    for file in std::fs::read_dir(cards::design::PATH)? {
+        let file = file?;
+        std::fs::copy(file.path(), copy.path().join(file.file_name()))?;
+    }
+
+    for table in
+        ["quests.csv", "segments.csv", "experiments.csv", "overrides.csv"].map(|it| copy.path().join(it))
+    {
+        std::fs::write(&table, std::fs::read_to_string(&table)?.lines().next().unwrap_or_default())?;
+    }
+    Ok(copy)
 }
 
 /// The ledger's daily audit begins at a game's first full minute, and would count as the cost of one workload.
