@@ -57,6 +57,10 @@ mod pages {
     struct Http;
     #[doc = include_str!("../../docs/guides/matches.md")]
     struct Matches;
+    #[doc = include_str!("../../docs/guides/match-results.md")]
+    struct MatchResults;
+    #[doc = include_str!("../../docs/guides/dedicated-servers.md")]
+    struct DedicatedServers;
     #[doc = include_str!("../../docs/guides/matchmaking.md")]
     struct Matchmaking;
     #[doc = include_str!("../../docs/guides/turn-based.md")]
