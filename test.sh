@@ -208,6 +208,7 @@ package_lane() {
     case $package in
         # These tests start the programs of other packages. `--examples` selects the features of a test build.
         linkstead-cli | linkstead-tests | linkstead-compat-tests) stage programs build "${programs[@]}" ;;
+        linkstead-kit) selection+=(--all-features) ;;
         linkstead-bench) selection=("${release_features[@]}") ;;
     esac
     stage build build "${selection[@]}" --tests

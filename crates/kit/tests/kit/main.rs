@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod accounts;
+#[cfg(feature = "analytics")]
 mod analytics;
 mod bans;
 mod cached_top;
@@ -19,9 +20,12 @@ mod passwords;
 mod plugin;
 mod privacy;
 mod profiles;
+#[cfg(all(feature = "quests", feature = "loot", feature = "energy", feature = "segments", feature = "push"))]
 mod progression;
 mod purchases;
+#[cfg(feature = "push")]
 mod push;
+#[cfg(feature = "saves")]
 mod saves;
 mod seasons;
 mod support;
