@@ -181,7 +181,9 @@ pub(super) async fn reset(options: &Options) -> anyhow::Result<()> {
     let (meanwhile, arrivals) = tokio::join!(live.run_for(RESET_WINDOW), arrivals);
     let meanwhile = meanwhile?;
     ensure!(meanwhile.errors == 0, "requests failed during the reset");
-    let query = "select count(*) from linkstead_record where xmin::text::bigint > $1";
+    // The clock of delayed removals advances every few seconds, with or without a reset.
+    let query =
+        "select count(*) from linkstead_record where xmin::text::bigint > $1 and tbl <> x'F0000005'::bigint";
     let written: i64 = database.query_one(query, &[&before]).await?.try_get(0)?;
 
     let times =

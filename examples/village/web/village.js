@@ -148,6 +148,7 @@
  * @property {bigint} untilMs The end of the sale; 0 for none.
  * @property {number} limit Purchases per player; 0 for no limit.
  * @property {number} bought The player's purchases so far, if there is a limit.
+ * @property {string} audience The segment or the EXPERIMENT/VARIANT that gets the offer; empty for all. Clients do not receive it.
  */
 
 /**
@@ -367,6 +368,7 @@ export const messages = Object.freeze({
     { tag: 5, name: "untilMs", kind: "uint64" },
     { tag: 6, name: "limit", kind: "uint32" },
     { tag: 7, name: "bought", kind: "uint32" },
+    { tag: 8, name: "audience", kind: "string" },
   ] },
   KitOfferPage: { name: "linkstead.kit.OfferPage", fields: [
     { tag: 1, name: "offers", kind: "message", type: () => messages.KitOffer, repeated: true },
@@ -491,6 +493,8 @@ export const Wallet = Object.freeze({
 
 /** The protocols of module `Shop`. */
 export const Shop = Object.freeze({
+  /** @type {import("./view.js").View<KitPaging, KitOfferPage>} */
+  live_offers: { name: "Shop.live_offers", module: 11261, protocol: -4026812, request: messages.KitPaging, reply: messages.KitOfferPage, view: true },
   /** @type {Rpc<KitPaging, KitOfferPage>} */
   offers: { name: "Shop.offers", module: 11261, protocol: 377318311, request: messages.KitPaging, reply: messages.KitOfferPage },
   /** @type {Rpc<KitBuy, KitBought>} */
@@ -549,6 +553,7 @@ export const errors = Object.freeze({
     "PLAYER_BANNED": { module: 11200, code: 1120018, name: "PLAYER_BANNED", text: "The player is banned." },
     "NAME_LOCKED": { module: 11200, code: 1120019, name: "NAME_LOCKED", text: "Support staff have locked the name." },
     "MIXED_SCRIPTS": { module: 11200, code: 1120025, name: "MIXED_SCRIPTS", text: "A word of the name has letters of several scripts, or a letter has too many marks." },
+    "INVALID_COUNTER": { module: 11200, code: 1120026, name: "INVALID_COUNTER", text: "The counter's name is malformed or reserved, or the player has too many counters." },
   }),
   Accounts: Object.freeze({
     "WRONG_CREDENTIAL": { module: 11202, code: 1120201, name: "WRONG_CREDENTIAL", text: "The name, password, device secret or token is wrong." },
