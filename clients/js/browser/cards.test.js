@@ -10,6 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
+import { distantQuestReset } from "./cards-design.js";
 import { CARDS, PATIENCE, Process, after as wordAfter, browser, freePort } from "./cluster.js";
 import { startPostgres } from "./postgres.js";
 import { startServices } from "./processes.js";
@@ -65,8 +66,9 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
     };
     const { linkd, provider } = await startServices(run, postgres.url, ["linkd.auth=module"]);
     const gateways = `game.web.gateways=["ws://${wordAfter(await linkd.line("linkd ready"), "WebSocket on ")}"]`;
+    const design = distantQuestReset();
     startProvider = async (number, address) => {
-      const started = provider(CARDS, number, [gateways, `provider.http.listen=${address}`]);
+      const started = provider(CARDS, number, [gateways, design, `provider.http.listen=${address}`]);
       await started.line(" ready");
       return started;
     };

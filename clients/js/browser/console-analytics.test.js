@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
 
+import { distantQuestReset } from "./cards-design.js";
 import { HOSTILE, PHONE, control, faults, follow, newBrowser, open, page } from "./console-session.js";
 import { picture, press, see, setUp, startCards, stop } from "./console-session.js";
 
@@ -41,10 +42,13 @@ describe("the live operations of cards", { timeout: 300_000 }, () => {
   let variant = "";
 
   before(async () => {
-    const game = await startCards("provider.records.backend=memory", "game.kit.purchases.sandbox=true");
+    const game = await startCards("provider.records.backend=memory", "game.kit.purchases.sandbox=true", distantQuestReset());
     await setUp();
     player = await newBrowser();
     await player.route("**/gateways.json", (route) => route.fulfill({ json: [game.url] }));
+    const leftMs = new Date().setUTCHours(24, 0, 0, 0) - Date.now();
+    // Sleep: the chart of active players counts the logins since midnight in UTC, which no setting moves.
+    if (leftMs < 90_000) await player.waitForTimeout(leftMs + 1000);
     await player.goto(game.site);
     await press("Test purchase", player);
     await player.locator("#coins", { hasText: "500 coins" }).waitFor();

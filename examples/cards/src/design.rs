@@ -37,6 +37,7 @@ pub struct CardRow {
 fn check_card(card: &CardRow, check: &mut Check<'_>) {
     check.require(card.name.len() <= 64, "name", "a name has at most 64 bytes");
     check.require(card.name != COINS && card.name != MEDAL, "name", "another asset has this name");
+    check.require(card.weight > 0, "weight", "providers of release 0.1.2 need a weight of at least 1");
 }
 
 #[derive(Row)]

@@ -35,3 +35,13 @@ async fn upload_of_one_table_undoes_no_change_of_another() -> Result {
     assert!(broken["errors"].to_string().contains(r#"the stored row has the key \"crown\""#), "{broken}");
     Ok(())
 }
+
+/// Providers of release 0.1.2 would refuse the published tables.
+#[simulated]
+async fn card_without_weight_is_refused() -> Result {
+    let cluster = Cluster::start(cards::provider).await?;
+    let all = cards("Ember Tide Leaf Peak Moon Storm Star Crown");
+    let report = upload(&cluster, "cards.csv", &all.replace("Star,Common,1", "Star,Common,0")).await?;
+    assert!(report["errors"].to_string().contains("a weight of at least 1"), "{report}");
+    Ok(())
+}
