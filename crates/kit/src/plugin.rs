@@ -187,6 +187,13 @@ impl Kit {
         )
     }
 
+    /// Enables the view `Shop.live_offers`, for a catalog whose `offers` only reads.
+    #[cfg(feature = "economy")]
+    pub fn live_offers(mut self) -> Self {
+        self.enabled.0.insert("live_offers");
+        self
+    }
+
     /// Lets the players of the [economy](Self::economy) trade the assets that
     /// [`Catalog::is_tradable`](crate::economy::Catalog::is_tradable) accepts.
     #[cfg(feature = "economy")]
@@ -210,11 +217,17 @@ impl Kit {
         self.part("trades", move |setup| TradeRequests::open(setup, is_switched_off), |builder| builder)
     }
 
-    /// Adds the trades of a game that has not chosen.
+    /// Unless the game has chosen otherwise, its economy has trades, and no view of the offers.
     fn with_default_parts(self) -> Self {
         #[cfg(feature = "economy")]
-        if self.enabled.0.contains("economy") && !self.enabled.0.contains(crate::economy::CHOSEN_TRADES) {
-            return self.trade_requests();
+        if self.enabled.0.contains("economy") {
+            let view = crate::economy::ShopRequests::LIVE_OFFERS.name;
+            let kit = if self.enabled.0.contains("live_offers") { self } else { self.disable(view) };
+            return if kit.enabled.0.contains(crate::economy::CHOSEN_TRADES) {
+                kit
+            } else {
+                kit.trade_requests()
+            };
         }
         self
     }

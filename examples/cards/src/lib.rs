@@ -35,7 +35,7 @@ pub fn provider_with<M: Match<Setup = DuelSetup, Summary = DuelSummary>>() -> li
 pub fn provider_on<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(kit: Kit) -> linkstead::Builder {
     let kit = kit.accounts().passwords().friends().guilds().parties().chat().mail().check_goods();
     let kit = kit.purchases("test", |_| Ok(store::TestStore));
-    let kit = kit.quests().loot().energy().segments();
+    let kit = kit.quests().loot().energy().segments().live_offers();
     let kit = kit.counter_names(&[duels::WINS]).asset_names(|data, name| design::asset(data, name).is_some());
     let kit = ranking::add_to(kit);
     linkstead::provider("cards")

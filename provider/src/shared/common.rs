@@ -32,7 +32,7 @@ use super::wake_queue::{Time, WakeQueue};
 use crate::shared::lock_order;
 
 /// Views per second that run again because their moment has come.
-const VIEW_REFRESH_RATE_MAX: u32 = 4_000;
+const VIEW_REFRESH_RATE_MAX: u32 = 2_500;
 /// Views per second that run again to poll an index. Each reads the storage.
 const VIEW_POLL_RATE_MAX: u32 = 500;
 

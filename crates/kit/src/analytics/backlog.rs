@@ -202,16 +202,16 @@ impl Store {
         }
         let is_last = keys.len() < BATCH_PAGES_MAX && text.len() < BATCH_TEXT_BYTES;
 
-        if let Some((_, first_page)) = keys.first()
-            && let Err(why) = self.destination.send(*first_page, text).await
-        {
-            metrics::counter!("linkstead_kit_analytics_failures_total").increment(1);
-            return Err(Error::framework(
-                &code::UNAVAILABLE,
-                format!("failed to deliver analytics events to {why}"),
-            ));
+        if let Some((_, first_page)) = keys.first() {
+            let too_large = self.destination.send(*first_page, text).await.map_err(|why| {
+                metrics::counter!("linkstead_kit_analytics_failures_total").increment(1);
+                Error::framework(&code::UNAVAILABLE, format!("failed to deliver analytics events to {why}"))
+            })?;
+            metrics::counter!("linkstead_kit_analytics_delivered_total")
+                .increment((events - too_large) as u64);
+            metrics::counter!("linkstead_kit_analytics_dropped_total", "cause" => "too_large")
+                .increment(too_large as u64);
         }
-        metrics::counter!("linkstead_kit_analytics_delivered_total").increment(events as u64);
 
         let commit = step.commit(|tx, _| {
             self.remove_pages(tx, server, &keys)?;

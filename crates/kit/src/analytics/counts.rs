@@ -8,9 +8,8 @@ use linkstead::prelude::*;
 use serde::Serialize;
 
 use crate::common::error::KitError;
-use crate::common::now_ms;
+use crate::common::{DAY_MS, now_ms};
 
-pub(crate) const DAY_MS: u64 = 86_400_000;
 const KEPT: Duration = Duration::from_millis(400 * DAY_MS);
 const NAME_BYTES_MAX: usize = 128;
 /// The limit of one scan.

@@ -41,8 +41,9 @@ impl Destination {
         Ok(Some(Self::Directory { path, server }))
     }
 
-    /// Returns once the destination has the batch. An error names the destination and the cause.
-    pub async fn send(&self, first_page: u64, text: String) -> Result<(), String> {
+    /// Returns the number of events that were too large, once the destination has the others. An error names the
+    /// destination and the cause.
+    pub async fn send(&self, first_page: u64, text: String) -> Result<usize, String> {
         match self {
             Self::Endpoint(endpoint) => {
                 endpoint.post(text).await.map_err(|why| format!("{}: {why}", endpoint.url))
@@ -53,6 +54,7 @@ impl Destination {
                 let written = spawn_blocking(move || write_file(&directory, &prefix, &text)).await;
                 written
                     .unwrap_or_else(|error| Err(error.into()))
+                    .map(|()| 0)
                     .map_err(|why| format!("{}: {why}", path.display()))
             }
         }
@@ -86,9 +88,10 @@ impl Endpoint {
     }
 
     /// Halves a batch that is too large for the endpoint, since its retries would hold back all later events.
-    async fn post(&self, text: String) -> Result<(), String> {
+    async fn post(&self, text: String) -> Result<usize, String> {
         let lines: Vec<_> = text.split_inclusive('\n').collect();
         let mut unsent = vec![&lines[..]];
+        let mut too_large = 0;
         while let Some(part) = unsent.pop() {
             let (status, _) =
                 self.url.send(&Tcp, self.head.clone().map(|()| part.concat()), self.timeout).await?;
@@ -97,15 +100,12 @@ impl Endpoint {
                     let (first, second) = part.split_at(part.len() / 2);
                     unsent.extend([second, first]);
                 }
-                StatusCode::PAYLOAD_TOO_LARGE => {
-                    metrics::counter!("linkstead_kit_analytics_dropped_total", "cause" => "too_large")
-                        .increment(1);
-                }
+                StatusCode::PAYLOAD_TOO_LARGE => too_large += 1,
                 _ if status.is_success() => {}
                 _ => return Err(format!("HTTP {status}")),
             }
         }
-        Ok(())
+        Ok(too_large)
     }
 }
 

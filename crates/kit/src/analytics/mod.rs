@@ -12,9 +12,9 @@ use linkstead::prelude::*;
 use serde_json::{Value, json};
 
 use self::backlog::{Backlog, Event};
-use self::counts::{DAY_MS, DailyCounts, Group, day_of};
+use self::counts::{DailyCounts, Group, day_of};
 use self::destination::Destination;
-use crate::common::{Common, PlayerData, now_ms};
+use crate::common::{Common, DAY_MS, PlayerData, now_ms};
 use crate::profiles::Profiles;
 use crate::profiles::records::is_active;
 use crate::{Kit, KitError};

@@ -25,6 +25,8 @@ use self::error::{KitError, ensure, misconfigured};
 use crate::hooks::{Action, Hooks, TextKind};
 use crate::settings::Settings;
 
+pub(crate) const DAY_MS: u64 = 86_400_000;
+
 /// The name of [`Kit::check_goods`](crate::Kit::check_goods) in [`Enabled`].
 pub(crate) const CHECK_GOODS: &str = "check_goods";
 
@@ -158,7 +160,11 @@ pub(crate) fn known<E: TryFrom<i32>>(number: i32) -> Result<E> {
 
 /// Returns the game time in Unix milliseconds.
 pub(crate) fn now_ms(tx: &DbTx) -> u64 {
-    millis(tx.now().duration_since(UNIX_EPOCH).unwrap_or_default())
+    unix_ms(tx.now())
+}
+
+pub(crate) fn unix_ms(time: SystemTime) -> u64 {
+    millis(time.duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
 /// Returns the game time after a delay.

@@ -1,11 +1,11 @@
 //! The rules and columns that the kit's data tables share.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::SystemTime;
 
 use linkstead::data::{Check, Row};
 use ring::digest::{Context, SHA256};
 
-use super::millis;
+use super::unix_ms;
 
 pub(crate) const ID_BYTES_MAX: usize = 64;
 /// The end of a window that has none.
@@ -53,14 +53,14 @@ impl Window {
     }
 }
 
-pub(crate) fn unix_ms(time: SystemTime) -> u64 {
-    millis(time.duration_since(UNIX_EPOCH).unwrap_or_default())
-}
-
 /// Returns whether a text can be part of a counter's name, a condition and a path.
 pub(crate) fn is_name(text: &str) -> bool {
     !text.is_empty()
-        && !text.contains(|it: char| it.is_whitespace() || it.is_control() || "<>=!/|;,".contains(it))
+        && !text.contains(|it: char| {
+            it.is_whitespace()
+                || it.is_control()
+                || matches!(it, '<' | '>' | '=' | '!' | '/' | '|' | ';' | ',')
+        })
 }
 
 pub(crate) fn check_id(check: &mut Check<'_>, column: &str, id: &str) {

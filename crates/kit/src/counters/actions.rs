@@ -99,7 +99,7 @@ impl Counters {
     }
 }
 
-fn is_named(data: &Data, name: &str) -> bool {
+pub(super) fn is_named(data: &Data, name: &str) -> bool {
     let tables: &[fn(&Data, &str) -> bool] = &[
         #[cfg(feature = "quests")]
         crate::quests::names_counter,

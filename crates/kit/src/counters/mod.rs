@@ -9,7 +9,7 @@ use linkstead::data::{Data, Live, Schema};
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
-use self::actions::{CounterNames, CounterSessions};
+use self::actions::{CounterNames, CounterSessions, is_named};
 use self::records::{Counter, PlayerCounters};
 use crate::common::error::misconfigured;
 use crate::common::{Common, PlayerData, now_ms, rows};
@@ -17,7 +17,7 @@ use crate::profiles::records::{ProfileRecord, is_active};
 use crate::{Kit, KitError};
 
 const KIT_PREFIX: &str = "kit.";
-/// The game's own counters per player.
+/// The game's own counters per player. From as many of the kit's, a player keeps only those that a table names.
 const COUNTERS_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 128;
 
@@ -113,19 +113,26 @@ impl Counters {
         let periods = &[];
 
         let record = self.table.get_or_default(tx, player)?;
-        let at = record.position(name).or_else(|at| insert(&mut record.counters, at, name))?;
+        let at = record.position(name).or_else(|_| insert(&mut record.counters, data, name))?;
         record.counters[at].add(amount, periods, now);
         Ok(())
     }
 }
 
-fn insert(counters: &mut Vec<Counter>, at: usize, name: &str) -> Result<usize> {
+fn insert(counters: &mut Vec<Counter>, data: &Data, name: &str) -> Result<usize> {
     let is_own = |name: &str| !name.starts_with(KIT_PREFIX);
-    if is_own(name) && counters.iter().filter(|counter| is_own(&counter.name)).count() >= COUNTERS_MAX {
+    let own_count = counters.iter().filter(|counter| is_own(&counter.name)).count();
+    if is_own(name) && own_count >= COUNTERS_MAX {
         let why = format!("{name}: the player already has {COUNTERS_MAX} counters");
         return Err(Error::detailed(&KitError::InvalidCounter, why));
     }
 
+    // Until then they stay, since a rollback may restore their rows.
+    if counters.len() - own_count >= COUNTERS_MAX {
+        counters.retain(|counter| is_own(&counter.name) || is_named(data, &counter.name));
+    }
+
+    let at = counters.partition_point(|counter| counter.name.as_str() < name);
     counters.insert(at, Counter { name: name.to_owned(), ..Counter::default() });
     Ok(at)
 }

@@ -65,10 +65,7 @@ impl Ledger {
                 common: Common::open_for(setup, "economy")?,
                 profiles: Profiles::open(setup)?,
                 #[cfg(feature = "guilds")]
-                guilds: Common::open(setup)?
-                    .has("guilds")
-                    .then(|| crate::guilds::Guilds::open(setup))
-                    .transpose()?,
+                guilds: Common::open_if(setup, "guilds", crate::guilds::Guilds::open)?,
                 catalog: setup.settings::<MakeCatalog>()?(setup)?,
                 #[cfg(feature = "analytics")]
                 analytics: Common::open_if(setup, "analytics", crate::analytics::Analytics::open)?,

@@ -21,7 +21,6 @@ pub use self::entry::{Entry, Holder, Posted};
 pub use self::history::DailyFlow;
 pub use self::ledger::Ledger;
 pub(crate) use self::personal::Economy;
-pub(crate) use self::posting::DAY_MS;
 pub use self::records::PostingId;
 pub use self::requests::{ShopRequests, TradeRequests, WalletRequests};
 pub use self::shop::{Shop, ShopError};

@@ -11,11 +11,10 @@ use super::records::{
 };
 use super::{AssetKind, Entry, Holder, Ledger, LedgerError, Posted};
 use crate::common::error::ensure;
-use crate::common::{now_ms, text};
+use crate::common::{DAY_MS, now_ms, text};
 use crate::messages::Goods;
 
 const LABEL_CHARACTERS_MAX: usize = 64;
-pub(crate) const DAY_MS: u64 = 86_400_000;
 
 /// The positions of one move's postings.
 struct Sides {
@@ -86,10 +85,17 @@ impl Ledger {
         ensure((1..=moves_max).contains(&entry.moves.len()), LedgerError::InvalidMoveCount)?;
         self.prefetch(tx, &entry.moves)?;
 
+        let mut checked = None;
         for Move { from, to, goods } in &entry.moves {
-            ensure(from != to && from.kind() != "sink" && to.kind() != "source", LedgerError::InvalidHolder)?;
-            self.check_holder(tx, from)?;
-            self.check_recipient(tx, to)?;
+            if checked.replace((from, to)) != Some((from, to)) {
+                ensure(
+                    from != to && from.kind() != "sink" && to.kind() != "source",
+                    LedgerError::InvalidHolder,
+                )?;
+                self.check_holder(tx, from)?;
+                self.check_recipient(tx, to)?;
+            }
+
             match (self.check_asset(tx, &goods.asset)?, goods.item, goods.amount) {
                 (AssetKind::Countable, 0, 1..) | (AssetKind::Unique, 1.., 1) => {
                     valid = valid.transfer(from, to, [goods.clone().with_data("")]);
@@ -108,9 +114,9 @@ impl Ledger {
     /// Fetches the records of all holders in one batch. Each cache miss would otherwise repeat the transaction.
     fn prefetch(&self, tx: &mut DbTx, moves: &[Move]) -> Result<()> {
         // The validation reports the others.
-        let holders = || moves.iter().flat_map(|it| [&it.from, &it.to]).filter(|it| it.check().is_ok());
-        let accounts: Vec<_> = holders().filter_map(Holder::account).collect();
-        let books: Vec<_> = holders().map(|holder| self.book(holder)).collect();
+        let valid = || holders(moves).filter(|it| it.check().is_ok());
+        let accounts: Vec<_> = valid().filter_map(Holder::account).collect();
+        let books: Vec<_> = valid().map(|holder| self.book(holder)).collect();
 
         let profiles = self.profiles.table.prefetch(tx, &accounts);
         let balances = self.balances.prefetch_owners_mut(tx, &books);
@@ -160,8 +166,8 @@ impl Ledger {
         let limits = &self.common.settings.economy;
         let is_full = !to.is_external()
             && (goods.item != 0 && self.inventories.len(tx, &to.0)? > limits.items_max
-                || self.balance(tx, to, &goods.asset)? <= goods.amount
-                    && self.balances.len(tx, &self.book(to))? > limits.assets_max);
+                || self.balances.len(tx, &self.book(to))? > limits.assets_max
+                    && self.balance(tx, to, &goods.asset)? <= goods.amount);
         if is_full { Err(Error::detailed(&LedgerError::InventoryFull, to)) } else { Ok(()) }
     }
 
@@ -180,8 +186,7 @@ impl Ledger {
         for (at, (one, Sides { payer, recipient })) in entry.moves.iter().zip(&sides).enumerate() {
             let Goods { asset, item, .. } = one.goods.clone();
             let amount = i64::try_from(one.goods.amount).map_err(|_| LedgerError::Overflow)?;
-            let before =
-                (item != 0).then(|| self.move_item(tx, one, recipient)).transpose()?.unwrap_or_default();
+            let before = if item == 0 { Item::default() } else { self.move_item(tx, one, recipient)? };
             let both = Posting { asset, item, position: at as u32, ..shared.clone() };
             let next_move = (sides.len() > 1).then(|| sides[(at + 1) % sides.len()].payer.clone());
             let debit =
@@ -219,17 +224,23 @@ impl Ledger {
 
     /// Fetches the books and items, and returns the positions that the postings will get.
     fn number(&self, tx: &mut DbTx, moves: &[Move]) -> Result<Vec<Sides>> {
-        let books: Vec<_> = moves.iter().flat_map(|it| [self.book(&it.from), self.book(&it.to)]).collect();
+        let books: Vec<_> = holders(moves).map(|holder| self.book(holder)).collect();
         let items: Vec<_> = moves.iter().map(|it| it.goods.item).filter(|id| *id != 0).collect();
         self.books.prefetch_mut(tx, &books).and(self.items.prefetch_mut(tx, &items))?;
 
-        let mut added = BTreeMap::new();
-        let mut next = |book| -> Result<PostingId> {
-            let count = added.entry(book).and_modify(|count| *count += 1).or_insert(1);
-            let number = self.books.get_or_default(tx, book)?.last_number + *count;
-            Ok(PostingId { holder: book.0.clone(), server: book.1, number })
+        let mut last_numbers = BTreeMap::new();
+        for book in books {
+            let last_number = self.books.get_or_default(tx, &book)?.last_number;
+            last_numbers.insert(book, last_number);
+        }
+
+        let mut next = |holder| {
+            let book = self.book(holder);
+            let number = last_numbers.get_mut(&book).expect("`holders` has every holder of the moves");
+            *number += 1;
+            PostingId { holder: book.0, server: book.1, number: *number }
         };
-        books.chunks(2).map(|pair| Ok(Sides { payer: next(&pair[0])?, recipient: next(&pair[1])? })).collect()
+        Ok(moves.iter().map(|it| Sides { payer: next(&it.from), recipient: next(&it.to) }).collect())
     }
 
     /// Returns the item as it was.
@@ -289,7 +300,7 @@ impl Ledger {
         // Concatenated protobuf messages decode as one, with their repeated fields joined.
         let encoded = Segment { postings: vec![posting] }.encode_to_vec();
         if has_switched {
-            book.recent.splice(..0, encoded);
+            book.recent = [&encoded[..], &book.recent].concat();
         } else {
             book.tail.extend(encoded);
         }
@@ -307,4 +318,10 @@ impl Ledger {
     fn book(&self, holder: &Holder) -> BookKey {
         (holder.0.clone(), if holder.is_external() { self.server } else { 0 })
     }
+}
+
+/// Lists the holders once for each run of moves between the same two, such as the drops of a draw.
+fn holders(moves: &[Move]) -> impl Iterator<Item = &Holder> {
+    let runs = moves.chunk_by(|one, next| one.from == next.from && one.to == next.to);
+    runs.flat_map(|run| [&run[0].from, &run[0].to])
 }

@@ -58,7 +58,7 @@ pub struct ShopRequests(pub(crate) Shop);
 
 #[module(id = 11261, name = "Shop", choice = "hash_account", movable, errors(ShopError))]
 impl ShopRequests {
-    /// Follows the start and the end of each sale. It needs a catalog that only reads.
+    /// Follows the start and the end of each sale. It needs `Kit::live_offers`.
     #[view]
     fn live_offers(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<OfferPage> {
         self.0.offers(tx, player.account(), &page)

@@ -22,6 +22,9 @@ use crate::profiles::Profiles;
 use crate::rewards::{Payout, Rewards};
 use crate::{Action, Kit};
 
+#[cfg(feature = "push")]
+const NOTIFICATION_PREFIX: &str = "kit.energy.";
+
 /// The errors of the module `Energy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
 #[non_exhaustive]
@@ -189,7 +192,7 @@ impl Energy {
     /// Returns whether new data has made the notification with this key untrue.
     #[cfg(feature = "push")]
     pub(crate) fn is_outdated(&self, tx: &mut DbTx, player: &Account, key: &str) -> Result<bool> {
-        let Some(id) = key.strip_prefix("energy/") else { return Ok(false) };
+        let Some(id) = key.strip_prefix(NOTIFICATION_PREFIX) else { return Ok(false) };
         let data = self.data.current(tx)?;
         let Some(row) = data.get::<EnergyRow, _>(id).filter(|row| row.full_text.is_some()) else {
             return Ok(true);
@@ -206,16 +209,13 @@ impl Energy {
         full_ms: u64,
     ) -> Result<()> {
         let (Some(push), Some(text)) = (&self.push, &row.full_text) else { return Ok(()) };
-        let key = format!("energy/{}", row.id);
+        let key = format!("{NOTIFICATION_PREFIX}{}", row.id);
         match full_ms {
             0 => push.cancel(tx, player, &key),
-            _ => push.schedule(
-                tx,
-                player,
-                &key,
-                crate::common::time_of(full_ms),
-                &crate::push::Notification::new(text),
-            ),
+            _ => {
+                let notification = crate::push::Notification::new(text).within_limits()?;
+                push.enqueue(tx, player, &key, crate::common::time_of(full_ms), notification)
+            }
         }
     }
 }

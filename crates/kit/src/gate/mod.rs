@@ -45,12 +45,6 @@ impl Gate {
         for name in disabled.iter().chain(&settings.disabled) {
             rules.insert(find(requests, name).map_err(StartError::from)?, None);
         }
-
-        // A game that has hidden its offers predates their view.
-        #[cfg(feature = "economy")]
-        if let Some(None) = rules.get(crate::economy::ShopRequests::OFFERS.name) {
-            rules.insert(crate::economy::ShopRequests::LIVE_OFFERS.name, None);
-        }
         Ok(Self(rules))
     }
 }

@@ -136,7 +136,7 @@ impl History {
             self.taken.insert(self.taken.partition_point(|id| *id < given.id), given.id.clone());
         }
 
-        for entry in entries.iter().filter(|entry| entry.pity.is_some()) {
+        for entry in entries.iter().filter(|entry| entry.pity.is_some() && entry.weight > Some(0)) {
             let count = if entry.id == given.id { 0 } else { self.misses(entry).saturating_add(1) };
             match self.misses.iter_mut().find(|it| it.entry == entry.id) {
                 Some(misses) => misses.count = count,

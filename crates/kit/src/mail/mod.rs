@@ -143,10 +143,7 @@ impl Mail {
                 #[cfg(feature = "push")]
                 notifier: Common::open_if(setup, "push", crate::push::MailNotifier::open)?,
                 #[cfg(feature = "economy")]
-                ledger: Common::open(setup)?
-                    .has("economy")
-                    .then(|| crate::economy::Ledger::open(setup))
-                    .transpose()?,
+                ledger: Common::open_if(setup, "economy", crate::economy::Ledger::open)?,
             })
         })
     }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use linkstead::collections::RANGE_ENTRIES_MAX;
 use linkstead::prelude::*;
 
 use super::records::{Charge, Sale, SaleKey};
 use super::{PurchaseError, Purchases, Verified, source};
 use crate::common::error::{KitError, ensure};
-use crate::common::{account, now_ms};
-use crate::economy::{DAY_MS, Entry, Holder, LedgerError, Product};
+use crate::common::{DAY_MS, account, now_ms};
+use crate::economy::{Entry, Holder, LedgerError, Product};
 use crate::hooks::Action;
 use crate::messages::{Goods, Purchase, PurchasedGoods};
 
@@ -107,6 +108,20 @@ impl Purchases {
         Ok(())
     }
 
+    /// Finds a sale that the player has held before. Listing it again would let restores back and forth grow the list,
+    /// whose length segments take as the number of purchases.
+    fn earlier_position(&self, tx: &mut DbTx, player: &Account, key: &SaleKey) -> Result<Option<u64>> {
+        let mut after = None;
+        loop {
+            let page = self.by_player.page(tx, player, after.as_ref(), RANGE_ENTRIES_MAX)?;
+            let found = page.entries.iter().find(|(_, listed)| listed.key() == *key);
+            if found.is_some() || page.next.is_none() {
+                return Ok(found.map(|(position, _)| *position));
+            }
+            after = page.next;
+        }
+    }
+
     fn move_to(&self, tx: &mut DbTx, player: &Account, mut purchase: Purchase) -> Result<Purchase> {
         let key = key_of(&purchase);
         let sale = self.sales.get_or_default(tx, &key)?.clone();
@@ -123,9 +138,13 @@ impl Purchases {
         }
 
         purchase.account = player.to_string();
+        let position = match self.earlier_position(tx, player, &key)? {
+            Some(position) => position,
+            None => self.list_under(tx, player, &key)?,
+        };
         let restored = Sale {
             purchase: Some(purchase.clone()),
-            position: Some(self.list_under(tx, player, &key)?),
+            position: Some(position),
             refund: sale.refund,
             restored_ms: sale.restored_ms,
             charge: sale.charge.map(Charge::without_buyer),

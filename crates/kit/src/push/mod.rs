@@ -79,7 +79,7 @@ impl Notification {
     }
 
     /// Long texts are cut and not refused, because they may quote a player.
-    fn within_limits(&self) -> Result<Self> {
+    pub(crate) fn within_limits(&self) -> Result<Self> {
         ensure(
             !self.title.is_empty(),
             Error::detailed(&KitError::TextTooShort, "a notification needs a title"),
@@ -180,7 +180,7 @@ impl Push {
         }
 
         let now = tx.now();
-        self.schedule(tx, player, key, now, &notification)
+        self.enqueue(tx, player, key, now, notification)
     }
 
     /// Sends a notification at a time of the game clock, if the player is then offline and not banned. It replaces the
@@ -198,7 +198,18 @@ impl Push {
         at: SystemTime,
         notification: &Notification,
     ) -> Result<()> {
-        let notification = validate(key, notification)?;
+        self.enqueue(tx, player, key, at, validate(key, notification)?)
+    }
+
+    /// Schedules a notification that is within the limits.
+    pub(crate) fn enqueue(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        key: &str,
+        at: SystemTime,
+        notification: Notification,
+    ) -> Result<()> {
         // An erased player must not get a record again.
         if self.store.profiles.get(tx, player)?.is_none() {
             count(tx, "no_device");
@@ -231,6 +242,9 @@ impl Push {
 
 fn validate(key: &str, notification: &Notification) -> Result<Notification> {
     ensure((1..=KEY_BYTES_MAX).contains(&key.len()), PushError::InvalidNotificationKey)?;
+    if key.starts_with("kit.") {
+        return Err(Error::detailed(&PushError::InvalidNotificationKey, "the prefix `kit.` is reserved"));
+    }
     notification.within_limits()
 }
 

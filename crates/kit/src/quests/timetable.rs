@@ -9,11 +9,11 @@ use parking_lot::Mutex;
 
 use super::rows::{QuestRow, cron};
 use crate::common::rows::{Window, hash};
-use crate::common::time_of;
+use crate::common::{DAY_MS, time_of};
 use crate::counters::records::{Period, Step};
 
 /// Operators may extend an event after its end, for example because of an outage.
-const KEPT_AFTER_END_MS: u64 = 30 * crate::economy::DAY_MS;
+const KEPT_AFTER_END_MS: u64 = 30 * DAY_MS;
 
 #[derive(Default)]
 pub(crate) struct Timetable {

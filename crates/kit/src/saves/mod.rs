@@ -5,7 +5,6 @@ mod records;
 mod requests;
 
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
 use linkstead::prelude::*;
 
@@ -13,7 +12,7 @@ use self::records::{Content, SlotList};
 pub use self::requests::SaveRequests;
 use crate::Kit;
 use crate::common::error::ensure;
-use crate::common::{Common, known, now_ms};
+use crate::common::{Common, known, now_ms, refresh_at};
 use crate::hooks::Action;
 use crate::messages::{Save, SaveSlot, SaveVisibility, WriteSave};
 use crate::profiles::Profiles;
@@ -72,7 +71,7 @@ impl Saves {
         let common = Common::open_for(setup, "saves")?;
         Ok(Self {
             #[cfg(feature = "friends")]
-            friends: if common.has("friends") { Some(crate::friends::Friends::open(setup)?) } else { None },
+            friends: Common::open_if(setup, "friends", crate::friends::Friends::open)?,
             common,
             profiles: Profiles::open(setup)?,
             lists: setup.table()?,
@@ -182,9 +181,7 @@ impl Saves {
     /// Returns the visibilities of the slots that another player may read.
     fn shared_with(&self, tx: &mut DbTx, reader: &Account, owner: &Account) -> Result<&[SaveVisibility]> {
         if let Some(ban) = self.profiles.ban(tx, owner)? {
-            if let Some(until_ms) = ban.until_ms {
-                tx.refresh_at(UNIX_EPOCH + Duration::from_millis(until_ms));
-            }
+            refresh_at(tx, ban.until_ms.unwrap_or(0));
             return Ok(&[]);
         }
         if self.profiles.blocks.contains(tx, &(owner.clone(), reader.clone()))? {

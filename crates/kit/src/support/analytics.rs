@@ -6,9 +6,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::KitError;
-use crate::analytics::counts::{DAY_MS, DailyCounts, day_of};
+use crate::analytics::counts::{DailyCounts, day_of};
 use crate::common::error::ensure;
-use crate::common::now_ms;
+use crate::common::{DAY_MS, now_ms};
 
 const DAYS_DEFAULT: u32 = 60;
 const DAYS_MAX: u32 = 400;

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::Player;
 use crate::common::error::ensure;
-use crate::common::{account, now_ms, paging};
-use crate::economy::{Auditor, DAY_MS, Entry, Holder, Ledger, LedgerError, PostingId, Trades};
+use crate::common::{DAY_MS, account, now_ms, paging};
+use crate::economy::{Auditor, Entry, Holder, Ledger, LedgerError, PostingId, Trades};
 use crate::messages::{Change, Goods, Paging};
 
 const CHART_DAYS: usize = 30;

@@ -315,7 +315,10 @@ async fn full_backlog_counts_drops_and_keeps_erasures() -> testing::Result {
         world.game(round as usize % 2).steps(round * 100..round * 100 + 100).await?;
     }
     let dropped = world.daily("", 1).await?[""][0]["dropped"].as_u64().unwrap() as usize;
-    assert!((1_000..1_300).contains(&dropped), "{dropped}");
+    // An event has 37 to 40 bytes, and the login less than 100. Depending on the moments of its timer, a provider passes
+    // the limit by up to a page and a buffer.
+    let kept = 2 * (16_384 - 100) / 40..=2 * (16_384 + 2 * 1_800) / 37;
+    assert!(kept.contains(&(2_000 - dropped)), "{dropped}");
     world.game(0).erase("ann").await?;
 
     collector.status.send_replace(Some(StatusCode::OK));

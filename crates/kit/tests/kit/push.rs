@@ -365,7 +365,9 @@ async fn bad_input_is_refused() -> Result {
     refused(register(&ann, "phone", "token").await, KitError::RateLimited);
     assert!(world.devices("ann").await?.is_empty());
 
-    assert!(world.send("ann", &"k".repeat(81)).await.unwrap_err().is(PushError::InvalidNotificationKey));
+    for key in [&"k".repeat(81), "kit.energy.mana"] {
+        assert!(world.send("ann", key).await.unwrap_err().is(PushError::InvalidNotificationKey));
+    }
     let large = Notification::new("Hi").data("x".repeat(513));
     for (notification, code) in
         [(Notification::new(""), KitError::TextTooShort), (large, KitError::DataTooLarge)]

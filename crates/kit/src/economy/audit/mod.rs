@@ -25,9 +25,9 @@ use linkstead::prelude::*;
 
 use self::job::{Audit, Checker};
 use self::retention::Retention;
+use super::Ledger;
 use super::records::{BookKey, ONLY};
-use super::{DAY_MS, Ledger};
-use crate::common::{millis, now_ms};
+use crate::common::{DAY_MS, millis, now_ms};
 
 const LISTED_MAX: usize = 100;
 /// The key of the only job of each kind.

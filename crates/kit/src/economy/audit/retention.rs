@@ -10,8 +10,9 @@ use linkstead::prelude::*;
 use super::BookCursor;
 use super::book::{BATCH_SEGMENTS, Reading, Replay};
 use super::job::Checker;
+use crate::common::DAY_MS;
 use crate::economy::records::{BookKey, Checkpoint, ONLY, Posting, SEGMENT_POSTINGS, Segment};
-use crate::economy::{DAY_MS, Holder, Ledger};
+use crate::economy::{Holder, Ledger};
 
 const STEP_BOOKS: usize = 64;
 const STEP_FLOWS: usize = 1_000;

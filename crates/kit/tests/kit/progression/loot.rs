@@ -135,3 +135,15 @@ async fn pity_carries_over_between_banners() -> Result {
     assert_eq!(game.draw("summer", 6).await?, ["crown", "dust", "dust", "dust", "dust", "crown"]);
     Ok(())
 }
+
+#[simulated]
+async fn entry_without_weight_gathers_no_pity() -> Result {
+    let rows = "loot: id=pool, rolls=1
+        loot_entries: table=pool, id=dust, weight=999999999, reward=dust:1
+        loot_entries: table=pool, id=crown, weight=0, reward=crown:1, pity=3";
+    let game = Game::start(rows).await?;
+    game.draw("pool", 5).await?;
+    game.publish(&rows.replace("weight=0", "weight=1")).await?;
+    assert_eq!(game.draw("pool", 3).await?, ["dust", "dust", "crown"]);
+    Ok(())
+}

@@ -90,7 +90,8 @@ impl Catalog for Wares {
     }
 
     fn product(&self, _: &mut DbTx, _: &str, id: &str) -> linkstead::Result<Option<Product>> {
-        Ok(Some(Product::consumable([Goods::new(id, 1)])))
+        let goods = [Goods::new(id, 1)];
+        Ok(Some(if id == "cape" { Product::non_consumable(goods) } else { Product::consumable(goods) }))
     }
 }
 
@@ -165,7 +166,7 @@ struct Game {
 impl Game {
     /// Starts on 2031-03-01, at noon in UTC.
     async fn start(rows: &str) -> Result<Self> {
-        Self::start_with(rows, Kit::new).await
+        Self::start_with(rows, || Kit::new().live_offers()).await
     }
 
     async fn start_with(rows: &str, kit: impl Fn() -> Kit + Send + Sync + 'static) -> Result<Self> {

@@ -197,3 +197,27 @@ async fn counters_are_limited_and_only_grow() -> Result {
     assert_eq!(totals, [u64::MAX, 9]);
     Ok(())
 }
+
+#[simulated]
+async fn counters_of_deleted_quests_go_at_the_limit() -> Result {
+    let row = |at| format!("quests: id=q{at}, counter=kit.draws.t{at}, goal=1\n");
+    let loot =
+        |at| format!("loot: id=t{at}, rolls=1\nloot_entries: table=t{at}, id=a, weight=1, reward=dust:1\n");
+    let rows = |at| row(at) + &loot(at);
+    let game = Game::start(&(0..256).map(rows).collect::<String>()).await?;
+    let draw = |at: u32| game.run(move |it, tx, ann| it.loot.draw(tx, ann, &format!("t{at}"), 1));
+    for at in 0..256 {
+        draw(at).await?;
+    }
+    let totals = || {
+        game.run(|it, tx, ann| {
+            tx.each([0, 1, 256], |tx, at| it.counters.get(tx, ann, &format!("kit.draws.t{at}")))
+        })
+    };
+
+    game.publish(&(rows(0) + &rows(256))).await?;
+    assert_eq!(totals().await?, [1, 1, 0]);
+    draw(256).await?;
+    assert_eq!(totals().await?, [1, 0, 1]);
+    Ok(())
+}

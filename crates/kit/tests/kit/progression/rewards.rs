@@ -61,8 +61,8 @@ async fn start_of_a_sale_reaches_subscribers() -> Result {
 }
 
 #[simulated]
-async fn disabled_offers_have_no_view() -> Result {
-    let game = Game::start_with("", || Kit::new().disable("Shop.offers")).await?;
+async fn view_of_offers_is_off_by_default() -> Result {
+    let game = Game::start_with("", Kit::new).await?;
     refused(game.ann.subscribe(ShopRequests::LIVE_OFFERS, empty()).await, KitError::Disabled);
     Ok(())
 }

@@ -46,6 +46,19 @@ async fn conditions_read_counters_purchases_and_version() -> Result {
 }
 
 #[simulated]
+async fn purchase_counts_once_however_often_it_is_restored() -> Result {
+    let game = Game::start("segments: id=once, condition=purchases = 1").await?;
+    game.cluster.player("bob").await?;
+    game.purchase("cape").await?;
+    for account in ["bob", "ann", "bob", "ann"] {
+        let sale = json!({ "store": "any", "transaction": "cape", "account": account });
+        game.call("economy.purchase.restore", sale).await?;
+        assert!(game.is_in("once").await?);
+    }
+    Ok(())
+}
+
+#[simulated]
 async fn offer_for_new_players_ends_with_their_age() -> Result {
     let game =
         Game::start("segments: id=new, condition=age < 7d\noffers: id=gift, goods=gems:1, audience=new")
