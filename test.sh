@@ -375,6 +375,16 @@ mini_game() {
         npm --prefix clients/js ci --no-progress && node --test clients/js/release/mini-game.test.js
 }
 
+# A draft of a release, with this lane's CLI, and the quick start of each package.
+release_packages() {
+    local helm dotnet
+    helm=$(from_conda helm-3 kubernetes-helm=3) && dotnet=$(from_conda dotnet dotnet-sdk=10) || return
+    local -x DOTNET_ROOT="${dotnet%/bin}/lib/dotnet"
+    local PATH="$helm:$DOTNET_ROOT:$PATH"
+    install_packages cmake:cmake zip:zip && LINKSTEAD_CLI="$target/release/linkstead" ./release.sh --draft &&
+        build_programs && tests/scripts/packages.sh "$target/debug"
+}
+
 release_lane() {
     selection=(--workspace "${bench_features[@]}")
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
@@ -402,6 +412,7 @@ release_lane() {
     stage duel duel
     stage limits sdk_limits
     stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
+    stage dist release_packages
     stage install tests/scripts/install.sh
 }
 

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
 # Installs Linkstead the ways a user does, in an empty directory: from the git repository (its last commit) and from
-# the packaged crates. The builds are unoptimised, because they check packaging and not speed.
+# the crates of release.sh. The builds are unoptimised, because they check packaging and not speed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 repository=$PWD
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")/install"
+crates=${target%/*}/dist/crates
+[[ -d $crates ]] || { echo "$crates is missing; run the stage \`dist\` first" >&2 && exit 1; }
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0
@@ -14,13 +16,7 @@ export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0
 sed -n '/^\[profile\./,$p' Cargo.toml > "$scratch/profiles.toml"
 
 # `cargo install --git` would reuse the libraries of an earlier commit.
-rm -rf "$target/package" "$target"/debug/.fingerprint/linkstead-*
-excluded=()
-for manifest in $(git grep -l '^publish = false' -- '*Cargo.toml' ':!crates/compat'); do
-    excluded+=(--exclude "$(sed -n '0,/^name = /s/^name = "\(.*\)"/\1/p' "$manifest")")
-done
-# The install below compiles every packaged crate, so they are not also verified one by one.
-cargo package --workspace "${excluded[@]}" --no-verify --allow-dirty
+rm -rf "$target"/debug/.fingerprint/linkstead-*
 cd "$scratch"
 
 play() {
@@ -35,7 +31,7 @@ grep -F "git = \"file://$repository\", rev = " my-game/Cargo.toml
 
 echo "--- cargo install from the packaged crates"
 echo '[patch.crates-io]' > patches.toml
-for crate in "$target"/package/*.crate; do
+for crate in "$crates"/*.crate; do
     # `--touch`: the archives have a fixed date, which would hide changed sources from cargo.
     tar --touch -xzf "$crate"
     directory=$(basename "$crate" .crate)
