@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -452,5 +452,93 @@ describe("the playground after a restart of dev", { timeout: 300_000 }, () => {
     await dev(lab, first);
     await state(page, "ann", "open");
     assert.match(await send(page), /^OK/);
+  });
+});
+
+// It comes last, since it edits the project that the tests above use.
+describe("dev --watch", { timeout: 600_000 }, () => {
+  const cwd = join(scratch, "my-game");
+  /** @param {string} file */
+  const read = (file) => readFileSync(join(cwd, file), "utf8");
+
+  /** Saves by a rename, as many editors do. @param {string} file @param {string} old @param {string} text */
+  function save(file, old, text) {
+    assert.ok(read(file).includes(old), `${file} lacks ${old}`);
+    writeFileSync(join(cwd, `${file}.tmp`), read(file).replace(old, text));
+    renameSync(join(cwd, `${file}.tmp`), join(cwd, file));
+  }
+
+  async function watch() {
+    const args = ["run", "--", "dev", "--watch", "--base-port", "0", "--types", "web/game.js"];
+    const watcher = new Process(join(root, "tests/scripts/prebuilt/cargo"), args, { cwd });
+    running.push(watcher);
+    /** Waits for a later line, however long a build takes. @param {string} text */
+    const next = (text) =>
+      Promise.race([
+        new Promise((resolve) => watcher.waiting.push({ text, resolve })),
+        watcher.ended.then(() => assert.fail(`the watcher ended without "${text}"`)),
+      ]);
+    await next("waiting for a save");
+    return { watcher, next, url: /http:\S+/.exec(await watcher.line("playground:"))?.[0] ?? "" };
+  }
+
+  it("stops its cluster gracefully, even if it is killed", async () => {
+    for (const signal of /** @type {const} */ (["SIGKILL", "SIGTERM"])) {
+      const { watcher } = await watch();
+      // The cluster has the same standard output, which closes when both have exited.
+      const closed = once(watcher.child, "close");
+      watcher.child.kill(signal);
+      assert.deepEqual(await closed, signal === "SIGKILL" ? [null, signal] : [0, null]);
+      assert.equal(watcher.seen.at(-1), "stopped");
+    }
+    assert.deepEqual(readdirSync(join(cwd, "target/debug/.linkstead-watch")), []);
+  });
+
+  it("runs each good save on the same records, and survives the bad ones", async () => {
+    const { watcher, next, url } = await watch();
+    const page = await open({ url });
+    const error = page.locator("#build-error");
+    const starts = () => watcher.seen.filter((line) => line.includes("the cluster is up")).length;
+    const dig = async () => {
+      await card(page, "ann").getByText("Logged in").nth(starts() - 1).waitFor();
+      return /coins: (\d+)/.exec(await send(page))?.[1];
+    };
+    assert.equal(await dig(), "10");
+
+    save("linkstead.toml", "coins_per_dig = 10", "coins_per_dug = 10");
+    await error.getByText("coins_per_dug").waitFor();
+    assert.equal(starts(), 1, "a bad setting stops nothing");
+    save("linkstead.toml", "coins_per_dug = 10", "coins_per_dig = 100");
+    await next("the new build is running");
+    assert.equal(await dig(), "110");
+
+    const mistake = `purse.coins += missing; // ${HOSTILE}`;
+    save("src/mine.rs", "purse.coins += found;", mistake);
+    await next("failed to build the game");
+    await error.getByText(mistake).waitFor();
+    assert.equal(await dig(), "210");
+    await picture(page, "build-error");
+    await page.setViewportSize({ width: 360, height: 740 });
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360);
+    await picture(page, "build-error-360");
+
+    // The fix arrives during the build of another save.
+    save("proto/game.proto", "message Balance {", "message Balance {\n");
+    await next("proto/game.proto changed");
+    const handler = "#[handler] async fn rest(&self, _tx: &mut Tx, dig: Dig) -> Result<Dig> { Ok(dig) }";
+    save("src/mine.rs", "/// With `once`", `${handler}\n/// With \`once\``);
+    save("src/mine.rs", mistake, "purse.coins += 2 * found;");
+    await next("the new build is running");
+    assert.equal(await dig(), "410");
+    await page.getByRole("button", { name: "Mine.rest" }).waitFor();
+    await error.waitFor({ state: "hidden" });
+    assert.match(read("web/game.js"), /Mine\.rest/);
+
+    save("src/mine.rs", 'table = "purse"', 'table = "wallet"');
+    await next("failed to start the new build");
+    await error.getByText("id 1 is registered to table `purse`").waitFor();
+    assert.equal(await dig(), "610", "the previous build is back");
+    assert.equal(starts(), 4);
+    await watcher.end();
   });
 });

@@ -1,5 +1,6 @@
 /** Starts the playground, manages the players, and follows restarts of the game. */
 
+import { showBuild } from "./build.js";
 import { visible } from "./code.js";
 import { byId, el, fill, load, messageOf, store } from "./dom.js";
 import { withAccounts } from "./guests.js";
@@ -116,10 +117,10 @@ function showServer(state, text) {
   if (server.textContent !== text) fill(server, text);
 }
 
-/** Returns the description as JSON text, or null while the game is not running. */
-async function fetchGame() {
+/** Returns null while the game is not running. @param {string} path */
+async function fetchText(path) {
   try {
-    const response = await fetch("game.json", { signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) });
+    const response = await fetch(path, { signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) });
     return response.ok ? await response.text() : null;
   } catch {
     return null;
@@ -130,9 +131,10 @@ async function run() {
   /** @type {App | undefined} */
   let app;
   for (let known = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
-    const text = await fetchGame();
+    const text = await fetchText("game.json");
     if (text === null) {
       showServer("reconnecting", "the game is not running; retrying");
+      showBuild(null);
       continue;
     }
     if (text !== known) {
@@ -148,6 +150,7 @@ async function run() {
     }
     showServer("open", app?.game.gateways.join(", ") ?? "");
     if (!document.hidden) app?.refresh();
+    showBuild(app?.game.watched ? await fetchText("build.json") : null);
   }
 }
 

@@ -45,6 +45,7 @@
  * @property {string} name
  * @property {string[]} gateways
  * @property {boolean} guests whether players log in as guests
+ * @property {boolean} watched whether it runs under `dev --watch`
  * @property {string} hint why the game has no usable descriptors; empty if it has them
  * @property {Module[]} modules
  * @property {Record<string, { comment: string, fields: Field[] }>} messages

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use node::config::Log;
 
+use crate::watch::Watched;
 use crate::web::Web;
+use crate::{Ports, TypesFile};
 
 /// Hides the warnings that the service manager is in-memory and that logins are open, and shows every write of an
 /// operator.
@@ -13,6 +15,18 @@ const LOG: &str = "warn,service_manager=error,linkd::auth::config=error,tables::
 /// Flags of `dev`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct DevArgs {
+    /// Rebuild the game when a source is saved, and restart it on the same records.
+    #[arg(long, conflicts_with_all = ["bots", "json"])]
+    pub watch: bool,
+    /// Further flags for the builds of --watch, such as "--features quic". Repeat those of `cargo run`.
+    #[arg(long, value_name = "FLAGS", requires = "watch", allow_hyphen_values = true)]
+    pub build_flags: Option<String>,
+    /// Set by --watch for the process that runs the cluster.
+    #[arg(long, hide = true)]
+    pub watched: Option<Watched>,
+    /// Write the client types at each start, in the language of the file's extension; may be repeated.
+    #[arg(long, value_name = "FILE")]
+    pub types: Vec<TypesFile>,
     /// Number of providers.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub providers: u16,
@@ -50,6 +64,21 @@ pub struct DevArgs {
 }
 
 impl DevArgs {
+    /// Returns the cluster's ports.
+    pub fn ports(&self) -> Ports {
+        self.watched.as_ref().map_or(Ports::new(self.base_port), |watched| watched.ports)
+    }
+
+    /// Returns the playground's address. Under `--watch`, port 0 is the same free port at each start.
+    pub fn playground(&self) -> Web {
+        match (self.web, &self.watched) {
+            (Some(Web::At(addr)), Some(watched)) if addr.port() == 0 => {
+                Web::At((addr.ip(), watched.ports.without_base().web().port()).into())
+            }
+            (web, _) => web.unwrap_or(Web::At(self.ports().web())),
+        }
+    }
+
     /// Returns the settings of the log. `is_level_set` is whether the configuration has `node.log.level`, and `packages`
     /// implement the game's modules.
     pub fn log(&self, configured: Log, is_level_set: bool, packages: &[&str]) -> Log {

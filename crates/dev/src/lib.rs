@@ -10,6 +10,7 @@
 //! | [`Member`] | one node's registration, credentials and ops port |
 //! | [`web`] | serves a page on loopback |
 //! | [`DevArgs`], [`playground`] | the flags and the page of a game's `dev` subcommand |
+//! | [`watch`], [`TypesFile`] | its flags `--watch` and `--types` |
 //! | [`Foreground`] | runs a cluster as the whole process |
 //! | [`simulation`] | simulated machines, on one thread and in virtual time |
 //! | [`faults`] | the connections that a test can pause or cut |
@@ -23,6 +24,8 @@ pub mod playground;
 mod ports;
 mod services;
 pub mod simulation;
+mod types_file;
+pub mod watch;
 pub mod web;
 
 use std::fmt::Display;
@@ -35,6 +38,7 @@ pub use member::Member;
 pub use plan::{Credentials, Plan, Progress};
 pub use ports::Ports;
 pub use services::Services;
+pub use types_file::TypesFile;
 
 /// Longer than any node takes to start on a busy machine.
 const READY: Duration = Duration::from_secs(30);

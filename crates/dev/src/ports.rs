@@ -2,21 +2,40 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+/// The offsets of the ports that a user connects to: ops, TCP, WebSocket, console, HTTP routes and playground.
+const PUBLIC_OFFSETS: [u16; 6] = [0, 10, 11, 51, 60, 80];
+
 /// Ports at fixed offsets from a base, plus 100 per instance; or free ports.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, serde::Serialize, serde::Deserialize)]
 pub struct Ports {
     base: u16,
+    /// With a base of 0, the first instances' ports at [`PUBLIC_OFFSETS`].
+    reserved: [u16; PUBLIC_OFFSETS.len()],
 }
 
 impl Ports {
     /// A base of 0 takes free ports.
     pub fn new(base: u16) -> Self {
-        Self { base }
+        Self { base, reserved: Default::default() }
+    }
+
+    /// Like [`new`](Self::new), but successive clusters get the same public ports while this process lives.
+    pub(crate) fn reserve(base: u16) -> std::io::Result<Self> {
+        let mut ports = Self::new(base);
+        for port in &mut ports.reserved {
+            *port = net::port::reserve()?.port();
+        }
+        Ok(ports)
+    }
+
+    pub(crate) fn without_base(self) -> Self {
+        Self { base: 0, ..self }
     }
 
     fn at(self, offset: u16, instance: u16) -> SocketAddr {
         let port = match self.base {
-            0 => 0,
+            0 if instance > 0 => 0,
+            0 => PUBLIC_OFFSETS.iter().position(|it| *it == offset).map_or(0, |index| self.reserved[index]),
             base => base.saturating_add(offset).saturating_add(instance * 100),
         };
         SocketAddr::from((Ipv4Addr::LOCALHOST, port))

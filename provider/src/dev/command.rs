@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use dev::playground::{Playground, Records};
-use dev::web::{Page, PageListener, Web};
-use dev::{DevArgs, Error, Ports, Progress, Services, interrupted};
+use dev::web::{Page, PageListener};
+use dev::{DevArgs, Error, Progress, Services, interrupted};
 use game_program::bots;
 use game_program::output::exit;
 use game_program::sources::{DATA_DIR, SourceArgs};
 use game_program::traces::start_tracing;
-use node::config::{Log, mask_passwords};
+use node::config::{Log, Time, mask_passwords};
 use node::task::Boxed;
 use serde_json::Value;
 use tables::backend::{self, LocalKind};
@@ -21,6 +21,9 @@ use super::{Cluster, ProviderPlan, run_in_foreground};
 use crate::runtime::handle::Status;
 use crate::runtime::start::Builder;
 use crate::shared::records_config::BackendKind;
+
+/// The default of `provider.matches.orphan_timeout` under `--watch`, where no host of an older build will come.
+const WATCHED_ORPHAN_TIMEOUT: Time = Time::secs(5);
 
 impl Builder {
     /// Runs until a signal comes or the bots have ended. Exits the process after an error.
@@ -38,12 +41,19 @@ impl Builder {
 
 async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) -> Result<(), Error> {
     sources.default_to_dev_file();
-    let ports = Ports::new(args.base_port);
+    if args.watch && args.watched.is_none() {
+        return dev::watch::run(&args, &sources.config).await;
+    }
+
+    let ports = args.ports();
     let progress = Progress::unless_json(args.json);
     let mut config =
         ClusterConfig::load(&mut game, sources.sources(), ports, progress).map_err(Error::usage)?;
     config.use_game_logins(&game);
     let has_guests = config.has_guests(&game);
+    if args.watch && !config.loaded.is_set("provider.matches.orphan_timeout") {
+        game.game.matches.orphan_timeout = WATCHED_ORPHAN_TIMEOUT;
+    }
 
     start_tracing(config.loaded.tracing(), &game.name, "dev").map_err(Error::usage)?;
     let scenario = args.bots.map(|_| game.program.bots.find(args.scenario.as_deref()));
@@ -54,6 +64,10 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
     let games = copies(game, args.providers)?;
     #[cfg(feature = "data")]
     let games = games.into_iter().map(Builder::reload_data_on_save).collect();
+
+    if let Some(watched) = &args.watched {
+        watched.wait_for_handover().await?;
+    }
 
     let play = |addrs: String| async move {
         let Some((play, count)) = scenario.zip(args.bots) else { return std::future::pending().await };
@@ -96,20 +110,30 @@ async fn start(
     args: &DevArgs,
     config: ClusterConfig,
 ) -> Result<(Cluster, Option<Page>), Error> {
-    let playground = games.first().map(|game| Playground::new(game.for_clients(), config.has_guests(game)));
+    let game = games.first().expect("--providers is at least 1");
+    let playground = Playground::new(game.for_clients(), config.has_guests(game), args.watched.as_ref());
+    let types: Vec<_> = args.types.iter().map(|file| (file, game.for_clients())).collect();
+
     let mut plan = config.services.clone();
     plan.holds_clients = true;
     let mut services = Services::start(plan).await?;
-    let listener = PageListener::bind(args.web.unwrap_or(Web::At(config.services.ports.web())))?;
+    let listener = PageListener::bind(args.playground())?;
 
     // After the ports, so that a port in use creates no directory.
     let (providers, records, dir) = open_storage(args, config)?;
     services.start_controls(args.controls, dir.as_deref()).await?;
     let cluster = Cluster::start(services, games, &providers).await?;
 
+    // After the start, so that clients never get the types of a build that fails.
+    for (file, game) in types {
+        if let Err(error) = file.update(game, cluster.services().plan().progress) {
+            cluster.stop().await;
+            return Err(error);
+        }
+    }
+
     let mut page = None;
-    if let (Some(listener), Some(playground), Some(first)) = (listener, playground, cluster.providers.first())
-    {
+    if let (Some(listener), Some(first)) = (listener, cluster.providers.first()) {
         let gateways = cluster.services().ws_addrs();
         let routes = playground.router(&gateways, Arc::new(ProviderRecords(first.running.reader())));
         let routes = listener.same_origin_only(routes);
@@ -117,6 +141,9 @@ async fn start(
     }
 
     dev::announce(cluster.services(), page.as_ref(), &records);
+    if let Some(watched) = &args.watched {
+        watched.report_started();
+    }
     Ok((cluster, page))
 }
 

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Builds the game in the current directory in seconds, against the libraries of the workspace's test build.
 
-`build_game.py run ARGS…` runs the game, `test` runs its tests, and `build` prints the path of its program. A
-warning of rustc or Clippy is an error. The features and versions in the game's manifest are ignored; the
+`build_game.py run ARGS…` runs the game, `test` runs its tests, and `build` prints the path of its program.
+`messages` builds it and prints that path as a JSON message of cargo, for `dev --watch`.
+
+A warning of rustc or Clippy is an error. The features and versions in the game's manifest are ignored; the
 release lane checks those with the real cargo.
 """
 
@@ -10,6 +12,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 import tomllib
 from collections.abc import Iterable
 from pathlib import Path
@@ -42,6 +45,11 @@ def externs(libraries: dict[str, list[Path]], packages: Iterable[str], user: str
         linked = [path for path in libraries[name] if path.stem.rpartition("-")[2].encode() in metadata]
         flags += ["--extern", f"{name}={(linked or libraries[name])[0]}"]
     return flags
+
+
+def print_message(**fields: object) -> None:
+    package = {"package_id": f"path+{Path.cwd().as_uri()}", "manifest_path": os.path.abspath("Cargo.toml")}
+    print(json.dumps(package | fields))
 
 
 def compile_crate(source: Path | str, name: str, output: str, flags: list[str]) -> Path:
@@ -84,10 +92,17 @@ def main(command: str, *arguments: str) -> None:
             subprocess.run([compile_crate(test, test.stem, f"test-{test.stem}", flags)], check=True)
         return
     if not is_fresh(program):
+        began = time.time()
         compile_crate("src/main.rs", name, package, build_library(name, manifest))
+        # A source that was saved during the build must count as newer.
+        os.utime(program, (began, began))
     if command == "run":
+        os.environ.update(CARGO=str(ROOT / "tests/scripts/prebuilt/cargo"), CARGO_MANIFEST_DIR=os.getcwd())
         os.execv(program, [program, *arguments])
-    print(program)
+    if command == "messages":
+        print_message(executable=str(program))
+    else:
+        print(program)
 
 
 if __name__ == "__main__":

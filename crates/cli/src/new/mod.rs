@@ -58,7 +58,7 @@ pub fn run(options: &Options) -> Result<(), Failed> {
         _ => Failed::Running(anyhow::Error::msg(failed(format!("{error}; nothing was changed")))),
     })?;
     node::output::print_line(&format!(
-        "created {name}, with Linkstead from {source}\n\n  cd {}\n  cargo run -- dev\n\n\
+        "created {name}, with Linkstead from {source}\n\n  cd {}\n  cargo run -- dev --watch\n\n\
          Then open the playground at the address that `dev` prints.",
         shell_word(&directory)
     ));

@@ -6,6 +6,7 @@ mod records;
 
 use std::future::ready;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use axum::Router;
@@ -16,6 +17,8 @@ use client_types::Game;
 pub use records::Records;
 use serde_json::Value;
 
+use crate::watch::Watched;
+
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
 /// Path, content type and content.
@@ -23,6 +26,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/", "text/html; charset=utf-8", include_str!("../../playground/index.html")),
     ("/style.css", "text/css; charset=utf-8", include_str!("../../playground/style.css")),
     ("/app.js", SCRIPT, include_str!("../../playground/app.js")),
+    ("/build.js", SCRIPT, include_str!("../../playground/build.js")),
     ("/form.js", SCRIPT, include_str!("../../playground/form.js")),
     ("/format.js", SCRIPT, include_str!("../../playground/format.js")),
     ("/game.js", SCRIPT, include_str!("../../playground/game.js")),
@@ -43,14 +47,17 @@ const FILES: &[(&str, &str, &str)] = &[
 /// The playground of one game.
 pub struct Playground {
     description: Value,
+    /// The state of the latest build under `--watch`, as JSON.
+    status_file: Option<PathBuf>,
 }
 
 impl Playground {
     /// Describes the game. Missing or unusable descriptors become a hint on the page.
-    pub fn new(game: Game, has_guests: bool) -> Self {
+    pub fn new(game: Game, has_guests: bool, watched: Option<&Watched>) -> Self {
         let mut description = description::of(game);
         description["guests"] = has_guests.into();
-        Self { description }
+        description["watched"] = watched.is_some().into();
+        Self { description, status_file: watched.map(|watched| watched.status_file.clone()) }
     }
 
     /// Returns the routes. `gateways` are WebSocket addresses, and the panel of records reads `records`.
@@ -58,11 +65,17 @@ impl Playground {
         self.description["gateways"] = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
         let description = ("/game.json", "application/json", Bytes::from(self.description.to_string()));
 
+        let status = move || {
+            let status = self.status_file.and_then(|file| std::fs::read_to_string(file).ok());
+            ready(([(CONTENT_TYPE, "application/json")], status.unwrap_or_else(|| "null".to_owned())))
+        };
+        let router = records::router(records).route("/build.json", get(status));
+
         let files = FILES
             .iter()
             .chain(js_client::UI_FILES)
             .map(|&(path, kind, text)| (path, kind, Bytes::from(text)));
-        files.chain([description]).fold(records::router(records), |router, (path, kind, body)| {
+        files.chain([description]).fold(router, |router, (path, kind, body)| {
             router.route(path, get(move || ready(([(CONTENT_TYPE, kind)], body.clone()))))
         })
     }
