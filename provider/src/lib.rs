@@ -126,6 +126,7 @@ pub mod arena {
         Verification, View, Viewer, Zone, Zones,
     };
     pub use client::arena::message::Ticket;
+    pub use redirect_macros::match_defaults;
 }
 
 /// Game-master functions, which operators call through the control plane. See [`macro@gm_function`].

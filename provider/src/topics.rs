@@ -9,6 +9,8 @@
 /// use linkstead::prelude::*;
 /// ```
 pub mod prelude {
+    pub use redirect_macros::Open;
+
     #[doc(no_inline)]
     pub use super::identifiers::{Account, Role};
     #[doc(no_inline)]
@@ -77,6 +79,7 @@ pub mod requests {
 
     pub use crate::dispatch::interceptor::{Interceptor, Outcome};
     pub use crate::dispatch::module::{Handlers, Module, Payload};
+    pub use crate::runtime::from_setup::FromSetup;
     pub use crate::runtime::plugin::Plugin;
     pub use crate::shared::descriptor::{Descriptor, Protocol};
 }

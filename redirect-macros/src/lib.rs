@@ -18,6 +18,8 @@
 //! | `record` | `#[derive(Record)]` and `impl_record!` |
 //! | `row` | `#[derive(Row)]` and `#[derive(Choice)]` |
 //! | `shape` | field descriptions for `#[derive(Record)]` and `#[derive(Shape)]` |
+//! | `open` | `#[derive(Open)]` |
+//! | `match_defaults` | `#[match_defaults]` |
 //! | `simulated` | `#[simulated]` |
 //! | `prost` | parses `#[prost(…)]` |
 //! | `was` | former names of tables and fields |
@@ -39,6 +41,8 @@ mod gm;
 mod index;
 mod lifecycle;
 mod lock;
+mod match_defaults;
+mod open;
 mod parse;
 mod prost;
 mod record;
@@ -89,6 +93,31 @@ mod view;
 #[proc_macro_attribute]
 pub fn module(args: TokenStream, block: TokenStream) -> TokenStream {
     expanded(args.into(), block.into(), &lock::Lock::of_package()).into()
+}
+
+/// Gives a struct `fn open(&Setup) -> Result<Self>`, which opens its tables and handles. `linkstead::requests::FromSetup`
+/// lists the field types, and has an example.
+///
+/// | `#[open(…)]` on a field | value |
+/// |---|---|
+/// | `default` | its type's default |
+/// | `with = function` | the result of a `fn(&Setup) -> Result<T>` |
+#[proc_macro_derive(Open, attributes(open))]
+pub fn open(item: TokenStream) -> TokenStream {
+    open::derived(item.into()).unwrap_or_else(darling::Error::write_errors).into()
+}
+
+/// Adds the items that an `impl Match` leaves out.
+///
+/// | item | default |
+/// |---|---|
+/// | `Setup`, `Reply`, `External`, `Event`, `Summary` | `()` |
+/// | `init` | the state's `Default` |
+/// | `tick` | does nothing |
+/// | `snapshot` and `restore` | the state as a protobuf message, whose maps must be `BTreeMap`s |
+#[proc_macro_attribute]
+pub fn match_defaults(args: TokenStream, item: TokenStream) -> TokenStream {
+    match_defaults::expand(args.into(), item.into()).unwrap_or_else(|error| error.to_compile_error()).into()
 }
 
 /// Makes a message a record: the value type of a game's table.

@@ -333,3 +333,19 @@ fn zeze_name_must_be_full_and_excludes_id() {
         "{found:?}"
     );
 }
+
+#[test]
+fn match_defaults_refuse_half_a_snapshot_format() {
+    let block = quote::quote!(impl Match for Race { fn snapshot(&self) -> Vec<u8> { Vec::new() } });
+    let error = crate::match_defaults::expand(TokenStream::new(), block).unwrap_err();
+    assert_eq!(error.to_string(), "write both `snapshot` and `restore`, or neither");
+}
+
+#[test]
+fn open_refuses_an_enum_and_two_sources() {
+    for (item, expected) in
+        [("enum A {}", "for a struct"), ("struct A(#[open(default, with = f)] u8);", "use either")]
+    {
+        assert!(crate::open::derived(item.parse().unwrap()).unwrap_err().to_string().contains(expected));
+    }
+}

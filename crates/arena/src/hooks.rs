@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use base::id::{Account, IdError};
 use prost::Message;
 use tables::Tx;
 use wire::arena::message::MatchResult;
@@ -224,6 +225,17 @@ pub struct Turn {
     pub account: String,
 }
 
+impl Turn {
+    /// Returns the player as the type that records and the kit take.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the game has named the player by a text that is no valid account.
+    pub fn account(&self) -> Result<Account, IdError> {
+        Account::new(&self.account)
+    }
+}
+
 /// The result of a match.
 #[non_exhaustive]
 pub struct Outcome<M: Match> {
@@ -249,7 +261,24 @@ pub struct Player {
     pub account: String,
 }
 
+impl Player {
+    /// Returns the player as the type that records and the kit take.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the game has named the player by a text that is no valid account.
+    pub fn account(&self) -> Result<Account, IdError> {
+        Account::new(&self.account)
+    }
+}
+
 impl<M: Match> Outcome<M> {
+    /// Returns the accounts in the seats of [`Match::winners`]; none if the match was aborted.
+    pub fn winners(&self) -> Vec<Account> {
+        let seats = self.summary.as_ref().map(M::winners).unwrap_or_default();
+        self.players.iter().filter(|it| seats.contains(&it.seat)).filter_map(|it| it.account().ok()).collect()
+    }
+
     pub(crate) fn of(result: &MatchResult) -> Result<Self, Error> {
         let undecodable =
             |error| failed(format_args!("failed to decode result {}: {error}", result.match_id));

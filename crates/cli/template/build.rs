@@ -12,6 +12,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     prost_build::Config::new()
         // With a shape, any message can be a record or part of one.
         .type_attribute(".", "#[derive(linkstead::prelude::Shape)]")
+        // A match must encode equal states alike, which a `HashMap` does not.
+        .btree_map(["."])
         .compile_fds(compiler.file_descriptor_set())?;
     Ok(())
 }

@@ -10,6 +10,7 @@
 //! use linkstead_kit::Kit;
 //! use linkstead_kit::mail::{Draft, Mail};
 //!
+//! #[derive(Open)]
 //! struct Quests {
 //!     mail: Mail,
 //! }
@@ -24,7 +25,7 @@
 //! }
 //!
 //! linkstead::provider("game")
-//!     .module(|setup| Ok(Quests { mail: Mail::open(setup)? }))
+//!     .module(Quests::open)
 //!     .with(Kit::new().accounts().friends().mail());
 //! ```
 
@@ -68,6 +69,7 @@ pub mod friends;
 mod gate;
 #[cfg(feature = "guilds")]
 pub mod guilds;
+mod handles;
 pub mod hooks;
 #[cfg(feature = "leaderboards")]
 pub mod leaderboards;

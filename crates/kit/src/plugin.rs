@@ -288,6 +288,8 @@ impl Plugin for Kit {
 
     fn add_to(mut self, builder: Builder) -> Builder {
         self = self.with_default_parts();
+        #[cfg(feature = "rewards")]
+        let builder = self.add_catalog_tables(builder);
         #[cfg(feature = "parties")]
         let builder = builder.settings_value(self.queues);
         #[cfg(feature = "purchases-core")]

@@ -8,7 +8,7 @@ use crate::messages::Balance;
 use crate::records::{Account, Bag, Grants, Offer, Parcel, Shelf, Visits};
 
 /// All tables and the online sessions. Each module opens them, and all get the same tables.
-#[derive(Clone)]
+#[derive(Clone, Open)]
 pub struct Store {
     pub accounts: Table<String, Account>,
     pub bags: Table<String, Bag>,
@@ -22,25 +22,6 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the tables.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the storage cannot be opened.
-    pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            accounts: setup.table()?,
-            bags: setup.table()?,
-            offers: setup.table()?,
-            shelves: setup.table()?,
-            visits: setup.table()?,
-            parcels: setup.table()?,
-            grants: setup.table()?,
-            db: setup.db()?,
-            online: setup.online(),
-        })
-    }
-
     /// Returns an existing account for writing.
     pub fn account<'t>(&self, tx: &'t mut DbTx, name: &String) -> Result<&'t mut Account> {
         self.accounts.get_mut(tx, name)?.ok_or_else(|| Refusal::NoAccount.into())

@@ -36,18 +36,19 @@ pub struct Entry {
     server: u32,
 }
 
+#[derive(Open)]
 pub struct Feed {
     db: Db,
+    #[open(with = crate::arena::board)]
     board: Leaderboard<String>,
+    #[open(with = calls)]
     calls: FeedCalls,
+    #[open(default)]
     partitions: [Mutex<VecDeque<Entry>>; PARTITIONS],
 }
 
-impl Feed {
-    pub(crate) fn open(setup: &Setup) -> Result<Self> {
-        let board = crate::arena::board(setup)?;
-        Ok(Self { db: setup.db()?, board, calls: setup.redirect::<Self>(), partitions: Default::default() })
-    }
+fn calls(setup: &Setup) -> Result<FeedCalls> {
+    Ok(setup.redirect::<Feed>())
 }
 
 #[module(id = 22, choice = "hash_account", pushes(Cheered), errors(Refusal))]

@@ -4,9 +4,10 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use linkstead::ErrorCode;
-use linkstead::arena::{Context, Crossing, Layout, Match, Rejection, Seat, View, Viewer, Zone};
+use linkstead::arena::{
+    Context, Crossing, Layout, Match, Rejection, Seat, View, Viewer, Zone, match_defaults,
+};
 use linkstead::requests::GameCode;
-use prost::Message;
 
 use crate::map::{GROUND, Map, distance_squared, position};
 use crate::messages::input::Action;
@@ -84,6 +85,7 @@ impl Zone for Area {
     }
 }
 
+#[match_defaults]
 impl Match for Area {
     const MODULE: i32 = 2;
     const NAME: &'static str = "Village";
@@ -96,10 +98,8 @@ impl Match for Area {
     type Input = Input;
     type Reply = Reply;
     type Entity = Sprite;
-    type External = ();
     /// The account that has gathered a berry.
     type Event = String;
-    type Summary = ();
 
     fn init(_: &mut Context<Self>, name: String, _: &[Seat]) -> Result<Self, String> {
         let hens = Map::of(&name).find(",").step_by(4).collect();
@@ -191,14 +191,6 @@ impl Match for Area {
         for (&tile, kind) in &self.furniture {
             view.add(FIRST_TILE_ID + tile, &sprite(kind, tile));
         }
-    }
-
-    fn snapshot(&self) -> Vec<u8> {
-        self.encode_to_vec()
-    }
-
-    fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        Self::decode(snapshot).map_err(|error| error.to_string())
     }
 }
 

@@ -49,7 +49,7 @@ pub struct Travels {
     pub visits: u32,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Open)]
 pub struct World {
     zones: Zones<Area>,
     ledger: Ledger,
@@ -70,28 +70,19 @@ impl World {
 }
 
 impl World {
-    fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            zones: setup.zones()?,
-            ledger: Ledger::open(setup)?,
-            profiles: Profiles::open(setup)?,
-            travels: setup.table()?,
-        })
-    }
-
     /// Refuses the house of an erased player, and passes the display name to the rules.
     fn admit(&self, tx: &mut DbTx, player: &mut Crossing<Area>) -> Result<()> {
         if let Some(owner) = player.to.strip_prefix("house:") {
             self.profiles.get(tx, &Account::new(owner)?)?.ok_or(KitError::NoSuchPlayer)?;
         }
 
-        let account = Account::new(&player.account)?;
+        let account = player.account()?;
         player.payload.name = self.profiles.get(tx, &account)?.ok_or(KitError::NoSuchPlayer)?.name;
         Ok(())
     }
 
     fn count_visit(&self, tx: &mut DbTx, player: &Crossing<Area>) -> Result<()> {
-        let account = Account::new(&player.account)?;
+        let account = player.account()?;
         if player.cause != CrossingCause::Refused && self.profiles.get(tx, &account)?.is_some() {
             self.travels.get_or_default(tx, &account)?.visits += 1;
         }

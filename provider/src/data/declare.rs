@@ -15,6 +15,7 @@ use wire::code;
 
 use super::module::GameData;
 use super::subjects;
+use crate::runtime::from_setup::FromSetup;
 use crate::runtime::plugin::Plugin;
 use crate::runtime::setup::Setup;
 use crate::runtime::start::Builder;
@@ -31,6 +32,12 @@ pub struct Live<T> {
 impl<T> Clone for Live<T> {
     fn clone(&self) -> Self {
         Self { subject: self.subject.clone(), value: PhantomData }
+    }
+}
+
+impl<T: Send + Sync + 'static> FromSetup for Live<T> {
+    fn from_setup(setup: &Setup) -> Result<Self> {
+        setup.live_settings()
     }
 }
 

@@ -8,6 +8,7 @@ mod commands;
 pub(crate) mod dependents;
 mod dial;
 pub(crate) mod discovery;
+pub(crate) mod from_setup;
 pub(crate) mod functions;
 pub(crate) mod handle;
 pub(crate) mod health;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::id::{Account, IdError};
 use prost::Message;
 use tables::Tx;
 use wire::arena::Refusal;
@@ -37,6 +38,15 @@ pub struct Entrant {
 }
 
 impl Entrant {
+    /// Returns the player as the type that records and the kit take.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the game has named the player by a text that is no valid account.
+    pub fn account(&self) -> Result<Account, IdError> {
+        Account::new(&self.account)
+    }
+
     /// Decodes the player's payload. Without one, it returns the default.
     ///
     /// # Errors

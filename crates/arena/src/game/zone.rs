@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base::id::{Account, IdError};
 use prost::Message;
 use tables::Shape;
 
@@ -95,6 +96,17 @@ pub struct Crossing<Z: Zone> {
     pub cause: CrossingCause,
     /// Its data; the default for a new player. Only this field of a hook's changes counts.
     pub payload: Z::Payload,
+}
+
+impl<Z: Zone> Crossing<Z> {
+    /// Returns the player as the type that records and the kit take.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the game has named the player by a text that is no valid account.
+    pub fn account(&self) -> Result<Account, IdError> {
+        Account::new(&self.account)
+    }
 }
 
 /// Why a player enters or leaves a zone.

@@ -6,15 +6,9 @@ use linkstead_kit::Hooks;
 
 use crate::messages::Purse;
 
+#[derive(Open)]
 pub struct GameHooks {
     purses: Table<String, Purse>,
-}
-
-impl GameHooks {
-    pub fn new(setup: &Setup) -> Result<Self> {
-        let purses = setup.table()?;
-        Ok(Self { purses })
-    }
 }
 
 impl Hooks for GameHooks {

@@ -34,10 +34,10 @@ pub fn provider() -> linkstead::Builder {
         .keep_replies_for(std::time::Duration::from_secs(7 * 24 * 3_600))
         // One login per account in the cluster, pushes to any player, and resume.
         .sessions(|_| Ok(()))
-        .module(mine::Mine::new)
+        .module(mine::Mine::open)
         // Guest login and profiles. Each further part, such as `.friends()`, needs its cargo feature.
         // For wallets and a shop, add `.economy(catalog).without_trades()`.
-        .with(Kit::new().accounts().hooks(hooks::GameHooks::new))
+        .with(Kit::new().accounts().hooks(hooks::GameHooks::open))
         .bots(|| bot::Miner)
         .invariant("every coin was dug", mine::every_coin_was_dug)
 }

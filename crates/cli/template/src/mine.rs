@@ -25,18 +25,10 @@ pub enum MineError {
     InvalidReceiver = 2,
 }
 
+#[derive(Open)]
 pub struct Mine {
     purses: Table<String, Purse>,
     settings: Arc<Settings>,
-}
-
-impl Mine {
-    pub fn new(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            purses: setup.table()?,
-            settings: setup.settings()?,
-        })
-    }
 }
 
 /// An invariant, which `cargo run -- simulate` checks after crashes and other faults.

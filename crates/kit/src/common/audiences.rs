@@ -27,7 +27,7 @@ impl Audiences {
     }
 
     /// Checks the column `audience`.
-    #[cfg(any(feature = "quests", feature = "loot"))]
+    #[cfg(feature = "rewards")]
     pub fn check(check: &mut linkstead::data::Check<'_>, audience: Option<&str>) {
         let Some(audience) = audience else { return };
         #[cfg(feature = "segments")]

@@ -2,6 +2,7 @@
 
 mod data_check;
 mod reward;
+mod table_catalog;
 
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use linkstead::prelude::*;
 
 pub(crate) use self::data_check::GoodsCell;
 pub use self::reward::Reward;
+pub use self::table_catalog::AssetRow;
 use crate::Kit;
 use crate::common::Common;
 use crate::common::error::ensure;

@@ -6,6 +6,7 @@ mod loot;
 mod quests;
 mod rewards;
 mod segments;
+mod table_catalog;
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -13,7 +14,7 @@ use std::time::{Duration, SystemTime};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use linkstead::data::{Data, Live, Row, Schema};
 use linkstead::embedding::BadSetting;
-use linkstead::prelude::{Account, Builder, Db, DbExt, DbTx, Setup};
+use linkstead::prelude::{Account, Builder, Db, DbExt, DbTx, Open};
 use linkstead::testing::{Cluster, Player, Result, eventually, expect_value, simulated};
 use linkstead_kit::counters::Counters;
 use linkstead_kit::economy::{AssetKind, Catalog, Holder, Ledger, LedgerError, Product, ShopRequests};
@@ -112,6 +113,7 @@ struct Event {
     has_ads: bool,
 }
 
+#[derive(Open)]
 struct Parts {
     db: Db,
     ledger: Ledger,
@@ -123,23 +125,6 @@ struct Parts {
     segments: Segments,
     privacy: Privacy,
     event: Live<Event>,
-}
-
-impl Parts {
-    fn open(setup: &Setup) -> linkstead::Result<Self> {
-        Ok(Self {
-            db: setup.db()?,
-            ledger: Ledger::open(setup)?,
-            rewards: Rewards::open(setup)?,
-            counters: Counters::open(setup)?,
-            quests: Quests::open(setup)?,
-            loot: Loot::open(setup)?,
-            energy: Energy::open(setup)?,
-            segments: Segments::open(setup)?,
-            privacy: Privacy::open(setup)?,
-            event: setup.live_settings()?,
-        })
-    }
 }
 
 fn provider(path: &std::path::Path, kit: Kit) -> Builder {

@@ -1,0 +1,148 @@
+//! A catalog in the data tables `assets`, `offers` and `products`. A game with other columns implements `Catalog`.
+
+use std::time::SystemTime;
+
+use linkstead::data::{Check, Data, Live, Row, Schema};
+use linkstead::prelude::*;
+
+use super::Reward;
+use crate::Kit;
+use crate::common::audiences::Audiences;
+use crate::common::rows::{Window, check_id, check_row_count};
+use crate::economy::{AssetKind, Catalog, Product};
+use crate::messages::Offer;
+
+const TABLE_CATALOG: &str = "table_catalog";
+/// Each request of the shop copies all offers.
+const OFFERS_MAX: usize = 1_000;
+
+/// A row of the table `assets`. The game's own tables can refer to it with `#[row(references = AssetRow)]`.
+#[derive(Row)]
+#[row(table = "assets", check = check_asset)]
+#[non_exhaustive]
+pub struct AssetRow {
+    /// The asset's name in the ledger.
+    #[row(key)]
+    pub id: String,
+    unique: Option<bool>,
+    tradable: Option<bool>,
+}
+
+#[derive(Row)]
+#[row(table = "offers", check = check_offer)]
+struct OfferRow {
+    #[row(key)]
+    id: String,
+    goods: Reward,
+    price: Reward,
+    limit: Option<u32>,
+    audience: Option<String>,
+    from: Option<SystemTime>,
+    until: Option<SystemTime>,
+}
+
+#[derive(Row)]
+#[row(table = "products", check = check_product)]
+struct ProductRow {
+    #[row(key)]
+    id: String,
+    goods: Reward,
+    consumable: bool,
+}
+
+impl Kit {
+    /// Enables the [economy](Self::economy) on the data tables `assets`, `offers` and, with purchases, `products`. It
+    /// includes [`check_goods`](Self::check_goods), [`asset_names`](Self::asset_names) and
+    /// [`live_offers`](Self::live_offers). Players can trade only with [`trades`](Self::trades).
+    pub fn economy_from_tables(mut self) -> Self {
+        self.enabled.0.insert(TABLE_CATALOG);
+        let kit = self.economy(TableCatalog::open).without_trades().check_goods().live_offers();
+        kit.asset_names(|data, name| kind(data, name).is_some())
+    }
+
+    /// Runs when all parts are known.
+    pub(crate) fn add_catalog_tables(&self, builder: Builder) -> Builder {
+        if !self.enabled.0.contains(TABLE_CATALOG) {
+            return builder;
+        }
+
+        // Not optional, or players could not use their goods under a bundle that lacks them.
+        let schema = Schema::new().table::<AssetRow>().table::<OfferRow>();
+        let has_products = self.enabled.0.contains("purchases");
+        builder.extend_data(if has_products { schema.optional_table::<ProductRow>() } else { schema })
+    }
+}
+
+#[derive(Open)]
+struct TableCatalog(Live<Data>);
+
+impl Catalog for TableCatalog {
+    fn asset(&self, tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>> {
+        Ok(kind(&*self.0.current(tx)?, name))
+    }
+
+    fn is_tradable(&self, tx: &mut DbTx, name: &str) -> Result<bool> {
+        Ok(self.0.current(tx)?.get::<AssetRow, _>(name).is_some_and(|row| row.tradable == Some(true)))
+    }
+
+    fn offers(&self, tx: &mut DbTx, _player: &Account) -> Result<Vec<Offer>> {
+        let offer = |row: &OfferRow| {
+            let window = Window::new(row.from, row.until);
+            Offer {
+                limit: row.limit.unwrap_or(0),
+                audience: row.audience.clone().unwrap_or_default(),
+                from_ms: window.start,
+                until_ms: window.end_or_zero(),
+                ..Offer::selling(&row.id, &row.goods, &row.price)
+            }
+        };
+        Ok(self.0.current(tx)?.rows().iter().map(offer).collect())
+    }
+
+    fn product(&self, tx: &mut DbTx, _store: &str, id: &str) -> Result<Option<Product>> {
+        let product = |row: &ProductRow| Product {
+            goods: row.goods.to_vec(),
+            is_consumable: row.consumable,
+            price: None,
+        };
+        Ok(self.0.current(tx)?.get(id).map(product))
+    }
+}
+
+fn kind(data: &Data, name: &str) -> Option<AssetKind> {
+    let row = data.get::<AssetRow, _>(name)?;
+    Some(if row.unique == Some(true) { AssetKind::Unique } else { AssetKind::Countable })
+}
+
+fn check_asset(row: &AssetRow, check: &mut Check<'_>) {
+    check_id(check, "id", &row.id);
+}
+
+fn check_offer(row: &OfferRow, check: &mut Check<'_>) {
+    check_row_count(check, row, OFFERS_MAX);
+    check_id(check, "id", &row.id);
+    check_goods(&row.goods, check);
+    Audiences::check(check, row.audience.as_deref());
+    Window::new(row.from, row.until).check(check);
+
+    row.price.check(check, "price");
+    let is_countable = row.price.iter().all(|it| kind(check.data(), &it.asset) != Some(AssetKind::Unique));
+    check.require(is_countable, "price", "a price has only countable assets");
+
+    check.require(row.limit != Some(0), "limit", "use at least 1, or leave it empty for no limit");
+    // A forgotten cell must not give goods away without end.
+    check.require(
+        !row.price.is_empty() || row.limit.is_some(),
+        "price",
+        "an offer without a price needs a limit",
+    );
+}
+
+fn check_product(row: &ProductRow, check: &mut Check<'_>) {
+    check_goods(&row.goods, check);
+}
+
+fn check_goods(goods: &Reward, check: &mut Check<'_>) {
+    check.require(!goods.is_empty(), "goods", "list at least one asset, such as coins:100");
+    goods.check(check, "goods");
+}
