@@ -1974,6 +1974,17 @@ export class Client {
   }
 
   /**
+   * Measures one round trip to the gateway, in milliseconds. It fails as `request` does, and counts towards the
+   * gateway's limit of frames per second.
+   * @returns {Promise<number>}
+   */
+  async ping() {
+    const sentAt = performance.now();
+    await this.#open().request(KEEP_ALIVE, new Uint8Array(1), this.#settings.timeoutMs);
+    return performance.now() - sentAt;
+  }
+
+  /**
    * Numbers a request of a `once` handler and sends it; leave the message's id field out. After a lost reply, a lost
    * connection or a temporary refusal, it resends the request with the same number, for up to three times
    * `timeoutMs`. The handler's changes are committed at most once. If the error's `retry` is `unknown`, the request

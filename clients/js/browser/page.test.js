@@ -284,3 +284,9 @@ async function picture(page, name, width, height, colorScheme) {
   assert.ok(wide <= width, `${name} is ${wide} wide`);
   await page.screenshot({ path: join(pictures, `${name}.png`) });
 }
+
+it("`up` crashes no provider of the tavern", async () => {
+  const response = await fetch(`${cluster.page}/crash`, { method: "POST", body: "1" });
+  assert.equal(response.status, 404);
+  assert.match(await response.text(), /only `up --game skirmish`/);
+});

@@ -177,6 +177,45 @@ async function phone(name) {
   return { page, touch };
 }
 
+/** Seats two accounts in a match of `up` that outlasts a slow test. @param {Page} page @param {string[]} accounts */
+const createLongDuel = (page, accounts) =>
+  page.evaluate(async ({ url, accounts }) => {
+    const [{ connect }, { Lobby }] = await Promise.all(["/linkstead.js", "/skirmish.js"].map((path) => import(path)));
+    const clients = accounts.map((account) => connect({ url, account }));
+    await Promise.all(clients.map((client) => client.ready()));
+    const { matchId } = await clients[0].request(Lobby.create, { openSeats: 1, seconds: 600 });
+    await clients[1].request(Lobby.take_seat, { matchId });
+    for (const client of clients) client.close();
+  }, { url: `ws://${up.gateway}`, accounts });
+
+/** Sends the request of the crash button, and returns its status. @param {string} site @param {string} body */
+const requestCrash = async (site, body, headers = {}) => (await fetch(new URL("crash", site), { method: "POST", body, headers })).status;
+
+/**
+ * Walks until the server's state has the walk. Returns the largest distance of the drawn fighter from the server's.
+ * @param {Page} page @param {string} code the key
+ */
+const leadOfWalk = (page, code) =>
+  page.evaluate(async ({ code, path }) => {
+    const { prototype } = (await import(path)).Scene;
+    const { draw } = prototype;
+    /** Returns the own fighter of the next frame. @returns {Promise<any>} */
+    const drawn = () => new Promise((resolve) => (prototype.draw = (/** @type {unknown[]} */ ...args) => resolve(args[2])));
+    const start = (await drawn()).confirmedAt.x;
+
+    let lead = 0;
+    dispatchEvent(new KeyboardEvent("keydown", { code }));
+    for (let hasStopped = false; !hasStopped; ) {
+      const { at, confirmedAt, fighter } = await drawn();
+      lead = Math.max(lead, Math.abs(at.x - confirmedAt.x));
+      if (confirmedAt.x === start) continue;
+      dispatchEvent(new KeyboardEvent("keyup", { code }));
+      hasStopped = fighter.motion.direction === 5;
+    }
+    prototype.draw = draw;
+    return lead;
+  }, { code, path: "/scene.js" });
+
 /** Plays back a match that Ann has won with one kill. @param {string} frames */
 async function checkPlayback(frames) {
   const page = await open(up.page);
@@ -229,6 +268,7 @@ describe("the skirmish's page", () => {
     await shoot(ann, 2);
     await shows(bob, "health", "♥♥♡");
     assert.equal(await ann.locator("#predicted").isVisible(), false, "every tick is durable");
+    assert.equal(await ann.locator("#crash").isVisible(), false, "only `up` crashes hosts");
 
     // Ticks stop during the outage, so the reload must be over before it.
     await ann.waitForFunction((texts) => texts.length >= 2, await record(ann, "clock"));
@@ -270,6 +310,53 @@ describe("the skirmish's page", () => {
     await checkPlayback(frames);
   });
 
+  it("keeps the score when its button crashes the host, adds delay, and reports an absent opponent", { timeout: 10 * PATIENCE }, async () => {
+    const fay = await open(up.page, { width: 640, height: 400 });
+    await createLongDuel(fay, ["eve", "fay"]);
+    await logIn(fay, "fay");
+    const eve = await logIn(await open(up.page), "eve");
+    await shows(eve, "bullets", /^20$/);
+    await shows(eve, "transport", "WebSocket");
+    await aim(eve, OPPONENT);
+    await shoot(eve, 3);
+    await shows(eve, "scores", "eve10fay01");
+
+    const id = `${await figure(eve, "match-id")}`;
+    assert.equal(await requestCrash(up.page, id, { origin: "http://other.example" }), 403);
+    assert.equal(await requestCrash(up.page, "all"), 400);
+    assert.equal(await requestCrash(up.page, "987654321"), 409);
+
+    // The second takeover needs the restart of the first host.
+    await shows(eve, "host", /^game-[12]$/);
+    const first = (await eve.locator("#host").textContent()) ?? "";
+    const second = first === "game-1" ? "game-2" : "game-1";
+    for (const [from, to] of [[first, second], [second, first]]) {
+      await press(eve, "Crash the host");
+      await shows(eve, "failover", `${from} crashed. The match resumed`);
+      await shows(eve, "host", to);
+    }
+    await shows(fay, "failover", "The match resumed");
+    for (const page of [eve, fay]) await shows(page, "scores", "eve10fay01");
+    assert.deepEqual([await figure(eve, "bullets"), await figure(eve, "earned")], [17, 8]);
+    await picture(eve, "crash");
+
+    await fay.goto("about:blank");
+    await eve.getByLabel("Add delay").fill("400");
+    await eve.waitForFunction(() => parseInt(document.getElementById("round-trip")?.textContent ?? "") >= 400);
+    assert.ok((await leadOfWalk(eve, "KeyD")) > 0, "the predicted fighter is ahead of the server's");
+    await eve.getByLabel("Prediction").uncheck();
+    assert.equal(await leadOfWalk(eve, "KeyA"), 0);
+
+    await shows(eve, "notice", "Your opponent is not connected.");
+    await fay.goto(up.page);
+    await eve.locator("#notice").waitFor({ state: "hidden" });
+    await press(fay, "Leave");
+    await shows(eve, "notice", "Your opponent has left.");
+    await picture(eve, "alone");
+    await press(eve, "Leave");
+    await shows(eve, "purse", /^8 coins/);
+  });
+
   it("predicts a walk along a wall, and fades a correction out", async () => {
     const positions = await (await open(up.page)).evaluate(async () => {
       const [{ Movement }, { ServerClock }] = await Promise.all(["/movement.js", "/prediction.js"].map((path) => import(path)));
@@ -299,7 +386,6 @@ describe("the skirmish's page", () => {
     await shows(ann, "scores", "Computer 3");
     const id = (await ann.locator("#match-id").textContent()) ?? "";
     await ann.reload();
-    await logIn(ann, "ann");
     await shows(ann, "match-id", id);
     await aim(ann, FLOOR);
     for (const key of ["KeyD", "Space"]) await ann.keyboard.down(key);
@@ -316,6 +402,8 @@ describe("the skirmish's page", () => {
     await shows(bob, "error", "There is no such match.");
     await watch(id);
     await shows(bob, "scores", "ann");
+    await bob.reload();
+    await shows(bob, "scores", "ann");
     assert.equal(await bob.locator("#own").isVisible(), false, "a spectator has no bullets");
     await press(ann, "Leave");
     await ann.locator("#lobby").waitFor();
@@ -325,23 +413,32 @@ describe("the skirmish's page", () => {
     await shows(bob, "standings", "Computer 1");
   });
 
-  it("marks ticks that are not durable", async () => {
+  it("marks ticks that are not durable, and cannot crash a host of `dev`", async () => {
     const playground = await startDev({ LINKSTEAD_PROVIDER__MATCHES__COMMIT: "every_n" });
     const { gateways } = await (await fetch(new URL("game.json", playground))).json();
     const page = await logIn(await open(await up.pageOf([new URL(gateways[0]).host])), "ann");
     await press(page, "Play against computers");
     await page.locator("#predicted").waitFor();
+    assert.ok([404, 405].includes(await requestCrash(playground, `${await figure(page, "match-id")}`)));
   });
 
-  it("walks with the stick and shoots with a second finger", async () => {
+  it("walks with one stick and shoots with the other", async () => {
     const phones = [await phone("cara"), await phone("dan")];
     for (const { touch } of phones) await touch("stick", 0.9);
     // A crate lies below the spawn point of seat 0.
     const { page, touch } = await Promise.any(phones.map((it) => shows(it.page, "bullets", /^30$/).then(() => it)));
-    await touch("canvas", 0.5);
+    await touch("trigger", 0.1);
     await shows(page, "shots", /^[1-9]/);
-    await picture(page, "phone");
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page fits a phone");
+
+    for (const [name, size] of Object.entries({ phone: { width: 390, height: 664 }, sideways: { width: 780, height: 340 } })) {
+      await page.setViewportSize(size);
+      await picture(page, name);
+      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name}: the page is too wide`);
+      for (const id of ["health", "canvas", "stick", "trigger"]) {
+        const box = await page.locator(`#${id}`).boundingBox();
+        assert.ok(box && box.y >= 0 && box.y + box.height <= size.height, `${name}: #${id} is off the screen`);
+      }
+    }
   });
 });
 

@@ -33,6 +33,25 @@ it("an online event finds a dead connection, once a test connection works", asyn
   assert.equal((await next(client, "state")).cause.kind, "silent");
 });
 
+it("ping measures the time until a keep-alive's reply", async (test) => {
+  const { gateways, client } = dial(test, { probeMs: 0 });
+  const far = await gateways.next();
+  await far.letIn();
+  await client.ready();
+
+  let now = Math.ceil(performance.now());
+  test.mock.method(performance, "now", () => now);
+  const ping = client.ping();
+  const request = await far.next();
+  now += 40;
+  far.answer(request);
+  assert.deepEqual([request.protocol, await ping], [wire.KEEP_ALIVE.protocol, 40]);
+
+  const lost = client.ping();
+  far.close(1006);
+  await assert.rejects(lost, { kind: "lost" });
+});
+
 it("forced reconnects do not use up triesMax", async (test) => {
   const { gateways, client } = dial(test, { triesMax: 2 });
   for (let round = 0; round < 4; round++) {

@@ -18,6 +18,10 @@ pub const NAME: u32 = 20;
 pub const MOTION: u32 = 30;
 pub const SCORE: u32 = 40;
 pub const SHOT: u32 = 50;
+/// An empty entity, while the player is not connected.
+pub const AWAY: u32 = 60;
+/// An empty entity, once the player has left for good.
+pub const LEFT: u32 = 70;
 
 pub(crate) fn add_all(game: &Skirmish, view: &mut View<Entity>) {
     let entity = |kind| Entity { kind: Some(kind) };
@@ -38,6 +42,11 @@ pub(crate) fn add_all(game: &Skirmish, view: &mut View<Entity>) {
         }
         if let Some(shot) = last_shot {
             view.add(SHOT + seat, &entity(Kind::Shot(shot)));
+        }
+        if fighter.left {
+            view.add(LEFT + seat, &Entity::default());
+        } else if game.away_seats & (1 << seat) != 0 {
+            view.add(AWAY + seat, &Entity::default());
         }
     }
 }

@@ -9,8 +9,8 @@ use linkstead::prelude::*;
 
 use crate::codes::Refusal;
 use crate::messages::{
-    Balance, Cancel, Cancelled, Create, Created, Enqueue, GetPurse, GetTop, MatchSetup, Seated, TakeSeat,
-    TopList,
+    Balance, Cancel, Cancelled, Create, Created, Enqueue, GetHost, GetPurse, GetTop, Host, MatchSetup,
+    Seated, TakeSeat, TopList,
 };
 use crate::rewards::{Purse, Wins};
 use crate::rules::{self, FIGHTERS_MAX, Skirmish};
@@ -120,6 +120,13 @@ impl Lobby {
             return Err(Refusal::NotInvited.into());
         }
         Ok(Seated { seat: self.arena.reserve_seat(tx, request.match_id, &account)? })
+    }
+
+    /// Returns the provider that hosts a match.
+    #[handler(level = "sheddable")]
+    async fn host(&self, tx: &mut Tx, request: GetHost) -> Result<Host> {
+        let allocation = self.arena.allocation(tx, request.match_id)?.ok_or(arena::Refusal::NoMatch)?;
+        Ok(Host { node: allocation.host })
     }
 
     /// Returns the account's coins and wins.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View, Viewer};
+use linkstead::crates::base::hash;
 use linkstead::prelude::*;
 use linkstead::requests::GameCode;
 use prost::Message;
@@ -50,6 +51,9 @@ pub struct Skirmish {
     /// For each crate, the ticks until it returns; 0 while it is there.
     #[prost(uint32, repeated, tag = "4")]
     pub(crate) crate_waits: Vec<u32>,
+    /// One bit for each seat whose player is not connected. Only the view may depend on it; see `hash`.
+    #[prost(uint32, tag = "5")]
+    pub(crate) away_seats: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -123,6 +127,7 @@ impl Match for Skirmish {
             kills_max: setup.kills_max,
             fighters: players.chain(computers).zip(SPAWNS).map(fighter).collect(),
             crate_waits: vec![0; CRATES.len()],
+            away_seats: (1 << seats.len()) - 1,
         })
     }
 
@@ -148,13 +153,19 @@ impl Match for Skirmish {
     }
 
     fn seat_changed(&mut self, cx: &mut Context<Self>, seat: u32, change: SeatChange<'_>) {
-        let (fighter, now) = (&mut self.fighters[seat as usize], now(cx));
+        let fighter = &mut self.fighters[seat as usize];
         match change {
-            SeatChange::Connected(account) if fighter.name.is_empty() => {
-                account.clone_into(&mut fighter.name);
-                fighter.spawn(SPAWNS[seat as usize], now);
+            SeatChange::Connected(account) => {
+                self.away_seats &= !(1 << seat);
+                if fighter.name.is_empty() {
+                    account.clone_into(&mut fighter.name);
+                    fighter.spawn(SPAWNS[seat as usize], now(cx));
+                }
             }
-            SeatChange::Disconnected => fighter.walk(Direction::Still, now),
+            SeatChange::Disconnected => {
+                self.away_seats |= 1 << seat;
+                fighter.walk(Direction::Still, now(cx));
+            }
             SeatChange::Left => (fighter.left, fighter.motion) = (true, None),
             _ => {}
         }
@@ -170,6 +181,15 @@ impl Match for Skirmish {
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
         Self::decode(snapshot).map_err(|error| error.to_string())
+    }
+
+    /// Leaves `away_seats` out, so that the matches of releases without it replay unchanged.
+    fn hash(&self) -> u64 {
+        let snapshot = match self.away_seats {
+            0 => self.snapshot(),
+            _ => Self { away_seats: 0, ..self.clone() }.snapshot(),
+        };
+        hash::wide(&snapshot) as u64
     }
 
     fn winners(summary: &Summary) -> Vec<u32> {

@@ -1,7 +1,8 @@
 //! The static files of the browser client. The page also fetches `config.json`, which lists the gateways:
 //! `{"gateways": ["ws://127.0.0.1:7711"]}`. With `"ticket": "PATH"`, the page POSTs the player's name to that
 //! path to get a login ticket. With `"webTransport": {"urls": ["https://127.0.0.1:7710"]}`, which has one URL per
-//! gateway and may have a `certificateHash`, the page prefers WebTransport.
+//! gateway and may have a `certificateHash`, the page prefers WebTransport. With `"crash": "PATH"`, which only
+//! `linkstead up` serves, the page has a button that POSTs the match id there to crash its host.
 
 /// One file of the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,8 +26,10 @@ pub const FILES: &[File] = &[
     file("icon.svg", "image/svg+xml", include_str!("../web/icon.svg")),
     file("app.js", JS, include_str!("../web/app.js")),
     file("controls.js", JS, include_str!("../web/controls.js")),
+    file("delay.js", JS, include_str!("../web/delay.js")),
     file("dom.js", JS, include_str!("../web/dom.js")),
     file("movement.js", JS, include_str!("../web/movement.js")),
+    file("network.js", JS, include_str!("../web/network.js")),
     file("play.js", JS, include_str!("../web/play.js")),
     file("playback.js", JS, include_str!("../web/playback.js")),
     file("scene.js", JS, include_str!("../web/scene.js")),

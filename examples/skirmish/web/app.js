@@ -1,8 +1,10 @@
 /** The skirmish in a browser: the login, the lobby, the way into a match, and its result. */
 
+import { delayed } from "./delay.js";
 import { byId, counted, inputOf, setRows, setText, show, showText } from "./dom.js";
 import { LinksteadError, connect } from "./linkstead.js";
 import { MatchError, joinMatch, matchResult } from "./match.js";
+import { NetworkPanel, addedDelayMs } from "./network.js";
 import { play } from "./play.js";
 import { openPlayback } from "./playback.js";
 import { Lobby, errors, matches } from "./skirmish.js";
@@ -18,6 +20,9 @@ const REFRESH_MS = 1500;
 /** A way into a match is retried this often after temporary failures. */
 const [TRIES_MAX, RETRY_MS] = [20, 500];
 const COMPUTERS = 3;
+/** In `sessionStorage`, the last login, and the id of the match while one is shown. */
+const ACCOUNT_KEY = "skirmish";
+const MATCH_KEY = "skirmish.match";
 
 /** @type {Record<string, string>} */
 const REFUSALS = {
@@ -47,10 +52,12 @@ function showWaiting(title, cancel = null) {
 /** One login. */
 class Session {
   #client;
+  #network;
 
-  /** @param {Client} client */
-  constructor(client) {
+  /** @param {Client} client @param {NetworkPanel} network */
+  constructor(client, network) {
     this.#client = client;
+    this.#network = network;
     setText("me", client.account);
     setText("purse", "");
     byId("account").hidden = false;
@@ -83,22 +90,27 @@ class Session {
     byId("again").onclick = () => this.#run(again);
     try {
       const match = await enter();
-      if (match) this.#showResult(await play(match), match.seat);
-      else if (byId("result").hidden) show("lobby");
+      if (match) {
+        sessionStorage.setItem(MATCH_KEY, String(match.matchId));
+        this.#showResult(await play(match, this.#network), match.seat);
+      } else if (byId("result").hidden) show("lobby");
     } catch (error) {
       if (this.#client.closed) return;
       show("lobby");
       if (!(error instanceof MatchError && error.kind === "left")) showError(error);
     }
+    sessionStorage.removeItem(MATCH_KEY);
     this.#refresh();
   }
 
-  /** Returns to the match of a reloaded page. */
+  /** Returns to the account's seat, or else to the match that the page showed before a reload. */
   async #resume() {
-    return this.#retry(async () => {
+    const seated = await this.#retry(async () => {
       const { matchId } = await this.#client.request(Lobby.cancel);
       return matchId ? joinMatch(this.#client, matches.Skirmish, { matchId }) : null;
     });
+    const shown = sessionStorage.getItem(MATCH_KEY);
+    return seated ?? (shown ? this.#watch(BigInt(shown)) : null);
   }
 
   #queue() {
@@ -200,18 +212,20 @@ async function logIn(account) {
   showText("error", "");
   showWaiting("Connecting…");
   try {
-    /** @type {{ gateways: string[], ticket?: string, webTransport?: { urls: string[], certificateHash?: string } }} */
-    const { gateways, ticket, webTransport: udp } = await (await fetch("config.json", { cache: "no-store" })).json();
-    const socket = udp && webTransport({
+    /** @type {{ gateways: string[], ticket?: string, crash?: string, webTransport?: { urls: string[], certificateHash?: string } }} */
+    const { gateways, ticket, crash, webTransport: udp } = await (await fetch("config.json", { cache: "no-store" })).json();
+    setText("transport", "WebSocket");
+    const Transport = !udp ? WebSocket : webTransport({
       url: (gateway) => udp.urls[gateways.findIndex((it) => new URL(it).href === gateway)],
       certificateHash: udp.certificateHash,
       onOpen: (transport) => setText("transport", transport === "webtransport" ? "WebTransport" : "WebSocket"),
     });
     const token = ticket ? () => loginTicket(ticket, account) : "";
-    const client = connect({ url: gateways, account, token, resume: true, WebSocket: socket });
+    const socket = (/** @type {string} */ url) => delayed(new Transport(url), addedDelayMs);
+    const client = connect({ url: gateways, account, token, resume: true, socket });
     await client.ready();
-    sessionStorage.setItem("skirmish", account);
-    new Session(client);
+    sessionStorage.setItem(ACCOUNT_KEY, account);
+    new Session(client, new NetworkPanel(client, crash));
   } catch (error) {
     show("login");
     showText("error", `Failed to log in: ${error instanceof Error ? error.message : error}.`);
@@ -220,6 +234,7 @@ async function logIn(account) {
 
 byId("login").addEventListener("submit", (event) => {
   event.preventDefault();
+  sessionStorage.removeItem(MATCH_KEY);
   void logIn(inputOf("name").value.trim());
 });
 byId("frames").addEventListener("change", () => {
@@ -235,6 +250,7 @@ byId("frames").addEventListener("change", () => {
     showText("error", `Failed to open ${file.name}: ${error.message}.`);
   });
 });
-inputOf("name").value = sessionStorage.getItem("skirmish") ?? "";
+inputOf("name").value = sessionStorage.getItem(ACCOUNT_KEY) ?? "";
 show("login");
-inputOf("name").focus();
+if (sessionStorage.getItem(MATCH_KEY)) void logIn(inputOf("name").value);
+else inputOf("name").focus();

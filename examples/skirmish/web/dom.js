@@ -31,15 +31,16 @@ export function showText(id, text) {
 
 /** @param {"login" | "lobby" | "waiting" | "match" | "result" | "playback"} screen */
 export function show(screen) {
+  if (byId(screen).hidden) scrollTo(0, 0);
   for (const id of SCREENS) byId(id).hidden = id !== screen;
   byId("recording").hidden = screen !== "login" && screen !== "lobby";
 }
 
-/** @typedef {{ name: string, seat?: number, isMine: boolean, values: (number | bigint)[] }} Row */
+/** @typedef {{ name: string, seat?: number, absence?: string, isMine: boolean, values: (number | bigint)[] }} Row */
 
 /** @param {string} id @param {Row[]} rows */
 export function setRows(id, rows) {
-  const build = (/** @type {Row} */ { name, seat, isMine, values }) => {
+  const build = (/** @type {Row} */ { name, seat, absence, isMine, values }) => {
     const row = document.createElement("tr");
     const first = row.insertCell();
     if (seat !== undefined) {
@@ -49,6 +50,7 @@ export function setRows(id, rows) {
     first.appendChild(document.createElement("bdi")).textContent = name;
     for (const value of values) row.insertCell().textContent = String(value);
     row.classList.toggle("mine", isMine);
+    if (absence) row.dataset.absence = absence;
     return row;
   };
   byId(id).replaceChildren(...rows.map(build));

@@ -3,11 +3,13 @@
 import { Controls } from "./controls.js";
 import { byId, clockText, setRows, setText, show, showText } from "./dom.js";
 import { Movement } from "./movement.js";
+import { isPredicting } from "./network.js";
 import { InterpolationBuffer, ServerClock } from "./prediction.js";
-import { HEALTH, Scene, scoreRows, worldOf } from "./scene.js";
+import { HEALTH, Scene, positionOf, scoreRows, worldOf } from "./scene.js";
 
 /** @import { Entity, Input, Reply, Summary } from "./skirmish.js" */
 /** @import { TimedState } from "./match.js" */
+/** @import { NetworkPanel } from "./network.js" */
 /** @import { Point, World } from "./scene.js" */
 /** @typedef {import("./match.js").Match<Input, Reply, Entity, Summary>} Match */
 
@@ -18,11 +20,12 @@ const AIM_LENGTH = 1000;
 /** The other fighters are shown this far in the past, so that a late state causes no jump. */
 const DELAY_TICKS = 2;
 
-/** Shows a match until it ends, and returns its result. @param {Match} match */
-export async function play(match) {
+/** Shows a match until it ends, and returns its result. @param {Match} match @param {NetworkPanel} network */
+export async function play(match, network) {
   const stop = new AbortController();
   show("match");
   new MatchScreen(match, stop.signal);
+  network.follow(match, stop.signal);
   try {
     return await match.ended();
   } finally {
@@ -60,7 +63,7 @@ class MatchScreen {
     this.#clock = new ServerClock(match.tickRate);
     this.#movement = new Movement(this.#clock);
     this.#controls = match.seat === null ? null : new Controls(signal, () => this.#act());
-    for (const id of ["own", "stick", "keys"]) byId(id).hidden = match.seat === null;
+    for (const id of ["own", "stick", "trigger", "keys", "predicts"]) byId(id).hidden = match.seat === null;
     setText("match-id", match.matchId);
     // A failure ends the match client, and `play` reports it.
     byId("leave").addEventListener("click", () => match.leave().catch(() => {}), { signal });
@@ -102,15 +105,24 @@ class MatchScreen {
     this.#showFigures();
   }
 
-  /** Draws the others in the past, and the own fighter in the predicted future. @param {number} now */
+  /** Draws the others in the past, and the own fighter in the predicted future unless that is off. @param {number} now */
   #draw(now) {
     const sample = this.#buffer.sample(this.#clock.tick(now) - DELAY_TICKS);
     if (!sample) return;
     this.#seenTick = sample.seenTick;
     const fighter = this.#own;
-    const at = this.#movement.shownAt(now);
+    const confirmedAt = this.#confirmedAt(now);
+    const at = isPredicting() ? this.#movement.shownAt(now) : confirmedAt;
     const facing = this.#aim(at ?? { x: 0, y: 0 });
-    this.#scene.draw(sample.from, sample.tick, fighter ? { fighter, at, facing, unconfirmed: [...this.#unconfirmed] } : null);
+    const unconfirmed = isPredicting() ? [...this.#unconfirmed] : [];
+    this.#scene.draw(sample.from, sample.tick, fighter ? { fighter, at, facing, unconfirmed, confirmedAt } : null);
+  }
+
+  /** Returns the own position according to the newest state. @param {number} now */
+  #confirmedAt(now) {
+    const world = this.#world;
+    const motion = this.#own?.motion;
+    return world && motion ? positionOf(world.map, motion, Math.min(this.#clock.tick(now), world.tick + 1)) : null;
   }
 
   /** @param {Input} input */
@@ -125,9 +137,9 @@ class MatchScreen {
 
   /** @param {Point} from @returns {Point} */
   #aim(from) {
-    const { target = null, heading = { x: 1, y: 0 } } = this.#controls ?? {};
+    const { aim = null, target = null, heading = { x: 1, y: 0 } } = this.#controls ?? {};
     const map = this.#world?.map;
-    const { x, y } = target && map ? { x: target.x * map.width - from.x, y: target.y * map.height - from.y } : heading;
+    const { x, y } = target && map ? { x: target.x * map.width - from.x, y: target.y * map.height - from.y } : (aim ?? heading);
     const scale = AIM_LENGTH / Math.hypot(x, y);
     return scale === Infinity ? heading : { x: Math.round(x * scale), y: Math.round(y * scale) };
   }
@@ -143,7 +155,7 @@ class MatchScreen {
       this.#send({ walk }).catch(() => (this.#direction = 0));
     }
     const isLoaded = performance.now() >= this.#reloadedAt && world.ammunition > 0;
-    const at = this.#movement.predictedAt(performance.now());
+    const at = isPredicting() ? this.#movement.predictedAt(performance.now()) : this.#confirmedAt(performance.now());
     if (controls.isFiring && isLoaded && at) void this.#shoot(this.#aim(at));
   }
 
@@ -164,7 +176,8 @@ class MatchScreen {
     const [match, world, own] = [this.#match, this.#world, this.#own];
     const health = own?.score.health ?? 0;
     const condition = !own ? "" : health === 0 ? "Respawning…" : world?.ammunition ? "" : "No bullets: collect a crate";
-    showText("notice", match.recovering ? "Reconnecting… The match continues in a moment." : condition);
+    const absence = world && own ? absenceNotice(world, own.seat) : "";
+    showText("notice", match.recovering ? "Reconnecting… The match continues in a moment." : absence || condition);
     if (!world) return;
     const seconds = Math.max(Math.ceil((world.map.endTick - world.tick) / match.tickRate), 0);
     setText("clock", clockText(seconds));
@@ -180,4 +193,14 @@ class MatchScreen {
     const rows = scoreRows(world, match.seat);
     if (this.#scores !== (this.#scores = JSON.stringify(rows))) setRows("scores", rows);
   }
+}
+
+/** Returns the notice for a player whose opponents are all absent, or "". @param {World} world @param {number} ownSeat */
+function absenceNotice({ fighters }, ownSeat) {
+  const opponents = fighters.filter(({ seat }) => seat !== ownSeat);
+  if (opponents.length === 0 || opponents.some(({ absence }) => !absence)) return "";
+
+  const isOne = opponents.length === 1;
+  if (opponents.some(({ absence }) => absence === "away")) return `Your ${isOne ? "opponent is" : "opponents are"} not connected.`;
+  return `Your ${isOne ? "opponent has" : "opponents have"} left. Stay until the end to get the coins for your place.`;
 }

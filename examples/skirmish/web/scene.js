@@ -5,7 +5,7 @@ import { colourOf } from "./dom.js";
 /** @import { Crate, Entity, Map as Constants, Motion, Name, Score, Shot } from "./skirmish.js" */
 /** @import { MatchState } from "./match.js" */
 /** @typedef {{ x: number, y: number }} Point */
-/** @typedef {{ seat: number, name: Name, score: Score, motion?: Motion, shot?: Shot }} Fighter */
+/** @typedef {{ seat: number, name: Name, score: Score, motion?: Motion, shot?: Shot, absence?: "away" | "left" }} Fighter */
 
 /**
  * @typedef {object} World
@@ -18,8 +18,8 @@ import { colourOf } from "./dom.js";
  * @property {Fighter[]} fighters
  */
 
-/** The entity ids of skirmish.proto. The last four are those of seat 0. */
-const [MAP, AMMUNITION, NAME, MOTION, SCORE, SHOT] = [1, 2, 20, 30, 40, 50];
+/** The entity ids of skirmish.proto. The last six are those of seat 0. */
+const [MAP, AMMUNITION, NAME, MOTION, SCORE, SHOT, AWAY, LEFT] = [1, 2, 20, 30, 40, 50, 60, 70];
 export const HEALTH = 3;
 const TRACER_TICKS = 5;
 
@@ -31,7 +31,9 @@ export function worldOf({ epoch, tick, predicted, entities }) {
     const seat = id - NAME;
     const score = name && entities.get(SCORE + seat)?.score;
     if (!name || !score) return [];
-    return [{ seat, name, score, motion: entities.get(MOTION + seat)?.motion, shot: entities.get(SHOT + seat)?.shot }];
+    /** @type {Fighter["absence"]} */
+    const absence = entities.has(LEFT + seat) ? "left" : entities.has(AWAY + seat) ? "away" : undefined;
+    return [{ seat, name, score, absence, motion: entities.get(MOTION + seat)?.motion, shot: entities.get(SHOT + seat)?.shot }];
   });
   const crates = [...entities.values()].flatMap((entity) => entity.ammunitionCrate ?? []);
   const ammunition = entities.get(AMMUNITION)?.ammunition ?? 0;
@@ -42,7 +44,7 @@ export function worldOf({ epoch, tick, predicted, entities }) {
 export function scoreRows({ fighters }, ownSeat) {
   return fighters
     .toSorted((a, b) => b.score.kills - a.score.kills || a.seat - b.seat)
-    .map(({ seat, name, score }) => ({ seat, name: name.text, isMine: seat === ownSeat, values: [score.kills, score.deaths] }));
+    .map(({ seat, name, score, absence }) => ({ seat, name: name.text, absence, isMine: seat === ownSeat, values: [score.kills, score.deaths] }));
 }
 
 /** Returns the signs of a direction's x and y. @param {number} direction */
@@ -71,8 +73,8 @@ export class Scene {
   /**
    * @param {World} world the last state up to `tick`; its walks give the positions until the next one
    * @param {number} tick
-   * @param {{ fighter: Fighter, at: Point | null, facing: Point, unconfirmed: Point[] } | null} own the viewer's
-   *   predicted fighter, and the directions of its shots without a reply
+   * @param {{ fighter: Fighter, at: Point | null, facing: Point, unconfirmed: Point[], confirmedAt: Point | null } | null} own
+   *   the viewer's fighter, the directions of its shots without a reply, and its position according to the server
    */
   draw(world, tick, own) {
     this.#drawMap(world);
@@ -84,6 +86,7 @@ export class Scene {
       if (motion) this.#drawFighter(world, fighter, positionOf(world.map, motion, tick), facing, false);
     }
     if (!own?.at) return;
+    if (own.confirmedAt) this.#drawOutline(world, own.fighter, own.confirmedAt, own.at);
     for (const direction of own.unconfirmed) this.#ray(own.at, direction, 90, "#fbbf24", 2, [4, 5]);
     this.#drawFighter(world, own.fighter, own.at, own.facing, true);
   }
@@ -121,6 +124,34 @@ export class Scene {
     pen.globalAlpha = 1;
   }
 
+  /**
+   * Marks the server's position. The mark fades as it nears the predicted one.
+   * @param {World} world @param {Fighter} fighter @param {Point} at @param {Point} predicted
+   */
+  #drawOutline({ map }, { seat }, at, predicted) {
+    const pen = this.#pen;
+    const distance = Math.hypot(at.x - predicted.x, at.y - predicted.y);
+    pen.save();
+    pen.globalAlpha = Math.min(Math.max(distance / map.radius - 1, 0), 1);
+    pen.strokeStyle = pen.fillStyle = colourOf(seat);
+    pen.lineWidth = 2;
+    pen.setLineDash([5, 4]);
+    this.#circle(at, map.radius);
+    pen.stroke();
+
+    const size = this.#setFont(map);
+    const side = predicted.y > at.y + 1 ? -1 : 1;
+    pen.fillText("server", at.x, at.y + side * (map.radius + size));
+    pen.restore();
+  }
+
+  /** Chooses a font that is readable on a small screen, and returns its size. @param {Constants} map */
+  #setFont(map) {
+    const size = Math.max(13, (9 * map.width) / this.#canvas.clientWidth);
+    Object.assign(this.#pen, { font: `600 ${size}px system-ui, sans-serif`, textAlign: "center", textBaseline: "middle" });
+    return size;
+  }
+
   /** @param {World} world @param {Fighter} fighter @param {Point} at @param {Point} facing @param {boolean} isOwn */
   #drawFighter({ map }, { seat, name, score }, at, facing, isOwn) {
     const pen = this.#pen;
@@ -129,14 +160,14 @@ export class Scene {
     [pen.fillStyle, pen.strokeStyle, pen.lineWidth] = [colourOf(seat), isOwn ? "#fff" : "#0d111a", isOwn ? 3 : 2];
     pen.fill();
     pen.stroke();
-    // The labels stay readable on a small screen, and move below a fighter at the top edge.
-    const size = Math.max(13, (9 * map.width) / this.#canvas.clientWidth);
+    const size = this.#setFont(map);
+    // The labels move below a fighter at the top edge.
     const side = at.y < map.radius + 19 + size ? 1 : -1;
     for (let point = 0; point < HEALTH; point++) {
       pen.fillStyle = point < score.health ? "#fb7185" : "#3a4868";
       pen.fillRect(at.x - 16 + 11 * point, at.y + side * (map.radius + 13) - 2, 10, 4);
     }
-    [pen.font, pen.textAlign, pen.textBaseline, pen.fillStyle] = [`600 ${size}px system-ui, sans-serif`, "center", "middle", "#e7ecf5"];
+    pen.fillStyle = "#e7ecf5";
     const letters = [...name.text];
     const label = letters.length > 14 ? `${letters.slice(0, 13).join("")}…` : name.text;
     const half = pen.measureText(label).width / 2 + 4;

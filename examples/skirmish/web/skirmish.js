@@ -56,7 +56,7 @@
  */
 
 /**
- * One object of a state. The comments give the entity ids. Only the bytes that changed are sent. Parts that change at different times are therefore separate entities, and numbers that change often are `fixed32`, which keeps the other fields at their offsets.
+ * One object of a state. The comments give the entity ids. Only the bytes that changed are sent. Parts that change at different times are therefore separate entities, and numbers that change often are `fixed32`, which keeps the other fields at their offsets. Two entities are empty: 60 + seat exists while a player is not connected, and 70 + seat once it has left for good.
  * @typedef {object} Entity
  * @property {Map} [map] 1.
  * @property {number} [ammunition] 2. The viewer's own bullets; spectators have none.
@@ -68,12 +68,22 @@
  */
 
 /**
+ * @typedef {object} GetHost
+ * @property {bigint} matchId
+ */
+
+/**
  * @typedef {object} GetPurse
  */
 
 /**
  * @typedef {object} GetTop
  * @property {number} count At most 100 rows are returned.
+ */
+
+/**
+ * @typedef {object} Host
+ * @property {string} node The provider that hosts the match, or did last. It follows a takeover with a short delay.
  */
 
 /**
@@ -209,8 +219,10 @@ export const enums = Object.freeze({
  *   Created: MessageType<Created>,
  *   Enqueue: MessageType<Enqueue>,
  *   Entity: MessageType<Entity>,
+ *   GetHost: MessageType<GetHost>,
  *   GetPurse: MessageType<GetPurse>,
  *   GetTop: MessageType<GetTop>,
+ *   Host: MessageType<Host>,
  *   Input: MessageType<Input>,
  *   Map: MessageType<Map>,
  *   Motion: MessageType<Motion>,
@@ -264,9 +276,15 @@ export const messages = Object.freeze({
     { tag: 6, name: "score", kind: "message", type: () => messages.Score, optional: true, oneof: "kind" },
     { tag: 7, name: "shot", kind: "message", type: () => messages.Shot, optional: true, oneof: "kind" },
   ] },
+  GetHost: { name: "skirmish.GetHost", fields: [
+    { tag: 1, name: "matchId", kind: "uint64" },
+  ] },
   GetPurse: { name: "skirmish.GetPurse", fields: [] },
   GetTop: { name: "skirmish.GetTop", fields: [
     { tag: 1, name: "count", kind: "uint32" },
+  ] },
+  Host: { name: "skirmish.Host", fields: [
+    { tag: 1, name: "node", kind: "string" },
   ] },
   Input: { name: "skirmish.Input", fields: [
     { tag: 1, name: "walk", kind: "enum", optional: true, oneof: "action" },
@@ -365,6 +383,8 @@ export const Lobby = Object.freeze({
   create: { name: "Lobby.create", module: 31, protocol: 1815356973, request: messages.Create, reply: messages.Created },
   /** @type {Rpc<TakeSeat, Seated>} */
   take_seat: { name: "Lobby.take_seat", module: 31, protocol: -234521426, request: messages.TakeSeat, reply: messages.Seated },
+  /** @type {Rpc<GetHost, Host>} */
+  host: { name: "Lobby.host", module: 31, protocol: -921278538, request: messages.GetHost, reply: messages.Host },
   /** @type {Rpc<GetPurse, Balance>} */
   purse: { name: "Lobby.purse", module: 31, protocol: -662754764, request: messages.GetPurse, reply: messages.Balance },
   /** @type {Rpc<GetTop, TopList>} */

@@ -1,15 +1,20 @@
 //! The services of an in-process cluster, and its providers.
 
+use std::sync::Arc;
+
 use dev::{Error, Services, within};
 use node::task::Boxed;
 
-use super::provider::{Provider, ProviderPlan};
+use super::CrashableProviders;
+use super::provider::{Provider, ProviderPlan, connect_agent};
 use crate::runtime::start::Builder;
 
 /// A running cluster.
 pub struct Cluster {
-    services: Services,
+    services: Arc<Services>,
     pub(super) providers: Vec<Provider>,
+    /// In place of `providers`.
+    crashable: Option<Arc<CrashableProviders>>,
 }
 
 impl Cluster {
@@ -40,9 +45,7 @@ impl Cluster {
         let name = games.first().map(|game| game.name.clone()).unwrap_or_default();
         let mut providers = Vec::new();
         for (instance, mut game) in (0..).zip(games) {
-            if let Some(addr) = services.control_addr(instance) {
-                connect_agent(&mut game, addr, &services.plan().cluster);
-            }
+            connect_agent(&mut game, &services, instance);
             let (member, config, env) = plan.join(&services, instance)?;
             let started =
                 within(member.node.as_str(), game.start(config, env, member.cancel.clone())).await?;
@@ -50,25 +53,40 @@ impl Cluster {
         }
 
         for provider in &providers {
-            provider.ready().await?;
-            if services.control_addr(0).is_some() {
-                within(provider.member.node.as_str(), provider.running.control_registered()).await?;
-            }
-            let addr =
-                |label, addr: Option<_>| addr.map_or(String::new(), |addr| format!("  {label} {addr}"));
-            services.plan().progress.line(&format!(
-                "{:<17} ready   modules of {name}{}{}  ops {}",
-                provider.member.node.as_str(),
-                addr("mesh", provider.running.nodes().addr()),
-                addr("http", provider.http),
-                provider.member.ops_addr
-            ));
+            provider.announce(&services, &name).await?;
         }
 
         if services.plan().holds_clients {
             services.open_ports();
         }
-        Ok(Self { services, providers })
+        Ok(Self { services: Arc::new(services), providers, crashable: None })
+    }
+
+    /// Like [`start`](Self::start), with `count` providers that can be crashed.
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub fn start_crashable(
+        services: Services,
+        game: fn() -> Builder,
+        count: u16,
+        plan: ProviderPlan,
+    ) -> Boxed<'static, Result<Self, Error>> {
+        Box::pin(async move {
+            let services = Arc::new(services);
+            let crashable = CrashableProviders::start(services.clone(), game, count, plan).await?;
+
+            if services.plan().holds_clients {
+                services.open_ports();
+            }
+            Ok(Self { services, providers: Vec::new(), crashable: Some(Arc::new(crashable)) })
+        })
+    }
+
+    /// Returns the providers of [`start_crashable`](Self::start_crashable).
+    pub fn crashable(&self) -> Option<Arc<CrashableProviders>> {
+        self.crashable.clone()
     }
 
     /// Returns the nodes other than the providers.
@@ -89,27 +107,12 @@ impl Cluster {
     async fn stop_in_order(&self) {
         let progress = self.services.plan().progress;
         self.services.close_ports();
-        for Provider { member, running, .. } in &self.providers {
-            if let Err(error) = running.stop().await {
-                progress.line(&format!("{:<17} stopped {error}", member.node.as_str()));
-            }
-            member.leave().await;
-            progress.line(&format!("{:<17} stopped", member.node.as_str()));
+        for provider in &self.providers {
+            provider.stop(progress).await;
+        }
+        if let Some(crashable) = &self.crashable {
+            crashable.stop().await;
         }
         self.services.stop().await;
-    }
-}
-
-/// Points a provider's agent at a control instance of this cluster.
-fn connect_agent(game: &mut Builder, addr: std::net::SocketAddr, cluster: &str) {
-    let control = &mut game.game.control;
-    control.address = addr.to_string();
-    // A game whose own name is not a valid scope must still start.
-    for (name, default, fallback) in
-        [(&mut control.game, &*game.name, "game"), (&mut control.env, cluster, "dev")]
-    {
-        if name.is_empty() && agent::protocol::check_name("name", default).is_err() {
-            fallback.clone_into(name);
-        }
     }
 }

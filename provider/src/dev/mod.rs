@@ -4,6 +4,8 @@
 //! | module | purpose |
 //! |---|---|
 //! | `provider` | one provider's settings and its start |
+//! | `provider_thread` | a provider on one thread, which can be killed |
+//! | `crashable` | the providers that `up` crashes on request |
 //! | `cluster` | the services and their providers |
 //! | `foreground` | runs a cluster until a signal, or until its bots have ended |
 //! | `config` | the configuration of a game in such a cluster |
@@ -12,10 +14,13 @@
 mod cluster;
 mod command;
 pub(crate) mod config;
+mod crashable;
 mod foreground;
 pub(crate) mod provider;
+pub(crate) mod provider_thread;
 
 pub use cluster::Cluster;
+pub use crashable::CrashableProviders;
 pub use dev::interrupted;
 pub use foreground::run_in_foreground;
 pub use provider::ProviderPlan;

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use base::Span;
-use dev::{Error, Member, Services, within};
+use dev::{Error, Member, Progress, Services, within};
 use net::hello::Role;
 use node::lifecycle::Budgets;
 use tables::Backend;
@@ -13,7 +13,7 @@ use crate::program::http;
 use crate::program::serve::needs_a_fix;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
-use crate::runtime::start::{Env, Linkds};
+use crate::runtime::start::{Builder, Env, Linkds};
 use crate::shared::config::Config;
 use crate::shared::http_config::HttpConfig;
 use crate::shared::records_config::Arbiter;
@@ -124,6 +124,51 @@ impl Provider {
             biased;
             ready = within(name, ready) => ready,
             Some(error) = stopped => Err(Error::Usage(format!("{name} stopped: {error}"))),
+        }
+    }
+
+    /// Waits until the provider serves, and prints its addresses. `name` is the game's.
+    pub async fn announce(&self, services: &Services, name: &str) -> Result<(), Error> {
+        self.ready().await?;
+        if services.control_addr(0).is_some() {
+            within(self.member.node.as_str(), self.running.control_registered()).await?;
+        }
+
+        let addr = |label, addr: Option<_>| addr.map_or(String::new(), |addr| format!("  {label} {addr}"));
+        services.plan().progress.line(&format!(
+            "{:<17} ready   modules of {name}{}{}  ops {}",
+            self.member.node.as_str(),
+            addr("mesh", self.running.nodes().addr()),
+            addr("http", self.http),
+            self.member.ops_addr
+        ));
+        Ok(())
+    }
+
+    /// Stops the provider gracefully, and deregisters it.
+    pub async fn stop(&self, progress: Progress) {
+        let Self { member, running, .. } = self;
+        if let Err(error) = running.stop().await {
+            progress.line(&format!("{:<17} stopped {error}", member.node.as_str()));
+        }
+        member.leave().await;
+        progress.line(&format!("{:<17} stopped", member.node.as_str()));
+    }
+}
+
+/// Points a provider's agent at a control instance of this cluster, if it has one.
+pub(super) fn connect_agent(game: &mut Builder, services: &Services, instance: u16) {
+    let Some(addr) = services.control_addr(instance) else { return };
+    let cluster = services.plan().cluster.as_str();
+
+    let control = &mut game.game.control;
+    control.address = addr.to_string();
+    // A game whose own name is not a valid scope must still start.
+    for (name, default, fallback) in
+        [(&mut control.game, &*game.name, "game"), (&mut control.env, cluster, "dev")]
+    {
+        if name.is_empty() && agent::protocol::check_name("name", default).is_err() {
+            fallback.clone_into(name);
         }
     }
 }

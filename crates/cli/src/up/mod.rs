@@ -188,16 +188,21 @@ async fn start(
 ) -> Result<(Cluster, Option<Page>), dev::Error> {
     let web = options.web.unwrap_or(Web::At(plan.ports.web()));
     let files = options.game().map(web::files).unwrap_or_default();
-    let games = (0..options.providers).filter_map(|_| Some(options.game()?.provider())).collect();
     let providers = ProviderPlan::new(storage.storage());
 
     plan.holds_clients = true;
     let mut services = Services::start(plan).await?;
     services.start_controls(options.controls, options.data_dir.as_deref()).await?;
-    let cluster = Cluster::start(services, games, &providers).await?;
+    // A provider that can be crashed has only one thread, which would distort the figures of bots.
+    let cluster = if options.game == Served::Skirmish && web != Web::Off && options.bots.is_none() {
+        Cluster::start_crashable(services, skirmish::provider, options.providers, providers).await?
+    } else {
+        let games = (0..options.providers).filter_map(|_| Some(options.game()?.provider())).collect();
+        Cluster::start(services, games, &providers).await?
+    };
+
     let listener = PageListener::bind(if files.is_empty() { Web::Off } else { web })?;
-    let page =
-        listener.map(|listener| web::serve(listener, files, cluster.services(), issuer)).transpose()?;
+    let page = listener.map(|listener| web::serve(listener, files, &cluster, issuer)).transpose()?;
     greet(cluster.services(), page.as_ref(), options);
     Ok((cluster, page))
 }

@@ -1,4 +1,5 @@
-//! A game's web page for `up`: embedded files, the gateway addresses and, if needed, tickets.
+//! A game's web page for `up`: embedded files, the gateway addresses and, if needed, tickets and the crash of a
+//! match's host.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,8 +9,8 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use dev::Services;
 use dev::web::{Page, PageListener};
+use linkstead::dev::{Cluster, CrashableProviders};
 use node::tickets::TicketIssuer;
 use serde_json::json;
 
@@ -17,6 +18,8 @@ use crate::game::Game;
 
 /// Where the page requests a ticket. The body of the request is the account.
 const TICKET: &str = "ticket";
+/// Where the page requests the crash of a host. The body of the request is the id of its match.
+const CRASH: &str = "crash";
 /// Larger than the longest account name.
 const TICKET_REQUEST_BYTES_MAX: usize = 256;
 
@@ -34,13 +37,14 @@ pub fn files(game: Game) -> Files {
     }
 }
 
-/// Serves the page; it connects to the gateways of `services`, with tickets of `issuer`.
+/// Serves the page; it connects to the gateways of `cluster`, with tickets of `issuer`.
 pub fn serve(
     mut listener: PageListener,
     files: Files,
-    services: &Services,
+    cluster: &Cluster,
     issuer: Option<TicketIssuer>,
 ) -> Result<Page, dev::Error> {
+    let services = cluster.services();
     let gateways = &services.ws_addrs();
     let urls: Vec<String> = gateways.iter().map(|gateway| format!("ws://{gateway}")).collect();
     let mut config = json!({ "gateways": urls });
@@ -57,16 +61,41 @@ pub fn serve(
         Some(issuer) => issuer.issue(&account).map_err(|why| (StatusCode::BAD_REQUEST, why)),
         None => Err((StatusCode::NOT_FOUND, "this cluster does not use tickets\n".to_owned())),
     };
-    let tickets = Router::new().route(&format!("/{TICKET}"), post(ticket));
+
+    let crashable = cluster.crashable();
+    if crashable.is_some() {
+        config["crash"] = json!(CRASH);
+    }
+
+    let actions = Router::new()
+        .route(&format!("/{TICKET}"), post(ticket))
+        .route(&format!("/{CRASH}"), post(crash))
+        .with_state(crashable);
     let router = Router::new()
         .route("/", get(|files| file(files, Path(String::new()))))
         .route("/config.json", get(Json(config)))
         .route("/{file}", get(file))
         .with_state(Arc::new(files))
-        .merge(listener.same_origin_only(tickets))
+        .merge(listener.same_origin_only(actions))
         .layer(DefaultBodyLimit::max(TICKET_REQUEST_BYTES_MAX))
         .fallback(StatusCode::NOT_FOUND);
     listener.serve(gateways, router)
+}
+
+/// Responds with the name of the crashed provider.
+async fn crash(State(providers): State<Option<Arc<CrashableProviders>>>, id: String) -> (StatusCode, String) {
+    let Some(providers) = providers else {
+        return (StatusCode::NOT_FOUND, "only `up --game skirmish` without bots crashes hosts\n".to_owned());
+    };
+    let Ok(id) = id.trim().parse() else {
+        return (StatusCode::BAD_REQUEST, "the body must be a match id\n".to_owned());
+    };
+
+    match providers.crash_match_host(id).await {
+        Ok(Some(node)) => (StatusCode::OK, node),
+        Ok(None) => (StatusCode::CONFLICT, format!("no provider runs match {id}\n")),
+        Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
+    }
 }
 
 async fn file(State(files): State<Arc<Files>>, Path(path): Path<String>) -> Response {

@@ -3,9 +3,10 @@
 use linkstead::arena::{Match, MatchRequest, MatchTester, Viewer};
 use linkstead::client::arena::delta;
 use linkstead::client::bots::Random;
+use linkstead::crates::base::hash;
 use linkstead_skirmish::Skirmish;
 use linkstead_skirmish::codes::Refusal;
-use linkstead_skirmish::entities::{AMMUNITION, CRATE, MOTION, NAME};
+use linkstead_skirmish::entities::{AMMUNITION, AWAY, CRATE, LEFT, MOTION, NAME};
 use linkstead_skirmish::map::{Point, RADIUS};
 use linkstead_skirmish::messages::entity::Kind;
 use linkstead_skirmish::messages::input::Action;
@@ -160,6 +161,34 @@ fn players_who_leave_get_no_place_reward() {
     game.leave(1);
     wait(&mut game, 1);
     assert_eq!((game.summary().unwrap().winner, coins(&game, "ann")), (String::new(), 1));
+}
+
+#[test]
+fn absent_players_are_marked() {
+    let marks = |game: &mut Game| {
+        wait(game, 1);
+        game.view(Viewer::Seat(0)).into_keys().filter(|id| *id >= AWAY).collect::<Vec<_>>()
+    };
+    let mut game = duel(MatchSetup { computers: 1, ..SETUP });
+    assert!(marks(&mut game).is_empty());
+    game.disconnect(1);
+    assert_eq!(marks(&mut game), [AWAY + 1]);
+    game.connect(1, "bob");
+    assert!(marks(&mut game).is_empty());
+    game.leave(1);
+    assert_eq!(marks(&mut game), [LEFT + 1]);
+}
+
+/// Earlier releases have stored hashes of a state without the marks.
+#[test]
+fn absence_does_not_change_the_hash() {
+    let mut game = duel(SETUP);
+    game.disconnect(1);
+    wait(&mut game, 1);
+    let while_away = game.game().unwrap().hash();
+    game.connect(1, "bob");
+    wait(&mut game, 1);
+    assert_eq!(while_away, hash::wide(&game.game().unwrap().snapshot()) as u64);
 }
 
 #[test]
