@@ -18,6 +18,7 @@ import { startServices } from "./processes.js";
 /** @import { Page } from "playwright-core" */
 
 const MARKUP = "<img src=x onerror=alert(1)>";
+const PHONE = { width: 375, height: 700 };
 const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
 
 /** @param {Page} page @param {string} name */
@@ -25,7 +26,10 @@ const press = (page, name) => page.getByRole("button", { name }).click();
 /** @param {Page} page @param {string} selector @param {string | RegExp} hasText */
 const shows = (page, selector, hasText) => page.locator(selector, { hasText }).waitFor();
 /** @param {Page} page @param {string} name */
-const picture = (page, name) => page.screenshot({ path: join(pictures, `cards-${name}.png`), fullPage: true });
+async function picture(page, name) {
+  const fullPage = await page.locator("#board").isHidden();
+  await page.screenshot({ path: join(pictures, `cards-${name}.png`), fullPage, animations: "disabled" });
+}
 
 /** @param {Page} page @param {string} form @param {string} text */
 async function submit(page, form, text) {
@@ -132,6 +136,8 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
     await press(bob, "Live");
     await press(bob, "Cancel");
     for (const page of [ann, bob]) await press(page, "Slow");
+    // The first turn replaces the row, possibly between the two halves of a real click.
+    for (const page of [ann, bob]) await page.locator("#duels button").dispatchEvent("click");
     for (const page of [ann, bob]) await shows(page, "#clock", /^47:5\d:\d\d$/);
     await shows(ann, "#coins", /^70 coins/);
     for (const count of [1, 2, 3]) await playCard([ann, bob], count);
@@ -144,14 +150,18 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
     const earlier = await state();
     await startProvider(2, "127.0.0.1:0");
     await first.end("SIGKILL");
+    await picture(ann, "board");
+    await press(ann, "Back");
     await submit(ann, "#chat", "Still here?");
     await shows(bob, "#lines", `Bob${MARKUP}AnnStill here?`);
     await shows(bob, "#members", "2 of");
-    await press(bob, "Open a pack");
+    // Bob's board stays open, so that his match client has to recover.
+    await bob.locator("#open").dispatchEvent("click");
     await shows(bob, "#coins", /^150 coins/);
     await picture(ann, "playing");
 
     await startProvider(1, http);
+    await press(ann, "Show");
     await ann.reload();
     await shows(ann, "#lines", "Still here?");
     for (const view of ["#name", "#coins", "#letters", "#friends"]) await shows(ann, view, /\w/);
@@ -159,7 +169,8 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
   });
 
   it("finish the duel of the killed provider, and get its coins and ratings", async () => {
-    await shows(ann, "#sides", "Bob");
+    await shows(ann, "#opponent", "Bob");
+    await shows(ann, "#turn", "turn");
     for (const count of [4, 5, 6]) await playCard([ann, bob], count);
     await shows(ann, "#turn", /^You (won|lost|drew)$/);
     const result = await ann.locator("#turn").innerText();
@@ -171,16 +182,41 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
     await picture(ann, "duel");
   });
 
-  it("concede a live duel", async () => {
-    for (const page of [ann, bob]) await press(page, "Live");
+  /** Bob concedes, and both close the board. */
+  async function concede() {
     await shows(ann, "#turn", "turn");
     await press(bob, "Concede");
     await shows(ann, "#turn", "You won");
     await shows(bob, "#turn", "You lost");
+    for (const page of [ann, bob]) await press(page, "Back");
+  }
+
+  it("agree on a rematch, also after a reload", async () => {
+    await press(ann, "Rematch");
+    await shows(ann, "#offer", "Waiting");
+    await bob.reload();
+    await press(bob, "Accept the rematch");
+    await shows(ann, "#mode", "Rematch · unrated");
+    await concede();
+  });
+
+  it("stay in a live duel when a slow one forms, also after a reload", async () => {
+    for (const page of [ann, bob]) await press(page, "Live");
+    for (const page of [ann, bob]) {
+      await shows(page, "#turn", "turn");
+      await page.locator("#slow").dispatchEvent("click");
+    }
+    await shows(bob, "#duels", "Slow duel");
+    await bob.reload();
+    for (const page of [ann, bob]) {
+      await shows(page, "#duels", "Slow duel");
+      assert.equal(await page.locator("#mode").innerText(), "Live duel · rated");
+    }
+    await concede();
   });
 
   it("collect a daily quest, refill the energy and read the odds", async () => {
-    await shows(ann, "#energy", "Energy 8 of 10");
+    await shows(ann, "#energy", "Energy 7 of 10");
     await press(ann, "Collect");
     await shows(ann, "#quests", /Win a duel.*Collected/);
     await press(ann, "Refill");
@@ -190,8 +226,37 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
     await picture(ann, "quests");
   });
 
+  it("meet by a code that survives a reload", async () => {
+    await press(ann, "Get a code");
+    await shows(ann, "#code", /^\w{4}-\w{4}$/);
+    const code = await ann.locator("#code").innerText();
+    await ann.reload();
+    await shows(ann, "#code", code);
+    await submit(bob, "#enter", MARKUP);
+    await shows(bob, "#notice", "code is wrong");
+    await submit(bob, "#enter", code.toLowerCase());
+    await shows(ann, "#mode", "Friendly duel · unrated");
+    await concede();
+  });
+
+  it("play the computer on a phone, without scrolling", async () => {
+    await press(ann, "Play the computer");
+    for (const [trick, size] of [{ width: 667, height: 320 }, PHONE, { width: 320, height: 550 }].entries()) {
+      await ann.setViewportSize(size);
+      await shows(ann, "#turn", "Your turn");
+      await picture(ann, `board-${size.width}`);
+      const fits = await ann.locator("#board").evaluate((it) => it.scrollWidth <= innerWidth && it.scrollHeight <= innerHeight);
+      assert.ok(fits, `the board exceeds ${size.width} × ${size.height}`);
+      await ann.locator("#hand button").first().click();
+      await ann.locator("#sides li:last-child b").nth(trick).waitFor();
+    }
+    await press(ann, "Rematch");
+    await shows(ann, "#turn", "turn");
+    await press(ann, "Back");
+  });
+
   it("see a friend leave, also on a phone", async () => {
-    await ann.setViewportSize({ width: 375, height: 700 });
+    await ann.setViewportSize(PHONE);
     await bob.close();
     await shows(ann, "#friends", /Bob.*offline/);
     assert.equal(await ann.evaluate(() => document.documentElement.scrollWidth), 375);

@@ -253,7 +253,7 @@ describe("player support in cards", { timeout: 300_000 }, () => {
   it("hides internal tables and the hashes of secrets", async () => {
     await follow("Records");
     await control("Show internal tables").waitFor();
-    assert.equal(await control("Table").count(), 0, "the game has no table of its own");
+    assert.deepEqual(await control("Table").locator("option").allTextContents(), ["rematch"]);
     await control("Show internal tables").click();
     await see("Index by_name");
     await picture("kit-records");

@@ -22,6 +22,10 @@ pub enum CardError {
     InvalidDeck = 2,
     /// The price of a pack has changed.
     PriceChanged = 3,
+    /// This opponent is not available.
+    OpponentUnavailable = 4,
+    /// You have started many unrated duels. Wait a minute.
+    TooManyUnratedDuels = 5,
 }
 
 /// Takes coins out of the game. The page shows the text of the game's own error.

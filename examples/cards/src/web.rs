@@ -16,6 +16,8 @@ const FILES: &[(&str, &str, &str)] = &[
     ("/style.css", "text/css; charset=utf-8", include_str!("../web/style.css")),
     ("/icon.svg", "image/svg+xml", include_str!("../web/icon.svg")),
     ("/app.js", SCRIPT, include_str!("../web/app.js")),
+    ("/board.css", "text/css; charset=utf-8", include_str!("../web/board.css")),
+    ("/board.js", SCRIPT, include_str!("../web/board.js")),
     ("/cards.js", SCRIPT, include_str!("../web/cards.js")),
     ("/duels.js", SCRIPT, include_str!("../web/duels.js")),
     ("/page.js", SCRIPT, include_str!("../web/page.js")),

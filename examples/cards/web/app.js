@@ -4,7 +4,7 @@ import { Cards, Mail, Profiles, errors } from "./cards.js";
 import { showDeck, showDuels } from "./duels.js";
 import { connect } from "./linkstead.js";
 import { guest, webStorage } from "./login.js";
-import { button, create, find, follow, notify, onClick, onSubmit, row, show } from "./page.js";
+import { button, create, find, follow, instantiate, notify, onClick, onSubmit, row, show } from "./page.js";
 import { showProgress } from "./progress.js";
 import { showShop } from "./shop.js";
 import { showFriends, showGuild } from "./social.js";
@@ -87,7 +87,7 @@ function showCollection() {
 
 /** @param {Card} card @param {string[]} drawn */
 function cardFace({ name, rarity, count, strength }, drawn) {
-  const face = find("li", document.importNode(/** @type {HTMLTemplateElement} */ (find("#card")).content, true));
+  const face = find("li", instantiate("#card"));
   face.className += ` ${name}`;
   face.title = texts.get(name) ?? "";
   face.classList.toggle("missing", count === 0);

@@ -36,11 +36,17 @@
  */
 
 /**
+ * @typedef {object} DuelId
+ * @property {bigint} matchId
+ */
+
+/**
  * @typedef {object} DuelList
  * @property {number} rating
  * @property {bigint} fee
  * @property {string} queue The queue in which the player waits, or empty.
  * @property {OpenDuel[]} duels
+ * @property {string} lobbyCode The code of the player's lobby, or empty.
  */
 
 /**
@@ -48,6 +54,7 @@
  * @property {DuelCard[]} hand
  * @property {DuelCard[]} played
  * @property {number} tricks
+ * @property {boolean} isComputer
  */
 
 /**
@@ -73,14 +80,29 @@
  */
 
 /**
+ * @typedef {object} JoinLobby
+ * @property {bigint} requestId
+ * @property {string} code
+ * @property {Deck} [deck]
+ */
+
+/**
+ * Also closes the player's lobby, or withdraws a request for a rematch.
  * @typedef {object} LeaveQueue
  */
 
 /**
  * @typedef {object} OpenDuel
  * @property {bigint} matchId
- * @property {string} opponent Empty if the opponent has been erased.
+ * @property {string} opponent Empty if the opponent is the computer, or has been erased.
  * @property {boolean} isOwnTurn
+ * @property {string} mode "live", "slow", "friend", "rematch" or "computer". Only the first two are rated.
+ */
+
+/**
+ * @typedef {object} OpenLobby
+ * @property {bigint} requestId
+ * @property {Deck} [deck]
  */
 
 /**
@@ -98,6 +120,25 @@
 /**
  * @typedef {object} PlayCard
  * @property {string} name
+ */
+
+/**
+ * @typedef {object} PlayComputer
+ * @property {bigint} requestId
+ * @property {Deck} [deck]
+ */
+
+/**
+ * @typedef {object} RematchStatus
+ * @property {boolean} isRequested The player waits for the opponent.
+ * @property {boolean} isOffered The opponent waits for the player.
+ */
+
+/**
+ * @typedef {object} RequestRematch
+ * @property {bigint} requestId
+ * @property {bigint} matchId An earlier duel of the player.
+ * @property {Deck} [deck]
  */
 
 /**
@@ -1011,16 +1052,22 @@ export const enums = Object.freeze({
  *   Collection: MessageType<Collection>,
  *   Deck: MessageType<Deck>,
  *   DuelCard: MessageType<DuelCard>,
+ *   DuelId: MessageType<DuelId>,
  *   DuelList: MessageType<DuelList>,
  *   DuelSide: MessageType<DuelSide>,
  *   DuelState: MessageType<DuelState>,
  *   DuelSummary: MessageType<DuelSummary>,
  *   EnterQueue: MessageType<EnterQueue>,
+ *   JoinLobby: MessageType<JoinLobby>,
  *   LeaveQueue: MessageType<LeaveQueue>,
  *   OpenDuel: MessageType<OpenDuel>,
+ *   OpenLobby: MessageType<OpenLobby>,
  *   OpenPack: MessageType<OpenPack>,
  *   Pack: MessageType<Pack>,
  *   PlayCard: MessageType<PlayCard>,
+ *   PlayComputer: MessageType<PlayComputer>,
+ *   RematchStatus: MessageType<RematchStatus>,
+ *   RequestRematch: MessageType<RequestRematch>,
  *   DataCardsRow: MessageType<DataCardsRow>,
  *   DataFetch: MessageType<DataFetch>,
  *   DataPage: MessageType<DataPage>,
@@ -1166,16 +1213,21 @@ export const messages = Object.freeze({
     { tag: 1, name: "name", kind: "string" },
     { tag: 2, name: "strength", kind: "uint32" },
   ] },
+  DuelId: { name: "cards.DuelId", fields: [
+    { tag: 1, name: "matchId", kind: "uint64" },
+  ] },
   DuelList: { name: "cards.DuelList", fields: [
     { tag: 1, name: "rating", kind: "int32" },
     { tag: 2, name: "fee", kind: "uint64" },
     { tag: 3, name: "queue", kind: "string" },
     { tag: 4, name: "duels", kind: "message", type: () => messages.OpenDuel, repeated: true },
+    { tag: 5, name: "lobbyCode", kind: "string" },
   ] },
   DuelSide: { name: "cards.DuelSide", fields: [
     { tag: 1, name: "hand", kind: "message", type: () => messages.DuelCard, repeated: true },
     { tag: 2, name: "played", kind: "message", type: () => messages.DuelCard, repeated: true },
     { tag: 3, name: "tricks", kind: "uint32" },
+    { tag: 4, name: "isComputer", kind: "bool" },
   ] },
   DuelState: { name: "cards.DuelState", fields: [
     { tag: 1, name: "sides", kind: "message", type: () => messages.DuelSide, repeated: true },
@@ -1192,11 +1244,21 @@ export const messages = Object.freeze({
     { tag: 2, name: "queue", kind: "string" },
     { tag: 3, name: "deck", kind: "message", type: () => messages.Deck },
   ] },
+  JoinLobby: { name: "cards.JoinLobby", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "code", kind: "string" },
+    { tag: 3, name: "deck", kind: "message", type: () => messages.Deck },
+  ] },
   LeaveQueue: { name: "cards.LeaveQueue", fields: [] },
   OpenDuel: { name: "cards.OpenDuel", fields: [
     { tag: 1, name: "matchId", kind: "uint64" },
     { tag: 2, name: "opponent", kind: "string" },
     { tag: 3, name: "isOwnTurn", kind: "bool" },
+    { tag: 4, name: "mode", kind: "string" },
+  ] },
+  OpenLobby: { name: "cards.OpenLobby", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "deck", kind: "message", type: () => messages.Deck },
   ] },
   OpenPack: { name: "cards.OpenPack", fields: [
     { tag: 1, name: "requestId", kind: "uint64" },
@@ -1207,6 +1269,19 @@ export const messages = Object.freeze({
   ] },
   PlayCard: { name: "cards.PlayCard", fields: [
     { tag: 1, name: "name", kind: "string" },
+  ] },
+  PlayComputer: { name: "cards.PlayComputer", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "deck", kind: "message", type: () => messages.Deck },
+  ] },
+  RematchStatus: { name: "cards.RematchStatus", fields: [
+    { tag: 1, name: "isRequested", kind: "bool" },
+    { tag: 2, name: "isOffered", kind: "bool" },
+  ] },
+  RequestRematch: { name: "cards.RequestRematch", fields: [
+    { tag: 1, name: "requestId", kind: "uint64" },
+    { tag: 2, name: "matchId", kind: "uint64" },
+    { tag: 3, name: "deck", kind: "message", type: () => messages.Deck },
   ] },
   DataCardsRow: { name: "linkstead.data.CardsRow", fields: [
     { tag: 5992658, name: "name", kind: "string" },
@@ -2183,6 +2258,16 @@ export const Duels = Object.freeze({
   enqueue: { name: "Duels.enqueue", module: 2, protocol: 1482597764, request: messages.EnterQueue, reply: null },
   /** @type {Rpc<LeaveQueue, void>} */
   dequeue: { name: "Duels.dequeue", module: 2, protocol: 398180612, request: messages.LeaveQueue, reply: null },
+  /** @type {Rpc<PlayComputer, void>} */
+  play_computer: { name: "Duels.play_computer", module: 2, protocol: 1600130204, request: messages.PlayComputer, reply: null },
+  /** @type {Rpc<OpenLobby, void>} */
+  open_lobby: { name: "Duels.open_lobby", module: 2, protocol: -841647068, request: messages.OpenLobby, reply: null },
+  /** @type {Rpc<JoinLobby, void>} */
+  join_lobby: { name: "Duels.join_lobby", module: 2, protocol: -1569165831, request: messages.JoinLobby, reply: null },
+  /** @type {Rpc<RequestRematch, void>} */
+  request_rematch: { name: "Duels.request_rematch", module: 2, protocol: -415364585, request: messages.RequestRematch, reply: null },
+  /** @type {import("./view.js").View<DuelId, RematchStatus>} */
+  rematch: { name: "Duels.rematch", module: 2, protocol: 1287421207, request: messages.DuelId, reply: messages.RematchStatus, view: true },
 });
 
 /** The match types, for `joinMatch` of match.js. */
@@ -2217,6 +2302,8 @@ export const errors = Object.freeze({
     "NOT_ENOUGH_COINS": { module: 1, code: 1, name: "NOT_ENOUGH_COINS", text: "You have too few coins." },
     "INVALID_DECK": { module: 1, code: 2, name: "INVALID_DECK", text: "A deck has three cards that you own." },
     "PRICE_CHANGED": { module: 1, code: 3, name: "PRICE_CHANGED", text: "The price of a pack has changed." },
+    "OPPONENT_UNAVAILABLE": { module: 1, code: 4, name: "OPPONENT_UNAVAILABLE", text: "This opponent is not available." },
+    "TOO_MANY_UNRATED_DUELS": { module: 1, code: 5, name: "TOO_MANY_UNRATED_DUELS", text: "You have started many unrated duels. Wait a minute." },
   }),
   Profiles: Object.freeze({
     "DISABLED": { module: 11200, code: 1120001, name: "DISABLED", text: "The game has switched this request off." },
@@ -2398,6 +2485,8 @@ export const errors = Object.freeze({
     "NOT_ENOUGH_COINS": { module: 2, code: 1, name: "NOT_ENOUGH_COINS", text: "You have too few coins." },
     "INVALID_DECK": { module: 2, code: 2, name: "INVALID_DECK", text: "A deck has three cards that you own." },
     "PRICE_CHANGED": { module: 2, code: 3, name: "PRICE_CHANGED", text: "The price of a pack has changed." },
+    "OPPONENT_UNAVAILABLE": { module: 2, code: 4, name: "OPPONENT_UNAVAILABLE", text: "This opponent is not available." },
+    "TOO_MANY_UNRATED_DUELS": { module: 2, code: 5, name: "TOO_MANY_UNRATED_DUELS", text: "You have started many unrated duels. Wait a minute." },
     "NO_MATCH": { module: 2, code: 9001, name: "NO_MATCH", text: "the match does not exist, or the account is not in it" },
     "QUEUED": { module: 2, code: 9002, name: "QUEUED", text: "the account is still waiting in a matchmaking queue; retry" },
     "STARTING": { module: 2, code: 9003, name: "STARTING", text: "the match is not ready yet; retry" },

@@ -5,6 +5,12 @@ import { LinksteadError } from "./linkstead.js";
 /** @import { Subscription } from "./view.js" */
 
 const NOTICE_MS = 5000;
+/** The framework's refusals, in the words of this game. @type {Record<string, string>} */
+const REFUSALS = {
+  NO_LOBBY: "This code is wrong or has expired.",
+  PLAYER_BUSY: "You already wait for an opponent, or have five duels.",
+  ENTRY_REFUSED: "Your opponent cannot start a duel now.",
+};
 let noticeTimer = 0;
 
 /** @param {string} selector @param {ParentNode} [parent] */
@@ -18,6 +24,9 @@ export function create(tag, ...children) {
   element.append(...children);
   return element;
 }
+
+/** Returns a copy of a template's content. @param {string} selector */
+export const instantiate = (selector) => document.importNode(/** @type {HTMLTemplateElement} */ (find(selector)).content, true);
 
 /** Replaces the content of an element. @param {string} selector @param {(Node | string)[]} children */
 export const show = (selector, ...children) => find(selector).replaceChildren(...children);
@@ -56,6 +65,8 @@ export function follow(subscription, render) {
 
 /** @param {string} text */
 export function notify(text) {
+  // An open dialog covers everything outside it.
+  (find("dialog[open]") ?? document.body).append(find("#notice"));
   show("#notice", text);
   clearTimeout(noticeTimer);
   noticeTimer = window.setTimeout(() => show("#notice"), NOTICE_MS);
@@ -77,5 +88,6 @@ async function attempt(control, action) {
 
 /** @param {LinksteadError} error */
 function describe(error) {
+  if (error.gameName in REFUSALS) return REFUSALS[error.gameName];
   return error.retry === "never" ? error.message : "The server did not respond. Please try again.";
 }

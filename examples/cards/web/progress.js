@@ -25,7 +25,7 @@ export function showProgress(client) {
   /** @param {KitEnergyLevel} level */
   function energyRow({ id, amount, cap, nextMs, refill, refillPrice }) {
     const title = `Energy ${amount} of ${cap}`;
-    if (amount >= cap) return row(title, "A duel takes one");
+    if (amount >= cap) return row(title, "A rated duel takes one");
     const buy = () => client.requestOnce(Energy.refill, { id, refill, price: refillPrice });
     return row(title, `One more at ${clock(nextMs)}`, button(`Refill · ${describe(refillPrice)}`, buy));
   }
@@ -38,7 +38,7 @@ export function showProgress(client) {
     // If the connection fails, the next login checks in.
     if (before && before !== resets) client.request(Quests.check_in, {}).catch(() => {});
   });
-  follow(subscribe(client, Energy.levels), ({ levels }) => show("#energy", ...levels.map(energyRow)));
+  follow(subscribe(client, Energy.levels), ({ levels }) => show("#energy", ...levels.filter(({ id }) => id === "duels").map(energyRow)));
   onClick(find("#show-odds"), async () => {
     const { chances } = await client.request(Loot.odds, { table: "pack" });
     show("#odds", `Your next card: ${chances.flatMap(describeChance).join(" · ")}`);

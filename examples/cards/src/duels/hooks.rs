@@ -1,4 +1,5 @@
 //! The transactions around a duel: fees, prizes, ratings and letters. Each commits exactly once.
+//! An unrated duel only takes its own kind of energy.
 //!
 //! A failed hook is retried, which cannot help an erased player or a full inbox. The hooks skip those.
 
@@ -12,7 +13,10 @@ use linkstead_kit::economy::{Entry, Holder};
 use linkstead_kit::mail::{Draft, MailError};
 use linkstead_kit::messages::Goods;
 
-use super::{Duels, ENERGY, FEE, LIVE, SLOW, WINS, account};
+use super::{
+    Duels, EARLIER_DUEL, ENERGY, FEE, FRIEND, LIVE, REMATCH, REMATCH_WAIT_MAX, SLOW, UNRATED_ENERGY,
+    UNRATED_SETUP, WINS, account, is_rated,
+};
 use crate::collection::{COINS, pay};
 use crate::messages::{DuelSetup, DuelSummary};
 use crate::ranking::{RATING, next_rating};
@@ -28,8 +32,13 @@ pub fn hooks<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(setup: &Setup) 
     Ok(Hooks::new()
         .queue(queue(LIVE, 60))
         .queue(queue(SLOW, 2 * DAY_SECONDS).wait_max(Duration::from_secs(DAY_SECONDS.into())))
+        .queue(Queue::new(FRIEND, 2..=2, &UNRATED_SETUP))
+        .queue(Queue::new(REMATCH, 2..=2, &UNRATED_SETUP).require(EARLIER_DUEL).wait_max(REMATCH_WAIT_MAX))
         .on_entry(move |tx, entrant| entry.charge(tx, entrant))
-        .on_refund(move |tx, entrant| refund.refund(tx, entrant.match_id, &entrant.account, entrant.fee))
+        .on_refund(move |tx, entrant| match is_rated(&entrant.queue) {
+            true => refund.refund(tx, entrant.match_id, &entrant.account, entrant.fee),
+            false => Ok(()),
+        })
         .on_removal(move |tx, party| removal.report_removal(tx, party))
         .on_turn(move |tx, Turn { match_id, queue, account, .. }| match queue.as_str() {
             SLOW => turn.notify(tx, account, &Draft::new(format!("Your turn in duel {match_id}"))),
@@ -42,7 +51,11 @@ impl Duels {
     /// Checks again, because the player may have spent coins or traded cards while in the queue.
     fn charge(&self, tx: &mut DbTx, entrant: &mut Entrant) -> Result<()> {
         let player = account(&entrant.account)?;
-        self.check_entry(tx, &player, &entrant.payload()?)?;
+        self.check_entry(tx, &player, &entrant.queue, &entrant.payload()?)?;
+        if !is_rated(&entrant.queue) {
+            return self.energy.spend(tx, &player, UNRATED_ENERGY, 1).map(drop);
+        }
+
         self.energy.spend(tx, &player, ENERGY, 1)?;
         entrant.fee = FEE;
         pay(&self.ledger, tx, &player, "duels", FEE)
@@ -61,6 +74,10 @@ impl Duels {
     }
 
     fn report_removal(&self, tx: &mut DbTx, party: &Removal) -> Result<()> {
+        if !is_rated(&party.queue) {
+            return Ok(());
+        }
+
         let body = match party.cause {
             RemovalCause::EntryRefused(_) => "You no longer have the cards, the coins or the energy.",
             RemovalCause::Absent => "Your connection was lost.",
@@ -72,8 +89,12 @@ impl Duels {
     /// The winner gets both fees. After a draw or an abort, each player gets its own.
     fn settle<M: Match<Summary = DuelSummary>>(&self, tx: &mut DbTx, outcome: &Outcome<M>) -> Result<()> {
         let Outcome { match_id, players, summary, .. } = outcome;
+        let Some(duel) = self.arena.allocation(tx, *match_id)?.filter(|duel| is_rated(&duel.queue)) else {
+            return Ok(());
+        };
+
         // These are the amounts that were charged, even if this build has another fee.
-        let seats = self.arena.allocation(tx, *match_id)?.map(|duel| duel.seats).unwrap_or_default();
+        let seats = duel.seats;
         let Ok(DuelSummary { winner }) = *summary else {
             let mut paid = players.iter().zip(&seats);
             return paid.try_for_each(|(player, seat)| self.refund(tx, *match_id, &player.account, seat.fee));

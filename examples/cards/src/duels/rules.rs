@@ -10,11 +10,14 @@ use linkstead::data::ContextExt;
 use linkstead::prelude::*;
 use prost::Message;
 
+use super::computer;
 use crate::design::CardRow;
 use crate::messages::{Deck, DuelCard, DuelSetup, DuelSide, DuelState, DuelSummary, PlayCard};
 
 /// The key of the only deadline.
 const TURN_TIMER: u32 = 0;
+/// The computer's turn, which is long enough for the player to follow the cards.
+const COMPUTER_PAUSE: Duration = Duration::from_millis(700);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
 pub enum Foul {
@@ -49,10 +52,25 @@ impl Duel {
     }
 
     fn start_turn(&mut self, cx: &mut Context<Self>) {
-        let time = Duration::from_secs(self.0.turn_seconds.into());
+        let time = match self.is_computer_turn() {
+            true => COMPUTER_PAUSE,
+            false => Duration::from_secs(self.0.turn_seconds.into()),
+        };
         self.0.deadline_ms = (cx.elapsed() + time).as_millis() as u64;
         cx.set_deadline(TURN_TIMER, time);
         cx.start_turn([self.0.turn]);
+    }
+
+    fn is_computer_turn(&self) -> bool {
+        self.0.sides[self.0.turn as usize].is_computer
+    }
+
+    fn play_computer(&mut self, cx: &mut Context<Self>) -> Result<(), Foul> {
+        let seat = self.0.turn;
+        let own = &self.0.sides[seat as usize];
+        let lead = self.0.sides[1 - seat as usize].played.get(own.played.len());
+        let name = computer::choose(cx, &own.hand, lead).ok_or(Foul::NotInHand)?.name.clone();
+        self.play(seat, &name)
     }
 
     fn forfeit(&mut self, seat: u32) {
@@ -63,7 +81,9 @@ impl Duel {
 impl Match for Duel {
     const MODULE: i32 = 3;
     const NAME: &'static str = "Duel";
-    const BUILD: &'static str = "1";
+    const BUILD: &'static str = "2";
+    /// Build 1 had no computer, and the same snapshots.
+    const CONTINUES: &'static [&'static str] = &["1"];
     const EVENT_DRIVEN: bool = true;
     const CLOCK_STOPS_IN_DOWNTIME: bool = true;
     /// Longer than six slow turns.
@@ -81,8 +101,11 @@ impl Match for Duel {
 
     fn init(cx: &mut Context<Self>, setup: DuelSetup, seats: &[Seat]) -> Result<Self, String> {
         let [first, second] = seats else { return Err("a duel needs two seats".into()) };
+        let first = deal(cx, first)?;
+        let second = if second.is_bot { computer::deal(cx, &first) } else { deal(cx, second)? };
+
         let mut duel = Self(DuelState {
-            sides: vec![deal(cx, first)?, deal(cx, second)?],
+            sides: vec![first, second],
             turn: cx.random_below(2),
             turn_seconds: setup.turn_seconds,
             ..DuelState::default()
@@ -97,8 +120,12 @@ impl Match for Duel {
         Ok(())
     }
 
-    fn deadline_passed(&mut self, _cx: &mut Context<Self>, _key: u32) {
-        self.forfeit(self.0.turn);
+    fn deadline_passed(&mut self, cx: &mut Context<Self>, _key: u32) {
+        if self.is_computer_turn() && self.play_computer(cx).is_ok() {
+            self.start_turn(cx);
+        } else {
+            self.forfeit(self.0.turn);
+        }
     }
 
     fn seat_changed(&mut self, _cx: &mut Context<Self>, seat: u32, change: SeatChange<'_>) {

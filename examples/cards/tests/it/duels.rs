@@ -31,11 +31,11 @@ async fn upgradable(providers: usize) -> Result<(Cluster, Arc<AtomicBool>)> {
 }
 
 /// Ann's cards beat Bob's.
-fn card(player: &Player) -> &'static str {
+pub fn card(player: &Player) -> &'static str {
     if player.account() == "ann" { "Crown" } else { "Leaf" }
 }
 
-async fn change_goods(cluster: &Cluster, function: &str, player: &Player, amount: u64) -> Result {
+pub async fn change_goods(cluster: &Cluster, function: &str, player: &Player, amount: u64) -> Result {
     let holder = format!("player:{}", player.account());
     let goods = json!({ "holder": holder, "asset": card(player), "amount": amount });
     cluster.call_function(function, goods)?.await?;
@@ -47,7 +47,7 @@ async fn log_in(cluster: &Cluster) -> Result<[Player; 2]> {
 }
 
 /// Returns Ann and Bob, each with 200 coins and three cards.
-async fn equip(cluster: &Cluster) -> Result<[Player; 2]> {
+pub async fn equip(cluster: &Cluster) -> Result<[Player; 2]> {
     let players = log_in(cluster).await?;
     for player in &players {
         crate::claim_welcome(player).await?;
@@ -56,13 +56,13 @@ async fn equip(cluster: &Cluster) -> Result<[Player; 2]> {
     Ok(players)
 }
 
-async fn enqueue(player: &Player, names: &[&str]) -> Result<(), linkstead::client::Error> {
+pub async fn enqueue(player: &Player, names: &[&str]) -> Result<(), linkstead::client::Error> {
     let deck = Some(Deck { names: names.iter().map(ToString::to_string).collect() });
     player.request_once(Duels::ENQUEUE, EnterQueue { request_id: 0, queue: "slow".into(), deck }).await
 }
 
 /// Starts a further duel, and sorts the players so that the first leads.
-async fn start(players: &mut [Player; 2]) -> Result<u64> {
+pub async fn start(players: &mut [Player; 2]) -> Result<u64> {
     let at = players[0].request(Duels::LIST, ()).await?.duels.len();
     for player in &*players {
         enqueue(player, &[card(player); 3]).await?;
@@ -75,11 +75,11 @@ async fn start(players: &mut [Player; 2]) -> Result<u64> {
     Ok(players[0].request(Duels::LIST, ()).await?.duels[at].match_id)
 }
 
-async fn join(player: &Player) -> Result<MatchClient> {
+pub async fn join(player: &Player) -> Result<MatchClient> {
     Ok(MatchClient::join_current(player, Duel::MODULE).await?)
 }
 
-async fn play(duel: &MatchClient, player: &Player) -> Result {
+pub async fn play(duel: &MatchClient, player: &Player) -> Result {
     assert_eq!(duel.input::<()>(&PlayCard { name: card(player).into() }).await?.outcome, Ok(()));
     Ok(())
 }
@@ -90,7 +90,7 @@ async fn expect_unloaded(cluster: &Cluster, id: u64) -> Result {
 }
 
 /// Waits for a letter, and returns the player's coins and rating.
-async fn after_letter(player: &Player, subject: &str) -> Result<(u64, i32)> {
+pub async fn after_letter(player: &Player, subject: &str) -> Result<(u64, i32)> {
     let mut inbox = player.subscribe(MailRequests::INBOX, Paging::default()).await?;
     expect_value(&mut inbox, |inbox| inbox.letters.iter().any(|it| it.subject.contains(subject))).await?;
     Ok((player.request(Cards::COLLECTION, ()).await?.coins, player.request(Duels::LIST, ()).await?.rating))

@@ -6,6 +6,7 @@ mod production;
 mod rules;
 mod simulate;
 mod stored;
+mod unrated;
 mod uploads;
 
 use cards::collection::{CardError, Cards};

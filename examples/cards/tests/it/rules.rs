@@ -1,5 +1,6 @@
 //! The rules of a duel, without a cluster.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cards::design;
@@ -80,5 +81,38 @@ fn leaving_concedes() -> Result {
     duel.leave(second);
     duel.tick()?;
     assert_eq!(duel.summary(), Some(DuelSummary { winner: Some(first) }));
+    Ok(())
+}
+
+/// The player leads or answers with its cards in their order.
+#[test]
+fn computer_answers_with_its_cheapest_winning_card() -> Result {
+    let deck = Deck { names: ["Peak", "Leaf", "Star"].map(String::from).into() };
+    let mut winners = BTreeSet::new();
+    for seed in 0..20 {
+        let request = MatchRequest::new("duel", &DuelSetup { turn_seconds: 60 }).seed(seed);
+        let data = design::schema().build(design::PATH, &Default::default())?.data;
+        let mut duel =
+            MatchTester::<Duel>::with_data(&request.player("ann").payload("ann", &deck).bot(), data)?;
+        duel.tick()?;
+
+        for _ in 0..6 {
+            let sides = duel.game().unwrap().0.sides.clone();
+            if duel.turn() == [0] {
+                assert_eq!(play(&mut duel, 0, &sides[0].hand[0].name), Ok(()));
+                continue;
+            }
+            duel.advance(Duration::from_secs(1));
+            duel.tick()?;
+
+            let trick = sides[1].played.len();
+            let Some(lead) = sides[0].played.get(trick) else { continue };
+            let hand: BTreeSet<_> = sides[1].hand.iter().map(|card| card.strength).collect();
+            let best = hand.range(lead.strength + 1..).next().or(hand.first());
+            assert_eq!(Some(&duel.game().unwrap().0.sides[1].played[trick].strength), best, "seed {seed}");
+        }
+        winners.insert(duel.summary().expect("six cards end the duel").winner);
+    }
+    assert!(winners.contains(&Some(0)) && winners.contains(&Some(1)), "{winners:?}");
     Ok(())
 }
