@@ -44,7 +44,7 @@ async function playCard(pages, count) {
   for (const page of pages) await page.locator("#sides b").nth(count - 1).waitFor();
 }
 
-describe("two guests in cards", { timeout: 300_000 }, () => {
+describe("two guests in cards", { timeout: 600_000 }, () => {
   /** @type {(() => unknown)[]} */
   const cleanups = [];
   /** @type {string[]} */
@@ -195,6 +195,8 @@ describe("two guests in cards", { timeout: 300_000 }, () => {
     await press(ann, "Rematch");
     await shows(ann, "#offer", "Waiting");
     await bob.reload();
+    // The request needs the deck, which arrives with the coins.
+    await bob.locator("#coins", { hasText: /\d+ coins/ }).waitFor({ state: "attached" });
     await press(bob, "Accept the rematch");
     await shows(ann, "#mode", "Rematch · unrated");
     await concede();

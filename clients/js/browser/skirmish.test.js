@@ -327,8 +327,7 @@ describe("the skirmish's page", () => {
     assert.equal(await requestCrash(up.page, "987654321"), 409);
 
     // The second takeover needs the restart of the first host.
-    await shows(eve, "host", /^game-[12]$/);
-    const first = (await eve.locator("#host").textContent()) ?? "";
+    const first = (await eve.locator("#host", { hasText: /^game-[12]$/ }).textContent({ timeout: PATIENCE })) ?? "";
     const second = first === "game-1" ? "game-2" : "game-1";
     for (const [from, to] of [[first, second], [second, first]]) {
       await press(eve, "Crash the host");

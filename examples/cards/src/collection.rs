@@ -36,6 +36,7 @@ pub fn pay(ledger: &Ledger, tx: &mut DbTx, player: &Account, sink: &str, price: 
     }
 }
 
+#[derive(Open)]
 pub struct Cards {
     ledger: Ledger,
     loot: Loot,
@@ -43,19 +44,6 @@ pub struct Cards {
     boards: Leaderboards,
     data: Live<Data>,
     event: Live<Event>,
-}
-
-impl Cards {
-    pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            ledger: Ledger::open(setup)?,
-            loot: Loot::open(setup)?,
-            segments: Segments::open(setup)?,
-            boards: Leaderboards::open(setup)?,
-            data: setup.data()?,
-            event: setup.live_settings()?,
-        })
-    }
 }
 
 #[module(id = 1, choice = "hash_account", movable, errors(CardError))]

@@ -94,13 +94,8 @@ pub fn asset(data: &Data, name: &str) -> Option<AssetKind> {
 }
 
 /// Gives the kit the assets and offers of the current tables.
+#[derive(Open)]
 pub struct TableCatalog(Live<Data>);
-
-impl TableCatalog {
-    pub fn open(setup: &Setup) -> Result<Self> {
-        setup.data().map(Self)
-    }
-}
 
 impl Catalog for TableCatalog {
     fn asset(&self, tx: &mut DbTx, name: &str) -> Result<Option<AssetKind>> {

@@ -17,24 +17,13 @@ use crate::messages::Deck;
 const WELCOME_COINS: u64 = 200;
 const TRADE_BONUS_COINS: u64 = 10;
 
+#[derive(Open)]
 pub struct CardHooks {
     ledger: Ledger,
     mail: Mail,
     segments: Segments,
     event: Live<Event>,
     arena: Arena<Duel>,
-}
-
-impl CardHooks {
-    pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            ledger: Ledger::open(setup)?,
-            mail: Mail::open(setup)?,
-            segments: Segments::open(setup)?,
-            event: setup.live_settings()?,
-            arena: setup.arena()?,
-        })
-    }
 }
 
 impl Hooks for CardHooks {

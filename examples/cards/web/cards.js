@@ -2338,7 +2338,7 @@ export const errors = Object.freeze({
   }),
   Notifications: Object.freeze({
     "INVALID_PUSH_TOKEN": { module: 11274, code: 1127401, name: "INVALID_PUSH_TOKEN", text: "A push token has 1 to 4,096 visible ASCII characters." },
-    "INVALID_NOTIFICATION_KEY": { module: 11274, code: 1127402, name: "INVALID_NOTIFICATION_KEY", text: "The key of a notification has 1 to 80 bytes." },
+    "INVALID_NOTIFICATION_KEY": { module: 11274, code: 1127402, name: "INVALID_NOTIFICATION_KEY", text: "The key of a notification has 1 to 80 bytes, and lacks the prefix `kit.`." },
   }),
   Accounts: Object.freeze({
     "WRONG_CREDENTIAL": { module: 11202, code: 1120201, name: "WRONG_CREDENTIAL", text: "The name, password, device secret or token is wrong." },

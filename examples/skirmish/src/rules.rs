@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View, Viewer};
+use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View, Viewer, match_defaults};
 use linkstead::crates::base::hash;
 use linkstead::prelude::*;
 use linkstead::requests::GameCode;
@@ -93,6 +93,7 @@ pub(crate) struct Fighter {
     pub coins: u32,
 }
 
+#[match_defaults]
 impl Match for Skirmish {
     const MODULE: i32 = 32;
     const NAME: &'static str = "Skirmish";
@@ -105,7 +106,6 @@ impl Match for Skirmish {
     type Input = Input;
     type Reply = Reply;
     type Entity = Entity;
-    type External = ();
     type Event = Reward;
     type Summary = Summary;
 
@@ -173,14 +173,6 @@ impl Match for Skirmish {
 
     fn view(&self, view: &mut View<Entity>) {
         crate::entities::add_all(self, view);
-    }
-
-    fn snapshot(&self) -> Vec<u8> {
-        self.encode_to_vec()
-    }
-
-    fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        Self::decode(snapshot).map_err(|error| error.to_string())
     }
 
     /// Leaves `away_seats` out, so that the matches of releases without it replay unchanged.

@@ -41,7 +41,7 @@ const RECIPIENTS_PER_BATCH: usize = 32;
 pub enum PushError {
     /// A push token has 1 to 4,096 visible ASCII characters.
     InvalidPushToken = 1_127_401,
-    /// The key of a notification has 1 to 80 bytes.
+    /// The key of a notification has 1 to 80 bytes, and lacks the prefix `kit.`.
     InvalidNotificationKey = 1_127_402,
 }
 

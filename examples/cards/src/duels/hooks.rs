@@ -50,7 +50,7 @@ pub fn hooks<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(setup: &Setup) 
 impl Duels {
     /// Checks again, because the player may have spent coins or traded cards while in the queue.
     fn charge(&self, tx: &mut DbTx, entrant: &mut Entrant) -> Result<()> {
-        let player = account(&entrant.account)?;
+        let player = entrant.account()?;
         self.check_entry(tx, &player, &entrant.queue, &entrant.payload()?)?;
         if !is_rated(&entrant.queue) {
             return self.energy.spend(tx, &player, UNRATED_ENERGY, 1).map(drop);
@@ -99,7 +99,7 @@ impl Duels {
             let mut paid = players.iter().zip(&seats);
             return paid.try_for_each(|(player, seat)| self.refund(tx, *match_id, &player.account, seat.fee));
         };
-        let accounts = [account(&players[0].account)?, account(&players[1].account)?];
+        let accounts = [players[0].account()?, players[1].account()?];
         let ratings = [self.rating(tx, &accounts[0])?, self.rating(tx, &accounts[1])?];
         for (seat, player) in accounts.iter().enumerate() {
             if self.profiles.get(tx, player)?.is_none() {

@@ -54,6 +54,7 @@ struct Rematch {
     match_id: u64,
 }
 
+#[derive(Open)]
 pub struct Duels {
     arena: Arena<Duel>,
     rematches: Table<u64, Rematch>,
@@ -67,20 +68,6 @@ pub struct Duels {
 }
 
 impl Duels {
-    pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            arena: setup.arena()?,
-            rematches: setup.table()?,
-            ledger: Ledger::open(setup)?,
-            energy: Energy::open(setup)?,
-            counters: Counters::open(setup)?,
-            boards: Leaderboards::open(setup)?,
-            profiles: Profiles::open(setup)?,
-            mail: Mail::open(setup)?,
-            data: setup.data()?,
-        })
-    }
-
     /// Checks that a player owns the deck, and has the fee and the energy for this mode.
     fn check_entry(&self, tx: &mut DbTx, player: &Account, mode: &str, deck: &Deck) -> Result<()> {
         let holder = Holder::player(player);

@@ -4,7 +4,7 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View, Viewer};
+use linkstead::arena::{Context, Match, Rejection, Seat, SeatChange, View, Viewer, match_defaults};
 use linkstead::client::GameCode;
 use linkstead::data::ContextExt;
 use linkstead::prelude::*;
@@ -78,6 +78,7 @@ impl Duel {
     }
 }
 
+#[match_defaults]
 impl Match for Duel {
     const MODULE: i32 = 3;
     const NAME: &'static str = "Duel";
@@ -93,10 +94,7 @@ impl Match for Duel {
 
     type Setup = DuelSetup;
     type Input = PlayCard;
-    type Reply = ();
     type Entity = DuelState;
-    type External = ();
-    type Event = ();
     type Summary = DuelSummary;
 
     fn init(cx: &mut Context<Self>, setup: DuelSetup, seats: &[Seat]) -> Result<Self, String> {

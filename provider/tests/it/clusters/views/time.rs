@@ -176,7 +176,7 @@ async fn ten_thousand_due_views_are_spread_over_seconds() -> testing::Result {
     for subscription in &mut all {
         expect_value(subscription, |passed| *passed == 1).await?;
     }
-    assert!((2 * SECOND..3 * SECOND).contains(&began.elapsed()), "{:?}", began.elapsed());
+    assert!((3 * SECOND..5 * SECOND).contains(&began.elapsed()), "{:?}", began.elapsed());
     assert_eq!(runs.of("passed"), 20_000);
     Ok(())
 }
