@@ -13,6 +13,7 @@ use tokio::process::{Child, Command};
 
 use super::Failure;
 use super::process::{Stderr, pid_of};
+use super::scratch::are_equal;
 use crate::Error;
 
 /// The sources of every local package. The dep-info file lacks manifests, and files that have never compiled.
@@ -47,7 +48,7 @@ impl Cargo {
         Ok(Self::new(dir.into(), &package, program, flags))
     }
 
-    fn new(package_dir: PathBuf, package: &str, program: &Path, flags: &str) -> Self {
+    pub fn new(package_dir: PathBuf, package: &str, program: &Path, flags: &str) -> Self {
         let program_name = program.file_name().unwrap_or_default().to_owned();
         let kind = if program.parent() == Some(profile_dir(program)) { "--bin" } else { "--example" };
         let mut args = vec!["--package".into(), package.into(), kind.into(), program_name.clone()];
@@ -142,6 +143,18 @@ impl Cargo {
         let outputs = profile_dir(program);
         paths.filter(|path| !path.starts_with(outputs) && !contains_game(path)).collect()
     }
+}
+
+/// Returns the file that cargo has linked or copied to `program`, such as `deps/game-HASH`. The hash covers the
+/// features of all packages and the profile but no source, so only a build with the same flags writes it again.
+pub(super) fn find_artifact(program: &Path) -> Option<PathBuf> {
+    let parent = program.parent()?;
+    let dir = if parent == profile_dir(program) { parent.join("deps") } else { parent.to_owned() };
+    let prefix = program.file_name()?.to_str()?.replace('-', "_") + "-";
+
+    let entries = std::fs::read_dir(dir).ok()?.flatten();
+    let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
+    named.map(|entry| entry.path()).find(|path| are_equal(path, program).unwrap_or(false))
 }
 
 /// Returns the directory of a program's profile, such as `target/debug`.

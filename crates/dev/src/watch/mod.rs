@@ -4,6 +4,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `files` | detects saves |
+//! | `includes` | lists the files of the configuration |
 //! | `cargo` | runs a build, and lists its sources |
 //! | `scratch` | keeps the programs that a build would overwrite, and the status for the playground |
 //! | `process` | starts and stops the child process |
@@ -12,6 +13,7 @@
 mod cargo;
 mod child;
 mod files;
+mod includes;
 mod process;
 mod scratch;
 
@@ -27,9 +29,13 @@ use tokio::time::Instant;
 use self::cargo::Cargo;
 pub use self::child::Watched;
 use self::files::Files;
+use self::includes::with_includes;
 use self::process::Process;
 use self::scratch::{Program, Scratch};
 use crate::{DevArgs, Error, Ports};
+
+/// The builds in a row during which a source may change. The watcher then waits for the next save.
+const BUILDS_MAX: usize = 5;
 
 /// Runs until a signal or `stop --all`. A save of one of the `config` files restarts the cluster too.
 ///
@@ -41,7 +47,11 @@ pub fn run<'a>(args: &'a DevArgs, config: &'a [PathBuf]) -> Boxed<'a, Result<(),
         let handle = |kind| signal(kind).map_err(Error::failed_to("install signal handlers"));
         let mut terminate = handle(SignalKind::terminate())?;
         let mut interrupt = handle(SignalKind::interrupt())?;
-        let mut watcher = Watcher::new(args, config)?;
+
+        let path = std::env::current_exe().map_err(Error::failed_to("find this program"))?;
+        let cargo = Cargo::from_environment(&path, args.build_flags.as_deref().unwrap_or_default())?;
+        let ports = Ports::reserve(args.base_port).map_err(Error::failed_to("reserve ports"))?;
+        let mut watcher = Watcher::new(&path, cargo, ports, config)?;
 
         tokio::select! {
             biased;
@@ -97,24 +107,25 @@ struct Watcher {
     cluster: Option<Process>,
     /// The latest build that has started.
     program: Program,
+    /// The file that a build with the flags of `cargo run` writes, until a build has matched it.
+    first_artifact: Option<PathBuf>,
     scratch: Scratch,
 }
 
 impl Watcher {
-    fn new(args: &DevArgs, config: &[PathBuf]) -> Result<Self, Error> {
-        let path = std::env::current_exe().map_err(Error::failed_to("find this program"))?;
-        let cargo = Cargo::from_environment(&path, args.build_flags.as_deref().unwrap_or_default())?;
-        let mut scratch = Scratch::beside(&path);
-        let program = scratch.keep(&path).map_err(Error::failed_to("keep a copy of this program"))?;
-        let ports = Ports::reserve(args.base_port).map_err(Error::failed_to("reserve ports"))?;
+    fn new(path: &Path, cargo: Cargo, ports: Ports, config: &[PathBuf]) -> Result<Self, Error> {
+        let mut scratch = Scratch::beside(path);
+        let program = scratch.keep(path).map_err(Error::failed_to("keep a copy of this program"))?;
 
         Ok(Self {
-            files: Files::new(cargo.own_sources(&path).into_iter().chain(config.iter().cloned())),
+            files: Files::new(cargo.own_sources(path).into_iter().chain(with_includes(config))),
             cargo,
             config: config.to_vec(),
             is_config_stale: false,
             watched: Watched { ports, status_file: scratch.status_file() },
             cluster: None,
+            // In an unknown layout of `target`, only the same program proves the same flags.
+            first_artifact: Some(cargo::find_artifact(path).unwrap_or_else(|| program.path())),
             program,
             scratch,
         })
@@ -133,6 +144,7 @@ impl Watcher {
 
             let Some(saved) = self.next_save().await else { return Ok(()) };
             self.note_save(&saved);
+            announce_build(&saved);
         }
     }
 
@@ -153,12 +165,8 @@ impl Watcher {
     }
 
     fn note_save(&mut self, saved: &[PathBuf]) {
-        self.is_config_stale |= saved.iter().any(|path| self.config.contains(path));
-
-        let Some((first, others)) = saved.split_first() else { return };
-        let first = first.strip_prefix(std::env::current_dir().unwrap_or_default()).unwrap_or(first);
-        let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-        print_line(&format!("\nwatch: {}{others} changed; building", first.display()));
+        let config = with_includes(&self.config);
+        self.is_config_stale |= saved.iter().any(|path| config.contains(path));
     }
 
     /// Builds the game, and replaces the cluster if the program or its configuration is new.
@@ -192,17 +200,46 @@ impl Watcher {
 
     /// Builds until no file was saved meanwhile, so that a mix of two edits never opens the records.
     async fn build(&mut self) -> Result<Program, Failure> {
+        let mut builds = 0;
         loop {
             let began_micros = node::clock::unix_micros();
-            let build = self.cargo.build().await;
+            let mut build = self.cargo.build().await;
+            build.sources.extend(with_includes(&self.config));
+            builds += 1;
 
             let saved = self.files.saved_during_build(began_micros, build.sources);
             if saved.is_empty() {
-                let kept = self.scratch.keep(&build.program?);
+                let program = build.program?;
+                self.check_flags(&program)?;
+                let kept = self.scratch.keep(&program);
                 return kept.map_err(|error| Failure::new(format!("failed to copy its program: {error}")));
             }
+
             self.note_save(&saved);
+            if builds == BUILDS_MAX {
+                return Err(Failure::new(format!(
+                    "sources changed during {BUILDS_MAX} builds in a row, last {}; if a build script writes \
+                     there, let it write to OUT_DIR, and otherwise save again",
+                    describe(&saved)
+                )));
+            }
+            announce_build(&saved);
         }
+    }
+
+    /// Refuses a build with other flags than `cargo run`. After one match, only a save can change the features.
+    fn check_flags(&mut self, built: &Path) -> Result<(), Failure> {
+        if let Some(artifact) = &self.first_artifact
+            && !scratch::are_equal(artifact, built).unwrap_or(false)
+        {
+            return Err(Failure::new(
+                "its features, flags or dependencies differ from those of `cargo run`; start again with the \
+                 same flags in both places: `cargo run -p GAME FLAGS -- dev --watch --build-flags \"FLAGS\"`",
+            ));
+        }
+
+        self.first_artifact = None;
+        Ok(())
     }
 
     /// Stops the running cluster only after `program` has accepted the configuration.
@@ -251,3 +288,18 @@ impl Watcher {
         print_line(&format!("watch: {summary}"));
     }
 }
+
+fn announce_build(saved: &[PathBuf]) {
+    print_line(&format!("\nwatch: {} changed; building", describe(saved)));
+}
+
+/// Names the first file, and counts the others.
+fn describe(files: &[PathBuf]) -> String {
+    let Some((first, others)) = files.split_first() else { return String::new() };
+    let first = first.strip_prefix(std::env::current_dir().unwrap_or_default()).unwrap_or(first);
+    let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    format!("{}{others}", first.display())
+}
+
+#[cfg(test)]
+mod tests;

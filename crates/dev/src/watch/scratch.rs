@@ -90,7 +90,7 @@ impl Drop for Program {
     }
 }
 
-fn are_equal(left: &Path, right: &Path) -> io::Result<bool> {
+pub(super) fn are_equal(left: &Path, right: &Path) -> io::Result<bool> {
     let mut left = BufReader::new(File::open(left)?);
     let mut right = BufReader::new(File::open(right)?);
     loop {
