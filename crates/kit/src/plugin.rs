@@ -187,7 +187,8 @@ impl Kit {
         )
     }
 
-    /// Enables the view `Shop.live_offers`, for a catalog whose `offers` only reads.
+    /// Enables the view `Shop.live_offers`, for a catalog whose `offers` only reads. Disabling `Shop.offers`
+    /// also disables the view.
     #[cfg(feature = "economy")]
     pub fn live_offers(mut self) -> Self {
         self.enabled.0.insert("live_offers");
@@ -217,17 +218,20 @@ impl Kit {
         self.part("trades", move |setup| TradeRequests::open(setup, is_switched_off), |builder| builder)
     }
 
-    /// Unless the game has chosen otherwise, its economy has trades, and no view of the offers.
-    fn with_default_parts(self) -> Self {
+    /// Adds the trades of a game that has not chosen.
+    fn with_default_trades(self) -> Self {
         #[cfg(feature = "economy")]
-        if self.enabled.0.contains("economy") {
-            let view = crate::economy::ShopRequests::LIVE_OFFERS.name;
-            let kit = if self.enabled.0.contains("live_offers") { self } else { self.disable(view) };
-            return if kit.enabled.0.contains(crate::economy::CHOSEN_TRADES) {
-                kit
-            } else {
-                kit.trade_requests()
-            };
+        if self.enabled.0.contains("economy") && !self.enabled.0.contains(crate::economy::CHOSEN_TRADES) {
+            return self.trade_requests();
+        }
+        self
+    }
+
+    /// Switches the view of the offers off, unless the game has enabled it.
+    fn with_default_live_offers(self) -> Self {
+        #[cfg(feature = "economy")]
+        if self.enabled.0.contains("economy") && !self.enabled.0.contains("live_offers") {
+            return self.disable(crate::economy::ShopRequests::LIVE_OFFERS.name);
         }
         self
     }
@@ -287,7 +291,7 @@ impl Plugin for Kit {
     const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
     fn add_to(mut self, builder: Builder) -> Builder {
-        self = self.with_default_parts();
+        self = self.with_default_trades().with_default_live_offers();
         #[cfg(feature = "rewards")]
         let builder = self.add_catalog_tables(builder);
         #[cfg(feature = "parties")]

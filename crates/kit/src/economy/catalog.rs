@@ -65,6 +65,11 @@ impl Price {
     pub fn new(currency: &str, micros: u64) -> Self {
         Self { currency: currency.to_ascii_uppercase(), micros }
     }
+
+    #[cfg(any(feature = "rewards", all(feature = "purchases-core", feature = "analytics")))]
+    pub(crate) fn has_currency_code(&self) -> bool {
+        self.currency.len() == 3 && self.currency.bytes().all(|byte| byte.is_ascii_uppercase())
+    }
 }
 
 impl Product {

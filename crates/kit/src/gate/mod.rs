@@ -45,6 +45,12 @@ impl Gate {
         for name in disabled.iter().chain(&settings.disabled) {
             rules.insert(find(requests, name).map_err(StartError::from)?, None);
         }
+
+        // The view has the same offers as the request.
+        #[cfg(feature = "economy")]
+        if let Some(None) = rules.get(crate::economy::ShopRequests::OFFERS.name) {
+            rules.insert(crate::economy::ShopRequests::LIVE_OFFERS.name, None);
+        }
         Ok(Self(rules))
     }
 }

@@ -27,7 +27,7 @@ impl Purchases {
         let listed = product.and_then(|product| product.price);
         let listed =
             listed.map(|it| Price { micros: it.micros.saturating_mul(purchase.quantity.into()), ..it });
-        let price = payment.price.clone().into_iter().chain(listed).find(has_currency_code);
+        let price = payment.price.clone().into_iter().chain(listed).find(Price::has_currency_code);
         let Price { currency, micros } = price.unwrap_or_else(|| Price::new("", 0));
 
         let key = self.key(&purchase.store, &purchase.transaction)?;
@@ -74,8 +74,4 @@ impl Purchases {
         });
         analytics.record(tx, &player, event, properties.to_string())
     }
-}
-
-fn has_currency_code(price: &Price) -> bool {
-    price.currency.len() == 3 && price.currency.bytes().all(|byte| byte.is_ascii_uppercase())
 }

@@ -9,12 +9,16 @@ use super::Reward;
 use crate::Kit;
 use crate::common::audiences::Audiences;
 use crate::common::rows::{Window, check_id, check_row_count};
-use crate::economy::{AssetKind, Catalog, Product};
+use crate::economy::{AssetKind, Catalog, Price, Product};
 use crate::messages::Offer;
 
 const TABLE_CATALOG: &str = "table_catalog";
 /// Each request of the shop copies all offers.
 const OFFERS_MAX: usize = 1_000;
+/// Each unique item is a move. With a price and other goods, this many fit the lowest `economy.moves_max`.
+const UNIQUE_ITEMS_MAX: u64 = 16;
+/// Keeps the millionths of a list price exact in an `f64`.
+const LIST_PRICE_MAX: f64 = 1e9;
 
 /// A row of the table `assets`. The game's own tables can refer to it with `#[row(references = AssetRow)]`.
 #[derive(Row)]
@@ -48,6 +52,14 @@ struct ProductRow {
     id: String,
     goods: Reward,
     consumable: bool,
+    price: Option<f64>,
+    currency: Option<String>,
+}
+
+impl ProductRow {
+    fn list_price(&self) -> Option<Price> {
+        Some(Price::new(self.currency.as_deref()?, (self.price? * 1e6).round() as u64))
+    }
 }
 
 impl Kit {
@@ -103,7 +115,7 @@ impl Catalog for TableCatalog {
         let product = |row: &ProductRow| Product {
             goods: row.goods.to_vec(),
             is_consumable: row.consumable,
-            price: None,
+            price: row.list_price(),
         };
         Ok(self.0.current(tx)?.get(id).map(product))
     }
@@ -140,9 +152,22 @@ fn check_offer(row: &OfferRow, check: &mut Check<'_>) {
 
 fn check_product(row: &ProductRow, check: &mut Check<'_>) {
     check_goods(&row.goods, check);
+
+    let is_in_range = row.price.is_none_or(|price| (0.0..=LIST_PRICE_MAX).contains(&price));
+    check.require(is_in_range, "price", format_args!("use 0 to {LIST_PRICE_MAX}"));
+
+    let is_paired = row.price.is_some() == row.currency.is_some();
+    check.require(is_paired, "currency", "fill in both price and currency, or neither");
+
+    let has_code = row.list_price().is_none_or(|price| price.has_currency_code());
+    check.require(has_code, "currency", "use the three letters of ISO 4217, such as USD");
 }
 
 fn check_goods(goods: &Reward, check: &mut Check<'_>) {
     check.require(!goods.is_empty(), "goods", "list at least one asset, such as coins:100");
     goods.check(check, "goods");
+
+    let items = goods.iter().filter(|it| kind(check.data(), &it.asset) == Some(AssetKind::Unique));
+    let fits = items.map(|it| it.amount).sum::<u64>() <= UNIQUE_ITEMS_MAX;
+    check.require(fits, "goods", format_args!("list at most {UNIQUE_ITEMS_MAX} unique items"));
 }
