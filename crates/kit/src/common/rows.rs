@@ -56,11 +56,7 @@ impl Window {
 /// Returns whether a text can be part of a counter's name, a condition and a path.
 pub(crate) fn is_name(text: &str) -> bool {
     !text.is_empty()
-        && !text.contains(|it: char| {
-            it.is_whitespace()
-                || it.is_control()
-                || matches!(it, '<' | '>' | '=' | '!' | '/' | '|' | ';' | ',')
-        })
+        && !text.contains(|it: char| it.is_whitespace() || it.is_control() || "<>=!/|;,".contains(it))
 }
 
 pub(crate) fn check_id(check: &mut Check<'_>, column: &str, id: &str) {

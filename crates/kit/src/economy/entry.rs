@@ -46,7 +46,7 @@ impl Holder {
 
     /// Returns whether it is a source or a sink.
     pub(super) fn is_external(&self) -> bool {
-        self.0.starts_with("source:") || self.0.starts_with("sink:")
+        matches!(self.kind(), "source" | "sink")
     }
 
     pub(super) fn account(&self) -> Option<Account> {

@@ -85,17 +85,10 @@ impl Ledger {
         ensure((1..=moves_max).contains(&entry.moves.len()), LedgerError::InvalidMoveCount)?;
         self.prefetch(tx, &entry.moves)?;
 
-        let mut checked = None;
         for Move { from, to, goods } in &entry.moves {
-            if checked.replace((from, to)) != Some((from, to)) {
-                ensure(
-                    from != to && from.kind() != "sink" && to.kind() != "source",
-                    LedgerError::InvalidHolder,
-                )?;
-                self.check_holder(tx, from)?;
-                self.check_recipient(tx, to)?;
-            }
-
+            ensure(from != to && from.kind() != "sink" && to.kind() != "source", LedgerError::InvalidHolder)?;
+            self.check_holder(tx, from)?;
+            self.check_recipient(tx, to)?;
             match (self.check_asset(tx, &goods.asset)?, goods.item, goods.amount) {
                 (AssetKind::Countable, 0, 1..) | (AssetKind::Unique, 1.., 1) => {
                     valid = valid.transfer(from, to, [goods.clone().with_data("")]);
@@ -114,9 +107,9 @@ impl Ledger {
     /// Fetches the records of all holders in one batch. Each cache miss would otherwise repeat the transaction.
     fn prefetch(&self, tx: &mut DbTx, moves: &[Move]) -> Result<()> {
         // The validation reports the others.
-        let valid = || holders(moves).filter(|it| it.check().is_ok());
-        let accounts: Vec<_> = valid().filter_map(Holder::account).collect();
-        let books: Vec<_> = valid().map(|holder| self.book(holder)).collect();
+        let holders = || moves.iter().flat_map(|it| [&it.from, &it.to]).filter(|it| it.check().is_ok());
+        let accounts: Vec<_> = holders().filter_map(Holder::account).collect();
+        let books: Vec<_> = holders().map(|holder| self.book(holder)).collect();
 
         let profiles = self.profiles.table.prefetch(tx, &accounts);
         let balances = self.balances.prefetch_owners_mut(tx, &books);
@@ -224,23 +217,17 @@ impl Ledger {
 
     /// Fetches the books and items, and returns the positions that the postings will get.
     fn number(&self, tx: &mut DbTx, moves: &[Move]) -> Result<Vec<Sides>> {
-        let books: Vec<_> = holders(moves).map(|holder| self.book(holder)).collect();
+        let books: Vec<_> = moves.iter().flat_map(|it| [self.book(&it.from), self.book(&it.to)]).collect();
         let items: Vec<_> = moves.iter().map(|it| it.goods.item).filter(|id| *id != 0).collect();
         self.books.prefetch_mut(tx, &books).and(self.items.prefetch_mut(tx, &items))?;
 
-        let mut last_numbers = BTreeMap::new();
-        for book in books {
-            let last_number = self.books.get_or_default(tx, &book)?.last_number;
-            last_numbers.insert(book, last_number);
-        }
-
-        let mut next = |holder| {
-            let book = self.book(holder);
-            let number = last_numbers.get_mut(&book).expect("`holders` has every holder of the moves");
-            *number += 1;
-            PostingId { holder: book.0, server: book.1, number: *number }
+        let mut added = BTreeMap::new();
+        let mut next = |book| -> Result<PostingId> {
+            let count = added.entry(book).and_modify(|count| *count += 1).or_insert(1);
+            let number = self.books.get_or_default(tx, book)?.last_number + *count;
+            Ok(PostingId { holder: book.0.clone(), server: book.1, number })
         };
-        Ok(moves.iter().map(|it| Sides { payer: next(&it.from), recipient: next(&it.to) }).collect())
+        books.chunks(2).map(|pair| Ok(Sides { payer: next(&pair[0])?, recipient: next(&pair[1])? })).collect()
     }
 
     /// Returns the item as it was.
@@ -318,10 +305,4 @@ impl Ledger {
     fn book(&self, holder: &Holder) -> BookKey {
         (holder.0.clone(), if holder.is_external() { self.server } else { 0 })
     }
-}
-
-/// Lists the holders once for each run of moves between the same two, such as the drops of a draw.
-fn holders(moves: &[Move]) -> impl Iterator<Item = &Holder> {
-    let runs = moves.chunk_by(|one, next| one.from == next.from && one.to == next.to);
-    runs.flat_map(|run| [&run[0].from, &run[0].to])
 }
