@@ -15,7 +15,7 @@ use linkstead_kit::messages::Goods;
 
 use super::{
     Duels, EARLIER_DUEL, ENERGY, FEE, FRIEND, LIVE, REMATCH, REMATCH_WAIT_MAX, SLOW, UNRATED_ENERGY,
-    UNRATED_SETUP, WINS, account, is_rated,
+    UNRATED_SETUP, WINS, account, ignore_missing_energy, is_rated,
 };
 use crate::collection::{COINS, pay};
 use crate::messages::{DuelSetup, DuelSummary};
@@ -53,7 +53,7 @@ impl Duels {
         let player = entrant.account()?;
         self.check_entry(tx, &player, &entrant.queue, &entrant.payload()?)?;
         if !is_rated(&entrant.queue) {
-            return self.energy.spend(tx, &player, UNRATED_ENERGY, 1).map(drop);
+            return ignore_missing_energy(self.energy.spend(tx, &player, UNRATED_ENERGY, 1));
         }
 
         self.energy.spend(tx, &player, ENERGY, 1)?;

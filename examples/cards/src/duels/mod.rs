@@ -14,7 +14,7 @@ use linkstead_kit::economy::{Holder, Ledger};
 use linkstead_kit::energy::{Energy, EnergyError};
 use linkstead_kit::leaderboards::Leaderboards;
 use linkstead_kit::mail::Mail;
-use linkstead_kit::messages::Profile;
+use linkstead_kit::messages::{EnergyLevel, Profile};
 use linkstead_kit::profiles::Profiles;
 
 pub(crate) use self::hooks::hooks;
@@ -83,9 +83,9 @@ impl Duels {
         }
 
         if !is_rated(mode) {
-            return match self.energy.get(tx, player, UNRATED_ENERGY)?.amount {
-                0 => Err(CardError::TooManyUnratedDuels.into()),
-                _ => Ok(()),
+            return match self.energy.get(tx, player, UNRATED_ENERGY) {
+                Ok(level) if level.amount == 0 => Err(CardError::TooManyUnratedDuels.into()),
+                level => ignore_missing_energy(level),
             };
         }
         if self.ledger.balance(tx, &holder, COINS)? < FEE {
@@ -154,7 +154,8 @@ impl Duels {
     #[handler(once = "request_id")]
     async fn enqueue(&self, tx: &mut Tx, request: EnterQueue) -> Result<()> {
         if !is_rated(&request.queue) {
-            return Err(Refusal::RequestInvalid.into());
+            let why = format!("there is no public queue `{:.64}`; use `{LIVE}` or `{SLOW}`", request.queue);
+            return Err(Error::detailed(&Refusal::RequestInvalid, why));
         }
 
         let player = tx.account().clone();
@@ -242,6 +243,14 @@ impl Duels {
 /// quests.
 fn is_rated(queue: &str) -> bool {
     matches!(queue, LIVE | SLOW)
+}
+
+/// Data that an earlier build has published lacks [`UNRATED_ENERGY`], and so sets no rate.
+fn ignore_missing_energy(level: Result<EnergyLevel>) -> Result<()> {
+    match level {
+        Err(error) if error.is(EnergyError::NoSuchEnergy) => Ok(()),
+        level => level.map(drop),
+    }
 }
 
 fn account(id: &str) -> Result<Account> {

@@ -1,5 +1,6 @@
 //! Duels against the computer, by a lobby code and as a rematch.
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cards::collection::{CardError, Cards};
@@ -10,6 +11,8 @@ use cards::messages::{
 use linkstead::arena::Refusal;
 use linkstead::client::Error;
 use linkstead::client::arena::MatchClient;
+use linkstead::prelude::Cx;
+use linkstead::requests::{Interceptor, Outcome, Protocol};
 use linkstead::serde_json::{Value, json};
 use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
 use linkstead_kit::energy::EnergyRequests;
@@ -18,6 +21,7 @@ use linkstead_kit::quests::QuestRequests;
 
 use crate::duels::{after_letter, card, change_goods, equip, join, play, start};
 use crate::next_build::NextDuel;
+use crate::uploads::upload;
 
 fn deck(player: &Player) -> Option<Deck> {
     Some(Deck { names: vec![card(player).into(); 3] })
@@ -118,6 +122,49 @@ async fn unrated_duels_are_limited() -> Result {
 
     cluster.advance(Duration::from_secs(60)).await?;
     Ok(play_computer(&ann).await?)
+}
+
+#[simulated]
+async fn unrated_duel_needs_no_energy_row() -> Result {
+    let cluster = Cluster::start(cards::provider).await?;
+    let [ann, _] = equip(&cluster).await?;
+    let energy = "id,cap,interval,overfill,refill,refill_price,full_text\nduels,10,10m,5,,coins:15,";
+    let report = upload(&cluster, "energy.csv", energy).await?;
+    cluster.call_function("data.publish", json!({ "hash": report["hash"] }))?.await?;
+    assert_eq!(ann.request(EnergyRequests::LEVELS, Default::default()).await?.levels.len(), 1);
+
+    play_computer(&ann).await?;
+    concede(&ann).await.map(drop)
+}
+
+/// Keeps the text of an error of `Duels.enqueue`, which the client does not receive.
+struct EnqueueError(Arc<OnceLock<String>>);
+
+impl Interceptor for EnqueueError {
+    fn after(&self, _cx: &Cx, protocol: &Protocol, outcome: &Outcome<'_>) {
+        if let Some(error) = outcome.error
+            && protocol.name == Duels::ENQUEUE.name
+        {
+            self.0.get_or_init(|| error.to_string());
+        }
+    }
+}
+
+#[simulated]
+async fn unknown_queue_is_named() -> Result {
+    let text = Arc::new(OnceLock::<String>::new());
+    let shared = text.clone();
+    let game = move || {
+        let interceptor = EnqueueError(shared.clone());
+        cards::provider().interceptor(move |_| Ok(interceptor))
+    };
+    let cluster = Cluster::start(game).await?;
+    let [ann, _] = equip(&cluster).await?;
+    let request = EnterQueue { request_id: 0, queue: "blitz".into(), deck: deck(&ann) };
+    let error = ann.request_once(Duels::ENQUEUE, request).await.unwrap_err();
+    assert!(error.is(Refusal::RequestInvalid), "{error}");
+    assert!(text.get().unwrap().contains("blitz"), "{text:?}");
+    Ok(())
 }
 
 #[simulated]

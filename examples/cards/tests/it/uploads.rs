@@ -5,7 +5,7 @@ use linkstead::serde_json::{Value, json};
 use linkstead::testing::{Cluster, Result, simulated};
 
 /// Returns the report of the check.
-async fn upload(cluster: &Cluster, file: &str, text: &str) -> Result<Value> {
+pub async fn upload(cluster: &Cluster, file: &str, text: &str) -> Result<Value> {
     let piece = json!({ "upload": "a", "file": file, "offset": 0, "base64": BASE64_STANDARD.encode(text) });
     cluster.call_function("data.upload", piece)?.await?;
     Ok(cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?)
