@@ -99,7 +99,7 @@ impl ProviderThread {
         if let Some(records) = records {
             // Nothing is left to write, so a timeout only leaves its threads to end later.
             if tokio::time::timeout(RELEASE_TIMEOUT, records.end()).await.is_err() {
-                tracing::warn!("timed out closing the records of a killed provider; its threads end later");
+                tracing::warn!(%node, "timed out closing a killed provider's records; its threads end later");
             }
         }
         provider.member.leave().await;
