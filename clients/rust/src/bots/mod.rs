@@ -43,11 +43,13 @@
 //! | `run` | starts, ramps and ends a run |
 //! | `faults` | a run during which requests may fail, for simulations |
 //! | [`summary`] | the results |
+//! | `matches` | steps in matches and zones |
 //! | `tally` | counters and histograms during the run |
 //! | `progress` | the progress bar |
 
 pub mod bot;
 mod faults;
+mod matches;
 pub mod plan;
 mod progress;
 pub mod random;
