@@ -140,7 +140,8 @@ class Session {
       return await joinMatch(this.#client, matches.Skirmish, { matchId });
     } catch (error) {
       if (!isRefusal(error, "ENDED")) throw error;
-      this.#showResult(await matchResult(this.#client, matches.Skirmish, matchId), null);
+      const result = await matchResult(this.#client, matches.Skirmish, matchId);
+      this.#showResult(result, result.players.find(({ account }) => account === this.#client.account)?.seat ?? null);
       return null;
     }
   }
