@@ -44,6 +44,9 @@ check_versions() {
     for file in crates/compat/*/Cargo.toml; do
         grep -qxF "version = \"$version\"" "$file" || fail "$file has another version; set it"
     done
+
+    grep -q "^linkstead = .*version = \"$version\"" crates/kit/Cargo.toml ||
+        fail "crates/kit/Cargo.toml depends on another version of linkstead; set it"
 }
 
 check_changelog() {
