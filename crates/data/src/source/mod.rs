@@ -99,7 +99,16 @@ fn list(path: &Path) -> Result<Vec<PathBuf>, String> {
         .into_iter()
         .filter_entry(is_visible)
     {
-        let entry = entry.map_err(|error| format!("failed to list the data files: {error}"))?;
+        let entry = match entry {
+            Ok(entry) => entry,
+            // The lock of Emacs is a link without a target, which fails before the filter.
+            Err(error)
+                if error.depth() > 0 && error.path().and_then(Path::file_name).is_some_and(is_temporary) =>
+            {
+                continue;
+            }
+            Err(error) => return Err(format!("failed to list the data files: {error}")),
+        };
         files.extend(entry.file_type().is_file().then(|| entry.into_path()));
         if files.len() > FILES_MAX {
             return Err(format!("it has more than {FILES_MAX} files; name the directory of the data files"));

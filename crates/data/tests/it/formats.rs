@@ -102,3 +102,16 @@ fn table_may_span_files_beside_lock_files() {
     let files = [("items.csv", first.as_bytes()), ("item.csv", second.as_bytes()), ("~$items.xlsx", b"lock")];
     assert_eq!(build_all(&schema(), &files, &ReadOptions::default()).unwrap().bundle, reference().bundle);
 }
+
+#[test]
+fn only_an_editors_broken_link_is_skipped() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("items.csv"), ITEMS).unwrap();
+    let build_with_link = |name| {
+        std::os::unix::fs::symlink("ann@host.42", dir.path().join(name)).unwrap();
+        schema().build(dir.path(), &ReadOptions::default())
+    };
+
+    assert_eq!(build_with_link(".#items.csv").unwrap().bundle, reference().bundle);
+    assert!(build_with_link("more.csv").is_err());
+}
