@@ -70,7 +70,7 @@ impl Files {
         if config.path.as_os_str().is_empty() { self.path.clone() } else { config.path.clone() }
     }
 
-    pub(crate) async fn build(&self, config: &FilesConfig) -> Result<Built> {
+    pub async fn build(&self, config: &FilesConfig) -> Result<Built> {
         let schema = self.schema.clone();
         let path = self.path(config);
         let options = config.options().map_err(|bad| invalid(bad.why))?;

@@ -61,6 +61,11 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
     let log = log(&game, &args, &config);
     let warnings = game.warnings(&config.loaded);
 
+    #[cfg(feature = "data")]
+    if let Some(watched) = &args.watched {
+        check_data(&game, watched).await?;
+    }
+
     let games = copies(game, args.providers)?;
     #[cfg(feature = "data")]
     let games = games.into_iter().map(Builder::reload_data_on_save).collect();
@@ -78,6 +83,15 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
         Some(summary) => bots::report(&summary, args.json.then_some(&summary)).map_err(Error::Failed),
         None => interrupted(args.bots),
     }
+}
+
+/// Finds a mistake in the data files while the previous build still runs.
+#[cfg(feature = "data")]
+fn check_data(game: &Builder, watched: &dev::watch::Watched) -> Boxed<'static, Result<(), Error>> {
+    let Ok(files) = game.program.data.files().cloned() else { return Box::pin(async { Ok(()) }) };
+    let config = publishing::FilesConfig::of(&game.game.settings);
+    watched.report_data(&files.path(&config));
+    Box::pin(async move { files.build(&config).await.map(drop).map_err(Error::usage) })
 }
 
 fn log(game: &Builder, args: &DevArgs, config: &ClusterConfig) -> Log {

@@ -3,7 +3,7 @@
 //! stops after the watcher is killed.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 
 use crate::{Error, Ports};
 
+pub(super) const DATA: &str = "linkstead-watch: data ";
 pub(super) const PREPARED: &str = "linkstead-watch: prepared";
 pub(super) const STARTED: &str = "linkstead-watch: started";
 /// The longest stop. It exceeds a provider's budget, so it ends only a process that hangs.
@@ -26,6 +27,11 @@ pub struct Watched {
 }
 
 impl Watched {
+    /// Reports the place of the data files. If this process fails, their next save starts another.
+    pub fn report_data(&self, path: &Path) {
+        node::output::error_line(&format!("{DATA}{}", path.display()));
+    }
+
     /// Reports that the configuration is valid, and waits until the previous cluster has stopped.
     ///
     /// # Errors

@@ -29,6 +29,7 @@ struct Version {
 type Versions = BTreeMap<OsString, Version>;
 
 /// The watched files.
+#[derive(Debug)]
 pub(super) struct Files {
     /// Files and directories, which need not exist.
     roots: BTreeSet<OsString>,

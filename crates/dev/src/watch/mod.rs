@@ -35,7 +35,7 @@ use self::scratch::{Program, Scratch};
 use crate::{DevArgs, Error, Ports};
 
 /// The builds in a row during which a source may change. The watcher then waits for the next save.
-const BUILDS_MAX: usize = 5;
+const BUILDS_MAX: usize = 20;
 
 /// Runs until a signal or `stop --all`. A save of one of the `config` files restarts the cluster too.
 ///
@@ -89,17 +89,21 @@ struct Failure {
     /// The compiler's errors, or the end of standard error.
     output: String,
     status: Option<ExitStatus>,
+    /// The data files, as of the process's start.
+    data: Option<Box<Files>>,
 }
 
 impl Failure {
     fn new(cause: impl ToString) -> Self {
-        Self { cause: cause.to_string(), output: String::new(), status: None }
+        Self { cause: cause.to_string(), output: String::new(), status: None, data: None }
     }
 }
 
 struct Watcher {
     cargo: Cargo,
     files: Files,
+    /// The data files of a process that has failed. A running one reloads its own.
+    data: Option<Box<Files>>,
     config: Vec<PathBuf>,
     /// Whether a configuration file was saved after the cluster's start.
     is_config_stale: bool,
@@ -119,6 +123,7 @@ impl Watcher {
 
         Ok(Self {
             files: Files::new(cargo.own_sources(path).into_iter().chain(with_includes(config))),
+            data: None,
             cargo,
             config: config.to_vec(),
             is_config_stale: false,
@@ -154,14 +159,14 @@ impl Watcher {
             let exit = tokio::select! {
                 biased;
                 exit = cluster.exited() => exit,
-                saved = self.files.next_save() => return Some(saved),
+                saved = next_save_of(&mut self.files, self.data.take()) => return Some(saved),
             };
             if exit.status.is_some_and(|status| status.success()) {
                 return None;
             }
-            self.report("the game has crashed", &exit);
+            self.report("the game has crashed", exit);
         }
-        Some(self.files.next_save().await)
+        Some(next_save_of(&mut self.files, self.data.take()).await)
     }
 
     fn note_save(&mut self, saved: &[PathBuf]) {
@@ -175,7 +180,7 @@ impl Watcher {
         self.scratch.publish(&Status::Building);
         let program = match self.build().await {
             Ok(program) => program,
-            Err(failure) => return self.report("failed to build the game", &failure),
+            Err(failure) => return self.report("failed to build the game", failure),
         };
         let built = Instant::now();
 
@@ -186,7 +191,7 @@ impl Watcher {
 
         if let Err(failure) = self.restart(&program.path()).await {
             self.roll_back(&program, &failure).await;
-            return self.report("failed to start the new build", &failure);
+            return self.report("failed to start the new build", failure);
         }
 
         self.program = program;
@@ -275,7 +280,7 @@ impl Watcher {
         self.cluster.as_mut().is_some_and(Process::is_running)
     }
 
-    fn report(&mut self, event: &str, failure: &Failure) {
+    fn report(&mut self, event: &str, failure: Failure) {
         let next = if self.is_running() {
             "the previous build is running"
         } else {
@@ -286,6 +291,16 @@ impl Watcher {
         let summary = format!("{event}: {}; {next}", failure.cause);
         self.scratch.publish(&Status::Failed { summary: &summary, output: &failure.output });
         print_line(&format!("watch: {summary}"));
+        self.data = failure.data;
+    }
+}
+
+async fn next_save_of(sources: &mut Files, data: Option<Box<Files>>) -> Vec<PathBuf> {
+    let Some(mut data) = data else { return sources.next_save().await };
+    tokio::select! {
+        biased;
+        saved = sources.next_save() => saved,
+        saved = data.next_save() => saved,
     }
 }
 

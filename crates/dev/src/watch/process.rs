@@ -15,7 +15,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::Failure;
-use super::child::{PREPARED, STARTED, STOP_MAX, Watched};
+use super::child::{DATA, PREPARED, STARTED, STOP_MAX, Watched};
+use super::files::Files;
 use crate::Error;
 
 /// The longest step of a start. The cluster's own limits are shorter, and name the node that is late.
@@ -78,6 +79,7 @@ impl Process {
                 cause: format!("it ended with {status}"),
                 output: self.stderr.tail().await,
                 status: Some(status),
+                data: self.stderr.data.lock().take(),
             },
             Err(error) => Failure::new(error),
         }
@@ -122,6 +124,7 @@ pub(super) fn pid_of(child: &Child) -> Option<Pid> {
 #[derive(Default)]
 pub(super) struct Stderr {
     lines: Mutex<VecDeque<String>>,
+    data: Mutex<Option<Box<Files>>>,
     prepared: CancellationToken,
     started: CancellationToken,
     closed: CancellationToken,
@@ -152,6 +155,11 @@ impl Stderr {
     }
 
     fn handle_line(&self, mut line: &str) {
+        if let Some(path) = line.strip_prefix(DATA) {
+            *self.data.lock() = Some(Box::new(Files::new([path.into()])));
+            return;
+        }
+
         for (report, step) in [(PREPARED, &self.prepared), (STARTED, &self.started)] {
             // The game may have left a line unfinished.
             let Some(before) = line.strip_suffix(report) else { continue };
