@@ -67,12 +67,14 @@ pub struct Stop {
 
 /// Returns the ops address of a registered node.
 pub async fn address(args: &OpsArgs, wanted: &str) -> Result<String, Failed> {
+    Ok(text(&find(args, wanted).await?, "ops").to_owned())
+}
+
+async fn find(args: &OpsArgs, wanted: &str) -> Result<Value, Failed> {
     let nodes = nodes(args).await?;
     let found = nodes.iter().find(|node| text(node, "node") == wanted);
     let names = || nodes.iter().map(|node| text(node, "node")).collect::<Vec<_>>().join(", ");
-    let node =
-        found.ok_or_else(|| Failed::Usage(format!("no node is called {wanted}; there are {}", names())))?;
-    Ok(text(node, "ops").to_owned())
+    found.cloned().ok_or_else(|| Failed::Usage(format!("no node is called {wanted}; there are {}", names())))
 }
 
 /// Drains or undrains a provider. Fails if any linkd does not acknowledge it.
@@ -151,9 +153,11 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
 /// Stops one node, or all of them in the order of their tiers.
 pub async fn stop(stop: &Stop) -> Result<(), Failed> {
     let Some(node) = &stop.node else { return stop_all(stop).await };
-    let addr = address(&stop.args, node).await?;
-    stop_at(&addr, stop).await?;
-    gone(stop, &BTreeSet::from([node.clone()])).await?;
+    let listed = find(&stop.args, node).await?;
+    stop_at(text(&listed, "ops"), stop).await?;
+
+    // A supervisor may start a successor between two polls.
+    gone(stop, |it| it["node"] == listed["node"] && it["epoch"] == listed["epoch"]).await?;
     report(stop, std::slice::from_ref(node));
     Ok(())
 }
@@ -201,10 +205,11 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
             stop_at(text(node, "ops"), stop).await?;
         }
         let names: BTreeSet<_> = tier.iter().map(|node| text(node, "node").to_owned()).collect();
-        gone(stop, &names).await?;
+        gone(stop, |node| names.contains(text(node, "node"))).await?;
         stopped.extend(names);
     }
     stop_at(&stop.args.ops, stop).await?;
+    service_manager_gone(stop, &own).await?;
     stopped.push(text(&own, "node").to_owned());
     report(stop, &stopped);
     Ok(())
@@ -215,8 +220,8 @@ async fn stop_at(addr: &str, stop: &Stop) -> Result<(), Failed> {
     client.stop(stop.now).await.map_err(unreachable).map(|_| ())
 }
 
-/// Waits until none of these nodes is registered.
-async fn gone(stop: &Stop, names: &BTreeSet<String>) -> Result<(), Failed> {
+/// Waits until no stopping node is registered.
+async fn gone(stop: &Stop, is_stopping: impl Fn(&Value) -> bool) -> Result<(), Failed> {
     let until = Instant::now() + Duration::from_secs(stop.timeout);
     loop {
         let nodes = match nodes(&stop.args).await {
@@ -226,7 +231,7 @@ async fn gone(stop: &Stop, names: &BTreeSet<String>) -> Result<(), Failed> {
             Err(error) => return Err(error),
         };
         let left: Vec<_> =
-            nodes.iter().map(|node| text(node, "node")).filter(|name| names.contains(*name)).collect();
+            nodes.iter().filter(|node| is_stopping(node)).map(|node| text(node, "node")).collect();
         if left.is_empty() {
             return Ok(());
         }
@@ -240,6 +245,20 @@ async fn gone(stop: &Stop, names: &BTreeSet<String>) -> Result<(), Failed> {
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Waits until the process with the status `own` no longer responds. No node list has it.
+async fn service_manager_gone(stop: &Stop, own: &Value) -> Result<(), Failed> {
+    let exit = async {
+        while let Ok(mut client) = stop.args.credentials.connect(&stop.args.ops).await
+            && client.status().await.is_ok_and(|status| status["started_at"] == own["started_at"])
+        {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+
+    let late = format!("timed out after {} s waiting for {} to stop", stop.timeout, text(own, "node"));
+    tokio::time::timeout(Duration::from_secs(stop.timeout), exit).await.map_err(|_| Failed::Unreachable(late))
 }
 
 fn report(stop: &Stop, stopped: &[String]) {

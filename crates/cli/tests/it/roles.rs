@@ -101,6 +101,7 @@ async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
         &set[1],
         "--set",
         "node.insecure=true",
+        "--set=node.stop.propagation=2s",
     ]));
     service_manager.wait_for("service-manager ready");
     let mut linkds = ["linkd-1", "linkd-2"].map(|name| {
@@ -122,7 +123,35 @@ async fn a_node_is_stopped_and_then_the_whole_cluster_in_order() {
         (0, r#"{"stopped":["linkd-1","global-cache-1","service-manager-1"]}"#),
         "{err}"
     );
+    assert_ne!(output(&["status", "--ops", &ops]).0, 0, "the service manager still responds");
     assert!(linkds[0].end().success() && global_cache.end().success() && service_manager.end().success());
+}
+
+/// The command is frozen during the restart, so each of its polls finds the node's name.
+#[tokio::test]
+async fn stop_does_not_wait_for_a_successor() {
+    let addr = free_addr();
+    let ops = free_addr();
+    let mut command = linkstead(&["service-manager", "--profile=dev", "--set=node.insecure=true"]);
+    command.args([format!("--set=service_manager.listen={addr}"), format!("--set=node.ops={ops}")]);
+    let _service_manager = Process::spawn(command);
+
+    let mut command = linkstead(&[]);
+    command.args(linkd_args(&addr)).args(["--set=node.stop.propagation=5s", "--set=node.log.level=info"]);
+    let mut first = Process::spawn_with_log(command);
+    first.wait_for("linkd ready");
+
+    let mut stop = Process::spawn(linkstead(&["stop", "linkd-1", "--timeout=10", "--ops", &ops]));
+    first.wait_for("stop: readiness off");
+    // Sleep: the command must have its reply, and be polling.
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    stop.signal("STOP");
+
+    first.kill();
+    let mut second = linkd(&addr);
+    second.wait_for("linkd ready");
+    stop.signal("CONT");
+    assert!(stop.end().success(), "{:#?}", stop.seen);
 }
 
 /// It raises its descriptor limit and warns if that is too low for `connections_max`.
