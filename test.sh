@@ -143,7 +143,7 @@ planted() {
 }
 
 docs() {
-    "$target/debug/docs" README.md docs/{start,examples}.md examples/{python,skirmish}/README.md \
+    "$target/debug/docs" README.md docs/examples.md examples/{python,skirmish}/README.md \
         docs/guides/{tls,authentication,limits,deploy,operating,draining,raft}.md
 }
 
@@ -375,6 +375,12 @@ mini_game() {
         npm --prefix clients/js ci --no-progress && node --test clients/js/release/mini-game.test.js
 }
 
+# The tutorial with the real cargo, from an empty build directory.
+tutorial() {
+    build_programs && npm --prefix clients/js ci --no-progress &&
+        TUTORIAL_CARGO=real node --test --test-reporter=spec clients/js/browser/tutorial.test.js
+}
+
 # A draft of a release, with this lane's CLI, and the quick start of each package.
 release_packages() {
     local helm dotnet
@@ -389,7 +395,9 @@ release_lane() {
     selection=(--workspace "${bench_features[@]}")
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
         "${deploy_packages[@]}" "${browser_packages[@]}"
-    stage build cargo build --release -p linkstead-cli -p linkstead-bench --features linkstead-bench/quic
+    # The CLI has the features of release.sh.
+    stage build cargo build --release -p linkstead-cli -p linkstead-bench \
+        --features linkstead-bench/quic,linkstead-cli/mongodb,linkstead-cli/otlp,linkstead-cli/quic
     stage up "$target/release/linkstead" up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
     stage callgrind "$target/release/linkstead-bench" txn --callgrind --json
@@ -412,6 +420,7 @@ release_lane() {
     stage duel duel
     stage limits sdk_limits
     stage new tests/scripts/new_game.sh "$target/release/linkstead" cold
+    stage tutorial tutorial
     stage dist release_packages
     stage install tests/scripts/install.sh
 }

@@ -38,7 +38,7 @@ class Book:
         copy.parent.mkdir(parents=True, exist_ok=True)
         if source.suffix != ".md":
             # A browser would download source code instead of showing it.
-            suffix = "" if source.suffix in (".png", ".svg", ".json", ".txt") else ".txt"
+            suffix = "" if source.suffix in (".png", ".webp", ".svg", ".json", ".txt") else ".txt"
             shutil.copyfile(source, f"{copy}{suffix}")
             return suffix
         if source not in self.titles:

@@ -38,9 +38,6 @@ grep -q '^test result: ok. [1-9]' "$scratch/test.log" || fail "the new project r
 cargo run -- dev --base-port 0 --providers 2 --bots 20 --seconds 2 --json
 [[ -d data ]] || fail "dev stored no records in ./data"
 
-echo "--- the change that docs/start.md shows"
-sed -n '/^```diff$/,/^```$/{/^```/!p}' "$repository/docs/start.md" | git apply
-cargo run -- types js | grep 'Mine.spend'
 [[ $mode == cold ]] || exit 0
 
 # Prints the number of server packages that a build links.

@@ -15,8 +15,6 @@ pub mod workers;
 mod pages {
     #[doc = include_str!("../../README.md")]
     struct Readme;
-    #[doc = include_str!("../../docs/start.md")]
-    struct Start;
     #[doc = include_str!("../../docs/guides/tls.md")]
     struct Tls;
     #[doc = include_str!("../../docs/guides/records.md")]

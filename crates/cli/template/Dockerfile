@@ -8,6 +8,7 @@ RUN cargo build --release --no-default-features
 FROM debian:bookworm-slim
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/target/release/my-game /usr/local/bin/my-game
+# A game with data tables also needs its files: COPY design /design
 # Numeric, so that Kubernetes can verify `runAsNonRoot`.
 USER 10001:10001
 # The exec form delivers SIGTERM to the provider, which then stops gracefully.

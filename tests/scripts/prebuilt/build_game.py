@@ -62,7 +62,10 @@ def compile_crate(source: Path | str, name: str, output: str, flags: list[str]) 
 
 def is_fresh(program: Path) -> bool:
     sources = [Path("Cargo.toml"), *Path().glob("*.rs"), *Path().glob("src/**/*"), *Path().glob("proto/**/*")]
-    sources += built_libraries()["linkstead"]
+    return is_newer(program, sources + built_libraries()["linkstead"])
+
+
+def is_newer(program: Path, sources: list[Path]) -> bool:
     return program.exists() and all(file.stat().st_mtime < program.stat().st_mtime for file in sources)
 
 
@@ -71,10 +74,15 @@ def build_library(name: str, manifest: dict[str, dict[str, object]]) -> list[str
     libraries = built_libraries()
     OUT.mkdir(parents=True, exist_ok=True)
     if Path("build.rs").exists():
-        flags = externs(libraries, manifest["build-dependencies"], "protox")
-        script = compile_crate("build.rs", "build_script", "build-script", flags)
+        script = OUT / "build-script"
+        if not is_newer(script, [Path("build.rs"), *libraries["linkstead"]]):
+            flags = externs(libraries, manifest["build-dependencies"], "protox")
+            compile_crate("build.rs", "build_script", script.name, flags)
         subprocess.run([script], check=True, stdout=subprocess.DEVNULL)
-    flags = externs(libraries, manifest["dependencies"], "linkstead")
+    flags = [
+        f"-Cincremental={OUT / 'incremental'}",
+        *externs(libraries, manifest["dependencies"], "linkstead"),
+    ]
     if Path("src/lib.rs").exists():
         library = compile_crate("src/lib.rs", name, f"lib{name}.rlib", ["--crate-type=lib", *flags])
         flags += ["--extern", f"{name}={library}"]

@@ -9,6 +9,14 @@ use crate::markdown;
 const PAIRS: &[(&str, &str)] = &[
     ("README.md", "README.zh-CN.md"),
     ("docs/start.md", "docs/start.zh-CN.md"),
+    ("docs/tutorial/1-server.md", "docs/tutorial/1-server.zh-CN.md"),
+    ("docs/tutorial/2-client.md", "docs/tutorial/2-client.zh-CN.md"),
+    ("docs/tutorial/3-shop.md", "docs/tutorial/3-shop.zh-CN.md"),
+    ("docs/tutorial/4-quest.md", "docs/tutorial/4-quest.zh-CN.md"),
+    ("docs/tutorial/5-duel.md", "docs/tutorial/5-duel.zh-CN.md"),
+    ("docs/tutorial/6-camp.md", "docs/tutorial/6-camp.zh-CN.md"),
+    ("docs/tutorial/7-tests.md", "docs/tutorial/7-tests.zh-CN.md"),
+    ("docs/tutorial/8-deploy.md", "docs/tutorial/8-deploy.zh-CN.md"),
     ("docs/concepts.md", "docs/concepts.zh-CN.md"),
 ];
 
