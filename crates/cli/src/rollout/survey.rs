@@ -161,6 +161,9 @@ fn cross_check(mut nodes: Vec<Node>) -> Vec<Node> {
             if node.status["disabled"] == true {
                 problem = Some(DRAINED.to_owned());
             }
+        } else if node.role == Role::Linkd && node.client_addr.is_empty() {
+            // A restarted service manager lists a node before its services, and the probe needs the address.
+            problem = Some("has not registered its client address".to_owned());
         } else if node.is_raft_member() {
             problem = raft_problem(node, &all);
         }
@@ -199,7 +202,8 @@ pub(super) mod tests {
     /// A ready node with these further fields in its status.
     pub fn node(name: &str, role: Role, mut status: Value) -> Node {
         (status["node"], status["role"]) = (json!(name), json!(role.as_str()));
-        Node::new("127.0.0.1:1", &Value::Null, Ok((status, true))).unwrap()
+        let node = Node::new("127.0.0.1:1", &Value::Null, Ok((status, true))).unwrap();
+        Node { client_addr: "127.0.0.1:2".to_owned(), ..node }
     }
 
     fn problems(nodes: Vec<Node>) -> Vec<String> {
@@ -219,6 +223,13 @@ pub(super) mod tests {
         let problems = problems(nodes);
         assert_eq!(problems[..4], ["", "", "", "is not connected to linkd-2"]);
         assert!(problems[4].starts_with("is drained"));
+    }
+
+    #[test]
+    fn linkd_is_ready_only_with_its_client_address() {
+        let listed = json!({ "node": "linkd-1", "role": "linkd", "services": [] });
+        let linkd = Node::new("127.0.0.1:1", &listed, Ok((json!({}), true))).unwrap();
+        assert_eq!(problems(vec![linkd]), ["has not registered its client address"]);
     }
 
     #[test]
