@@ -236,7 +236,7 @@ chapter("the tests, the simulation and the bots pass", async () => {
   const watch = async () => {
     await ann.waitForFunction(() => document.getElementById("camp")?.textContent?.includes("Player"), null, { timeout: 4 * PATIENCE });
     // The bots spread out for the picture.
-    await ann.waitForTimeout(4000);
+    await ann.waitForTimeout(1000);
     await picture("7-tests");
   };
   await Promise.all([reader.follow("Watch the bots"), watch()]);
