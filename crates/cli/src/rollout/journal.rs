@@ -29,6 +29,9 @@ pub struct Progress {
     /// Every node at the start, each with its ops address. All must be ready before a batch.
     pub cluster: BTreeMap<String, String>,
     pub batch: BTreeMap<String, Restarting>,
+    /// Whether the batch failed its observation, and has not been restarted since.
+    #[serde(default)]
+    pub has_failed: bool,
     pub done: BTreeSet<String>,
     pub skipped: BTreeSet<String>,
     /// Whether nodes may have been added to the first pool.

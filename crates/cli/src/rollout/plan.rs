@@ -52,8 +52,11 @@ impl Pool {
     pub fn estimate(&self, strategy: &Strategy, nodes: &[Node]) -> Option<Estimate> {
         let players: u64 = nodes.iter().filter(|node| self.admits(node)).map(|node| node.players).sum();
         let own = || nodes.iter().filter(|node| self.nodes.contains(&node.name));
-        let capacity: Option<u64> = own().map(|node| node.capacity).sum();
+        // A provider's capacity is 0 until its first load report. It then counts like the smallest.
+        let smallest = own().filter_map(|node| node.capacity).filter(|it| *it > 0).min().unwrap_or(0);
+        let capacity: Option<u64> = own().map(|node| Some(node.capacity?.max(smallest))).sum();
         let load = capacity.filter(|sum| *sum > 0).map(|capacity| 100.0 * players as f64 / capacity as f64);
+
         let admitted = nodes.iter().filter(|node| self.admits(node));
         let matches = matches::loads(strategy, admitted, |node| self.nodes.contains(&node.name));
         self.has_players().then(|| Estimate::new(strategy, own().count() as u32, load).with_matches(matches))
@@ -83,7 +86,12 @@ pub fn pools(scope: &Scope, nodes: &[Node]) -> Result<Vec<Pool>, Failed> {
     for role in ORDER.into_iter().filter(|role| scope.role.is_empty() || scope.role.contains(role)) {
         let mut groups = BTreeMap::<&str, BTreeSet<String>>::new();
         for node in nodes.iter().filter(|node| node.role == role) {
-            check_members(node, nodes)?;
+            if let Some(why) = missing_members(node, nodes) {
+                return Err(Failed::Usage(format!(
+                    "failed to plan the rollout: {why}; add the ops address of every service manager to --ops, \
+                     start a member that is down, or choose other roles with --role"
+                )));
+            }
             groups.entry(&node.group).or_default().insert(node.name.clone());
         }
         let role_name = role.service_name();
@@ -102,20 +110,12 @@ pub fn pools(scope: &Scope, nodes: &[Node]) -> Result<Vec<Pool>, Failed> {
     Ok(pools)
 }
 
-/// A Raft member may restart only if the state of all others is known.
-fn check_members(node: &Node, nodes: &[Node]) -> Result<(), Failed> {
+/// Describes the unknown members of a node's Raft group. A member may restart only if there are none.
+pub fn missing_members(node: &Node, nodes: &[Node]) -> Option<String> {
     let members = node.status["raft"]["members"].as_array().into_iter().flatten();
     let is_missing = |member: &&str| !nodes.iter().any(|node| node.name == *member);
     let missing: Vec<&str> = members.map(|member| text(member, "node")).filter(is_missing).collect();
-    if missing.is_empty() {
-        return Ok(());
-    }
-    Err(Failed::Usage(format!(
-        "failed to plan the rollout: the Raft group of {} also has {}; add the ops address of every service manager \
-         to --ops, start a member that is down, or choose other roles with --role",
-        node.name,
-        missing.join(", ")
-    )))
+    (!missing.is_empty()).then(|| format!("the Raft group of {} also has {}", node.name, missing.join(", ")))
 }
 
 /// Prints the plan, and fails if a pool's load does not fit.
@@ -202,6 +202,19 @@ mod tests {
         let nodes = ["a", "b", "c", "d", "added"].map(|name| node(name, Role::Linkd, json!({})));
         let done = BTreeSet::from(["a".to_owned()]);
         assert_eq!(names(&pool(&nodes[..4]).batches(&STRATEGY, &nodes, &done)), ["bc", "d"]);
+    }
+
+    #[test]
+    fn provider_without_a_load_report_adds_capacity() {
+        let estimate = |capacity| {
+            let nodes = [("a", 100), ("b", 200), ("c", capacity)].map(|(name, capacity)| Node {
+                capacity: Some(capacity),
+                ..node(name, Role::Provider, json!({ "online": 10 }))
+            });
+            pool(&nodes).estimate(&STRATEGY, &nodes)
+        };
+        assert_eq!(estimate(0), estimate(100));
+        assert_ne!(estimate(0), estimate(200));
     }
 
     #[test]

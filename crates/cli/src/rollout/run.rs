@@ -1,5 +1,6 @@
 //! The steps of a rollout: surge, restart a batch, wait for its nodes, probe.
 
+mod drain;
 mod surge;
 
 use std::collections::BTreeSet;
@@ -15,13 +16,11 @@ use tokio::time::{Instant, sleep};
 
 use super::RunOptions;
 use super::journal::{Journal, Progress, Restarting};
-use super::matches;
 use super::plan::{self, Pool};
 use super::shell::Job;
-use super::survey::{self, Node};
+use super::survey::{self, Node, POLL_INTERVAL, SETTLE_MAX};
 use crate::Failed;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause between two runs of the probe in one observation window.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -71,15 +70,48 @@ fn list<'a>(names: impl IntoIterator<Item = &'a String>, separator: &str) -> Str
 impl Rollout<'_> {
     async fn restart_all(&mut self) -> Result<()> {
         while let Some(pool) = self.progress.pools.first().cloned() {
-            self.finish_batch(&pool).await?;
+            self.resume_batch(&pool).await?;
             while self.begin_batch(&pool).await? {
-                self.finish_batch(&pool).await?;
+                let nodes = self.wait(|nodes| self.unready(nodes, |_| true)).await?;
+                self.finish_batch(&pool, &nodes).await?;
             }
             self.remove_surge(&pool).await?;
             self.progress.pools.remove(0);
             self.save()?;
         }
         Ok(())
+    }
+
+    /// Continues the batch of a paused rollout.
+    async fn resume_batch(&mut self, pool: &Pool) -> Result<()> {
+        let batch = self.progress.batch.clone();
+        if batch.is_empty() {
+            return Ok(());
+        }
+
+        // One failed query does not show that a node of the batch is down, and so needs no drain.
+        let settled_at = Instant::now() + SETTLE_MAX.min(self.options.timeout);
+        let is_awaited = |name: &str| !batch.contains_key(name) || Instant::now() < settled_at;
+        let nodes = match self.survey().await {
+            // A single service manager that is down has no list.
+            Err(_) if pool.role == Role::Directory.service_name() && pool.nodes.len() == 1 => Vec::new(),
+            _ => {
+                self.wait(|nodes| survey::warming(nodes).or_else(|| self.unready(nodes, is_awaited))).await?
+            }
+        };
+
+        let is_untouched = |node: &&Node| {
+            batch.get(&node.name).is_some_and(|old| old.instance == node.instance()) && node.problem.is_none()
+        };
+        if self.progress.has_failed {
+            // A supervisor may have started the faulty release again, so no present process counts as restarted.
+            self.record_batch(nodes.iter().filter(|node| batch.contains_key(&node.name)))?;
+        } else if nodes.iter().filter(is_untouched).count() == batch.len() {
+            // The load may have changed, so the batch needs its checks again.
+            self.progress.batch.clear();
+            return Ok(());
+        }
+        self.finish_batch(pool, &nodes).await
     }
 
     /// Records the next batch once the cluster can spare it. Returns false if the pool is finished.
@@ -104,6 +136,8 @@ impl Rollout<'_> {
         if let Some(leader) = batch.iter().find(|node| node.is_leader()) {
             self.transfer_leadership(leader, pool).await?;
         }
+
+        self.progress.has_failed = false;
         self.record_batch(batch.into_iter()).map(|()| true)
     }
 
@@ -116,20 +150,20 @@ impl Rollout<'_> {
     }
 
     /// Restarts the nodes of the recorded batch that are not running again, and observes them.
-    async fn finish_batch(&mut self, pool: &Pool) -> Result<()> {
+    async fn finish_batch(&mut self, pool: &Pool, nodes: &[Node]) -> Result<()> {
         let batch = self.progress.batch.clone();
-        if batch.is_empty() {
-            return Ok(());
-        }
-        // Time may have passed since the batch was recorded. A single service manager that is down has no list.
-        let nodes = match self.survey().await {
-            Err(_) if pool.role == Role::Directory.service_name() && pool.nodes.len() == 1 => Vec::new(),
-            _ => self.wait(|nodes| self.unready(nodes, |name| !batch.contains_key(name))).await?,
-        };
         let is_new = |node: &Node| batch.get(&node.name).is_some_and(|old| old.instance != node.instance());
         let is_back =
             |name: &str| nodes.iter().any(|node| node.name == name && is_new(node) && node.problem.is_none());
-        self.drain_matches(&nodes, |name| batch.contains_key(name) && !is_back(name)).await?;
+
+        let stopping: Vec<_> =
+            nodes.iter().filter(|node| batch.contains_key(&node.name) && !is_back(&node.name)).collect();
+        // A resumed rollout may have skipped a member.
+        if let Some(why) = stopping.iter().find_map(|node| plan::missing_members(node, nodes)) {
+            bail!("{why}; a Raft member cannot be skipped, so start it");
+        }
+        self.drain_matches(&stopping).await?;
+
         let mut jobs = Vec::new();
         for (name, node) in batch.iter().filter(|(name, _)| !is_back(name)) {
             self.report("restarting", [name], &format!("restarting {name}"));
@@ -148,19 +182,24 @@ impl Rollout<'_> {
             outcome = outcome.and(stopped.with_context(|| format!("--restart failed for {name}")));
         }
         outcome?;
+        self.progress.has_failed = false;
+        self.save()?;
+
         let is_old =
             |node: &&Node| batch.contains_key(&node.name) && !is_new(node) && !node.instance().is_empty();
         let old = |nodes: &[Node]| {
             nodes.iter().find(is_old).map(|node| format!("{} has not restarted; check --restart", node.name))
         };
         let nodes = self.wait(|nodes| old(nodes).or_else(|| self.unready(nodes, |_| true))).await?;
+
         let names = batch.into_keys().collect();
         if let Err(cause) = self.observe(&nodes, &names).await {
             // The next run restarts the batch again, with the release that the operator has corrected.
-            let nodes = self.survey().await.unwrap_or(nodes);
+            self.progress.has_failed = true;
             self.record_batch(nodes.iter().filter(|node| names.contains(&node.name)))?;
             return Err(cause);
         }
+
         self.progress.batch.clear();
         self.progress.done.extend(names);
         self.save()
@@ -177,51 +216,6 @@ impl Rollout<'_> {
             self.report("log_left", names, &text);
         }
         Ok(())
-    }
-
-    /// Has the selected providers hand their matches over, and waits for those that must finish instead. A stop would
-    /// release them, and without a host of their build they would be aborted.
-    async fn drain_matches(&self, nodes: &[Node], is_selected: impl Fn(&str) -> bool) -> Result<()> {
-        let RunOptions { scope, match_deadline, retire_old_version, .. } = self.options;
-        let is_host =
-            |node: &&Node| is_selected(&node.name) && !crate::matches::types(&node.status).is_empty();
-        if !nodes.iter().any(|node| is_host(&node)) {
-            return Ok(());
-        }
-        for node in nodes.iter().filter(is_host) {
-            let draining =
-                async { scope.credentials.connect(&node.ops).await?.evacuate(*match_deadline).await };
-            draining.await.with_context(|| format!("failed to drain {}", node.name))?;
-        }
-        let (end, mut reported) = (Instant::now() + *match_deadline, String::new());
-        loop {
-            let nodes = self.wait(|_| None).await?;
-            let remaining = |node: &Node| Some((node.name.clone(), matches::remaining(node, &nodes)?));
-            let Some((name, why)) = nodes.iter().filter(is_host).find_map(remaining) else {
-                for node in nodes.iter().filter(is_host).filter(|_| !*retire_old_version) {
-                    if let Some(builds) = matches::LastBuilds::of(node, &nodes) {
-                        builds
-                            .check_unloaded(&node.name, scope.credentials.connect(&node.ops).await?)
-                            .await?;
-                    }
-                }
-                return Ok(());
-            };
-            if why != reported {
-                self.report("draining", [&name], &why);
-            }
-            if Instant::now() >= end && *retire_old_version {
-                return Ok(());
-            } else if Instant::now() >= end {
-                let waited = humantime::format_duration(*match_deadline);
-                bail!(
-                    "after {waited}, {why}. It stays drained, and loads no unloaded match until an undrain; \
-                     --retire-old-version restarts it regardless"
-                );
-            }
-            reported = why;
-            sleep(POLL_INTERVAL).await;
-        }
     }
 
     /// Probes until the observation window is over. No node may fail or restart meanwhile.

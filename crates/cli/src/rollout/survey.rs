@@ -1,20 +1,29 @@
 //! Queries every node for its readiness, its load and its place in a Raft group.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use linkstead::program::Credentials;
 use net::hello::Role;
 use node::admin::AdminError;
 use serde_json::Value;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
 use super::Scope;
 use crate::Failed;
 use crate::operate::text;
 
+pub const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The time after which a node's problem is no longer taken for a late or lost report.
+pub const SETTLE_MAX: Duration = Duration::from_secs(3);
+/// A plan's longest wait for a service manager's warm-up.
+const WARMING_MAX: Duration = Duration::from_secs(60);
 /// Log entries by which a follower may lag, since under load it is never exactly level.
 const LAG_MAX: u64 = 1_000;
 const DRAINED: &str = "is drained or stopping; run `linkstead undrain`, or --skip it";
+const UNREGISTERED: &str =
+    "has not registered its client address; check its connection to the service manager";
 
 /// One node, as it reported itself.
 #[derive(Debug, Clone)]
@@ -85,9 +94,33 @@ impl Node {
 
 /// Returns the nodes for a new plan. A misspelt `--skip` must not restart the node that was meant.
 pub async fn first(scope: &Scope) -> Result<Vec<Node>, Failed> {
-    let nodes = query_all(scope, &[]).await.map_err(Failed::Unreachable)?;
-    scope.check_skipped(nodes.keys())?;
-    Ok(select(scope, nodes))
+    let began = Instant::now();
+    let mut settled_at = began + SETTLE_MAX;
+    loop {
+        let nodes = query_all(scope, &[]).await.map_err(Failed::Unreachable)?;
+        match warming(nodes.values()) {
+            Some(why) if began.elapsed() >= WARMING_MAX => {
+                return Err(Failed::Unreachable(format!("failed to plan the rollout: {why}")));
+            }
+            Some(_) => settled_at = Instant::now() + SETTLE_MAX,
+            None => {
+                scope.check_skipped(nodes.keys())?;
+                let nodes = select(scope, nodes);
+                if nodes.iter().all(|node| node.problem.is_none()) || Instant::now() >= settled_at {
+                    return Ok(nodes);
+                }
+            }
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Describes a service manager whose list may still lack running nodes.
+pub fn warming<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Option<String> {
+    // A former leader keeps the flag of its last term.
+    let mut serving = nodes.into_iter().filter(|node| node.is_leader() || !node.is_raft_member());
+    let node = serving.find(|node| node.status["warming"] == true)?;
+    Some(format!("{} is waiting for nodes to reconnect; retry after service_manager.warming", node.name))
 }
 
 /// Returns the nodes that are not skipped. `known` are further ops addresses that may serve the node list.
@@ -139,7 +172,9 @@ async fn topology(
 
 async fn query(credentials: &Credentials, ops: &str) -> Result<(Value, bool), AdminError> {
     let mut client = credentials.connect(ops).await?;
-    Ok((client.status().await?, client.is_ready().await?))
+    // In the other order, a node could count as ready with the incomplete status of its start.
+    let is_ready = client.is_ready().await?;
+    Ok((client.status().await?, is_ready))
 }
 
 /// Adds the facts about each node that only other nodes have.
@@ -151,19 +186,22 @@ fn cross_check(mut nodes: Vec<Node>) -> Vec<Node> {
         let mut problem = None;
         if node.role == Role::Provider {
             for linkd in &linkds {
-                match &linkd.status["providers"][&node.name] {
-                    Value::Null => problem = Some(format!("is not connected to {}", linkd.name)),
-                    seen => {
-                        (node.group, node.capacity) = (text(seen, "group").to_owned(), seen["max"].as_u64())
-                    }
+                let seen = &linkd.status["providers"][&node.name];
+                // A linkd's status dates from its last tick, which may precede the provider's announcement.
+                if text(seen, "group").is_empty() {
+                    problem = Some(format!("is not connected to {}", linkd.name));
+                    continue;
                 }
+
+                node.group = text(seen, "group").to_owned();
+                node.capacity = node.capacity.max(seen["max"].as_u64());
             }
             if node.status["disabled"] == true {
                 problem = Some(DRAINED.to_owned());
             }
         } else if node.role == Role::Linkd && node.client_addr.is_empty() {
             // A restarted service manager lists a node before its services, and the probe needs the address.
-            problem = Some("has not registered its client address".to_owned());
+            problem = Some(UNREGISTERED.to_owned());
         } else if node.is_raft_member() {
             problem = raft_problem(node, &all);
         }
@@ -213,9 +251,10 @@ pub(super) mod tests {
     #[test]
     fn provider_is_ready_only_at_every_linkd() {
         let linkd = |name, providers| node(name, Role::Linkd, json!({ "providers": providers }));
+        let seen = json!({ "group": "module/" });
         let nodes = vec![
-            linkd("linkd-1", json!({ "game-1": {}, "game-2": {}, "game-3": {} })),
-            linkd("linkd-2", json!({ "game-1": {}, "game-3": {} })),
+            linkd("linkd-1", json!({ "game-1": seen, "game-2": seen, "game-3": seen })),
+            linkd("linkd-2", json!({ "game-1": seen, "game-3": seen })),
             node("game-1", Role::Provider, json!({})),
             node("game-2", Role::Provider, json!({})),
             node("game-3", Role::Provider, json!({ "disabled": true })),
@@ -225,11 +264,19 @@ pub(super) mod tests {
         assert!(problems[4].starts_with("is drained"));
     }
 
+    /// Without its group, it would be missing from the capacity of its pool.
+    #[test]
+    fn provider_is_ready_only_after_its_announcement() {
+        let linkd = node("linkd-1", Role::Linkd, json!({ "providers": { "game-1": { "group": "" } } }));
+        let provider = node("game-1", Role::Provider, json!({}));
+        assert_eq!(problems(vec![linkd, provider]), ["", "is not connected to linkd-1"]);
+    }
+
     #[test]
     fn linkd_is_ready_only_with_its_client_address() {
         let listed = json!({ "node": "linkd-1", "role": "linkd", "services": [] });
         let linkd = Node::new("127.0.0.1:1", &listed, Ok((json!({}), true))).unwrap();
-        assert_eq!(problems(vec![linkd]), ["has not registered its client address"]);
+        assert_eq!(problems(vec![linkd]), [UNREGISTERED]);
     }
 
     #[test]

@@ -60,11 +60,26 @@ impl Cluster {
         specs.into_iter().for_each(|spec| cluster.launch(spec));
         cluster.nodes = cluster.nodes.into_iter().map(|(name, node)| (name, node.ready())).collect();
 
-        let (began, ops) = (std::time::Instant::now(), cluster.ops());
-        while let (1.., out, err) = output(&["rollout", "plan", "--ops", &ops, "--failures=0"]) {
+        cluster.until_ready();
+        cluster
+    }
+
+    fn plan(&self) -> (i32, String, String) {
+        output(&["rollout", "plan", "--ops", &self.ops(), "--failures=0"])
+    }
+
+    fn until_ready(&self) {
+        let began = std::time::Instant::now();
+        while let (1.., out, err) = self.plan() {
             assert!(began.elapsed() < crate::process::PATIENCE, "{out}{err}");
         }
-        cluster
+    }
+
+    /// Runs a rollout of one role that cannot restart a node. Returns its error.
+    fn rollout_without_restarts(&self, role: &str, args: &[&str]) -> String {
+        let state = format!("--state={}", self.dir.path().join(role).with_extension("json").display());
+        let command = ["rollout", "run", "--restart=false", "--probe=true", "--failures=0"];
+        output(&[&command[..], &["--ops", &self.ops(), "--role", role, &state], args].concat()).2
     }
 
     fn launch(&mut self, spec: Spec) {
@@ -177,9 +192,39 @@ fn ready_provider_that_hangs_pauses_the_rollout() {
         assert!(code == 2 && err.contains(cause), "{code}: {err}");
     }
 
+    // A supervisor starts the faulty release again.
+    cluster.restart("game-1");
+    cluster.until_ready();
+
     cluster.release = vec!["game.name=fixed"];
     let (orders, end) = cluster.rollout(&["--role=provider"], |_, _| {});
     assert_eq!(orders, ["restart game-1", "restart game-2"], "{end}");
+}
+
+#[test]
+fn resumed_batch_is_checked_again() {
+    let cluster = Cluster::start(3, 2);
+    for (role, change, cause) in [
+        ("provider", "--load=90", "the next batch of providers does not fit"),
+        ("global-cache", "--skip=gc-3", "also has gc-3; a Raft member cannot be skipped"),
+    ] {
+        let error = cluster.rollout_without_restarts(role, &[]);
+        assert!(error.contains("--restart failed"), "{error}");
+
+        let error = cluster.rollout_without_restarts(role, &[change]);
+        assert!(error.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn plan_waits_for_nodes_to_reconnect() {
+    let mut cluster = Cluster::start(1, 2);
+    cluster.restart("sm-1");
+    let manager = cluster.nodes.remove("sm-1").unwrap().ready();
+    cluster.nodes.insert("sm-1".into(), manager);
+
+    let (code, out, err) = cluster.plan();
+    assert!(code == 0 && out.contains("game-1, then game-2"), "{code}: {out}{err}");
 }
 
 /// Holds: G-29.

@@ -80,12 +80,16 @@ async fn drain_keeps_matches_unless_it_moves_them() {
     players.finish(&site, 2).await;
 }
 
-/// Runs a rollout, and restarts the providers as it orders. Returns its output.
-pub fn rollout(site: &mut Site, args: &[&str]) -> Vec<String> {
+fn start_rollout(site: &Site, args: &[&str]) -> Process {
     let mut command = linkstead(&["rollout", "run", "--ops", site.ops(), "--role=provider", "--failures=0"]);
     command.args(["--observe=0s", "--probe=true", "--restart=echo order $ROLLOUT_NODE"]);
     command.args(args).current_dir(site.dir.path());
-    let mut rollout = Process::spawn_with_log(command);
+    Process::spawn_with_log(command)
+}
+
+/// Runs a rollout, and restarts the providers as it orders. Returns its output.
+pub fn rollout(site: &mut Site, args: &[&str]) -> Vec<String> {
+    let mut rollout = start_rollout(site, args);
     tokio::task::block_in_place(|| {
         loop {
             let line = rollout.wait_for("");
@@ -139,6 +143,26 @@ async fn rollout_waits_for_a_match_of_the_old_build() {
     assert_prints(&site, &["undrain", "game-2"], 0, "game-2 is open");
     players.finish(&site, 1).await;
     assert_has(&rollout(&mut site, &[]), "the rollout has restarted 2 nodes");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rollout_does_not_take_a_silent_host_for_empty() {
+    let mut site = Site::shared(Kind::Postgres, &[]).await;
+    let players = Players::start(&site).await;
+    if site.owner(players.id).0 == "game-2" {
+        site.json(&["match", "handover", &players.id.to_string()]);
+    }
+    site.cluster.game = "game_next_build";
+    site.game("game-2").stop();
+    site.start("game-2");
+
+    let mut rollout = start_rollout(&site, &["--timeout=5s"]);
+    tokio::task::block_in_place(|| {
+        rollout.wait_for("game-1 has 1 match");
+        site.game("game-1").process.signal("STOP");
+        rollout.wait_for("the rollout is paused");
+    });
+    assert_has(&rollout.seen, "game-1 does not report its matches");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,0 +1,87 @@
+//! Empties the providers of a batch of their matches. A stop would release the matches, and without a host of their
+//! build they would be aborted.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, Result, bail};
+use tokio::time::{Instant, sleep};
+
+use super::Rollout;
+use crate::matches::types;
+use crate::rollout::survey::{Node, POLL_INTERVAL};
+use crate::rollout::{RunOptions, matches};
+
+impl Rollout<'_> {
+    /// Has these nodes hand their matches over, and waits for those that must finish instead.
+    pub(super) async fn drain_matches(&self, stopping: &[&Node]) -> Result<()> {
+        let RunOptions { scope, match_deadline, retire_old_version, .. } = self.options;
+        let mut hosts = BTreeSet::new();
+        for node in stopping.iter().filter(|node| is_host(node)) {
+            let draining =
+                async { scope.credentials.connect(&node.ops).await?.evacuate(*match_deadline).await };
+            draining.await.with_context(|| format!("failed to drain {}", node.name))?;
+            hosts.insert(node.name.clone());
+        }
+        if hosts.is_empty() {
+            return Ok(());
+        }
+
+        let nodes = self.wait_for_matches(&hosts).await?;
+        if *retire_old_version {
+            return Ok(());
+        }
+
+        for node in nodes.iter().filter(|node| hosts.contains(&node.name)) {
+            if let Some(builds) = matches::LastBuilds::of(node, &nodes) {
+                builds.check_unloaded(&node.name, scope.credentials.connect(&node.ops).await?).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the last survey.
+    async fn wait_for_matches(&self, hosts: &BTreeSet<String>) -> Result<Vec<Node>> {
+        let end = Instant::now() + self.options.match_deadline;
+        let is_staying = |name: &str| !self.progress.batch.contains_key(name);
+        let mut reported = String::new();
+        loop {
+            let nodes = self
+                .wait(|nodes| silent_host(hosts, nodes).or_else(|| self.unready(nodes, is_staying)))
+                .await?;
+            let remaining = |node: &Node| Some((node.name.clone(), matches::remaining(node, &nodes)?));
+            let Some((name, why)) =
+                nodes.iter().filter(|node| hosts.contains(&node.name)).find_map(remaining)
+            else {
+                return Ok(nodes);
+            };
+            if why != reported {
+                self.report("draining", [&name], &why);
+            }
+
+            let is_late = Instant::now() >= end;
+            if is_late && self.options.retire_old_version {
+                return Ok(nodes);
+            }
+            if is_late {
+                let waited = humantime::format_duration(self.options.match_deadline);
+                bail!(
+                    "after {waited}, {why}. It stays drained, and loads no unloaded match until an undrain; \
+                     --retire-old-version restarts it regardless"
+                );
+            }
+
+            reported = why;
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+fn is_host(node: &Node) -> bool {
+    !types(&node.status).is_empty()
+}
+
+/// Describes a host that is missing from a survey or did not respond. It may still have matches.
+fn silent_host(hosts: &BTreeSet<String>, nodes: &[Node]) -> Option<String> {
+    let name = hosts.iter().find(|name| !nodes.iter().any(|node| node.name == **name && is_host(node)))?;
+    Some(format!("{name} does not report its matches; resume when it responds or has exited"))
+}
