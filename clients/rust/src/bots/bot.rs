@@ -139,7 +139,7 @@ impl Bot {
         answer.map_err(|error| self.failed(rpc.name, error))
     }
 
-    fn failed(&mut self, step: &'static str, error: Error) -> Failure {
+    pub(super) fn failed(&mut self, step: &'static str, error: Error) -> Failure {
         let is_temporary = error.game_code().is_none() && error.retry() != Retry::Never;
         let failure = Failure::Request { step, error };
         if is_temporary {
