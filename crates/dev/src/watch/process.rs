@@ -154,21 +154,12 @@ impl Stderr {
         self.closed.cancel();
     }
 
-    fn handle_line(&self, mut line: &str) {
-        if let Some(path) = line.strip_prefix(DATA) {
-            *self.data.lock() = Some(Box::new(Files::new([path.into()])));
-            return;
-        }
-
-        for (report, step) in [(PREPARED, &self.prepared), (STARTED, &self.started)] {
-            // The game may have left a line unfinished.
-            let Some(before) = line.strip_suffix(report) else { continue };
-            step.cancel();
-            if before.is_empty() {
-                return;
-            }
-            line = before;
-        }
+    fn handle_line(&self, line: &str) {
+        let line = match self.take_report(line) {
+            Some("") => return,
+            Some(unfinished) => unfinished,
+            None => line,
+        };
 
         node::output::error_line(line);
         let mut lines = self.lines.lock();
@@ -176,5 +167,33 @@ impl Stderr {
             lines.pop_front();
         }
         lines.push_back(line.to_owned());
+    }
+
+    /// Records a report of the child. Returns the text before it, since the game may have left a line unfinished.
+    fn take_report<'a>(&self, line: &'a str) -> Option<&'a str> {
+        if let Some((before, path)) = line.split_once(DATA) {
+            *self.data.lock() = Some(Box::new(Files::new([path.into()])));
+            return Some(before);
+        }
+
+        let steps = [(PREPARED, &self.prepared), (STARTED, &self.started)];
+        steps.into_iter().find_map(|(report, step)| line.strip_suffix(report).inspect(|_| step.cancel()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reports_count_after_an_unfinished_line() {
+        let stderr = Stderr::default();
+        stderr.handle_line(&format!("loading{DATA}missing"));
+        stderr.handle_line(&format!("loaded{PREPARED}"));
+        stderr.handle_line(STARTED);
+
+        assert!(stderr.data.lock().is_some());
+        assert!(stderr.prepared.is_cancelled() && stderr.started.is_cancelled());
+        assert_eq!(*stderr.lines.lock(), ["loading", "loaded"]);
     }
 }
