@@ -168,6 +168,6 @@ fn check_goods(goods: &Reward, check: &mut Check<'_>) {
     goods.check(check, "goods");
 
     let items = goods.iter().filter(|it| kind(check.data(), &it.asset) == Some(AssetKind::Unique));
-    let fits = items.map(|it| it.amount).sum::<u64>() <= UNIQUE_ITEMS_MAX;
+    let fits = items.map(|it| it.amount).fold(0, u64::saturating_add) <= UNIQUE_ITEMS_MAX;
     check.require(fits, "goods", format_args!("list at most {UNIQUE_ITEMS_MAX} unique items"));
 }

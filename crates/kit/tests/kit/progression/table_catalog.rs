@@ -19,7 +19,7 @@ async fn start_with(
 ) -> Result<(Cluster, tempfile::TempDir)> {
     let dir = tempfile::tempdir()?;
     for (name, text) in [
-        ("assets.csv", "id,unique,tradable\ncoins,,\nsword,yes,yes"),
+        ("assets.csv", "id,unique,tradable\ncoins,,\nsword,yes,yes\naxe,yes,"),
         ("products.csv", &format!("id,goods,consumable,price,currency\npurse,coins:100,yes,{list_price}")),
         ("offers.csv", &format!("id,goods,price,limit,audience,from,until\n{offers}")),
     ] {
@@ -66,6 +66,7 @@ async fn mistake_in_an_offer_fails_the_start() {
         ("a,,coins:1,,,,", "at least one asset"),
         ("a,coins:1,sword:1,,,,", "only countable assets"),
         ("a,sword:17,coins:1,,,,", "at most 16 unique items"),
+        ("a,sword:18446744073709551615|axe:1,coins:1,,,,", "at most 16 unique items"),
         ("a,sword:1,,,,,", "needs a limit"),
         ("a,sword:1,coins:1,0,,,", "empty for no limit"),
         ("a,sword:1,coins:1,,whales,,", "segment"),
