@@ -153,7 +153,7 @@ pub(super) async fn reset(options: &Options) -> anyhow::Result<()> {
     let (mut views, _) = saturate(subscribing).await?;
 
     // The first reset that leaves 25 s for the progress and the baseline.
-    let due = UNIX_EPOCH + Duration::from_secs((UNIX_EPOCH.elapsed()?.as_secs() + 55) / 60 * 60 + 30);
+    let due = UNIX_EPOCH + Duration::from_secs((node::clock::unix_seconds() + 55) / 60 * 60 + 30);
     sleep_until(due - Duration::from_secs(25)).await;
     saturate(clients.iter().map(async |it| Ok(it.request(Adventure::FIGHT, true).await?))).await?;
     try_join_all(views.iter_mut().map(|view| view.wait_for(|page| page.quests[0].progress == 1))).await?;
@@ -175,7 +175,7 @@ pub(super) async fn reset(options: &Options) -> anyhow::Result<()> {
             anyhow::Ok((due.elapsed()?, view))
         })
     }));
-    ensure!(SystemTime::now() < due, "the preparation took until after the reset");
+    ensure!(wall_clock() < due, "the preparation took until after the reset");
 
     sleep_until(due).await;
     let (meanwhile, arrivals) = tokio::join!(live.run_for(RESET_WINDOW), arrivals);
@@ -209,8 +209,13 @@ pub(super) async fn reset(options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The provider resets its quests at a time of day.
+fn wall_clock() -> SystemTime {
+    UNIX_EPOCH + Duration::from_micros(node::clock::unix_micros())
+}
+
 async fn sleep_until(time: SystemTime) {
-    tokio::time::sleep(time.duration_since(SystemTime::now()).unwrap_or_default()).await;
+    tokio::time::sleep(time.duration_since(wall_clock()).unwrap_or_default()).await;
 }
 
 /// All quests use the three counters, and a third each is daily, weekly and permanent.
