@@ -80,6 +80,12 @@ build_programs() {
     cargo_linted build --profile test "${selection[@]}" --bins --examples
 }
 
+# The one optimised build, with the features of release.sh. Other features would compile the framework again.
+build_release() {
+    cargo build --release -p linkstead-cli -p linkstead-bench "$@" \
+        --features linkstead-bench/quic,linkstead-cli/mongodb,linkstead-cli/otlp,linkstead-cli/quic
+}
+
 # Lists the tests that are skipped without root, each with its reason. In CI a skip is a failure.
 list_skipped() {
     local suffix
@@ -395,9 +401,7 @@ release_lane() {
     selection=(--workspace "${bench_features[@]}")
     stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
         "${deploy_packages[@]}" "${browser_packages[@]}"
-    # The CLI has the features of release.sh.
-    stage build cargo build --release -p linkstead-cli -p linkstead-bench \
-        --features linkstead-bench/quic,linkstead-cli/mongodb,linkstead-cli/otlp,linkstead-cli/quic
+    stage build build_release
     stage up "$target/release/linkstead" up --base-port 0 --bots 200 --seconds 10 --json
     stage bench benchmarks
     stage callgrind "$target/release/linkstead-bench" txn --callgrind --json
@@ -432,16 +436,20 @@ rounds() {
         grep -q '^test result: ok. [1-9]' "$logs/rounds"
 }
 
+release_bench() {
+    build_release -q && "$target/release/linkstead-bench" "$@"
+}
+
 # Half an hour of transfers between two million accounts. Fails if the provider's memory misses a target.
 soak() {
-    cargo run -q --release -- bench memory --workload redb --accounts 2000000 --seconds 1800 --json |
+    release_bench memory --workload redb --accounts 2000000 --seconds 1800 --json |
         tee "$logs/soak" && ! grep -q '"met":false' "$logs/soak"
 }
 
 # The example games' bots in a whole simulated cluster, with faults.
 simulate() {
     local game status=0
-    cargo build -q --release -p bazaar -p cards -p skirmish -p village || return
+    build_release -q -p bazaar -p cards -p skirmish -p village || return
     for game in bazaar cards skirmish village; do
         "$target/release/$game" simulate --seeds "${LINKSTEAD_SIMULATE_SEEDS:-0..2000}" --keep-going || status=1
         "$target/release/$game" simulate --seeds 0..100 --twice || status=1
@@ -466,7 +474,7 @@ long_lane() {
     stage simulate simulate
     # Not through nextest, which ends a test after five minutes.
     LINKSTEAD_CONTROL_SEEDS=0..500 stage control rounds 1 calls_run_once_and_ownership
-    stage failover cargo run -q --release -- bench failover --rounds 50
+    stage failover release_bench failover --rounds 50
     stage soak soak
     stage fuzz "$target/debug/fuzz" --seconds 20
     stage mutants tests/scripts/mutants.sh
