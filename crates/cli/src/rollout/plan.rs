@@ -43,6 +43,10 @@ impl Pool {
         [Role::Linkd, Role::Provider].iter().any(|role| role.service_name() == self.role)
     }
 
+    pub fn is_raft_group(&self) -> bool {
+        !self.has_players() && !self.group.is_empty()
+    }
+
     /// Returns whether a node has its role and group, even if it joined after the plan.
     pub fn admits(&self, node: &Node) -> bool {
         node.role.service_name() == self.role && node.group == self.group
@@ -86,12 +90,7 @@ pub fn pools(scope: &Scope, nodes: &[Node]) -> Result<Vec<Pool>, Failed> {
     for role in ORDER.into_iter().filter(|role| scope.role.is_empty() || scope.role.contains(role)) {
         let mut groups = BTreeMap::<&str, BTreeSet<String>>::new();
         for node in nodes.iter().filter(|node| node.role == role) {
-            if let Some(why) = missing_members(node, nodes) {
-                return Err(Failed::Usage(format!(
-                    "failed to plan the rollout: {why}; add the ops address of every service manager to --ops, \
-                     start a member that is down, or choose other roles with --role"
-                )));
-            }
+            check_members(node, nodes)?;
             groups.entry(&node.group).or_default().insert(node.name.clone());
         }
         let role_name = role.service_name();
@@ -110,12 +109,20 @@ pub fn pools(scope: &Scope, nodes: &[Node]) -> Result<Vec<Pool>, Failed> {
     Ok(pools)
 }
 
-/// Describes the unknown members of a node's Raft group. A member may restart only if there are none.
-pub fn missing_members(node: &Node, nodes: &[Node]) -> Option<String> {
+/// A Raft member may restart only if the state of all others is known.
+fn check_members(node: &Node, nodes: &[Node]) -> Result<(), Failed> {
     let members = node.status["raft"]["members"].as_array().into_iter().flatten();
     let is_missing = |member: &&str| !nodes.iter().any(|node| node.name == *member);
     let missing: Vec<&str> = members.map(|member| text(member, "node")).filter(is_missing).collect();
-    (!missing.is_empty()).then(|| format!("the Raft group of {} also has {}", node.name, missing.join(", ")))
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(Failed::Usage(format!(
+        "failed to plan the rollout: the Raft group of {} also has {}; add the ops address of every service manager \
+         to --ops, start a member that is down, or choose other roles with --role",
+        node.name,
+        missing.join(", ")
+    )))
 }
 
 /// Prints the plan, and fails if a pool's load does not fit.

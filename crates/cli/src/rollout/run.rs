@@ -89,29 +89,40 @@ impl Rollout<'_> {
             return Ok(());
         }
 
-        // One failed query does not show that a node of the batch is down, and so needs no drain.
-        let settled_at = Instant::now() + SETTLE_MAX.min(self.options.timeout);
-        let is_awaited = |name: &str| !batch.contains_key(name) || Instant::now() < settled_at;
-        let nodes = match self.survey().await {
-            // A single service manager that is down has no list.
-            Err(_) if pool.role == Role::Directory.service_name() && pool.nodes.len() == 1 => Vec::new(),
-            _ => {
-                self.wait(|nodes| survey::warming(nodes).or_else(|| self.unready(nodes, is_awaited))).await?
-            }
-        };
+        let has_replied = |node: &&Node| batch.contains_key(&node.name) && !node.status.is_null();
+        let mut nodes = self.wait_for_others(pool).await?;
+        if nodes.iter().filter(has_replied).count() < batch.len() {
+            // One failed query does not show that a node is down, and so needs no drain.
+            sleep(SETTLE_MAX).await;
+            nodes = self.wait_for_others(pool).await?;
+        }
 
         let is_untouched = |node: &&Node| {
             batch.get(&node.name).is_some_and(|old| old.instance == node.instance()) && node.problem.is_none()
         };
         if self.progress.has_failed {
             // A supervisor may have started the faulty release again, so no present process counts as restarted.
-            self.record_batch(nodes.iter().filter(|node| batch.contains_key(&node.name)))?;
+            self.record_batch(nodes.iter().filter(has_replied))?;
         } else if nodes.iter().filter(is_untouched).count() == batch.len() {
             // The load may have changed, so the batch needs its checks again.
             self.progress.batch.clear();
             return Ok(());
         }
         self.finish_batch(pool, &nodes).await
+    }
+
+    /// Waits until the node list is complete and the nodes outside the batch are ready.
+    async fn wait_for_others(&self, pool: &Pool) -> Result<Vec<Node>> {
+        // A single service manager that is down has no list.
+        if pool.role == Role::Directory.service_name()
+            && pool.nodes.len() == 1
+            && self.survey().await.is_err()
+        {
+            return Ok(Vec::new());
+        }
+
+        let is_other = |name: &str| !self.progress.batch.contains_key(name);
+        self.wait(|nodes| survey::warming(nodes).or_else(|| self.unready(nodes, is_other))).await
     }
 
     /// Records the next batch once the cluster can spare it. Returns false if the pool is finished.
@@ -158,10 +169,6 @@ impl Rollout<'_> {
 
         let stopping: Vec<_> =
             nodes.iter().filter(|node| batch.contains_key(&node.name) && !is_back(&node.name)).collect();
-        // A resumed rollout may have skipped a member.
-        if let Some(why) = stopping.iter().find_map(|node| plan::missing_members(node, nodes)) {
-            bail!("{why}; a Raft member cannot be skipped, so start it");
-        }
         self.drain_matches(&stopping).await?;
 
         let mut jobs = Vec::new();
@@ -318,6 +325,15 @@ impl Rollout<'_> {
                 self.options.state.display()
             )));
         }
+
+        let is_member =
+            |name: &&str| pools.iter().any(|pool| pool.is_raft_group() && pool.nodes.contains(*name));
+        if let Some(name) = scope.skipped().find(is_member) {
+            return Err(Failed::Usage(format!(
+                "--skip: without {name}, a restart could cost its Raft group the majority; start it instead"
+            )));
+        }
+
         scope.check_skipped(cluster.keys().chain(skipped))
     }
 

@@ -119,7 +119,7 @@ pub async fn first(scope: &Scope) -> Result<Vec<Node>, Failed> {
 pub fn warming<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Option<String> {
     // A former leader keeps the flag of its last term.
     let mut serving = nodes.into_iter().filter(|node| node.is_leader() || !node.is_raft_member());
-    let node = serving.find(|node| node.status["warming"] == true)?;
+    let node = serving.find(|node| node.role == Role::Directory && node.status["warming"] == true)?;
     Some(format!("{} is waiting for nodes to reconnect; retry after service_manager.warming", node.name))
 }
 

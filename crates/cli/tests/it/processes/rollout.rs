@@ -206,7 +206,7 @@ fn resumed_batch_is_checked_again() {
     let cluster = Cluster::start(3, 2);
     for (role, change, cause) in [
         ("provider", "--load=90", "the next batch of providers does not fit"),
-        ("global-cache", "--skip=gc-3", "also has gc-3; a Raft member cannot be skipped"),
+        ("global-cache", "--skip=gc-3", "--skip: without gc-3"),
     ] {
         let error = cluster.rollout_without_restarts(role, &[]);
         assert!(error.contains("--restart failed"), "{error}");
@@ -225,6 +225,10 @@ fn plan_waits_for_nodes_to_reconnect() {
 
     let (code, out, err) = cluster.plan();
     assert!(code == 0 && out.contains("game-1, then game-2"), "{code}: {out}{err}");
+
+    // The nodes may have been quick this time.
+    let (_, out, _) = output(&["status", "--json", "--ops", &cluster.ops()]);
+    assert_eq!(serde_json::from_str::<Value>(&out).unwrap()["sm-1"]["warming"], false, "{out}");
 }
 
 /// Holds: G-29.

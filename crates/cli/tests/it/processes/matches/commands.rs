@@ -155,6 +155,7 @@ async fn rollout_does_not_take_a_silent_host_for_empty() {
     site.cluster.game = "game_next_build";
     site.game("game-2").stop();
     site.start("game-2");
+    site.until_connected().await;
 
     let mut rollout = start_rollout(&site, &["--timeout=5s"]);
     tokio::task::block_in_place(|| {
