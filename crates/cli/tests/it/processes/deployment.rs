@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use base::Retry;
 use bazaar::Bank;
@@ -10,6 +11,7 @@ use client::{Client, Error, Options};
 use servers::Poll;
 pub use servers::cluster::Node;
 use servers::cluster::{Layout, Member, Role, Spec};
+use servers::mongodb::Fault;
 
 use super::world::game;
 use crate::process::{PATIENCE, free_addr, linkstead};
@@ -132,4 +134,13 @@ pub async fn open_with_retry(client: &Client) -> bool {
 /// A storage outage is reported as EXCEPTION.
 pub fn is_temporary(error: &Error) -> bool {
     error.retry() != Retry::Never || error.to_string().contains("EXCEPTION")
+}
+
+/// Returns the time limit for progress after a fault of MongoDB.
+pub fn patience_after(fault: Fault) -> Duration {
+    match fault {
+        // A commit may wait for the frozen primary's vote until `transactionLifetimeLimitSeconds`, and keeps its locks.
+        Fault::FreezeShardPrimary => PATIENCE + Duration::from_secs(60),
+        _ => PATIENCE,
+    }
 }

@@ -23,7 +23,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use wire::Rpc;
 
-use super::deployment::{Deployment, Node, is_temporary};
+use super::deployment::{Deployment, Node, is_temporary, patience_after};
 use crate::process::{PATIENCE, output};
 
 /// Pairs of accounts that send each other parcels.
@@ -108,13 +108,17 @@ struct Progress {
 
 impl Progress {
     async fn wait_for_more(&self, parcels: u64) {
+        self.wait_within(parcels, PATIENCE).await;
+    }
+
+    async fn wait_within(&self, parcels: u64, limit: Duration) {
         let enough = self.ended.load(Ordering::SeqCst) + parcels;
         let ended = async {
             while self.ended.load(Ordering::SeqCst) < enough {
                 self.more.notified().await;
             }
         };
-        tokio::time::timeout(PATIENCE, ended).await.expect("parcels end no more");
+        tokio::time::timeout(limit, ended).await.expect("parcels end no more");
     }
 }
 
@@ -293,7 +297,7 @@ async fn parcels_survive_cluster_faults_needs_mongodb() {
         progress.wait_for_more(20).await;
         println!("{fault:?}");
         cluster.inject(fault, "bazaar").unwrap();
-        progress.wait_for_more(20).await;
+        progress.wait_within(20, patience_after(fault)).await;
         cluster.heal().unwrap();
     }
     check_pairs(market, &progress, playing).await;

@@ -10,6 +10,7 @@ use skirmish::Skirmish;
 use super::checker::assert_detects_forgeries;
 use super::players::Players;
 use super::site::{POLL, SHORT_LEASE, Site};
+use crate::processes::deployment::patience_after;
 
 async fn other_provider_takes_over(kind: Kind, settings: &[&str]) {
     let mut site = Site::shared(kind, settings).await;
@@ -127,6 +128,7 @@ async fn match_survives_cluster_faults_needs_mongodb() {
     for fault in Fault::ALL {
         println!("{fault:?}");
         cluster.inject(fault, "skirmish").unwrap();
+        players.patience = patience_after(fault);
         players.play_on().await;
         cluster.heal().unwrap();
         players.play_on().await;

@@ -5,6 +5,7 @@
 //! hit of seat 0 is the kill that ends the match.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::Client;
 use client::arena::MatchClient;
@@ -37,6 +38,8 @@ pub struct Players {
     pub id: u64,
     /// The connections and match clients of the idle seats.
     pub idlers: Vec<(Client, MatchClient)>,
+    /// The time limit of each wait for inputs.
+    pub patience: Duration,
     shared: Arc<Mutex<Shared>>,
     tasks: JoinSet<()>,
 }
@@ -83,7 +86,7 @@ impl Players {
                 false => idlers.push((client, game)),
             }
         }
-        let mut players = Self { id, idlers, shared, tasks };
+        let mut players = Self { id, idlers, patience: PATIENCE, shared, tasks };
         players.play_on().await;
         players
     }
@@ -108,7 +111,7 @@ impl Players {
             self.tasks.try_join_next().transpose().unwrap();
             holds(&self.shared.lock()).then_some(())
         };
-        POLL.until(what, probe).await;
+        POLL.within(self.patience).until(what, probe).await;
     }
 
     /// Plays to the end and checks the match. It must have had at least this many owners.
