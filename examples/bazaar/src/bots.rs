@@ -137,6 +137,7 @@ impl Trader {
             .own
             .offers
             .keys()
+            .chain(expected.own.selling.keys())
             .filter(|number| ledger.is_sold(&(me.to_owned(), **number)))
             .copied()
             .collect();
@@ -170,6 +171,7 @@ impl Trader {
         let own = Own::new(now.coins, before, self.ledger.lock().earned(me));
         let was = std::mem::replace(&mut expected.own, own);
         (expected.own.items, expected.own.offers, expected.coins) = (was.items, was.offers, now.coins);
+        expected.own.selling = was.selling;
         let grants = (now.granted, now.confiscated);
         Ok(std::mem::replace(&mut expected.grants, grants) != grants)
     }
@@ -230,7 +232,7 @@ impl Trader {
         kind: &str,
     ) -> Result<(), Failure> {
         let has = expected.own.items.get(kind).copied().unwrap_or_default();
-        if has == 0 || expected.own.offers.len() >= OFFERS_MAX {
+        if has == 0 || expected.own.offers.len() + expected.own.selling.len() >= OFFERS_MAX {
             return Ok(());
         }
         let count = 1 + bot.random.below(has.min(3));
@@ -292,7 +294,7 @@ impl Trader {
             Err(refused) => {
                 let sold = self.ledger.lock().may_be_sold(&(me.to_owned(), number));
                 bot.check(sold, format!("offer {number} disappeared without a purchase"))?;
-                expected.own.offers.remove(&number);
+                expected.own.selling.extend(expected.own.offers.remove_entry(&number));
                 expect_code(bot, &refused, Refusal::NoSuchOffer)
             }
         }

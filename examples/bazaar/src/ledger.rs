@@ -90,6 +90,8 @@ pub struct Own {
     pub items: BTreeMap<String, u64>,
     /// Open offers by number: kind and count.
     pub offers: BTreeMap<u64, (String, u64)>,
+    /// Offers that a response showed as sold. Until the buyer is acknowledged, a crash may undo the sale.
+    pub selling: BTreeMap<u64, (String, u64)>,
 }
 
 impl Own {
@@ -133,10 +135,14 @@ impl Own {
     /// Returns whether `open` is a possible list of open offers, and drops the sold ones. `sold` holds the
     /// offers known to be sold before the request.
     pub fn see_offers(&mut self, me: &str, open: &[u64], sold: &BTreeSet<u64>, ledger: &Ledger) -> bool {
+        self.offers.extend(self.selling.extract_if(.., |id, _| open.contains(id)));
+
         let known = open.iter().all(|id| self.offers.contains_key(id) && !sold.contains(id));
         let gone = self.offers.keys().filter(|id| !open.contains(id)).copied().collect::<Vec<_>>();
         let explained = gone.iter().all(|id| ledger.may_be_sold(&(me.to_owned(), *id)));
-        self.offers.retain(|id, _| open.contains(id));
+
+        self.selling.extend(self.offers.extract_if(.., |id, _| !open.contains(id)));
+        self.selling.retain(|id, _| !sold.contains(id));
         known && explained
     }
 }
@@ -188,6 +194,19 @@ mod tests {
         ledger.try_sale(&two);
         assert!(ledger.may_be_sold(&two) && ledger.settle_sale(&two, Came::Nothing));
         assert!(!ledger.may_be_sold(&two) && !ledger.is_sold(&two) && ledger.is_sold(&one));
+    }
+
+    #[test]
+    fn only_an_unacknowledged_sale_may_be_undone() {
+        let mut ledger = Ledger::default();
+        let mut own = Own { offers: [(1, ("rug".to_owned(), 1))].into(), ..Own::default() };
+        let none = BTreeSet::new();
+        ledger.try_sale(&("ann".to_owned(), 1));
+        assert!(own.see_offers("ann", &[], &none, &ledger));
+
+        assert!(own.clone().see_offers("ann", &[1], &none, &ledger));
+        assert!(!own.clone().see_offers("ann", &[1], &[1].into(), &ledger));
+        assert!(own.see_offers("ann", &[], &[1].into(), &ledger) && own.selling.is_empty());
     }
 
     #[test]
