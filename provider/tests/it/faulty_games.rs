@@ -3,9 +3,11 @@
 #![allow(clippy::unwrap_used)]
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use linkstead::arena::{Arena, Context, Hooks, Match, MatchRequest, Rejection, Seat, View};
 use linkstead::client::Rpc;
+use linkstead::client::arena::{MatchError, Refusal};
 use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::prelude::*;
 use linkstead::testing::Cluster;
@@ -17,6 +19,7 @@ enum Mistake {
     WrongReplyType,
     RulesReadAStatic,
     ResultHookFails,
+    MatchUnreachable,
 }
 
 /// A match that ends by itself after ten ticks.
@@ -112,6 +115,12 @@ impl Scenario for Racer {
             bot.request(as_text, ()).await?;
         }
 
+        if self.0 == Mistake::MatchUnreachable {
+            let last = Box::new(MatchError::Refused(Refusal::NoMatch));
+            let error = MatchError::Unreachable { after: Duration::from_secs(1), last };
+            _ = bot.match_step("join the race", async { Err::<(), _>(error) }).await;
+        }
+
         bot.request(Track::RACE, ()).await?;
         bot.think().await;
         if self.0 == Mistake::None {
@@ -156,6 +165,12 @@ fn stale_view_is_found() {
 #[test]
 fn undecodable_reply_is_no_outage() {
     assert_found(Mistake::WrongReplyType, "failed to decode the reply of Track.race");
+}
+
+/// The scenario ignores the error, and completes its rounds.
+#[test]
+fn match_that_stays_unreachable_is_found() {
+    assert_found(Mistake::MatchUnreachable, "join the race");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use skirmish::Skirmish;
 use super::checker::assert_detects_forgeries;
 use super::players::Players;
 use super::site::{POLL, SHORT_LEASE, Site};
+use crate::process::PATIENCE;
 use crate::processes::deployment::patience_after;
 
 async fn other_provider_takes_over(kind: Kind, settings: &[&str]) {
@@ -130,7 +131,9 @@ async fn match_survives_cluster_faults_needs_mongodb() {
         cluster.inject(fault, "skirmish").unwrap();
         players.patience = patience_after(fault);
         players.play_on().await;
+
         cluster.heal().unwrap();
+        players.patience = PATIENCE;
         players.play_on().await;
     }
     players.finish(&site, 1).await;
