@@ -71,8 +71,7 @@ impl Rollout<'_> {
     async fn restart_all(&mut self) -> Result<()> {
         while let Some(pool) = self.progress.pools.first().cloned() {
             self.resume_batch(&pool).await?;
-            while self.begin_batch(&pool).await? {
-                let nodes = self.wait(|nodes| self.unready(nodes, |_| true)).await?;
+            while let Some(nodes) = self.begin_batch(&pool).await? {
                 self.finish_batch(&pool, &nodes).await?;
             }
             self.remove_surge(&pool).await?;
@@ -97,16 +96,22 @@ impl Rollout<'_> {
             nodes = self.wait_for_others(pool).await?;
         }
 
-        let is_untouched = |node: &&Node| {
-            batch.get(&node.name).is_some_and(|old| old.instance == node.instance()) && node.problem.is_none()
-        };
+        let is_old = |node: &&Node| batch[&node.name].instance == node.instance();
+        let old: Vec<_> = nodes.iter().filter(has_replied).filter(is_old).collect();
         if self.progress.has_failed {
             // A supervisor may have started the faulty release again, so no present process counts as restarted.
             self.record_batch(nodes.iter().filter(has_replied))?;
-        } else if nodes.iter().filter(is_untouched).count() == batch.len() {
+        } else if old.len() == batch.len() {
             // The load may have changed, so the batch needs its checks again.
-            self.progress.batch.clear();
-            return Ok(());
+            if old.iter().all(|node| node.problem.is_none()) {
+                self.progress.batch.clear();
+                return Ok(());
+            }
+
+            // A drained node keeps its players. A provider that no linkd reaches has none, and no known capacity.
+            if old.iter().all(|node| pool.admits(node)) {
+                self.check_capacity(pool, &nodes)?;
+            }
         }
         self.finish_batch(pool, &nodes).await
     }
@@ -121,21 +126,22 @@ impl Rollout<'_> {
             return Ok(Vec::new());
         }
 
-        let is_other = |name: &str| !self.progress.batch.contains_key(name);
-        self.wait(|nodes| survey::warming(nodes).or_else(|| self.unready(nodes, is_other))).await
+        self.wait(|nodes| survey::warming(nodes).or_else(|| self.unready_outside_batch(nodes))).await
     }
 
-    /// Records the next batch once the cluster can spare it. Returns false if the pool is finished.
-    async fn begin_batch(&mut self, pool: &Pool) -> Result<bool> {
+    /// Records the next batch once the cluster can spare it. Returns the survey that it was recorded from, or `None`
+    /// if the pool is finished. In a later survey, a node that has crashed would count as restarted.
+    async fn begin_batch(&mut self, pool: &Pool) -> Result<Option<Vec<Node>>> {
         if pool.nodes.is_subset(&self.progress.done) {
-            return Ok(false);
+            return Ok(None);
         }
-        let nodes = self.add_surge(pool).await?;
-        let (strategy, done) = (&self.options.scope.strategy, &self.progress.done);
-        if let Some(Err(why)) = pool.estimate(strategy, &nodes).map(|estimate| estimate.verdict()) {
-            bail!("the next batch of {pool} does not fit: {why}");
-        }
-        let Some(batch) = pool.batches(strategy, &nodes, done).into_iter().next() else { return Ok(false) };
+
+        let mut nodes = self.add_surge(pool).await?;
+        self.check_capacity(pool, &nodes)?;
+
+        let strategy = &self.options.scope.strategy;
+        let done = &self.progress.done;
+        let Some(batch) = pool.batches(strategy, &nodes, done).into_iter().next() else { return Ok(None) };
         if let Some(major) = plan::stranded_version(pool, &batch, &nodes, done)
             && !self.options.retire_old_version
         {
@@ -144,12 +150,21 @@ impl Rollout<'_> {
                  have left, or add --retire-old-version"
             );
         }
+
+        let names: BTreeSet<_> = batch.iter().map(|node| node.name.clone()).collect();
         if let Some(leader) = batch.iter().find(|node| node.is_leader()) {
             self.transfer_leadership(leader, pool).await?;
+            nodes = self.wait(|nodes| self.unready(nodes, |_| true)).await?;
         }
 
         self.progress.has_failed = false;
-        self.record_batch(batch.into_iter()).map(|()| true)
+        self.record_batch(nodes.iter().filter(|node| names.contains(&node.name)))?;
+        Ok(Some(nodes))
+    }
+
+    fn check_capacity(&self, pool: &Pool, nodes: &[Node]) -> Result<()> {
+        let Some(estimate) = pool.estimate(&self.options.scope.strategy, nodes) else { return Ok(()) };
+        estimate.verdict().map_err(|why| anyhow!("the next batch of {pool} does not fit: {why}"))
     }
 
     fn record_batch<'a>(&mut self, nodes: impl Iterator<Item = &'a Node>) -> Result<()> {
@@ -291,6 +306,10 @@ impl Rollout<'_> {
         }
         let mut selected = nodes.iter().filter(|node| is_selected(&node.name));
         selected.find_map(|node| Some(format!("{} {}", node.name, node.problem.as_ref()?)))
+    }
+
+    fn unready_outside_batch(&self, nodes: &[Node]) -> Option<String> {
+        self.unready(nodes, |name| !self.progress.batch.contains_key(name))
     }
 
     /// Polls the nodes until `obstacle` finds none.

@@ -276,7 +276,10 @@ pub(super) mod tests {
     fn linkd_is_ready_only_with_its_client_address() {
         let listed = json!({ "node": "linkd-1", "role": "linkd", "services": [] });
         let linkd = Node::new("127.0.0.1:1", &listed, Ok((json!({}), true))).unwrap();
-        assert_eq!(problems(vec![linkd]), [UNREGISTERED]);
+        assert_eq!(
+            problems(vec![linkd]),
+            ["has not registered its client address; check its connection to the service manager"]
+        );
     }
 
     #[test]

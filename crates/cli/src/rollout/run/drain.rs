@@ -42,11 +42,10 @@ impl Rollout<'_> {
     /// Returns the last survey.
     async fn wait_for_matches(&self, hosts: &BTreeSet<String>) -> Result<Vec<Node>> {
         let end = Instant::now() + self.options.match_deadline;
-        let is_staying = |name: &str| !self.progress.batch.contains_key(name);
         let mut reported = String::new();
         loop {
             let nodes = self
-                .wait(|nodes| silent_host(hosts, nodes).or_else(|| self.unready(nodes, is_staying)))
+                .wait(|nodes| silent_host(hosts, nodes).or_else(|| self.unready_outside_batch(nodes)))
                 .await?;
             let remaining = |node: &Node| Some((node.name.clone(), matches::remaining(node, &nodes)?));
             let Some((name, why)) =

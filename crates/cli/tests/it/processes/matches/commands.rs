@@ -139,6 +139,10 @@ async fn rollout_waits_for_a_match_of_the_old_build() {
         "paused: after 1s, game-2 has 1 match of Skirmish; no other provider runs their build",
     );
 
+    // The drained provider still has players, so its restart must fit.
+    let lines = rollout(&mut site, &["--match-deadline=1s", "--load=90"]);
+    assert_has(&lines, "does not fit: the remaining nodes would be at 360 %");
+
     // The other build has no lobby, and the checker needs one.
     assert_prints(&site, &["undrain", "game-2"], 0, "game-2 is open");
     players.finish(&site, 1).await;
