@@ -7,7 +7,12 @@ cd "$(dirname "$0")/../.."
 repository=$PWD
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")/install"
 crates=${target%/*}/dist/crates
-[[ -d $crates ]] || { echo "$crates is missing; run the stage \`dist\` first" >&2 && exit 1; }
+packaged=$(tar -xzOf "$crates"/linkstead-cli-[0-9]*.crate --wildcards '*/.cargo_vcs_info.json') || true
+if [[ $packaged != *"$(git rev-parse HEAD)"* ]]; then
+    echo "$crates lacks the crates of this commit; run the stage \`dist\` first" >&2
+    exit 1
+fi
+
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0
@@ -24,7 +29,7 @@ play() {
 }
 
 echo "--- cargo install --git"
-cargo install --debug --root from-git --git "file://$repository" linkstead-cli
+cargo install --locked --debug --root from-git --git "file://$repository" linkstead-cli
 play from-git
 from-git/bin/linkstead new my-game
 grep -F "git = \"file://$repository\", rev = " my-game/Cargo.toml
