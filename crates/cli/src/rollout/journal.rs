@@ -29,6 +29,9 @@ pub struct Progress {
     /// Every node at the start, each with its ops address. All must be ready before a batch.
     pub cluster: BTreeMap<String, String>,
     pub batch: BTreeMap<String, Restarting>,
+    /// Whether `--restart` has yet to run for the batch.
+    #[serde(default)]
+    pub is_pending: bool,
     /// Whether the batch failed its observation, and has not been restarted since.
     #[serde(default)]
     pub has_failed: bool,

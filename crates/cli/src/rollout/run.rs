@@ -83,25 +83,28 @@ impl Rollout<'_> {
 
     /// Continues the batch of a paused rollout.
     async fn resume_batch(&mut self, pool: &Pool) -> Result<()> {
-        let batch = self.progress.batch.clone();
+        let batch: BTreeSet<_> = self.progress.batch.keys().cloned().collect();
         if batch.is_empty() {
             return Ok(());
         }
 
-        let has_replied = |node: &&Node| batch.contains_key(&node.name) && !node.status.is_null();
+        let has_replied = |node: &&Node| batch.contains(&node.name) && !node.status.is_null();
         let mut nodes = self.wait_for_others(pool).await?;
         if nodes.iter().filter(has_replied).count() < batch.len() {
             // One failed query does not show that a node is down, and so needs no drain.
             sleep(SETTLE_MAX).await;
             nodes = self.wait_for_others(pool).await?;
+            self.check_unlisted(&nodes).await?;
         }
 
-        let is_old = |node: &&Node| batch[&node.name].instance == node.instance();
-        let old: Vec<_> = nodes.iter().filter(has_replied).filter(is_old).collect();
-        if self.progress.has_failed {
-            // A supervisor may have started the faulty release again, so no present process counts as restarted.
+        if self.progress.is_pending || self.progress.has_failed {
+            // A supervisor may have started the old or faulty release again, which does not count as the restart.
             self.record_batch(nodes.iter().filter(has_replied))?;
-        } else if old.len() == batch.len() {
+        }
+
+        let is_old = |node: &&Node| self.progress.batch[&node.name].instance == node.instance();
+        let old: Vec<_> = nodes.iter().filter(has_replied).filter(is_old).collect();
+        if !self.progress.has_failed && old.len() == batch.len() {
             // The load may have changed, so the batch needs its checks again.
             if old.iter().all(|node| node.problem.is_none()) {
                 self.progress.batch.clear();
@@ -157,6 +160,7 @@ impl Rollout<'_> {
             nodes = self.wait(|nodes| self.unready(nodes, |_| true)).await?;
         }
 
+        self.progress.is_pending = true;
         self.progress.has_failed = false;
         self.record_batch(nodes.iter().filter(|node| names.contains(&node.name)))?;
         Ok(Some(nodes))
@@ -185,6 +189,8 @@ impl Rollout<'_> {
         let stopping: Vec<_> =
             nodes.iter().filter(|node| batch.contains_key(&node.name) && !is_back(&node.name)).collect();
         self.drain_matches(&stopping).await?;
+        self.progress.is_pending = false;
+        self.save()?;
 
         let mut jobs = Vec::new();
         for (name, node) in batch.iter().filter(|(name, _)| !is_back(name)) {

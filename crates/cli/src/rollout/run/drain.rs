@@ -1,7 +1,7 @@
 //! Empties the providers of a batch of their matches. A stop would release the matches, and without a host of their
 //! build they would be aborted.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
 use tokio::time::{Instant, sleep};
@@ -11,16 +11,19 @@ use crate::matches::types;
 use crate::rollout::survey::{Node, POLL_INTERVAL};
 use crate::rollout::{RunOptions, matches};
 
+/// The drained providers by name, each with its [instance](Node::instance).
+type Hosts = BTreeMap<String, String>;
+
 impl Rollout<'_> {
     /// Has these nodes hand their matches over, and waits for those that must finish instead.
     pub(super) async fn drain_matches(&self, stopping: &[&Node]) -> Result<()> {
         let RunOptions { scope, match_deadline, retire_old_version, .. } = self.options;
-        let mut hosts = BTreeSet::new();
+        let mut hosts = Hosts::new();
         for node in stopping.iter().filter(|node| is_host(node)) {
             let draining =
                 async { scope.credentials.connect(&node.ops).await?.evacuate(*match_deadline).await };
             draining.await.with_context(|| format!("failed to drain {}", node.name))?;
-            hosts.insert(node.name.clone());
+            hosts.insert(node.name.clone(), node.instance().to_owned());
         }
         if hosts.is_empty() {
             return Ok(());
@@ -31,7 +34,7 @@ impl Rollout<'_> {
             return Ok(());
         }
 
-        for node in nodes.iter().filter(|node| hosts.contains(&node.name)) {
+        for node in nodes.iter().filter(|node| hosts.contains_key(&node.name)) {
             if let Some(builds) = matches::LastBuilds::of(node, &nodes) {
                 builds.check_unloaded(&node.name, scope.credentials.connect(&node.ops).await?).await?;
             }
@@ -39,17 +42,37 @@ impl Rollout<'_> {
         Ok(())
     }
 
+    /// Fails if a node of the batch is missing from the node list, but still runs matches.
+    pub(super) async fn check_unlisted(&self, nodes: &[Node]) -> Result<()> {
+        let is_listed = |name: &str| nodes.iter().any(|node| node.name == name);
+        for (name, node) in self.progress.batch.iter().filter(|(name, _)| !is_listed(name)) {
+            let status = async { self.options.scope.credentials.connect(&node.ops).await?.status().await };
+            if status.await.is_ok_and(|status| types(&status).iter().any(|entry| entry["matches"] != 0)) {
+                bail!(
+                    "{name} has matches, but is not registered; check its connection to the service manager"
+                );
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the last survey.
-    async fn wait_for_matches(&self, hosts: &BTreeSet<String>) -> Result<Vec<Node>> {
+    async fn wait_for_matches(&self, hosts: &Hosts) -> Result<Vec<Node>> {
         let end = Instant::now() + self.options.match_deadline;
         let mut reported = String::new();
         loop {
             let nodes = self
                 .wait(|nodes| silent_host(hosts, nodes).or_else(|| self.unready_outside_batch(nodes)))
                 .await?;
+            let has_restarted =
+                |node: &&Node| hosts.get(&node.name).is_some_and(|old| old != node.instance());
+            if let Some(node) = nodes.iter().find(has_restarted) {
+                bail!("{} restarted during its drain; see its log", node.name);
+            }
+
             let remaining = |node: &Node| Some((node.name.clone(), matches::remaining(node, &nodes)?));
             let Some((name, why)) =
-                nodes.iter().filter(|node| hosts.contains(&node.name)).find_map(remaining)
+                nodes.iter().filter(|node| hosts.contains_key(&node.name)).find_map(remaining)
             else {
                 return Ok(nodes);
             };
@@ -80,7 +103,7 @@ fn is_host(node: &Node) -> bool {
 }
 
 /// Describes a host that is missing from a survey or did not respond. It may still have matches.
-fn silent_host(hosts: &BTreeSet<String>, nodes: &[Node]) -> Option<String> {
-    let name = hosts.iter().find(|name| !nodes.iter().any(|node| node.name == **name && is_host(node)))?;
+fn silent_host(hosts: &Hosts, nodes: &[Node]) -> Option<String> {
+    let name = hosts.keys().find(|name| !nodes.iter().any(|node| node.name == **name && is_host(node)))?;
     Some(format!("{name} does not report its matches; resume when it responds or has exited"))
 }

@@ -149,8 +149,8 @@ async fn rollout_waits_for_a_match_of_the_old_build() {
     assert_has(&rollout(&mut site, &[]), "the rollout has restarted 2 nodes");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rollout_does_not_take_a_silent_host_for_empty() {
+/// Returns a cluster whose match runs on game-1 and cannot move, since game-2 has the next build.
+async fn site_with_a_stranded_match() -> (Site, Players) {
     let mut site = Site::shared(Kind::Postgres, &[]).await;
     let players = Players::start(&site).await;
     if site.owner(players.id).0 == "game-2" {
@@ -160,7 +160,42 @@ async fn rollout_does_not_take_a_silent_host_for_empty() {
     site.game("game-2").stop();
     site.start("game-2");
     site.until_connected().await;
+    (site, players)
+}
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn crash_during_a_drain_is_not_the_restart() {
+    let (mut site, _players) = site_with_a_stranded_match().await;
+    let mut paused = start_rollout(&site, &[]);
+    tokio::task::block_in_place(|| {
+        paused.wait_for("game-1 has 1 match");
+        site.game("game-1").kill();
+        site.start("game-1");
+        paused.wait_for("the rollout is paused: game-1 restarted during its drain");
+        paused.end();
+    });
+
+    site.until_connected().await;
+    assert_has(&rollout(&mut site, &[]), "order game-1");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rollout_does_not_take_an_unlisted_host_for_down() {
+    let (mut site, _players) = site_with_a_stranded_match().await;
+    assert_has(&rollout(&mut site, &["--match-deadline=1s"]), "game-1 has 1 match");
+
+    // The service manager lists no game-9, but its address responds.
+    let path = site.dir.path().join("linkstead-rollout.json");
+    let mut state: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    state["batch"]["game-9"] = state["batch"]["game-1"].clone();
+    std::fs::write(&path, state.to_string()).unwrap();
+
+    assert_has(&rollout(&mut site, &["--match-deadline=1s"]), "game-9 has matches, but is not registered");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rollout_does_not_take_a_silent_host_for_empty() {
+    let (mut site, _players) = site_with_a_stranded_match().await;
     let mut rollout = start_rollout(&site, &["--timeout=5s"]);
     tokio::task::block_in_place(|| {
         rollout.wait_for("game-1 has 1 match");
