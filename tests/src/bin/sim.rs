@@ -156,7 +156,7 @@ fn many(
         virtual_us += ran.lasted_us;
     }
     let (wall, hours) = (began.elapsed().as_secs_f64(), virtual_us as f64 / 3.6e9);
-    println!("{of}: {count} seeds, {steps} steps in {wall:.1} s: {:.0} seeds a second", count as f64 / wall);
+    println!("{of}: {count} seeds, {steps} steps in {wall:.1} s: {:.1} seeds a second", count as f64 / wall);
     println!("  {hours:.1} virtual hours, {:.1} for each minute of wall time", hours / (wall / 60.0));
     if bad > 0 {
         println!("  {bad} of {count} seeds violate an invariant");
