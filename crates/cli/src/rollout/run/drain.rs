@@ -47,7 +47,10 @@ impl Rollout<'_> {
         let is_listed = |name: &str| nodes.iter().any(|node| node.name == name);
         for (name, node) in self.progress.batch.iter().filter(|(name, _)| !is_listed(name)) {
             let status = async { self.options.scope.credentials.connect(&node.ops).await?.status().await };
-            if status.await.is_ok_and(|status| types(&status).iter().any(|entry| entry["matches"] != 0)) {
+            let Ok(status) = status.await else { continue };
+
+            // Another provider may have taken the address.
+            if status["node"] == **name && types(&status).iter().any(|entry| entry["matches"] != 0) {
                 bail!(
                     "{name} has matches, but is not registered; check its connection to the service manager"
                 );

@@ -2,6 +2,7 @@
 
 use client::arena::MatchClient;
 use servers::Kind;
+use servers::proxy::Way;
 use wire::Rpc;
 
 use super::players::Players;
@@ -151,7 +152,10 @@ async fn rollout_waits_for_a_match_of_the_old_build() {
 
 /// Returns a cluster whose match runs on game-1 and cannot move, since game-2 has the next build.
 async fn site_with_a_stranded_match() -> (Site, Players) {
-    let mut site = Site::shared(Kind::Postgres, &[]).await;
+    strand_a_match(Site::shared(Kind::Postgres, &[]).await).await
+}
+
+async fn strand_a_match(mut site: Site) -> (Site, Players) {
     let players = Players::start(&site).await;
     if site.owner(players.id).0 == "game-2" {
         site.json(&["match", "handover", &players.id.to_string()]);
@@ -181,16 +185,31 @@ async fn crash_during_a_drain_is_not_the_restart() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rollout_does_not_take_an_unlisted_host_for_down() {
+    let mut site = Site::shared(Kind::Postgres, &[]).await;
+    let [_to_linkd, to_manager] = site.restart_behind_proxy("game-1").await;
+    let (mut site, _players) = strand_a_match(site).await;
+    assert_has(&rollout(&mut site, &["--match-deadline=1s"]), "game-1 has 1 match");
+
+    to_manager.set(Way::Broken);
+    let is_listed = || site.run(&["status"]).1.lines().any(|line| line.starts_with("game-1"));
+    POLL.until("game-1 is unlisted", async || (!is_listed()).then_some(())).await;
+
+    let output = rollout(&mut site, &["--retire-old-version"]);
+    assert_has(&output, "game-1 has matches, but is not registered");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rollout_ignores_another_host_at_an_unlisted_address() {
     let (mut site, _players) = site_with_a_stranded_match().await;
     assert_has(&rollout(&mut site, &["--match-deadline=1s"]), "game-1 has 1 match");
 
-    // The service manager lists no game-9, but its address responds.
+    // The service manager lists no game-9, and game-1 has its address.
     let path = site.dir.path().join("linkstead-rollout.json");
     let mut state: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
     state["batch"]["game-9"] = state["batch"]["game-1"].clone();
     std::fs::write(&path, state.to_string()).unwrap();
 
-    assert_has(&rollout(&mut site, &["--match-deadline=1s"]), "game-9 has matches, but is not registered");
+    assert_has(&rollout(&mut site, &["--match-deadline=1s"]), "after 1s, game-1 has 1 match");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
