@@ -28,7 +28,7 @@ pub enum Finish {
     Aborted,
     /// There were cache misses.
     NotYet,
-    /// Another transaction changed a record that it read.
+    /// Another transaction changed a record that it read, or has reserved one that it writes.
     Conflict,
     /// The global-cache lease has expired.
     NoLease,
@@ -166,6 +166,11 @@ impl Tx {
     /// Out of line, so that a read does not pay for its frame.
     #[inline(never)]
     fn finish_write(&mut self) -> Finish {
+        let written = self.set.entries.iter().filter(|entry| entry.written).map(|entry| address(&entry.cell));
+        if !self.ignores_reservations && self.cache.queue.is_any_reserved(written) {
+            return Finish::Conflict;
+        }
+
         for entry in self.set.entries.iter_mut().filter(|entry| entry.written) {
             let bytes = entry.value.as_ref().map_or(0, |value| value.bytes());
             entry.bytes = bytes;

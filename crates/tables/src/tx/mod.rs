@@ -136,6 +136,8 @@ pub struct Tx {
     recorded: bool,
     /// Whether its history row also has the tables that keep no history.
     history_forced: bool,
+    /// Whether it may write reserved records, because it reserves its own.
+    ignores_reservations: bool,
     by: Option<Box<By>>,
     /// Whether it computes a view.
     pub(crate) is_watched: bool,
@@ -170,6 +172,7 @@ impl Tx {
             inputs: OnceCell::new(),
             recorded: false,
             history_forced: false,
+            ignores_reservations: false,
             by: None,
             is_watched: false,
             refused: None,

@@ -23,6 +23,8 @@ use crate::global_cache_client::Mode;
 pub const OVERTAKEN_MAX: u32 = 256;
 /// Number of conflicts after which a transaction queues on its records.
 const CONFLICTS_BEFORE_QUEUE: u32 = 3;
+/// Number of conflicts after which it also reserves them. Shorter transactions would otherwise win without queueing.
+const CONFLICTS_BEFORE_RESERVATION: u32 = 8;
 /// Number of conflicts and lost records after which a transaction pins its records for longer.
 const SETBACKS_BEFORE_LONG_PINS: u32 = 3;
 /// A transaction with more records acquires them in order only once it is contended.
@@ -56,7 +58,7 @@ pub struct Attempt {
     cache: CacheHandle,
     options: Options,
     runs: u32,
-    /// Attempts that conflicted with a commit.
+    /// Attempts that conflicted with a commit or a reservation.
     conflicts: u32,
     /// Attempts that conflicted, or that lost a record they had already waited for.
     setbacks: u32,
@@ -109,6 +111,7 @@ impl Attempt {
         self.runs += 1;
         let mut tx = Tx::new(self.cache.clone(), self.options.level);
         tx.require(self.options.durability);
+        tx.ignores_reservations = self.conflicts >= CONFLICTS_BEFORE_RESERVATION;
         if let Some(inputs) = self.inputs.get_mut().take() {
             tx.inputs = inputs.into();
         }
@@ -312,7 +315,12 @@ impl Attempt {
                 () = cache.stopped() => return Err(Error::Stopping),
                 acquired = self.pins.acquire(&cache, Vec::new(), true) => acquired?,
             }
-            Ok(cache.queue.turn(self.pins.cells().map(address)).await)
+
+            let records = self.pins.cells().map(address);
+            if self.conflicts >= CONFLICTS_BEFORE_RESERVATION {
+                return Ok(cache.queue.reserve(records.collect()).await);
+            }
+            Ok(cache.queue.turn(records).await)
         };
         let waited = tokio::time::timeout(until.since(now).into(), turn).await;
         let other_wait =
@@ -380,9 +388,10 @@ impl Attempt {
             let mut tx = self.begin();
             let ran = catch_unwind(AssertUnwindSafe(|| code(&mut tx)));
             let succeeded = matches!(ran, Ok(Ok(_)));
-            let ended = self.end_eagerly(tx, succeeded).await;
+            let ending = self.end_eagerly(tx, succeeded);
+            // Other transactions must not wait while this one loads a record.
             drop(queued);
-            let Some(ended) = ended else { continue };
+            let Some(ended) = ending.await else { continue };
             return match (ended, ran) {
                 (End::Failed(error), _) => Err(self.explain(error)),
                 // Its reads were valid, so the panic was not caused by an inconsistent view.
