@@ -130,22 +130,15 @@ async fn run(cx: &Cx, options: &RunOptions<'_>, attempt: &mut Attempt, handler: 
         Begun::Running(running) => caught(running).await,
         // Unexpected: the same bytes were decoded before.
         Begun::Undecodable(error) => Ok(Err(error)),
-        Begun::Before(prior) => {
-            drop(turn);
-            return end_before(cx, attempt, prior).await;
-        }
+        Begun::Before(prior) => return end_before(cx, attempt, prior).await,
     };
 
     let Some((tx, mut effects)) = prepare_commit(cx, options, &slot, &mut ran) else {
         return Run::Failed(tables::Error::Panicked("the handler retained its Tx".into()).into());
     };
     let succeeded = matches!(ran, Ok(Ok(_)));
-    let ended = {
-        let ending = pin!(attempt.end_eagerly(*tx, succeeded));
-        // Other transactions must not wait while this one loads a record.
-        drop(turn);
-        cx.common().storage_wait(Wait::Records, ending).await
-    };
+    let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(*tx, succeeded))).await;
+    drop(turn);
 
     match (ended, ran) {
         (None, _) => Run::Again,

@@ -17,6 +17,7 @@
 //! | `calls` | commit and abort callbacks |
 //! | `effects` | the effects of commits that are not durable yet |
 //! | `queue` | serializes transactions that conflict repeatedly |
+//! | `reservations` | makes writers yield to a starving transaction |
 //! | `timeouts` | names the wait that has timed out |
 //! | `write_back` | the commit log of deferred tables |
 
@@ -33,6 +34,7 @@ pub mod lease;
 mod loading;
 mod passing;
 pub(crate) mod queue;
+pub(crate) mod reservations;
 mod session;
 pub(crate) mod timeouts;
 pub mod waiter;
@@ -65,6 +67,7 @@ use index::Index;
 use lease::AtomicLease;
 use loading::Decoded;
 use queue::Queue;
+use reservations::Reservations;
 use watchers::{Invalidation, Watchers};
 
 #[doc(hidden)]
@@ -101,6 +104,7 @@ pub struct Cache {
     pub(crate) game_clock: OnceLock<GameClock>,
     pub(crate) turns: Turns,
     pub(crate) queue: Queue,
+    pub(crate) reservations: Arc<Reservations>,
     pub(crate) watchers: Watchers,
     /// Notified when commits are possible again: the lease is valid or the flush backlog has shrunk.
     pub(crate) changed: Notify,
@@ -148,6 +152,7 @@ impl Cache {
             game_clock: OnceLock::new(),
             turns: Turns::default(),
             queue: Queue::default(),
+            reservations: Arc::default(),
             watchers: Watchers::default(),
             changed: Notify::new(),
             scans: Semaphore::new(SCANS_MAX),

@@ -1,8 +1,7 @@
 //! Pessimistic fallback: transactions that conflict repeatedly queue on their records and run one at a time.
 
-use std::collections::BTreeSet;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
@@ -26,82 +25,32 @@ const STRIPES: usize = 1_024;
 #[derive(Debug)]
 pub struct Queue {
     stripes: Box<[Arc<Mutex<()>>]>,
-    reserved: Arc<Reserved>,
-}
-
-/// The addresses of the records whose writers must queue.
-#[derive(Debug, Default)]
-struct Reserved {
-    records: node::lock::Mutex<BTreeSet<usize>>,
-    /// Lets a commit skip the lock.
-    has_any: AtomicBool,
-}
-
-impl Reserved {
-    fn update(&self, change: impl FnOnce(&mut BTreeSet<usize>)) {
-        let mut records = self.records.lock();
-        change(&mut records);
-        self.has_any.store(!records.is_empty(), Ordering::Relaxed);
-    }
-}
-
-/// The reserved records of one attempt, released on drop.
-#[derive(Debug)]
-struct Reservation {
-    reserved: Arc<Reserved>,
-    records: BTreeSet<usize>,
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.reserved.update(|all| all.retain(|record| !self.records.contains(record)));
-    }
 }
 
 /// Held queue locks, released on drop.
 #[derive(Debug, Default)]
 pub struct Queued {
-    /// Dropped before the locks, whose next holder may reserve the same records.
-    _reservation: Option<Box<Reservation>>,
     _guards: Vec<OwnedMutexGuard<()>>,
 }
 
 impl Default for Queue {
     fn default() -> Self {
-        Self { stripes: (0..STRIPES).map(|_| Arc::default()).collect(), reserved: Arc::default() }
+        Self { stripes: (0..STRIPES).map(|_| Arc::default()).collect() }
     }
 }
 
 impl Queue {
     /// Locks the stripes of all records in a global order. The locks are fair and are released when the
     /// result is dropped.
-    pub(crate) async fn turn(&self, records: impl Iterator<Item = usize>) -> Queued {
-        let mut stripes: Vec<usize> = records.map(|address| (address >> 6) % STRIPES).collect();
+    pub(crate) async fn turn(&self, records: impl Iterator<Item = (u128, usize)>) -> Queued {
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let mut stripes: Vec<usize> = records.map(|id| hasher.hash_one(id) as usize % STRIPES).collect();
         stripes.sort_unstable();
         stripes.dedup();
         let mut guards = Vec::with_capacity(stripes.len());
         for stripe in stripes {
             guards.push(self.stripes[stripe].clone().lock_owned().await);
         }
-        Queued { _reservation: None, _guards: guards }
-    }
-
-    /// As [`turn`](Self::turn), but other writers of the records conflict meanwhile, and so join the queue.
-    pub(crate) async fn reserve(&self, records: BTreeSet<usize>) -> Queued {
-        let queued = self.turn(records.iter().copied()).await;
-        self.reserved.update(|all| all.extend(&records));
-
-        let reservation = Reservation { reserved: self.reserved.clone(), records };
-        Queued { _reservation: Some(Box::new(reservation)), ..queued }
-    }
-
-    /// A stale result costs one attempt, since validation does not depend on it.
-    pub(crate) fn is_any_reserved(&self, mut records: impl Iterator<Item = usize>) -> bool {
-        if !self.reserved.has_any.load(Ordering::Relaxed) {
-            return false;
-        }
-
-        let reserved = self.reserved.records.lock();
-        records.any(|record| reserved.contains(&record))
+        Queued { _guards: guards }
     }
 }

@@ -109,6 +109,17 @@ impl Tx {
         with_grants.map(|entry| (entry.cell.clone(), entry.mode())).collect()
     }
 
+    /// Returns the address of a written record on which it must yield to another transaction.
+    #[inline]
+    pub(super) fn reserved_write(&self) -> Option<usize> {
+        if self.ignores_reservations {
+            return None;
+        }
+
+        let written = self.set.entries.iter().filter(|entry| entry.written);
+        self.cache.reservations.find(written.map(|entry| address(&entry.cell)))
+    }
+
     /// Queues the commit callbacks in commit order.
     #[inline]
     fn call(&mut self) {
@@ -166,11 +177,6 @@ impl Tx {
     /// Out of line, so that a read does not pay for its frame.
     #[inline(never)]
     fn finish_write(&mut self) -> Finish {
-        let written = self.set.entries.iter().filter(|entry| entry.written).map(|entry| address(&entry.cell));
-        if !self.ignores_reservations && self.cache.queue.is_any_reserved(written) {
-            return Finish::Conflict;
-        }
-
         for entry in self.set.entries.iter_mut().filter(|entry| entry.written) {
             let bytes = entry.value.as_ref().map_or(0, |value| value.bytes());
             entry.bytes = bytes;
@@ -220,6 +226,11 @@ impl Tx {
     /// With the locks of all records, in the order of the entries. The lock order differs between processes, so it must
     /// not decide the order of any effect.
     fn commit(&mut self, locked: &mut [&mut Cell]) -> Finish {
+        // Under the locks, so that no write passes this check after a holder has read the record.
+        if self.reserved_write().is_some() {
+            return Finish::Conflict;
+        }
+
         // Read before the lease, so that the commit counts as part of a session that ends after this.
         let losses = self.cache.pipeline.losses();
         let shared = locked.iter().any(|cell| !cell.own);

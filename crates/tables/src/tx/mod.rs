@@ -11,11 +11,13 @@
 //! | `effects` | closures that run once a commit may be acknowledged |
 //! | `fast_path` | the synchronous first attempt |
 //! | `run` | the retry loop |
+//! | `aborts` | the abort callbacks between two attempts |
 //! | `pins` | acquiring records in order, and pinning them for the next attempt |
 //! | `waits` | waiting for the lease, backpressure and durability |
 //! | `watch` | watching the records of a read-only transaction |
 //! | `refresh` | the time and the index ranges that a watched transaction depends on |
 
+mod aborts;
 mod commit;
 mod dependents;
 mod effects;
@@ -136,7 +138,7 @@ pub struct Tx {
     recorded: bool,
     /// Whether its history row also has the tables that keep no history.
     history_forced: bool,
-    /// Whether it may write reserved records, because it reserves its own.
+    /// Whether it may write reserved records, because it has its own or has yielded long enough.
     ignores_reservations: bool,
     by: Option<Box<By>>,
     /// Whether it computes a view.

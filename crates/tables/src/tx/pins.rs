@@ -92,6 +92,11 @@ impl Pins {
         self.needed.iter().map(|needed| &needed.cell)
     }
 
+    /// Unlike its address, a shared record's id is the same after an eviction and in a replayed simulation.
+    pub fn ids(&self) -> impl Iterator<Item = (u128, usize)> {
+        self.needed.iter().map(|needed| needed.record)
+    }
+
     /// Adds records to the known ones, since an attempt that ends early has not touched all of them.
     pub fn add(&mut self, records: impl IntoIterator<Item = (CellRef, Mode)>) {
         self.needed.extend(records.into_iter().map(|(cell, mode)| {

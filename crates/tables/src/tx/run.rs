@@ -2,18 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::Arc;
 
 use base::{Mono, Span};
 use node::lock::Mutex;
 
+use super::aborts::Aborts;
 use super::fast_path::abort;
 use super::inputs::Inputs;
 use super::pins::Pins;
 use super::{CacheHandle, Committed, Finish, Options, Prerequisite, Tx};
-use crate::cache::Cache;
-use crate::cache::calls::Call;
 use crate::cache::queue::Queued;
+use crate::cache::reservations::Reservation;
 use crate::cache::timeouts::Awaited;
 use crate::cell::{CellRef, LockCell, address};
 use crate::error::Error;
@@ -23,8 +22,10 @@ use crate::global_cache_client::Mode;
 pub const OVERTAKEN_MAX: u32 = 256;
 /// Number of conflicts after which a transaction queues on its records.
 const CONFLICTS_BEFORE_QUEUE: u32 = 3;
-/// Number of conflicts after which it also reserves them. Shorter transactions would otherwise win without queueing.
+/// Number of conflicts after which it also reserves them, since shorter transactions win without queueing.
 const CONFLICTS_BEFORE_RESERVATION: u32 = 8;
+/// How long a transaction yields after it first meets a reservation. The holder may be waiting for it.
+const YIELD_MAX: Span = Span::millis(100);
 /// Number of conflicts and lost records after which a transaction pins its records for longer.
 const SETBACKS_BEFORE_LONG_PINS: u32 = 3;
 /// A transaction with more records acquires them in order only once it is contended.
@@ -35,22 +36,6 @@ const RETRY_DELAY: Span = Span::millis(5);
 /// The cause of a timeout without a missing record.
 const CONFLICTS: &str = "this provider's other transactions on the same records";
 
-/// Runs the abort callbacks on drop, including when the transaction's future is cancelled.
-struct Aborts {
-    cache: Arc<Cache>,
-    calls: Mutex<Vec<Call>>,
-}
-
-impl Drop for Aborts {
-    fn drop(&mut self) {
-        let calls = std::mem::take(self.calls.get_mut());
-        if !calls.is_empty() {
-            self.cache.calls.push(calls);
-            self.cache.calls.run();
-        }
-    }
-}
-
 /// One transaction across all its attempts, used by handlers and [`Db::run`](crate::Db::run).
 ///
 /// Call [`begin`](Self::begin) and [`end`](Self::end) for each attempt, until `end` returns an outcome.
@@ -58,7 +43,7 @@ pub struct Attempt {
     cache: CacheHandle,
     options: Options,
     runs: u32,
-    /// Attempts that conflicted with a commit or a reservation.
+    /// Attempts that conflicted with a commit.
     conflicts: u32,
     /// Attempts that conflicted, or that lost a record they had already waited for.
     setbacks: u32,
@@ -67,6 +52,9 @@ pub struct Attempt {
     waited: BTreeSet<u128>,
     until: Option<Mono>,
     pins: Pins,
+    reservation: Option<Box<Reservation>>,
+    /// The time from which it ignores reservations, once it has met one.
+    yields_until: Option<Mono>,
     aborts: Option<Aborts>,
     /// The code of the last denied acquire, until a wait succeeds.
     denial: Option<i32>,
@@ -99,6 +87,8 @@ impl Attempt {
             waited,
             until,
             pins,
+            reservation: None,
+            yields_until: None,
             aborts,
             denial,
             timeout_cause,
@@ -111,7 +101,8 @@ impl Attempt {
         self.runs += 1;
         let mut tx = Tx::new(self.cache.clone(), self.options.level);
         tx.require(self.options.durability);
-        tx.ignores_reservations = self.conflicts >= CONFLICTS_BEFORE_RESERVATION;
+        tx.ignores_reservations =
+            self.reservation.is_some() || self.yields_until.is_some_and(|until| self.cache.now() >= until);
         if let Some(inputs) = self.inputs.get_mut().take() {
             tx.inputs = inputs.into();
         }
@@ -122,6 +113,16 @@ impl Attempt {
     /// for the retry.
     fn end_now(&mut self, tx: &mut Tx, succeeded: bool) -> Result<Option<End>, RetryAfter> {
         let finish = tx.finish(succeeded);
+        self.reservation = None;
+
+        if matches!(finish, Finish::Conflict)
+            && succeeded
+            && let Some(record) = tx.reserved_write()
+        {
+            self.keep_aborts(tx);
+            return Err(RetryAfter::Reservation(record));
+        }
+
         match finish {
             Finish::Committed(committed) => {
                 self.forget_aborts();
@@ -190,7 +191,7 @@ impl Attempt {
                 wants.iter().fold(false, |late, (cell, _)| !self.waited.insert(cell.locked().record) || late)
             }
             RetryAfter::Queue => true,
-            RetryAfter::Lease | RetryAfter::Prerequisites(_) => false,
+            RetryAfter::Lease | RetryAfter::Prerequisites(_) | RetryAfter::Reservation(_) => false,
         };
         self.conflicts += u32::from(matches!(again, RetryAfter::Queue));
         self.setbacks += u32::from(again_late);
@@ -210,7 +211,7 @@ impl Attempt {
             tokio::select! {
                 biased;
                 () = cache.stopped() => Err(Error::Stopping),
-                waited = self.wait(again) => waited,
+                waited = self.wait(again, left) => waited,
             }
         };
         let waited = tokio::time::timeout(left.into(), waiting).await;
@@ -257,7 +258,7 @@ impl Attempt {
         }
     }
 
-    async fn wait(&mut self, again: RetryAfter) -> Result<(), Error> {
+    async fn wait(&mut self, again: RetryAfter, left: Span) -> Result<(), Error> {
         let (cache, contended) = (self.cache.cache(), self.setbacks >= SETBACKS_BEFORE_LONG_PINS);
         match again {
             RetryAfter::Records(wants) if !contended && self.is_large => {
@@ -276,6 +277,13 @@ impl Attempt {
             RetryAfter::Lease => {
                 self.pins.release();
                 self.cache.leased().await;
+            }
+            RetryAfter::Reservation(record) => {
+                // At most half of the time left, so that yielding does not cause a timeout.
+                let now = cache.now();
+                let until = *self.yields_until.get_or_insert(now + YIELD_MAX.min(Span(left.0 / 2)));
+                let _ =
+                    tokio::time::timeout(until.since(now).into(), cache.reservations.released(record)).await;
             }
             RetryAfter::Queue => {}
         }
@@ -316,11 +324,12 @@ impl Attempt {
                 acquired = self.pins.acquire(&cache, Vec::new(), true) => acquired?,
             }
 
-            let records = self.pins.cells().map(address);
-            if self.conflicts >= CONFLICTS_BEFORE_RESERVATION {
-                return Ok(cache.queue.reserve(records.collect()).await);
+            let queued = cache.queue.turn(self.pins.ids()).await;
+            if self.should_reserve() && cache.now() < until {
+                let records = self.pins.cells().map(address).collect();
+                self.reservation = Some(Box::new(cache.reservations.reserve(records)));
             }
-            Ok(cache.queue.turn(records).await)
+            Ok(queued)
         };
         let waited = tokio::time::timeout(until.since(now).into(), turn).await;
         let other_wait =
@@ -330,6 +339,12 @@ impl Attempt {
             // The attempt will miss the record and return here.
             Err(error) => self.retry(until, error).await.map(|()| Queued::default()),
         }
+    }
+
+    /// Only every second attempt reserves, so that waiting writers can commit. Otherwise their deadlines would
+    /// expire one by one, and each would make a reserved attempt conflict.
+    fn should_reserve(&self) -> bool {
+        self.conflicts >= CONFLICTS_BEFORE_RESERVATION && self.conflicts.is_multiple_of(2)
     }
 
     /// Waits until a commit is durable enough to be acknowledged.
@@ -357,14 +372,13 @@ impl Attempt {
 
     fn keep_aborts(&mut self, tx: &mut Tx) {
         self.forget_aborts();
-        let calls = Mutex::new(tx.calls.aborted());
-        self.aborts = Some(Aborts { cache: self.cache.cache().clone(), calls });
+        self.aborts = Some(Aborts::new(self.cache.cache().clone(), tx.calls.aborted()));
     }
 
     /// Discards the previous attempt's abort callbacks; the next attempt registers its own.
     fn forget_aborts(&mut self) {
-        if let Some(mut aborts) = self.aborts.take() {
-            aborts.calls.get_mut().clear();
+        if let Some(aborts) = self.aborts.take() {
+            aborts.discard();
         }
     }
 
@@ -388,10 +402,9 @@ impl Attempt {
             let mut tx = self.begin();
             let ran = catch_unwind(AssertUnwindSafe(|| code(&mut tx)));
             let succeeded = matches!(ran, Ok(Ok(_)));
-            let ending = self.end_eagerly(tx, succeeded);
-            // Other transactions must not wait while this one loads a record.
+            let ended = self.end_eagerly(tx, succeeded).await;
             drop(queued);
-            let Some(ended) = ending.await else { continue };
+            let Some(ended) = ended else { continue };
             return match (ended, ran) {
                 (End::Failed(error), _) => Err(self.explain(error)),
                 // Its reads were valid, so the panic was not caused by an inconsistent view.
@@ -407,5 +420,7 @@ enum RetryAfter {
     Records(Vec<(CellRef, Mode)>),
     Prerequisites(Vec<Prerequisite>),
     Lease,
+    /// The release of the record at this address.
+    Reservation(usize),
     Queue,
 }

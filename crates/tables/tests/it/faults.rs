@@ -279,35 +279,6 @@ async fn readers_do_not_starve_a_writer() {
     }
 }
 
-#[test]
-fn short_writers_do_not_starve_a_long_one() {
-    paused(async {
-        let (db, _other) = pair(&backend());
-        let purses = db.table::<u64, Purse>().unwrap();
-        db.run(|tx| purses.put(tx, &1, purse(0))).await.unwrap();
-
-        let add_one = || db.run(|tx| purses.get_or_default(tx, &1).map(|purse| purse.coins += 1));
-        let (mut started, mut waiting) = (0, Vec::new());
-        let long = db.run(|tx| {
-            purses.get_or_default(tx, &1)?.coins += 1_000;
-
-            // A new transaction starts during each attempt, as it could on another thread.
-            let mut short = Box::pin(add_one());
-            started += 1;
-            if short.as_mut().now_or_never().is_none() {
-                waiting.push(short);
-            }
-            Ok::<_, Error>(())
-        });
-        long.await.unwrap();
-        assert!(started <= 10 && waiting.len() == 1, "{} of {started} waited", waiting.len());
-
-        futures_util::future::try_join_all(waiting).await.unwrap();
-        let stored = db.run(|tx| purses.get(tx, &1)).await.unwrap();
-        assert_eq!(stored.as_deref(), Some(&purse(1_000 + started)));
-    });
-}
-
 /// The rejected commit is lost, and later ones succeed without a restart, unless a later process owns the storage.
 #[test]
 fn embedded_session_restarts_after_a_rejection() {

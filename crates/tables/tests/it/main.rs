@@ -27,6 +27,7 @@ mod processes;
 mod rank;
 mod regroup;
 mod remote;
+mod reservations;
 mod rewards;
 mod scans;
 mod schema;
