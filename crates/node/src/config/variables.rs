@@ -4,12 +4,16 @@ use super::problem::{Origin, Problem};
 use super::schema::{Keys, canonical};
 use super::source::ENV_PREFIX;
 
+/// The build script reads this variable, which may still be set when a node starts.
+const BUILD_COMMIT: &str = "LINKSTEAD_COMMIT";
+
 /// Returns a warning if the variable `name`, which is not a setting, was probably meant as one. The warning
 /// does not show the value, which may be a secret.
 pub(super) fn misspelt(name: &str, value: &str, keys: Keys<'_>) -> Option<Problem> {
     let upper = name.to_ascii_uppercase();
     let rest = upper.strip_prefix(ENV_PREFIX);
     if (rest.is_none() && !name.contains("__") && !upper.starts_with("LINKSTEAD"))
+        || name == BUILD_COMMIT
         || is_service_link(&upper, value)
     {
         return None;

@@ -144,6 +144,25 @@ fn misspelt_variables_warn_and_service_links_do_not() {
 }
 
 #[test]
+fn build_variable_is_not_a_misspelt_setting() {
+    #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+    #[serde(default)]
+    struct Section {
+        commit: String,
+    }
+    #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
+    #[serde(default)]
+    struct Game {
+        game: Section,
+    }
+
+    let env = pairs(&[("LINKSTEAD_COMMIT", "local"), ("LINKSTEAD_GAME_COMMIT", "local")]);
+    let loaded = load::<Game>(&Sources { env, ..Sources::default() }).unwrap();
+    let [warning] = loaded.warnings() else { panic!("{:?}", loaded.warnings()) };
+    assert!(warning.to_string().contains("LINKSTEAD_GAME_COMMIT"), "{warning}");
+}
+
+#[test]
 fn probe_address_is_printed_and_read_again() {
     let printed = set("node.probes=:7792").unwrap().print().unwrap();
     let folder = Folder::new(&[("a.toml", &printed)]);
