@@ -191,8 +191,12 @@ async fn rollout_does_not_take_an_unlisted_host_for_down() {
     assert_has(&rollout(&mut site, &["--match-deadline=1s"]), "game-1 has 1 match");
 
     to_manager.set(Way::Broken);
-    let is_listed = || site.run(&["status"]).1.lines().any(|line| line.starts_with("game-1"));
-    POLL.until("game-1 is unlisted", async || (!is_listed()).then_some(())).await;
+    POLL.until("only game-2 is listed", async || {
+        let (_, status, _) = site.run(&["status"]);
+        let is_listed = |name| status.lines().any(|line| line.starts_with(name));
+        (is_listed("game-2") && !is_listed("game-1")).then_some(())
+    })
+    .await;
 
     let output = rollout(&mut site, &["--retire-old-version"]);
     assert_has(&output, "game-1 has matches, but is not registered");
