@@ -63,7 +63,7 @@ fn short_writers_do_not_starve_a_long_one() {
         let mut started = 0;
         let mut waiting = Vec::new();
         let long = bank.db.run(|tx| {
-            bank.add(tx, CONTENDED)?;
+            bank.purses.get_or_default(tx, &CONTENDED)?.coins += 1_000;
 
             // A new transaction starts during each attempt, as it could on another thread.
             let mut short = Box::pin(bank.write(CONTENDED));
@@ -78,7 +78,7 @@ fn short_writers_do_not_starve_a_long_one() {
 
         try_join_all(waiting).await.unwrap();
         let stored = bank.db.run(|tx| bank.purses.get(tx, &CONTENDED)).await.unwrap();
-        assert_eq!(stored.as_deref(), Some(&purse(1 + started)));
+        assert_eq!(stored.as_deref(), Some(&purse(1_000 + started)));
     });
 }
 
