@@ -1,9 +1,10 @@
 //! A Raft group of three service managers.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use node::config::RaftConfig;
-use node::discovery::{Claim, ClaimError};
+use node::discovery::{Claim, ClaimError, IdsError};
 use service_manager::ServiceManagerConfig;
 use service_manager::config::StoreKind;
 
@@ -63,6 +64,28 @@ fn ticket(value: &str) -> Claim {
     Claim { key: "ticket/1".to_owned(), value: value.into(), ttl, outlives_node: true }
 }
 
+/// Claims the ticket. The response may be lost in any election; repeating the claim is safe.
+async fn claim(node: &Node, value: &str) -> Result<(), ClaimError> {
+    loop {
+        match node.service_manager.claim(ticket(value), LIMIT).await {
+            Err(ClaimError::NotNow | ClaimError::Unknown) => tokio::task::yield_now().await,
+            decided => return decided,
+        }
+    }
+}
+
+/// Allocates IDs, and returns them with the number of IDs that lost responses may have used up.
+async fn allocate(node: &Node, count: u32) -> (Range<u64>, u64) {
+    let mut gap_max = 0;
+    loop {
+        match node.service_manager.allocate_ids("guild", count, LIMIT).await {
+            Err(IdsError::NotNow) => tokio::task::yield_now().await,
+            Err(IdsError::Unknown) => gap_max += u64::from(count),
+            decided => return (decided.unwrap(), gap_max),
+        }
+    }
+}
+
 /// Nodes continue with the next leader, and nothing is issued twice.
 ///
 /// Holds: Z-61, H-09.
@@ -74,8 +97,8 @@ async fn acknowledged_state_survives_failover() {
     let mut modules = linkd.service_manager.subscribe("m/");
     until(&mut modules, &["m/7@game-1"]).await;
     let epochs = (game.service_manager.epoch().await.unwrap(), linkd.service_manager.epoch().await.unwrap());
-    game.service_manager.claim(ticket("game-1"), LIMIT).await.unwrap();
-    let ids = game.service_manager.allocate_ids("guild", 10, LIMIT).await.unwrap();
+    claim(&game, "game-1").await.unwrap();
+    let (ids, _) = allocate(&game, 10).await;
 
     raft_group.lose_the_leader().await;
     let late = raft_group.join("game-2");
@@ -87,15 +110,9 @@ async fn acknowledged_state_survives_failover() {
     );
     assert!(late.service_manager.epoch().await.unwrap() > epochs.0.max(epochs.1));
     assert_eq!((game.service_manager.current_epoch(), linkd.service_manager.current_epoch()), epochs);
-    // The response may be lost in the failover; repeating the claim is safe.
-    let second = loop {
-        match late.service_manager.claim(ticket("game-2"), LIMIT).await {
-            Err(ClaimError::NotNow | ClaimError::Unknown) => tokio::task::yield_now().await,
-            decided => break decided,
-        }
-    };
-    assert_eq!(second, Err(ClaimError::Taken));
-    assert_eq!(late.service_manager.allocate_ids("guild", 1, LIMIT).await.unwrap(), ids.end..ids.end + 1);
+    assert_eq!(claim(&late, "game-2").await, Err(ClaimError::Taken));
+    let (next, gap_max) = allocate(&late, 1).await;
+    assert!((ids.end..=ids.end + gap_max).contains(&next.start), "{next:?} after {ids:?}");
 }
 
 /// Existing nodes keep their epochs.

@@ -12,6 +12,7 @@ use consensus::{Config, DiskSpace, Env, Error, Group, LogError, Member, StartErr
 use net::hello::Role;
 use net::{Security, Tcp};
 use node::Placement;
+use servers::Poll;
 use store::{Kind, Options};
 use tempfile::TempDir;
 
@@ -91,18 +92,50 @@ pub async fn leader(groups: &[Group<Ledger>]) -> Group<Ledger> {
     }
 }
 
-/// Proposes on the leader, retrying errors that had no effect.
-pub async fn propose(groups: &[Group<Ledger>], command: &Bytes) -> u64 {
+/// An acknowledged command.
+pub struct Proposed {
+    pub sum: u64,
+    /// Earlier attempts with an unknown outcome, each of which may have been applied too.
+    pub unknown: u64,
+}
+
+/// Proposes until a leader acknowledges the command.
+pub async fn propose(groups: &[Group<Ledger>], command: &Bytes) -> Proposed {
+    let mut unknown = 0;
     loop {
         let group = leader(groups).await;
         match group.propose(command.clone()).await {
-            Ok(sum) => return sum,
-            Err(Error::NotLeader { .. } | Error::NoQuorum | Error::Busy) => {
-                let known = group.status();
-                // Wait for its status to change.
-                drop(group.wait(Duration::from_millis(500), |status| *status != known).await);
-            }
-            Err(error) => panic!("{error}"),
+            Ok(sum) => return Proposed { sum, unknown },
+            Err(Error::Unknown) => unknown += 1,
+            Err(error) => assert!(is_transient(&error), "{error}"),
         }
+
+        // Wait for its status to change.
+        let known = group.status();
+        drop(group.wait(Duration::from_millis(500), |status| *status != known).await);
+    }
+}
+
+/// Repeats an idempotent operation on the current leader until it succeeds. On the real clock, a stall of the
+/// machine can depose a leader at any time.
+pub async fn on_leader<T>(
+    groups: &[Group<Ledger>],
+    operation: impl AsyncFn(&Group<Ledger>) -> Result<T, Error>,
+) -> T {
+    let attempt = async || {
+        let group = leader(groups).await;
+        Box::pin(operation(&group)).await.inspect_err(|error| assert!(is_transient(error), "{error}"))
+    };
+    Poll::every_ms(10).until("a leader completes the operation", attempt).await
+}
+
+/// Returns whether an election or a slow member can cause this error.
+pub fn is_transient(error: &Error) -> bool {
+    let slow_member =
+        ["failed to reach", "has not caught up", "too far behind", "failed to start an election"];
+    match error {
+        Error::NotLeader { .. } | Error::NoQuorum | Error::Busy | Error::Unknown => true,
+        Error::Refused(why) => slow_member.iter().any(|text| why.contains(*text)),
+        _ => false,
     }
 }

@@ -6,8 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{NodeId, Retry};
 use consensus::{Config, DiskSpace, Error, Group, RaftRole, StartError};
+use servers::Poll;
 
-use crate::cluster::{SOON, leader, members, propose, setups, start, start_in};
+use crate::cluster::{
+    Proposed, SOON, is_transient, leader, members, on_leader, propose, setups, start, start_in,
+};
 use crate::ledger::{Ledger, add};
 use crate::sim::eager;
 
@@ -23,6 +26,39 @@ async fn same(groups: &[Group<Ledger>], last: u64) {
     assert!(states.iter().all(|state| *state == states[0]), "members hold different states");
 }
 
+/// Returns the leader's last log index, which covers every acknowledged command.
+async fn last_entry(groups: &[Group<Ledger>]) -> u64 {
+    on_leader(groups, async |group| group.read(|_| ()).await.map(|()| group.status().last_entry.unwrap()))
+        .await
+}
+
+/// Adds to an account whose sum is `before`, and returns the new sum.
+async fn increment(groups: &[Group<Ledger>], account: &str, before: u64) -> u64 {
+    let Proposed { sum, unknown } = propose(groups, &add(account)).await;
+    assert!((before + 1..=before + 1 + unknown).contains(&sum), "{sum} after {before}, {unknown} unknown");
+    sum
+}
+
+/// Removes a member, unless an attempt with an unknown outcome has done so.
+async fn ensure_removed(group: &Group<Ledger>, name: &str) -> Result<(), Error> {
+    match group.remove(&node(name)).await {
+        Err(Error::Refused(why)) if why.contains("is not a member") => Ok(()),
+        outcome => outcome,
+    }
+}
+
+async fn follower_names_the_leader(groups: &[Group<Ledger>]) {
+    let redirected = async || {
+        let name = leader(groups).await.status().node;
+        let follower = groups.iter().find(|group| group.status().node != name).unwrap();
+        match follower.propose(add("x")).await {
+            Err(Error::NotLeader { leader: Some(named) }) if named.node == name => Ok(()),
+            other => Err(other),
+        }
+    };
+    Poll::every_ms(10).until("a follower names the leader", redirected).await;
+}
+
 /// Acknowledged commands reach all members and survive a full restart.
 #[tokio::test]
 async fn group_survives_restarts_and_member_changes() {
@@ -36,47 +72,52 @@ async fn group_survives_restarts_and_member_changes() {
     }
     propose(&groups, &add("first")).await;
     let before = groups[0].status().last_entry.unwrap();
+
     // Concurrent proposals are batched.
     let propose_one = |n: u64| {
         let groups = groups.clone();
         tokio::spawn(async move { propose(&groups, &add(&format!("account-{}", n % 10))).await })
     };
-    for answer in (0..500).map(propose_one).collect::<Vec<_>>() {
-        assert!((1..=50).contains(&answer.await.unwrap()));
+    let mut answers = Vec::new();
+    for task in (0..500).map(propose_one).collect::<Vec<_>>() {
+        answers.push(task.await.unwrap());
     }
-    let first = leader(&groups).await;
-    let entries = first.status().last_entry.unwrap() - before;
+    let sum_max = 50 + answers.iter().map(|answer| answer.unknown).sum::<u64>();
+    assert!(answers.iter().all(|answer| (1..=sum_max).contains(&answer.sum)));
+    let entries = last_entry(&groups).await - before;
     assert!(entries < 100, "500 commands took {entries} entries");
-    assert_eq!(first.read(|ledger| ledger.sums["account-3"]).await.unwrap(), 50);
+
+    let sum = on_leader(&groups, async |group| group.read(|ledger| ledger.sums["account-3"]).await).await;
+    assert!((50..=sum_max).contains(&sum), "{sum} is not in 50..={sum_max}");
     same(&groups, before + entries).await;
-    let follower = groups.iter().find(|group| group.status().node != first.status().node).unwrap();
-    match follower.propose(add("x")).await {
-        Err(Error::NotLeader { leader: Some(leader) }) => assert_eq!(leader.node, first.status().node),
-        other => panic!("{other:?}"),
-    }
+    follower_names_the_leader(&groups).await;
+
     // Restart all members.
     for group in groups.drain(..) {
         group.stop().await;
         assert_eq!(group.status().part, RaftRole::Stopped);
     }
-    drop(first);
     for setup in &setups[..3] {
         groups.push(start(setup, &founders, config.clone()).await.unwrap());
     }
-    assert_eq!(propose(&groups, &add("account-3")).await, 51);
-    let second = leader(&groups).await;
-    // Add a member, transfer leadership to it, and remove another.
+    let sum = increment(&groups, "account-3", sum).await;
+
+    // Add a member, transfer leadership to it, and remove another. The new one goes first, because `leader`
+    // queries the first member.
     groups.push(start(&setups[3], &[], config.clone()).await.unwrap());
-    second.add(setups[3].member.clone()).await.unwrap();
-    second.transfer(&node("d")).await.unwrap();
-    let third = leader(&groups[3..]).await;
-    assert_eq!(third.status().node, "d");
-    third.remove(&node("a")).await.unwrap();
-    assert!(matches!(third.remove(&node("a")).await, Err(Error::Refused(_))));
-    assert_eq!(third.propose(add("account-3")).await.unwrap(), 52);
-    let voters = third.status().members;
-    assert_eq!(voters.iter().map(|seen| seen.member.node.as_str()).collect::<Vec<_>>().len(), 3);
-    same(&groups[1..], third.status().last_entry.unwrap()).await;
+    on_leader(&groups, async |group| group.add(setups[3].member.clone()).await).await;
+    groups.reverse();
+    let added = &groups[0];
+    on_leader(&groups, async |group| {
+        group.transfer(&node("d")).await?;
+        ensure_removed(added, "a").await
+    })
+    .await;
+    assert!(matches!(added.remove(&node("a")).await, Err(Error::Refused(_))));
+
+    increment(&groups, "account-3", sum).await;
+    assert_eq!(added.status().members.len(), 3);
+    same(&groups[..3], last_entry(&groups).await).await;
     for group in groups {
         group.stop().await;
     }
@@ -157,16 +198,23 @@ async fn lagging_learner_blocks_no_other_change() {
     let first = leader(&[start(&setups[0], &members(&setups[..1]), Config::new("g")).await.unwrap()]).await;
     first.propose(add("x")).await.unwrap();
     let _full = start_in(&setups[1], &[], Config::new("g"), DiskSpace::told(|| Some(0), 500)).await.unwrap();
-    let _third = start(&setups[2], &[], Config::new("g")).await.unwrap();
+    let voters = [first.clone(), start(&setups[2], &[], Config::new("g")).await.unwrap()];
+    let term = first.status().term;
     let meanwhile = async {
         first.wait(SOON, |status| status.members.len() == 2).await.unwrap();
-        first.add(setups[2].member.clone()).await.unwrap();
-        first.remove(&node("full")).await.unwrap();
+        on_leader(&voters, async |group| group.add(setups[2].member.clone()).await).await;
+        on_leader(&voters, async |group| ensure_removed(group, "full").await).await;
     };
     let both = async { tokio::join!(first.add(setups[1].member.clone()), meanwhile) };
-    let (added, ()) = tokio::time::timeout(SOON, both).await.unwrap();
-    assert!(matches!(&added, Err(Error::Refused(why)) if why.contains("was removed")), "{added:?}");
-    assert_eq!(first.status().members.iter().map(|seen| seen.voter).collect::<Vec<_>>(), [true, true]);
+    let (added, ()) = tokio::time::timeout(SOON, Box::pin(both)).await.unwrap();
+
+    let status = leader(&voters).await.status();
+    match added.unwrap_err() {
+        Error::Refused(why) if why.contains("was removed") => {}
+        // An election also ends the wait.
+        error => assert!(status.term > term && is_transient(&error), "{error}"),
+    }
+    assert_eq!(status.members.iter().map(|seen| seen.voter).collect::<Vec<_>>(), [true, true]);
 }
 
 /// A directory blocks the snapshot's path, which has the effect of a crash before publishing.

@@ -172,7 +172,7 @@ async fn a_disk_that_fills_up_refuses_commands_and_takes_them_again_needs_mount(
         disk.make_room();
         for _ in 0..5 {
             done += 1;
-            assert_eq!(propose(&groups, &add("x")).await, done, "round {round}");
+            assert_eq!(propose(&groups, &add("x")).await.sum, done, "round {round}");
         }
     }
     groups[0].stop().await;

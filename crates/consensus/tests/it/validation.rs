@@ -179,8 +179,14 @@ async fn polls_change_nothing() {
         let poll = Poll { sender, last: Some(LogId { term, member: 1, index: 9 }) };
         ask::<PollAnswer>(&stranger, wire::raft::POLL, &poll, &[]).await
     };
-    let answer = poll(sender("stranger"), 500).await.unwrap();
-    assert!(!answer.would_vote && answer.last.is_some(), "{answer:?}");
+    // A stall can expire the leader's lease, and the member then grants pre-votes until it has a leader again.
+    let denied = async || {
+        let answer = poll(sender("stranger"), 500).await.unwrap();
+        assert!(answer.last.is_some(), "{answer:?}");
+        !answer.would_vote
+    };
+    servers::Poll::every_ms(10).until("the member denies the pre-vote", denied).await;
+
     assert_eq!(code(poll(sender("stranger"), u64::MAX).await), code::BAD_MESSAGE.number);
     assert_eq!(code(poll(None, 1).await), code::BAD_MESSAGE.number);
     assert_eq!(code(poll(sender("third"), 1).await), code::IDENTITY_MISMATCH.number);
@@ -229,7 +235,7 @@ async fn a_very_large_term_is_survived() {
     for group in &pair.groups {
         group.wait(SOON, leads).await.unwrap();
     }
-    leader(&pair.groups).await.propose(add("x")).await.unwrap();
+    propose(&pair.groups, &add("x")).await;
 }
 
 fn meta() -> SnapshotMeta {
