@@ -1,11 +1,14 @@
 //! Starting and stopping a mesh.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use mesh::{Config, Env, Error, Mesh};
+use mesh::{Config, Env, Error, Failure, Mesh, Service};
 use net::{Security, Tcp};
 use node::Placement;
+use servers::PATIENCE;
+use tokio::sync::watch;
+use tokio::time::Instant;
 use wire::code;
 
 use crate::net::Net;
@@ -20,45 +23,83 @@ async fn threaded(name: &str, peers: Vec<SocketAddr>) -> Mesh {
     Mesh::start(Tcp, Placement::Threads, &config, env, ()).await.unwrap()
 }
 
-/// A stop wakes waiting tasks and threads within 100 ms, leaves nothing running, and is idempotent.
+/// A room with a method `wait`, which counts its calls and never returns.
+fn waiting_room(name: &'static str, calls: &watch::Sender<u32>) -> Service {
+    let calls = calls.clone();
+    room(name).method("wait", move |(): ()| {
+        let calls = calls.clone();
+        async move {
+            calls.send_modify(|count| *count += 1);
+            std::future::pending::<Result<(), Failure>>().await
+        }
+    })
+}
+
+/// Holds: C-36.
+#[tokio::test(start_paused = true)]
+async fn stop_wakes_callers_within_100_ms() {
+    here(async {
+        let net = Net::default();
+        let (calls, mut waiting) = watch::channel(0);
+        let a = start(&net, "a", 1, 1, &[2]).await;
+        let b = start(&net, "b", 1, 2, &[]).await;
+        let _there = b.services().register("room", waiting_room("b", &calls)).unwrap();
+        until(&a, |a| a.query("room").len() == 1).await;
+        let _here = a.services().register("room", waiting_room("a", &calls)).unwrap();
+
+        let callers = ["a:room", "b:room"].map(|target| {
+            let mesh = a.clone();
+            tokio::task::spawn_local(async move {
+                let result = mesh.call::<_, ()>(target, "wait", &(), PATIENCE).await;
+                (result, Instant::now())
+            })
+        });
+        tokio::time::timeout(PATIENCE, waiting.wait_for(|count| *count == 2)).await.unwrap().unwrap();
+
+        let stopped = Instant::now();
+        a.stop().await;
+        for caller in callers {
+            let (result, woken) = caller.await.unwrap();
+            assert_eq!(result, Err(Error::Stopped));
+            assert!(woken - stopped <= Duration::from_millis(100), "{:?}", woken - stopped);
+        }
+    })
+    .await;
+}
+
+/// A stop wakes waiting tasks and threads, leaves nothing running, and is idempotent.
 /// Holds: C-13, C-36.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stop_wakes_every_waiting_caller() {
+    let (calls, mut waiting) = watch::channel(0);
     let b = threaded("b", vec![]).await;
     let a = threaded("a", vec![b.addr()]).await;
-    let _there = b.services().register("room", room("b")).unwrap();
+    let _there = b.services().register("room", waiting_room("b", &calls)).unwrap();
     online(&a, "b").await;
     // A node is online before its list of services arrives.
     until(&a, |a| a.query("room").len() == 1).await;
-    let _here = a.services().register("room", room("a")).unwrap();
+    let _here = a.services().register("room", waiting_room("a", &calls)).unwrap();
     let blocked: Vec<_> = ["b:room", "a:room"]
         .map(|target| {
             let mesh = a.clone();
             std::thread::spawn(move || {
-                let echo: Result<String, Error> =
-                    mesh.call_blocking(target, "echo", "hi", Duration::from_secs(9));
+                let echo: Result<String, Error> = mesh.call_blocking(target, "echo", "hi", PATIENCE);
                 assert_eq!(echo, Ok(format!("{}: hi", &target[..1])));
-                let never = mesh.call_blocking::<_, ()>(target, "never", &(), Duration::from_secs(60));
-                (never, Instant::now())
+                mesh.call_blocking::<_, ()>(target, "wait", &(), PATIENCE)
             })
         })
         .into();
     let mesh = a.clone();
-    let task = tokio::spawn(async move {
-        let never = mesh.call::<_, ()>("b:room", "never", &(), Duration::from_secs(60)).await;
-        (never, Instant::now())
-    });
-    // Sleep: all callers are waiting by then; real threads give no signal for that.
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    let stopped = Instant::now();
+    let task = tokio::spawn(async move { mesh.call::<_, ()>("b:room", "wait", &(), PATIENCE).await });
+    tokio::time::timeout(PATIENCE, waiting.wait_for(|count| *count == 3)).await.unwrap().unwrap();
+
     a.stop().await;
     let mut woken = vec![task.await.unwrap()];
     for thread in blocked {
         woken.push(tokio::task::spawn_blocking(move || thread.join().unwrap()).await.unwrap());
     }
-    for (result, at) in woken {
+    for result in woken {
         assert_eq!(result, Err(Error::Stopped));
-        assert!(at.duration_since(stopped) <= Duration::from_millis(100), "{:?}", at - stopped);
     }
     assert_eq!(Error::Stopped.code(), code::SHUTTING_DOWN.number);
     a.stop().await;

@@ -77,7 +77,7 @@ fn cause(result: Result<Proof, TlsError>) -> Cause {
     result.unwrap_err().cause
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nodes_of_one_ca_authenticate_each_other() {
     let authority = Authority::new();
     let (near, far) = meet(&authority.security(LINKD), &authority.security(GAME)).await;
@@ -91,7 +91,7 @@ async fn nodes_of_one_ca_authenticate_each_other() {
 }
 
 /// Holds: BI-051.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn invalid_certificates_fail_with_their_cause() {
     let (authority, stranger) = (Authority::new(), Authority::new());
     let node = |authority: &Authority, change: fn(&mut CertificateParams)| {
@@ -113,7 +113,7 @@ async fn invalid_certificates_fail_with_their_cause() {
 }
 
 /// Holds: BI-050.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn client_without_a_certificate_is_rejected() {
     let authority = Authority::new();
     let linkd = authority.security(LINKD);
@@ -194,7 +194,7 @@ async fn a_hello_in_single_bytes_meets_the_deadline() {
 }
 
 /// Holds: X-15.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn reload_affects_new_handshakes_only() {
     let (old, new) = (Authority::new(), Authority::new());
     let issued = old.issue(&["linkstead://dev/linkd/linkd-1"], |_| {});
@@ -239,7 +239,7 @@ fn keys_never_show() {
 }
 
 /// An outbox over TLS sends all its bytes without a further flush.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn outbox_flushes_the_tls_buffer() {
     let authority = Authority::new();
     let (linkd, game) = (authority.security(LINKD), authority.security(GAME));
@@ -280,7 +280,7 @@ async fn connect_with(
     Ok(stream.get_ref().1.alpn_protocol().map(<[u8]>::to_vec))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_players_may_use_tls_1_2() {
     use rustls::version::{TLS12, TLS13};
     let authority = Authority::new();
@@ -303,7 +303,7 @@ async fn only_players_may_use_tls_1_2() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn grpc_port_negotiates_h2() {
     let authority = Authority::new();
     let frames = authority.security(LINKD);

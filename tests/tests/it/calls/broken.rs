@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use linkstead::code;
 use linkstead::testing::simulated;
+use linkstead::{ServerId, code};
 use servers::Poll;
+use tokio::time::Instant;
 
 use crate::calls::line::{Line, Way};
 use crate::calls::world::{Provider, World, until};
@@ -70,6 +71,35 @@ async fn transaction_runs_once_across_an_owner_change() {
     break_once(&line);
     assert_eq!(call.await.unwrap().unwrap(), (1, 1), "the retry must return the first result");
     assert_eq!(caller.calls.count(&caller.cx, hash, 0).await.unwrap(), (1, 2), "it was done twice");
+    world.stop().await;
+}
+
+/// The connection closes and stays down, as after a kill.
+///
+/// Holds: C-26, C-27.
+#[simulated]
+async fn calls_to_a_lost_provider_fail_in_time() {
+    let (world, line) = World::with_proxy().await;
+    let callee = &world.providers[0];
+    let caller = &world.providers[1];
+    let hash = world.hash_of(1).await;
+    let served = callee.served();
+
+    line.set(Way::Deaf);
+    let calls = caller.calls.clone();
+    let cx = caller.cx.clone();
+    let pending = tokio::spawn(async move { calls.linger(&cx, hash, "it".into(), 0).await.map(drop) });
+    until_served(callee, served).await;
+
+    line.set(Way::Broken);
+    let broken = Instant::now();
+    pending.await.unwrap().unwrap_err();
+    assert!(broken.elapsed() < Duration::from_secs(3), "{:?}", broken.elapsed());
+
+    let asked = Instant::now();
+    caller.calls.linger(&caller.cx, hash, "it".into(), 0).await.unwrap_err();
+    caller.calls.name(&caller.cx, ServerId(1)).await.unwrap_err();
+    assert!(asked.elapsed() < Duration::from_millis(50), "{:?}", asked.elapsed());
     world.stop().await;
 }
 

@@ -32,8 +32,6 @@ const BUSY: Duration = Duration::from_millis(750);
 pub const NOTICED: Duration = SILENT_MAX.saturating_add(BUSY);
 /// The same for a module's method.
 pub const NOTICED_BY_METHODS: Duration = NOTICED.saturating_add(BACK_MAX);
-/// Maximum time for a call that fails without being sent.
-pub const AT_ONCE: Duration = Duration::from_millis(250);
 
 /// The running cluster. The processes are dropped before their network.
 pub struct World {
