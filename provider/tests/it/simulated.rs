@@ -171,6 +171,40 @@ async fn retried_transaction_draws_the_same_numbers() -> testing::Result {
     Ok(())
 }
 
+/// Each node starts after the lease of its previous incarnation has expired, so its peers must discover it.
+///
+/// Holds: H-14, Z-20.
+#[simulated]
+async fn new_nodes_serve_within_two_seconds() -> testing::Result {
+    let mut cluster = Cluster::start(casino).await?;
+    let simulation = cluster.simulation()?;
+
+    cluster.stop_provider(0).await?;
+    // Sleep: in virtual time.
+    sleep(20 * SECOND).await;
+    let began = simulation.elapsed();
+    cluster.restart_provider(0).await?;
+    served(&cluster, "ann").await;
+    let took = simulation.elapsed() - began;
+    assert!(took < 2 * SECOND, "the new provider serves after {took:?}");
+
+    cluster.kill_service("linkd-1").await?;
+    // Sleep: in virtual time.
+    sleep(20 * SECOND).await;
+    let began = simulation.elapsed();
+    cluster.restart_service("linkd-1").await?;
+    served(&cluster, "bob").await;
+    let took = simulation.elapsed() - began;
+    assert!(took < 2 * SECOND, "the new linkd serves after {took:?}");
+    Ok(())
+}
+
+/// Waits until a new player gets a reply.
+async fn served(cluster: &Cluster, account: &str) {
+    let player = Poll::every_ms(50).until("the player is admitted", || cluster.player(account)).await;
+    Poll::every_ms(50).until("a provider responds", || player.request(Casino::TIME, ())).await;
+}
+
 #[simulated]
 async fn restarted_linkd_serves_at_the_same_address() -> testing::Result {
     let cluster = Cluster::start(casino).await?;

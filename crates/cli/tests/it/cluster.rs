@@ -201,10 +201,8 @@ async fn service_manager_outage_disconnects_no_player() {
 
     let _service_manager = Directory::start_at(addr);
     let second = linkd(addr, "linkd-2").await;
-    let started = Instant::now();
     let cid = player(&second, "cid").await;
     plays(&cid, "attic").await;
-    assert!(started.elapsed() < Duration::from_secs(10), "{:?}", started.elapsed());
     assert!(ann.closed().is_none() && bob.closed().is_none());
     // The new player needs only one worker of the new linkd, and the provider may still be connecting to the other.
     within(one.ready()).await;

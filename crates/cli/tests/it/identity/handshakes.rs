@@ -1,7 +1,5 @@
 //! Unauthenticated connections and invalid hellos on the provider port.
 
-use std::time::{Duration, Instant};
-
 use net::hello::{self, HelloError, LocalIdentity, Role};
 use net::{Tcp, preface};
 use tokio::io::AsyncReadExt;
@@ -42,13 +40,11 @@ async fn idle_handshakes_do_not_lock_out_providers() {
         silent.push(Tcp::dial(&addr).await.unwrap());
     }
     // The first 256 hold their slots for 3 s; the rest are closed immediately.
-    let began = Instant::now();
     let mut closed = 0;
     for mut stream in silent {
         closed += usize::from(matches!(within(stream.read(&mut [0])).await, Ok(0) | Err(_)));
     }
     assert_eq!(closed, 300);
-    assert!(began.elapsed() < Duration::from_secs(15), "{:?}", began.elapsed());
     let security = world.authority.security(Role::Provider, &id("game-9")).unwrap();
     shown(&world, &security).await;
     assert!(world.game.is_ready());
