@@ -234,7 +234,7 @@ describe("a resumable client", { concurrency: true }, () => {
     for (const admitted of [true, false]) {
       const { gateways, client } = dial({ url: "ws://one:1/", queueNotices: true, connectTimeoutMs: 50 });
       const login = await attempt(gateways);
-      const notice = { position: 3, estimatedWaitMs: 300 };
+      const notice = { position: 3, estimatedWaitMs: admitted ? 3_600_000 : 300 };
       login.far.push(wire.QUEUED, encodeMessage(wire.QUEUED.push, notice));
       assert.deepEqual(await next(client, "queued"), notice);
       if (admitted) await sleep(100).then(() => (login.accept(), client.ready()));

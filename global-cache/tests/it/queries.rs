@@ -99,19 +99,26 @@ async fn responses_are_bounded() {
 #[tokio::test]
 async fn status_shows_the_remaining_grace_period() {
     let operator =
-        operator(global_cache(&global_cache::Config { grace: Some(Time::secs(2)), ..config() }).await);
+        operator(global_cache(&global_cache::Config { grace: Some(Time::secs(3_600)), ..config() }).await);
     let left = operator.server.opens_after();
-    assert!(left > Span::ZERO && left <= Span::secs(2), "{left:?}");
+    assert!(left > Span::ZERO && left <= Span::secs(3_600), "{left:?}");
     within(operator.server.statuses().wait_for(|status| status.warming)).await.unwrap();
     let status = operator.status();
     assert_eq!(
         (&status["warming"], &status["epoch"], &status["role"]),
         (&true.into(), &"7".into(), &"arbiter".into())
     );
-    within(operator.server.statuses().wait_for(|status| !status.warming)).await.unwrap();
-    assert_eq!(operator.status()["opens_after_ms"], 0);
+}
+
+#[tokio::test]
+async fn status_shows_the_end_of_the_grace_period() {
+    let operator =
+        operator(global_cache(&global_cache::Config { grace: Some(Time::secs(1)), ..config() }).await);
     let provider = Provider::join(&operator.server, "game-1", 1).await;
-    within(operator.server.statuses().wait_for(|status| status.sessions == 1)).await.unwrap();
+    within(operator.server.statuses().wait_for(|status| status.sessions == 1 && !status.warming))
+        .await
+        .unwrap();
+    assert_eq!(operator.status()["opens_after_ms"], 0);
     assert_eq!(operator.status()["sessions"], 1);
     drop(provider);
 }

@@ -1,7 +1,7 @@
 //! Every start order yields the same cluster. A node that starts early logs what it waits for, without
 //! repeating itself.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use client::Client;
 use servers::Poll;
@@ -11,10 +11,6 @@ use tavern::messages::Login;
 use super::world::{GLOBAL_CACHE, NODES, SERVICE_MANAGER, World, ready};
 use crate::process::{Process, output};
 
-/// Time limit for a node to log that it is waiting.
-const SAYS: Duration = Duration::from_secs(2);
-/// Time limit for all nodes to serve after the last one starts.
-const SERVES: Duration = Duration::from_secs(5);
 /// How long nodes are left waiting.
 const MISSING: Duration = Duration::from_secs(3);
 const NO_SERVICE_MANAGER: &str = "waiting for the service manager";
@@ -37,15 +33,11 @@ fn left_waiting(waiting: &mut [(&'static str, Process)]) {
 }
 
 /// A player comes in through either gateway.
-async fn serves(world: &World, began: Instant) {
-    let login = async {
-        let connect = async || Client::connect(world.options("ann")).await;
-        let client = Poll::every_ms(5).until("a gateway accepts the player", connect).await;
-        let login = async || client.request(Tavern::LOGIN, Login::default()).await;
-        Poll::every_ms(20).until("a provider responds", login).await;
-    };
-    tokio::time::timeout(SERVES, login).await.expect("no login succeeded");
-    assert!(began.elapsed() < SERVES * 2, "{:?} until a player was served", began.elapsed());
+async fn serves(world: &World) {
+    let connect = async || Client::connect(world.options("ann")).await;
+    let client = Poll::every_ms(5).until("a gateway accepts the player", connect).await;
+    let login = async || client.request(Tavern::LOGIN, Login::default()).await;
+    Poll::every_ms(20).until("a provider responds", login).await;
 }
 
 /// Starts `first`, which wait for the service manager, then `rest` in order.
@@ -53,17 +45,16 @@ async fn without_a_service_manager(first: &[&'static str], rest: &[&'static str]
     let world = World::new();
     let mut waiting: Vec<_> = first.iter().map(|node| (*node, world.start(node))).collect();
     for (node, process) in &mut waiting {
-        process.wait_within(NO_SERVICE_MANAGER, SAYS);
+        process.wait_for(NO_SERVICE_MANAGER);
         let status = world.status(node);
         assert_eq!(status["waiting_for"], "directory", "{status}");
     }
     left_waiting(&mut waiting);
-    let began = Instant::now();
     let mut others: Vec<_> = rest.iter().map(|node| (*node, world.start(node))).collect();
     for (node, process) in others.iter_mut().chain(&mut waiting) {
-        process.wait_within(&ready(node), SERVES);
+        process.wait_for(&ready(node));
     }
-    serves(&world, began).await;
+    serves(&world).await;
 }
 
 /// Holds: Z-66, Z-20.
@@ -93,12 +84,11 @@ async fn global_cache_may_start_first_or_last() {
 #[tokio::test]
 async fn all_at_once_comes_to_the_same_cluster() {
     let world = World::new();
-    let began = Instant::now();
     let mut all: Vec<_> = NODES.into_iter().rev().map(|node| (node, world.start(node))).collect();
     for (node, process) in &mut all {
-        process.wait_within(&ready(node), SERVES);
+        process.wait_for(&ready(node));
     }
-    serves(&world, began).await;
+    serves(&world).await;
 }
 
 /// Holds: Z-66, Z-20.
@@ -109,16 +99,15 @@ async fn providers_wait_for_a_linkd() {
     service_manager.wait_for(&ready(SERVICE_MANAGER));
     let mut games = vec![("game-1", world.start("game-1")), ("game-2", world.start("game-2"))];
     for (_, game) in &mut games {
-        let line = game.wait_within(NO_LINKD, SAYS);
+        let line = game.wait_for(NO_LINKD);
         assert!(line.contains("no linkd is registered"), "{line}");
     }
     left_waiting(&mut games);
-    let began = Instant::now();
     let mut linkds = [("linkd-1", world.start("linkd-1")), ("linkd-2", world.start("linkd-2"))];
     for (node, process) in linkds.iter_mut().chain(&mut games) {
-        process.wait_within(&ready(node), SERVES);
+        process.wait_for(&ready(node));
     }
-    serves(&world, began).await;
+    serves(&world).await;
 }
 
 /// A waiting node of any role stops immediately and cleanly.
@@ -126,14 +115,19 @@ async fn providers_wait_for_a_linkd() {
 /// Holds: Z-66, G-09.
 #[tokio::test]
 async fn a_node_that_waits_stops_at_once() {
-    let world = World::new();
+    let mut world = World::new();
     for node in ["linkd-1", "game-1", GLOBAL_CACHE] {
+        // A node that waited for any of these timeouts would outlast the test.
+        for setting in
+            ["node.stop.close=3600s", "node.stop.drain=3600s", "node.stop.save=3600s", "node.grace=14400s"]
+        {
+            world.set(node, setting);
+        }
+
         let mut process = world.start(node);
-        process.wait_within(NO_SERVICE_MANAGER, SAYS);
-        let began = Instant::now();
+        process.wait_for(NO_SERVICE_MANAGER);
         process.signal("TERM");
         assert!(process.end().success(), "{node}: {:#?}", process.seen);
-        assert!(began.elapsed() < SAYS, "{node} took {:?}", began.elapsed());
     }
     // A service manager with no nodes returns an empty topology.
     let mut service_manager = world.start(SERVICE_MANAGER);

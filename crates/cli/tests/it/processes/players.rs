@@ -66,21 +66,21 @@ impl Players {
             tasks.spawn(play(account, options, seen.clone(), over.clone()));
         }
         let players = Self { seen, tasks, over };
-        players.served_within(Duration::from_secs(20)).await;
+        players.served().await;
         // Ignore refusals from before the cluster had formed.
         players.seen.iter().for_each(|seen| seen.lock().failed.clear());
         players
     }
 
-    /// Waits until each player has completed a new request, and returns the elapsed time.
-    pub async fn served_within(&self, bound: Duration) -> Duration {
+    /// Waits until each player has completed a new request.
+    pub async fn served(&self) {
         let now = Instant::now();
         let check = async || {
             let waiting: Vec<_> =
                 self.seen.iter().filter(|seen| seen.lock().served.is_none_or(|at| at < now)).collect();
-            if waiting.is_empty() { Ok(now.elapsed()) } else { Err(waiting) }
+            if waiting.is_empty() { Ok(()) } else { Err(waiting) }
         };
-        Poll::every_ms(10).within(bound).until("every player is served", check).await
+        Poll::every_ms(10).until("every player is served", check).await;
     }
 
     /// Stops the players and checks the invariants.

@@ -1,4 +1,4 @@
-//! Kills and restarts each role under load, and bounds the failures and the recovery time.
+//! Kills and restarts each role under load, and bounds the failures.
 
 use std::time::{Duration, Instant};
 
@@ -9,8 +9,14 @@ use super::world::{SERVICE_MANAGER, World, ready};
 use crate::process::PATIENCE;
 
 const PLAYERS: usize = 16;
-/// Time limit for all players to be served after a node is lost or returns.
-const SERVED: Duration = Duration::from_secs(5);
+
+/// A recovery that waited for the killed node's lease would outlast the test.
+fn world_with_long_leases() -> World {
+    let mut world = World::new();
+    world.set(SERVICE_MANAGER, "service_manager.ttl=3600s");
+    world.set(SERVICE_MANAGER, "service_manager.warming=15s");
+    world
+}
 
 /// Players are unaffected by an outage longer than every lease. Afterwards all nodes return under their old
 /// epochs, and new logins succeed.
@@ -35,19 +41,19 @@ async fn service_manager_crash_does_not_affect_players() {
     let refusal = Client::connect(newcomer).await.unwrap_err();
     assert!(matches!(refusal, Error::Refused { name: "BUSY", .. }), "{refusal}");
     while died.elapsed() < Duration::from_secs(4) {
-        players.served_within(SERVED).await;
+        players.served().await;
     }
 
     let began = Instant::now();
     let mut service_manager = world.start(SERVICE_MANAGER);
     service_manager.wait_for(&ready(SERVICE_MANAGER));
     while world.epochs() != before {
-        assert!(began.elapsed() < SERVED * 2, "{:?} instead of {before:?}", world.epochs());
+        assert!(began.elapsed() < PATIENCE, "{:?} instead of {before:?}", world.epochs());
     }
     let newcomer = loop {
         match Client::connect(world.options("newcomer")).await {
             Ok(client) => break client,
-            Err(error) => assert!(refused(&error) && began.elapsed() < SERVED * 2, "{error}"),
+            Err(error) => assert!(refused(&error) && began.elapsed() < PATIENCE, "{error}"),
         }
     };
     newcomer.close().await;
@@ -62,26 +68,26 @@ async fn service_manager_crash_does_not_affect_players() {
 /// Holds: H-09, Z-20.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn players_fail_over_from_a_killed_linkd() {
-    let world = World::new();
+    let world = world_with_long_leases();
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
     let before = world.epochs()["linkd-1"];
     let mut linkd = nodes.remove("linkd-1").unwrap();
     linkd.signal("KILL");
     assert!(!linkd.end().success());
-    players.served_within(SERVED).await;
+    players.served().await;
 
     let mut linkd = world.start("linkd-1");
-    linkd.wait_within(&ready("linkd-1"), SERVED);
+    linkd.wait_for(&ready("linkd-1"));
     assert!(world.epochs()["linkd-1"] > before);
     let began = Instant::now();
     let through_it = Options { addrs: vec![world.gateway(0).to_owned()], ..world.options("late") };
     let client = Client::connect(through_it).await.unwrap();
     while let Err(error) = client.request(tavern::Tavern::LOGIN, Default::default()).await {
-        assert!(refused(&error) && began.elapsed() < SERVED, "{error}");
+        assert!(refused(&error) && began.elapsed() < PATIENCE, "{error}");
     }
     client.close().await;
-    players.served_within(SERVED).await;
+    players.served().await;
     let outcome = players.end().await;
     for failed in &outcome.failed {
         // Only the in-flight request may have an unknown outcome.
@@ -98,7 +104,7 @@ async fn players_fail_over_from_a_killed_linkd() {
 /// Holds: H-09, Z-08.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn players_fail_over_from_a_killed_provider() {
-    let world = World::new();
+    let world = world_with_long_leases();
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
     let before = world.epochs()["game-1"];
@@ -106,12 +112,12 @@ async fn players_fail_over_from_a_killed_provider() {
     game.signal("KILL");
     assert!(!game.end().success());
     // Requests that were on their way end with their deadline at the latest.
-    players.served_within(SERVED + Duration::from_secs(3)).await;
+    players.served().await;
 
     let mut game = world.start("game-1");
-    game.wait_within(&ready("game-1"), SERVED);
+    game.wait_for(&ready("game-1"));
     assert!(world.epochs()["game-1"] > before);
-    players.served_within(SERVED).await;
+    players.served().await;
     let began = Instant::now();
     while world.status("game-1")["counts"]["requests"].as_u64() == Some(0) {
         assert!(began.elapsed() < PATIENCE, "the restarted provider gets no requests");

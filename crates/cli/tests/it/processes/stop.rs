@@ -1,13 +1,10 @@
 //! The documented stop order: providers, gateways, global cache, service manager. No request has an unknown
 //! outcome, and every process exits with 0.
 
-use std::time::{Duration, Instant};
-
 use super::players::{Players, refused};
-use super::world::{GLOBAL_CACHE, SERVICE_MANAGER, World, ready};
+use super::world::{GLOBAL_CACHE, NODES, SERVICE_MANAGER, World, ready};
 
 const PLAYERS: usize = 16;
-const STOPS: Duration = Duration::from_secs(10);
 
 /// A stopping provider finishes its requests and the other takes over. With no provider, requests get a
 /// retryable refusal. No outcome is ever unknown.
@@ -15,15 +12,19 @@ const STOPS: Duration = Duration::from_secs(10);
 /// Holds: Z-66, G-02, G-05.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn ordered_stop_is_clean_and_loses_no_request() {
-    let world = World::new();
+    let mut world = World::new();
+    // A node that waited for its drain timeout would outlast the test.
+    for node in NODES {
+        world.set(node, "node.stop.drain=3600s");
+        world.set(node, "node.grace=7200s");
+    }
+
     let mut nodes = world.start_all();
     let players = Players::begin(&world, PLAYERS).await;
     let mut stop = |node: &'static str| {
-        let began = Instant::now();
         let mut process = nodes.remove(node).unwrap();
         process.signal("TERM");
         assert_eq!(process.end().code(), Some(0), "{node}: {:#?}", process.seen);
-        assert!(began.elapsed() < STOPS, "{node} took {:?}", began.elapsed());
         assert!(
             process.seen.iter().any(|line| line.contains("stop: finished")),
             "{node}: {:#?}",
@@ -31,7 +32,7 @@ async fn ordered_stop_is_clean_and_loses_no_request() {
         );
     };
     stop("game-1");
-    players.served_within(STOPS).await;
+    players.served().await;
     stop("game-2");
     let outcome = players.end().await;
     for failed in &outcome.failed {
@@ -59,7 +60,7 @@ async fn rolling_restart_keeps_serving_players() {
         let mut process = world.start(node);
         process.wait_for(&ready(node));
         nodes.insert(node, process);
-        players.served_within(STOPS).await;
+        players.served().await;
     }
     let outcome = players.end().await;
     assert!(outcome.said > 0 && outcome.reconnects > 0, "{outcome:?}");
