@@ -121,7 +121,9 @@ async fn overdue_request_gets_busy_while_all_workers_are_stuck() {
         assert_eq!(blocked.running.status()["counts"]["shed"]["normal"], 1);
         blocked.meet().await;
         assert_eq!(blocked.linkd.sent().await.result(2), 0);
-        // The reported level is still high, and sheds nothing.
+
+        // The reported level is still high, and sheds nothing. The request's own wait must not shed it either.
+        blocked.running.set_overload(&thresholds(60_000), Duration::ZERO).unwrap();
         blocked.linkd.request(1, Work::WALK, 3, &());
         assert_eq!(blocked.linkd.sent().await.result(3), 0);
     }

@@ -274,6 +274,24 @@ fn wait_behind_its_own_session_is_limited_only_by_the_maximum_age() {
 }
 
 #[test]
+fn timely_request_runs_after_an_overdue_one_is_shed() {
+    for (threshold_ms, age_max) in [(20, None), (60_000, Some(Span::millis(20)))] {
+        let mut world = World::new(threshold_ms, 1, 2);
+        world.queue.thresholds.request_age_max = age_max;
+        let overdue = world.send(1, Normal);
+        let urgent = world.send(2, CriticalPlus);
+        world.now = 40;
+        world.sweep();
+        world.drain();
+
+        let timely = world.send(1, Normal);
+        world.now += 19;
+        world.drain();
+        assert_eq!(world.ran([overdue, urgent, timely]), [false, true, true].map(Some));
+    }
+}
+
+#[test]
 fn full_storage_holds_only_transactions_below_critical_plus() {
     let mut world = World::new(20, 4, 64);
     world.storage = Storage::Full;
