@@ -2,6 +2,7 @@
 
 mod calls;
 mod data;
+mod lost_leader;
 mod model;
 mod nets;
 mod records;

@@ -16,7 +16,6 @@ use net::Security;
 use net::port::reserve;
 use node::Clock;
 use node::config::{RaftConfig, Time};
-use servers::proxy::{Proxy, Way};
 use store::StoreId;
 use tables::global_cache_client::client::{Addresses, Client, Env, Groups};
 use tables::{Backend, Db, Error, Local, Record, Settings, Table};
@@ -171,33 +170,4 @@ async fn increments_survive_slot_moves() {
         Ok::<u64, Error>(counts.collect::<Result<Vec<_>, Error>>()?.into_iter().sum())
     });
     assert_eq!(sum.await.unwrap(), sure.load(Ordering::Relaxed));
-}
-
-/// The leader's connection stays open but unresponsive. A waiting transaction is served by the next leader in
-/// time.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn unresponsive_shard_leader_is_replaced() {
-    let dir = tempfile::tempdir().unwrap();
-    let first = global_cache(dir.path(), FIRST, reserve().unwrap(), reserve().unwrap(), 7).await;
-    let b = global_cache(dir.path(), "b", reserve().unwrap(), reserve().unwrap(), 8).await;
-    let addresses = |group: &str, port: u16| (group.to_owned(), vec![format!("127.0.0.1:{port}")]);
-    for server in [&first, &b] {
-        server.meet([addresses(FIRST, first.addr.port()), addresses("b", b.addr.port())].into());
-    }
-    let proxy = Proxy::start(b.addr.port()).unwrap();
-    let mut routes = Routes::default();
-    move_all(&first, "b").await;
-    routes.learn("b", &"0-255@2".parse().unwrap());
-    let known = watch::Sender::new(Arc::new(Groups { routes, places: [addresses("b", proxy.port)].into() }));
-    let backend: Arc<dyn Backend> = Arc::new(Local::memory(StoreId(1)).unwrap());
-    let (db, counters, _client) = provider("game-1", first.addr, &known, &backend);
-    db.run(|tx| counters.get_or_default(tx, &1).map(drop)).await.unwrap();
-    proxy.set(Way::Deaf);
-    known.send_modify(|groups| Arc::make_mut(groups).places = [addresses("b", b.addr.port())].into());
-    // The connection itself would time out after three heartbeats.
-    let served = tokio::time::timeout(
-        2 * net::link::PING_INTERVAL,
-        db.run(|tx| counters.get_or_default(tx, &2).map(drop)),
-    );
-    served.await.expect("it waits for the silent one").unwrap();
 }

@@ -7,7 +7,7 @@ mod churn;
 mod ends;
 mod game;
 mod gate;
-mod line;
+pub mod line;
 mod raw_client;
 mod routing;
 mod storm;

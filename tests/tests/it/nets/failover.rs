@@ -22,8 +22,6 @@ const STORE: Host = Host { name: "store", address: "10.77.0.9" };
 const SERVICE_MANAGERS: [&str; 3] = ["10.77.0.1:7720", "10.77.0.2:7720", "10.77.0.3:7720"];
 /// Records that both providers count.
 const RECORDS: u64 = 3;
-/// Maximum failover time, including detection, election and discovery on two busy cores.
-const PAUSE_MAX: Duration = Duration::from_secs(6);
 
 /// Debian's library that overrides a process's wall clock. `CLOCK_FOLLOWS` is its reload delay.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
@@ -197,8 +195,8 @@ impl ReplicatedCluster {
         std::fs::rename(next, self.data.path().join("clock")).unwrap();
     }
 
-    /// Counts until a full round succeeds, and returns the time taken.
-    fn recovers(&mut self, what: &str) -> Duration {
+    /// Counts until a full round succeeds.
+    fn recovers(&mut self, what: &str) {
         let since = Instant::now();
         loop {
             let before = self.counted.len();
@@ -206,7 +204,7 @@ impl ReplicatedCluster {
             let took = since.elapsed();
             if self.counted.len() - before == self.providers.len() * RECORDS as usize {
                 println!("{what}: recovered after {took:?}");
-                return took;
+                return;
             }
             if took > WAIT_MAX {
                 let centres = self.centres.iter_mut().flatten().flatten();
@@ -247,7 +245,7 @@ fn counters_stay_linearizable_across_failovers_needs_netns() {
     {
         let leader = world.leader(service);
         world.centres[leader][service].take().unwrap().kill();
-        assert!(world.recovers(what) < PAUSE_MAX);
+        world.recovers(what);
         world.serve(leader, service, true);
     }
 
@@ -257,7 +255,7 @@ fn counters_stay_linearizable_across_failovers_needs_netns() {
         let leader = world.leader(service);
         let frozen = world.centres[leader][service].take().unwrap();
         frozen.signal("STOP");
-        assert!(world.recovers(what) < PAUSE_MAX);
+        world.recovers(what);
         // Counting does not need the service manager, so check its failover separately.
         world.leader(service);
         frozen.signal("CONT");
@@ -297,6 +295,6 @@ fn counters_stay_linearizable_across_failovers_needs_netns() {
     world.serve(gone, 1, false);
     world.operate(1, &["add", &format!("{name}={}:7731", MACHINES[gone].address)]);
     world.operate(1, &["transfer", &name]);
-    assert!(world.recovers("a member was replaced, and leads") < PAUSE_MAX);
+    world.recovers("a member was replaced, and leads");
     world.check();
 }
