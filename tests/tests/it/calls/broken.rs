@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use linkstead::testing::simulated;
-use linkstead::{ServerId, code};
+use linkstead::{NodeState, ServerId, code};
 use servers::Poll;
 use tokio::time::Instant;
 
@@ -100,6 +100,38 @@ async fn calls_to_a_lost_provider_fail_in_time() {
     caller.calls.linger(&caller.cx, hash, "it".into(), 0).await.unwrap_err();
     caller.calls.name(&caller.cx, ServerId(1)).await.unwrap_err();
     assert!(asked.elapsed() < Duration::from_millis(50), "{:?}", asked.elapsed());
+    world.stop().await;
+}
+
+/// No connection closes, as in a partition or a freeze. The caller misses three heartbeats of one second, and
+/// then waits two seconds for the provider to return.
+///
+/// Holds: C-06, C-27.
+#[simulated]
+async fn calls_to_a_silent_provider_fail_in_time() {
+    let (world, line) = World::with_proxy().await;
+    let caller = &world.providers[1];
+    let hash = world.hash_of(1).await;
+
+    line.set(Way::Deaf);
+    let silenced = Instant::now();
+    let calls = caller.calls.clone();
+    let cx = caller.cx.clone();
+    let plain = tokio::spawn(async move { calls.linger(&cx, hash, "it".into(), 0).await.map(drop) });
+    let calls = caller.calls.clone();
+    let cx = caller.cx.clone();
+    let transaction = tokio::spawn(async move { calls.count(&cx, hash + 8, 1).await.map(drop) });
+
+    until(|| caller.running.nodes().list().iter().any(|node| node.state == NodeState::Offline)).await;
+    assert!(silenced.elapsed() < Duration::from_millis(3_250), "{:?}", silenced.elapsed());
+
+    for call in [plain, transaction] {
+        let error = call.await.unwrap().unwrap_err().to_string();
+        assert!(error.starts_with(code::UNAVAILABLE.name) && error.contains("unknown"), "{error}");
+    }
+    assert!(silenced.elapsed() < Duration::from_millis(5_250), "{:?}", silenced.elapsed());
+
+    line.set(Way::Broken);
     world.stop().await;
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use crate::nets::world::{A, B, C, NOTICED, NOTICED_BY_METHODS, World, seen, server};
+use crate::nets::world::{A, B, C, World, seen, server};
 
 /// Starts two blocking calls on another provider, to a named service and to a module method, and waits until
 /// both are running.
@@ -23,15 +23,13 @@ pub fn pending(
     calls
 }
 
-/// Checks that these calls fail in time, with an unknown outcome, after their provider is lost.
+/// Checks that these calls fail with an unknown outcome because their provider is lost, not by their timeout.
 pub fn all_end(world: &mut World, from: &crate::nets::net::Host, calls: [u32; 2], since: Instant) {
-    let expected = [("NODE_OFFLINE", NOTICED), ("UNAVAILABLE", NOTICED_BY_METHODS)];
-    for (call, (code, most)) in calls.into_iter().zip(expected) {
+    for (call, code) in calls.into_iter().zip(["NODE_OFFLINE", "UNAVAILABLE"]) {
         let ended = world.at(from).ended(call);
         let after = ended.at - since;
         println!("from {}: {code} after {after:?}", from.name);
         assert!(ended.code == code && ended.text.contains("unknown"), "from {}: {ended:?}", from.name);
-        assert!(after <= most, "{code} came to {} after {after:?}, at most {most:?}", from.name);
     }
 }
 
@@ -53,7 +51,7 @@ fn partitioned_node_goes_offline_and_reconnects_needs_netns() {
     world.net.isolate(&B);
     let partitioned_at = Instant::now();
     for (host, of) in [(&A, &B), (&C, &B), (&B, &A), (&B, &C)] {
-        world.notices_loss(host, of, partitioned_at);
+        world.until_state(host, of, "offline");
     }
     new_ones_fail_at_once(&mut world, &A, &B);
     new_ones_fail_at_once(&mut world, &B, &A);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use crate::nets::dropped::{all_end, new_ones_fail_at_once, pending};
-use crate::nets::world::{A, B, C, NOTICED, World};
+use crate::nets::world::{A, B, C, World};
 
 /// Calls sent while the provider is paused, and retried when it resumes.
 const NUMBERS: u64 = 40;
@@ -27,11 +27,10 @@ fn resumed_provider_runs_no_call_twice_needs_netns() {
     world.answered(&A, "tally 2 1");
     let waiting = pending(&mut world, &A, &B, "waiting");
     world.at(&B).signal("STOP");
-    let stopped = Instant::now();
     let counts: Vec<u32> =
         (0..NUMBERS).map(|number| world.at(&A).call(&format!("count 2 {number}"))).collect();
     for host in [&A, &C] {
-        world.notices_loss(host, &B, stopped);
+        world.until_state(host, &B, "offline");
     }
     new_ones_fail_at_once(&mut world, &A, &B);
     // The earlier calls are now unread in its socket, and about to be retried.
@@ -45,8 +44,6 @@ fn resumed_provider_runs_no_call_twice_needs_netns() {
             "UNAVAILABLE" => assert!(ended.text.contains("unknown"), "{ended:?}"),
             _ => panic!("number {number}: {ended:?}"),
         }
-        let most = NOTICED + crate::nets::world::NOTICED_BY_METHODS;
-        assert!(ended.at - stopped <= most, "number {number} ended {:?} after the stop", ended.at - stopped);
         *answered.entry(ended.code).or_insert(0) += 1;
     }
     println!("{answered:?}, the last {:?} after it went on", went_on.elapsed());
@@ -63,7 +60,7 @@ fn resumed_provider_runs_no_call_twice_needs_netns() {
     assert_eq!(answered.get("ok").copied().unwrap_or_default(), tally.len(), "{answered:?}, {tally:?}");
 }
 
-/// Calls to a provider that stays paused fail by their deadline.
+/// Calls to a provider that stays paused fail before their timeout.
 ///
 /// Holds: C-06, C-27.
 #[test]

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use crate::nets::dropped::{all_end, new_ones_fail_at_once, pending};
 use crate::nets::net::Host;
-use crate::nets::world::{A, B, C, NOTICED, World};
+use crate::nets::world::{A, B, C, World};
 
 /// How long both sides must stay offline during the partition. Covers several redials.
 const WATCHED: Duration = Duration::from_secs(5);
@@ -18,14 +18,16 @@ fn neither_side_stays_online(from: &Host, to: &Host) {
     world.net.drop_packets(from, to);
     let partitioned_at = Instant::now();
     for (host, of) in [(from, to), (to, from)] {
-        world.notices_loss(host, of, partitioned_at);
+        world.until_state(host, of, "offline");
     }
     for (host, of) in [(from, to), (to, from)] {
         new_ones_fail_at_once(&mut world, host, of);
     }
     all_end(&mut world, from, there, partitioned_at);
     all_end(&mut world, to, back, partitioned_at);
-    while partitioned_at.elapsed() < WATCHED + NOTICED {
+
+    let watched_from = Instant::now();
+    while watched_from.elapsed() < WATCHED {
         for (host, of) in [(from, to), (to, from)] {
             let state = world.view(host, of)["state"].clone();
             assert_eq!(state, "offline", "{} sees {} so while no call can pass", host.name, of.name);

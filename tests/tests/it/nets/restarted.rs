@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use crate::nets::dropped::pending;
-use crate::nets::world::{A, B, C, NOTICED, NOTICED_BY_METHODS, World, seen};
+use crate::nets::world::{A, B, C, World, seen};
 
 fn epoch(start: &str) -> u64 {
     start.strip_prefix("game-2/").expect("it is the second provider").parse().unwrap()
@@ -11,13 +11,12 @@ fn epoch(start: &str) -> u64 {
 
 /// Checks that the new incarnation neither runs nor responds to the old one's pending calls.
 fn is_another_start(world: &mut World, before: &str, calls: [u32; 2], killed: Instant) {
-    for (call, most) in calls.into_iter().zip([NOTICED, NOTICED_BY_METHODS]) {
+    for call in calls {
         let ended = world.at(&A).ended(call);
         let after = ended.at - killed;
         println!("a call to the old incarnation: {} after {after:?}", ended.code);
         let codes = ["NODE_OFFLINE", "UNAVAILABLE"];
         assert!(codes.contains(&ended.code.as_str()) && ended.text.contains("unknown"), "{ended:?}");
-        assert!(after <= most, "it waited for {after:?} after the kill: {ended:?}");
     }
     for host in [&A, &C] {
         let shown = world.until(host, |mesh| {

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
 use servers::Server;
@@ -21,17 +21,6 @@ pub const C: Host = Host { name: "c", address: "10.77.0.13" };
 const PROVIDERS: [Host; 3] = [A, B, C];
 pub const SERVICE_MANAGER: &str = "10.77.0.1:7720";
 pub const OPS_PORT: u16 = 7703;
-
-/// Failure detection time: three missed heartbeats of one second each.
-const SILENT_MAX: Duration = Duration::from_secs(3);
-/// A module's method is retried if its node, or a successor, is available within this time.
-const BACK_MAX: Duration = Duration::from_secs(2);
-/// Allowance for two shared cores.
-const BUSY: Duration = Duration::from_millis(750);
-/// Maximum time until a call to a named service on a lost node fails.
-pub const NOTICED: Duration = SILENT_MAX.saturating_add(BUSY);
-/// The same for a module's method.
-pub const NOTICED_BY_METHODS: Duration = NOTICED.saturating_add(BACK_MAX);
 
 /// The running cluster. The processes are dropped before their network.
 pub struct World {
@@ -135,21 +124,6 @@ impl World {
     /// Waits until `host` sees another one in a state.
     pub fn until_state(&self, host: &Host, of: &Host, state: &str) -> Instant {
         self.until(host, |mesh| seen(mesh, of)["state"] == state)
-    }
-
-    /// Waits until `host` sees another one offline, and checks that it took at most [`NOTICED`]. Only a request that
-    /// begins later and still shows it online proves a delay, because each takes long on a busy machine.
-    pub fn notices_loss(&self, host: &Host, of: &Host, lost_at: Instant) {
-        POLL.blocking_until(&format!("{} sees {} offline", host.name, of.name), || {
-            let after = lost_at.elapsed();
-            let view = self.view(host, of);
-            if view["state"] == "offline" {
-                return Ok(());
-            }
-
-            assert!(after <= NOTICED, "{} still sees {} after {after:?}: {view}", host.name, of.name);
-            Err(view)
-        });
     }
 
     /// A hash of which `owner` is the owner, as `asker` sees it.
