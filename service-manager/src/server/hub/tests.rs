@@ -91,6 +91,26 @@ async fn slow_session_is_closed_and_others_are_served() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unreadable_message_ends_its_session_and_delays_no_other() {
+    let mut world = World::new();
+    let (faulty, mut refused) = world.join("faulty", 64).await;
+    let (game, _unread) = world.join("game-1", 64).await;
+    let (linkd, mut updates) = world.join("linkd-1", 64).await;
+    say(&linkd, To::Subscribe(msg::Subscribe { name: "m/".to_owned(), loads: false })).await;
+    while !matches!(receive(&mut updates).await.unwrap(), From::Snapshot(_)) {}
+
+    let began = tokio::time::Instant::now();
+    faulty.send(Err(tonic::Status::out_of_range("the message is too large"))).await.unwrap();
+    while refused.next().await.unwrap().is_ok() {}
+    faulty.closed().await;
+
+    let service = msg::Service { name: "m/1".to_owned(), ..Default::default() };
+    say(&game, To::Register(msg::Register { seq: 1, services: vec![service] })).await;
+    while !matches!(receive(&mut updates).await.unwrap(), From::Delta(_)) {}
+    assert!(began.elapsed() <= TICK, "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn stopping_the_loop_ends_every_session() {
     let mut world = World::new();
     let (to, mut answers) = world.join("game-1", 64).await;

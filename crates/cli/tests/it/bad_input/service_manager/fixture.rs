@@ -1,6 +1,6 @@
 //! A service manager process, two well-behaved nodes, and a raw session.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use node::discovery::Service;
 use node::stub::directory::directory_client::DirectoryClient;
@@ -16,9 +16,6 @@ use crate::bad_input::measured;
 use crate::bad_input::table::After;
 use crate::cluster::{join, within};
 use crate::process::{Process, addr_after};
-
-/// Time limit for one neighbour to see the other's change.
-const SOON: Duration = Duration::from_secs(2);
 
 pub struct Fixture {
     process: Process,
@@ -38,6 +35,9 @@ impl Fixture {
             "node.ops=127.0.0.1:0",
             "node.insecure=true",
             "node.cluster=test",
+            // Only its input can close a connection, because these timeouts outlast the test.
+            "service_manager.hello=3600s",
+            "service_manager.ttl=3600s",
         ];
         always.iter().chain(sets).for_each(|set| args.extend(["--set", set]));
         let mut process = Process::spawn(measured(&args));
@@ -63,15 +63,13 @@ impl Fixture {
         Duration::from_millis(ticks * 10)
     }
 
-    /// Checks that one neighbour promptly sees the other's new service and that both keep their epochs.
+    /// Checks that one neighbour sees the other's new service and that both keep their epochs.
     pub async fn neighbours_are_served(&mut self) {
         self.registrations += 1;
         let name = format!("beside/{}", self.registrations);
         let mut seen = self.linkd.subscribe("beside/");
-        let began = Instant::now();
         self.game.register(vec![Service { name: name.clone(), ..Service::default() }]);
         within(seen.wait_for(|list| list.keys().any(|(listed, _)| *listed == name))).await.unwrap();
-        assert!(began.elapsed() < SOON, "a neighbour was notified after {:?}", began.elapsed());
         let epochs = [self.game.current_epoch(), self.linkd.current_epoch()];
         assert_eq!(epochs, self.epochs, "a neighbour had to rejoin");
     }

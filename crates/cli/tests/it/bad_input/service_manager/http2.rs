@@ -1,11 +1,12 @@
 //! A raw HTTP/2 connection with hand-built frames.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::cluster::within;
+use crate::process::PATIENCE;
 
 pub const DATA: u8 = 0;
 pub const HEADERS: u8 = 1;
@@ -18,8 +19,6 @@ pub const END_STREAM: u8 = 1;
 pub const END_HEADERS: u8 = 4;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// A flood that is not closed by then counts as not closed.
-const FLOOD_MAX: Duration = Duration::from_secs(20);
 
 pub fn frame(kind: u8, flags: u8, stream: u32, body: &[u8]) -> Vec<u8> {
     let len = u32::try_from(body.len()).unwrap().to_be_bytes();
@@ -81,15 +80,15 @@ impl Http2 {
             while matches!(reading.read(&mut bytes).await, Ok(n) if n > 0) {}
         });
         let mut written = 0;
-        while written < count && began.elapsed() < FLOOD_MAX && !closed.is_finished() {
+        while written < count && began.elapsed() < PATIENCE && !closed.is_finished() {
             // Many frames per write, as in a real flood.
             let batch = (written..count.min(written + 500)).flat_map(&mut next).collect::<Vec<u8>>();
-            match tokio::time::timeout(FLOOD_MAX, writing.write_all(&batch)).await {
+            match tokio::time::timeout(PATIENCE, writing.write_all(&batch)).await {
                 Ok(Ok(())) => written += 500,
                 Ok(Err(_)) | Err(_) => break,
             }
         }
-        let ended = tokio::time::timeout(Duration::from_secs(5), &mut closed).await;
+        let ended = tokio::time::timeout(PATIENCE, &mut closed).await;
         closed.abort();
         (ended.is_ok(), written.min(count))
     }

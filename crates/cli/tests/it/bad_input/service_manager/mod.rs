@@ -80,27 +80,27 @@ async fn names(table: &mut Table, fixture: &mut Fixture) {
     row(table, fixture, ("BI-090", "follows a name that is no text"), ("nothing", Closed), binary).await;
 }
 
-/// The stream of a call ends, by trailers or a reset, and soon.
+/// Waits until the stream of a call ends, by trailers or a reset.
 async fn stream_ends(mut stranger: Http2) -> Got {
     let ends = |kind, flags| match kind {
         http2::RST_STREAM | http2::GOAWAY => true,
         http2::HEADERS => flags & http2::END_STREAM != 0,
         _ => false,
     };
-    let ended = tokio::time::timeout(Duration::from_secs(2), stranger.until(ends)).await;
-    Got { code: "nothing".to_owned(), after: if ended.is_ok() { Closed } else { Open } }
+    stranger.until(ends).await;
+    Got { code: "nothing".to_owned(), after: Closed }
 }
 
 async fn explosions(table: &mut Table, fixture: &mut Fixture) {
-    // On a busy machine, this one message takes longer than the usual lease.
-    let mut long_lease = Fixture::start(&["service_manager.ttl=120s"]).await;
-    let addr = long_lease.addr.clone();
+    // The memory of this large message must not affect the other rows.
+    let mut separate = Fixture::start(&[]).await;
+    let addr = separate.addr.clone();
     let services = async {
         let names: Vec<String> = (0..EXPLOSION).map(|n| format!("x/{n}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         Session::open(&addr, "hostile").await.register(&names).await
     };
-    row(table, &mut long_lease, ("BI-091", "offers 100,000 services"), ("LIMIT", Open), services).await;
+    row(table, &mut separate, ("BI-091", "offers 100,000 services"), ("LIMIT", Open), services).await;
     let addr = fixture.addr.clone();
     let follows = async {
         let mut session = Session::open(&addr, "hostile").await;
@@ -172,7 +172,6 @@ async fn flapping(table: &mut Table, fixture: &mut Fixture) {
         let (began, mut sent) = (Instant::now(), 0u32);
         let mut each = tokio::time::interval(Duration::from_millis(1));
         let flapping = async {
-            // Stay within the lease of the follower, which sends no heartbeats meanwhile.
             while sent < 2_000 {
                 each.tick().await;
                 sent += 1;
@@ -209,12 +208,7 @@ async fn flapping(table: &mut Table, fixture: &mut Fixture) {
 
 /// A client that keeps subscribing to everything and never reads.
 async fn unread(table: &mut Table) {
-    let sets = [
-        "service_manager.subscriptions_max=16",
-        "service_manager.outbox_bytes_max=2MiB",
-        // Long enough for a busy machine: the listed node sends no heartbeats meanwhile.
-        "service_manager.ttl=120s",
-    ];
+    let sets = ["service_manager.subscriptions_max=16", "service_manager.outbox_bytes_max=2MiB"];
     let mut fixture = Fixture::start(&sets).await;
     let addr = fixture.addr.clone();
     let mut full = Session::open(&addr, "full").await;
