@@ -4,6 +4,7 @@
 
 mod groups;
 mod handover;
+mod machine;
 mod queries;
 mod raft;
 mod refusing;

@@ -11,6 +11,7 @@ use node::{Clock, Shutdown};
 use serde_json::{Value, json};
 use wire::cache::mode;
 
+use crate::machine::paused;
 use crate::world::{Provider, Received, config, global_cache, within};
 
 const KEY: &[u8] = b"\0\0\0\x07market";
@@ -24,39 +25,41 @@ fn operator(server: global_cache::Server) -> Operator {
 }
 
 /// Records that were granted at once are not listed.
-#[tokio::test]
-async fn contended_records_are_listed() {
-    let operator = operator(global_cache(&config()).await);
-    let mut a = Provider::join(&operator.server, "game-1", 1).await;
-    let mut b = Provider::join(&operator.server, "game-2", 2).await;
-    a.modify(1, b"\0\0\0\x07quiet").await;
-    let held = a.modify(2, KEY).await;
-    assert_eq!(within(operator.locks(20)).await, Ok(json!([])));
-    b.ask(9, mode::SHARE, 0, KEY);
-    let Received::Reduce(_) = a.recv().await else { panic!("expected a Reduce") };
-    let record = json!({
-        "table": 7,
-        "key": "market",
-        "mode": "modify",
-        "holders": [{"node": "game-1", "mode": "modify", "seq": held.seq.to_string()}],
-        "holders_count": 1,
-        "waiting": [{"node": "game-2", "wants": "share"}],
-        "waiting_count": 1,
+#[test]
+fn contended_records_are_listed() {
+    paused(async {
+        let operator = operator(global_cache(&config()).await);
+        let mut a = Provider::join(&operator.server, "game-1", 1).await;
+        let mut b = Provider::join(&operator.server, "game-2", 2).await;
+        a.modify(1, b"\0\0\0\x07quiet").await;
+        let held = a.modify(2, KEY).await;
+        assert_eq!(within(operator.locks(20)).await, Ok(json!([])));
+        b.ask(9, mode::SHARE, 0, KEY);
+        let Received::Reduce(_) = a.recv().await else { panic!("expected a Reduce") };
+        let record = json!({
+            "table": 7,
+            "key": "market",
+            "mode": "modify",
+            "holders": [{"node": "game-1", "mode": "modify", "seq": held.seq.to_string()}],
+            "holders_count": 1,
+            "waiting": [{"node": "game-2", "wants": "share"}],
+            "waiting_count": 1,
+        });
+        assert_eq!(within(operator.record(KEY.to_vec())).await.unwrap(), record);
+        let mut locks = within(operator.locks(20)).await.unwrap();
+        let per_second = locks[0]["per_second"].take().as_f64().unwrap();
+        assert!(per_second > 0.0 && per_second <= 1.0, "{per_second}");
+        let mut lock = record;
+        lock["per_second"] = Value::Null;
+        assert_eq!(locks, json!([lock]));
+        // The waiter times out.
+        assert_eq!(b.denied().await.1, "TIMEOUT");
+        let free = within(operator.record(b"\0\0\0\x07nobody".to_vec())).await.unwrap();
+        assert_eq!(
+            (&free["mode"], &free["holders_count"], &free["waiting_count"]),
+            (&Value::Null, &0.into(), &0.into())
+        );
     });
-    assert_eq!(within(operator.record(KEY.to_vec())).await.unwrap(), record);
-    let mut locks = within(operator.locks(20)).await.unwrap();
-    let per_second = locks[0]["per_second"].take().as_f64().unwrap();
-    assert!(per_second > 0.0 && per_second <= 1.0, "{per_second}");
-    let mut lock = record;
-    lock["per_second"] = Value::Null;
-    assert_eq!(locks, json!([lock]));
-    // The waiter times out.
-    assert_eq!(b.denied().await.1, "TIMEOUT");
-    let free = within(operator.record(b"\0\0\0\x07nobody".to_vec())).await.unwrap();
-    assert_eq!(
-        (&free["mode"], &free["holders_count"], &free["waiting_count"]),
-        (&Value::Null, &0.into(), &0.into())
-    );
 }
 
 /// A response lists a bounded number of records and nodes, and counts the rest.
