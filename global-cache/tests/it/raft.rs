@@ -1,4 +1,4 @@
-//! A Raft group of three global cache nodes.
+//! A Raft group of three global cache nodes, in virtual time: on the real clock, a stall deposes the leader.
 
 use std::time::Duration;
 
@@ -10,7 +10,10 @@ use net::Security;
 use node::config::RaftConfig;
 use wire::cache::{self, message, mode};
 
+use crate::machine::paused;
 use crate::world::{Provider, Received, config, within};
+
+const REDIAL_DELAY: Duration = Duration::from_millis(10);
 
 struct RaftGroup {
     all: Vec<Option<Server>>,
@@ -44,7 +47,8 @@ impl RaftGroup {
                 if let Ok(welcome) = provider.login(Vec::new()).await {
                     return (at, provider, welcome);
                 }
-                tokio::task::yield_now().await;
+                // Sleep: lets virtual time advance.
+                tokio::time::sleep(REDIAL_DELAY).await;
             }
             unreachable!("it goes round for ever")
         };
@@ -57,71 +61,81 @@ impl RaftGroup {
 }
 
 /// Holds: Z-62.
-#[tokio::test(flavor = "multi_thread")]
-async fn replicated_grants_survive_failover() {
-    let mut raft_group = RaftGroup::start(Grants::Replicated).await;
-    let (leader, mut a, before) = raft_group.join("game-1").await;
-    let held = a.modify(1, b"role/1").await;
-    raft_group.lose(leader).await;
-    let (next, mut a, after) = raft_group.join("game-1").await;
-    assert_ne!(next, leader);
-    assert_eq!((after.fresh, after.epoch, after.session), (false, before.epoch, before.session));
-    let (_, mut b, _) = raft_group.join("game-2").await;
-    b.ask(9, mode::SHARE, 0, b"role/1");
-    let Received::Reduce(reduce) = a.recv().await else { panic!("expected a Reduce") };
-    assert_eq!(reduce.seq, held.seq);
-    a.reduced(b"role/1", reduce.seq, mode::SHARE, 40);
-    let granted = b.granted().await;
-    assert!(granted.seq > held.seq && granted.version_min == 40, "{granted:?}");
+#[test]
+fn replicated_grants_survive_failover() {
+    paused(async {
+        let mut raft_group = RaftGroup::start(Grants::Replicated).await;
+        let (leader, mut a, before) = raft_group.join("game-1").await;
+        let held = a.modify(1, b"role/1").await;
+        raft_group.lose(leader).await;
+        let (next, mut a, after) = raft_group.join("game-1").await;
+        assert_ne!(next, leader);
+        assert_eq!((after.fresh, after.epoch, after.session), (false, before.epoch, before.session));
+        let (_, mut b, _) = raft_group.join("game-2").await;
+        b.ask(9, mode::SHARE, 0, b"role/1");
+        let Received::Reduce(reduce) = a.recv().await else { panic!("expected a Reduce") };
+        assert_eq!(reduce.seq, held.seq);
+        a.reduced(b"role/1", reduce.seq, mode::SHARE, 40);
+        let granted = b.granted().await;
+        assert!(granted.seq > held.seq && granted.version_min == 40, "{granted:?}");
+    });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn reclaim_mode_skips_the_grace_period() {
-    let mut raft_group = RaftGroup::start(Grants::Reclaim).await;
-    let (leader, mut a, before) = raft_group.join("game-1").await;
-    a.modify(1, b"role/1").await;
-    raft_group.lose(leader).await;
-    let (_, mut a, after) = raft_group.join("game-1").await;
-    assert!(after.fresh && after.epoch > before.epoch);
-    let held = cache::Held { record: cache::record(b"role/1"), mode: mode::MODIFY, seq: 0 };
-    a.link.notice(cache::REASSERT, &[], &held.encode()).unwrap();
-    let Received::Held(held) = a.recv().await else { panic!("expected a reassert response") };
-    assert!(held.seq > 0);
-    a.link.notice(cache::REASSERT, &[], &[]).unwrap();
-    // This follows the empty REASSERT on the same connection, so it is granted at once.
-    assert_eq!(a.modify(2, b"role/2").await.mode, mode::MODIFY);
+#[test]
+fn reclaim_mode_skips_the_grace_period() {
+    paused(async {
+        let mut raft_group = RaftGroup::start(Grants::Reclaim).await;
+        let (leader, mut a, before) = raft_group.join("game-1").await;
+        a.modify(1, b"role/1").await;
+        raft_group.lose(leader).await;
+        let (_, mut a, after) = raft_group.join("game-1").await;
+        assert!(after.fresh && after.epoch > before.epoch);
+        let held = cache::Held { record: cache::record(b"role/1"), mode: mode::MODIFY, seq: 0 };
+        a.link.notice(cache::REASSERT, &[], &held.encode()).unwrap();
+        let Received::Held(held) = a.recv().await else { panic!("expected a reassert response") };
+        assert!(held.seq > 0);
+        a.link.notice(cache::REASSERT, &[], &[]).unwrap();
+        // This follows the empty REASSERT on the same connection, so it is granted at once.
+        assert_eq!(a.modify(2, b"role/2").await.mode, mode::MODIFY);
+    });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn followers_send_providers_to_the_leader() {
-    let raft_group = RaftGroup::start(Grants::Replicated).await;
-    let (leader, ..) = raft_group.join("game-1").await;
-    let address = raft_group.all[leader].as_ref().unwrap().addr.to_string();
-    for follower in (0..3).filter(|at| *at != leader) {
-        let follower = raft_group.all[follower].as_ref().unwrap();
-        // The follower may learn the leader slightly later.
-        let redirected = async {
-            loop {
-                let sent_on = Provider::dial(follower, "game-2", 1).await;
-                let why = sent_on.ended.await.unwrap();
-                if why.contains(&address) {
-                    return;
+#[test]
+fn followers_send_providers_to_the_leader() {
+    paused(async {
+        let raft_group = RaftGroup::start(Grants::Replicated).await;
+        let (leader, ..) = raft_group.join("game-1").await;
+        let address = raft_group.all[leader].as_ref().unwrap().addr.to_string();
+        for follower in (0..3).filter(|at| *at != leader) {
+            let follower = raft_group.all[follower].as_ref().unwrap();
+            // The follower may learn the leader slightly later.
+            let redirected = async {
+                loop {
+                    let sent_on = Provider::dial(follower, "game-2", 1).await;
+                    let why = sent_on.ended.await.unwrap();
+                    if why.contains(&address) {
+                        return;
+                    }
+                    assert!(why.contains("NOT_LEADER"), "{why}");
+                    // Sleep: lets virtual time advance.
+                    tokio::time::sleep(REDIAL_DELAY).await;
                 }
-                assert!(why.contains("NOT_LEADER"), "{why}");
-            }
-        };
-        within(redirected).await;
-    }
+            };
+            within(redirected).await;
+        }
+    });
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn leader_relays_a_passed_value() {
-    let raft_group = RaftGroup::start(Grants::Replicated).await;
-    let (_, mut a, _) = raft_group.join("game-1").await;
-    let (_, mut b, _) = raft_group.join("game-2").await;
-    let held = a.modify(1, b"role/1").await;
-    b.ask(9, mode::MODIFY, 0, b"role/1");
-    assert!(matches!(a.recv().await, Received::Reduce(_)));
-    a.pass(b"role/1", held.seq, b"value");
-    assert_eq!(b.granted_value().await, b"value");
+#[test]
+fn leader_relays_a_passed_value() {
+    paused(async {
+        let raft_group = RaftGroup::start(Grants::Replicated).await;
+        let (_, mut a, _) = raft_group.join("game-1").await;
+        let (_, mut b, _) = raft_group.join("game-2").await;
+        let held = a.modify(1, b"role/1").await;
+        b.ask(9, mode::MODIFY, 0, b"role/1");
+        assert!(matches!(a.recv().await, Received::Reduce(_)));
+        a.pass(b"role/1", held.seq, b"value");
+        assert_eq!(b.granted_value().await, b"value");
+    });
 }
