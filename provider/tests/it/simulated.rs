@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod recovery;
+
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
@@ -202,6 +204,10 @@ async fn new_nodes_serve_within_two_seconds() -> testing::Result {
 /// Waits until a new player gets a reply.
 async fn served(cluster: &Cluster, account: &str) {
     let player = Poll::every_ms(50).until("the player is admitted", || cluster.player(account)).await;
+    gets_reply(&player).await;
+}
+
+async fn gets_reply(player: &Player) {
     Poll::every_ms(50).until("a provider responds", || player.request(Casino::TIME, ())).await;
 }
 
