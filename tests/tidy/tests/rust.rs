@@ -39,9 +39,9 @@ impl Rust {
         let fail = |line: usize, why: String| {
             Complaint::new(path, line, format!("does not parse: {why}"), "make it compile first")
         };
-        let file = syn::parse_file(text).map_err(|e| fail(e.span().start().line, e.to_string()))?;
         let body = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let stream = TokenStream::from_str(body).map_err(|e| fail(1, e.to_string()))?;
+        let stream = TokenStream::from_str(body).map_err(|e| fail(e.span().start().line, e.to_string()))?;
+        let file = syn::parse2(stream.clone()).map_err(|e| fail(e.span().start().line, e.to_string()))?;
         let mut tokens = Vec::new();
         flatten(stream, &mut tokens);
         let mut finder = Finder::default();
