@@ -107,4 +107,6 @@ mod pages {
     struct Restarts;
     #[doc = include_str!("../../docs/guides/modules.md")]
     struct Modules;
+    #[doc = include_str!("../../docs/guides/jobs.md")]
+    struct Jobs;
 }

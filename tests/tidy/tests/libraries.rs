@@ -6,7 +6,7 @@ use std::process::Command;
 
 use tidy::repo;
 
-/// The packages that `./test.sh` builds.
+/// The packages that the quick and system lanes build.
 const DEFAULT_LANE: &[&str] = &["--workspace", "--exclude", "linkstead-bench"];
 
 /// The feature sets of each crate. A crate has two if build scripts or macros use it differently.
@@ -21,9 +21,18 @@ fn features(selection: &[&str], edges: &str) -> Features {
     for (name, features) in String::from_utf8(out.stdout).unwrap().lines().filter_map(|l| l.split_once('|')) {
         crates.entry(name.to_owned()).or_default().insert(features.trim_end_matches(" (*)").to_owned());
     }
-    let crates_min = if selection.contains(&"linkstead-tidy") { 10 } else { 100 };
-    assert!(crates.len() > crates_min, "{selection:?} has only {} crates", crates.len());
+    assert!(crates.len() > 100, "{selection:?} has only {} crates", crates.len());
     crates
+}
+
+/// Returns the features with which the quick and system lanes test each package.
+pub fn tested_features() -> BTreeMap<String, BTreeSet<String>> {
+    let mut packages = BTreeMap::new();
+    for (key, sets) in features(DEFAULT_LANE, "normal,build,dev") {
+        let names = sets.iter().flat_map(|set| set.split(',')).map(str::to_owned);
+        packages.insert(key.split(' ').next().unwrap().to_owned(), names.collect());
+    }
+    packages
 }
 
 /// Returns the crates of `built` that `wanted` needs with other features.
@@ -53,18 +62,20 @@ fn games_and_benchmarks_reuse_the_build_of_the_cli() {
 }
 
 #[test]
+fn tests_reuse_the_dependencies_of_the_cli() {
+    let mut cli = features(&["-p", "linkstead-cli"], "normal,no-proc-macro");
+    // Clippy compiles our packages again, and only they depend on the subscriber.
+    cli.retain(|name, _| !name.starts_with("linkstead") && !name.starts_with("tracing-subscriber "));
+    let rebuilt = rebuilt(&features(DEFAULT_LANE, "normal,build,dev"), &cli);
+    assert!(rebuilt.is_empty(), "request the first features in crates/dev/Cargo.toml: {rebuilt:#?}");
+}
+
+#[test]
 fn features_match_the_workspace_build() {
     let edges = "normal,build,dev";
     let rebuilt =
         rebuilt(&features(DEFAULT_LANE, edges), &features(&["-p", "linkstead-workspace-hack"], edges));
     assert!(rebuilt.is_empty(), "add what is missing to tests/workspace-hack/Cargo.toml: {rebuilt:#?}");
-}
-
-#[test]
-fn workspace_build_reuses_the_dependencies_of_tidy() {
-    let edges = "normal,build,dev";
-    let rebuilt = rebuilt(&features(DEFAULT_LANE, edges), &features(&["-p", "linkstead-tidy"], edges));
-    assert!(rebuilt.is_empty(), "request the first features in tests/tidy/Cargo.toml: {rebuilt:#?}");
 }
 
 #[test]

@@ -8,6 +8,7 @@ mod features;
 mod folder_order;
 mod generated;
 mod imports;
+mod lanes;
 mod libraries;
 mod links;
 mod locks;
@@ -41,6 +42,7 @@ fn rust_files_follow_the_rules() {
         folder_order::provider_folders_have_no_import_cycle,
         generated::code_tables_match_the_registry,
         generated::config_page_matches_the_doc_comments,
+        lanes::every_test_and_block_is_in_a_lane,
         locks::providers_use_only_ranked_locks,
         log_targets::log_lines_keep_their_targets,
         metrics::the_page_and_the_code_know_the_same_metrics,
