@@ -1,6 +1,15 @@
 //! The seeded random numbers of tests, simulators and benchmarks. Not for secrets.
 
+use std::ops::Range;
+
 use base::{Span, hash};
+
+/// Returns the seeds of a test named `seeded_…`: the one that `./test.sh seeds` has chosen, or else `usual`.
+pub fn seeds(usual: Range<u64>) -> Range<u64> {
+    let Ok(chosen) = std::env::var("LINKSTEAD_TEST_SEED") else { return usual };
+    let seed = chosen.parse().expect("LINKSTEAD_TEST_SEED is a number");
+    seed..seed + 1
+}
 
 /// SplitMix64. Tests pin the seeds that exposed bugs, so the sequence of a seed must never change.
 #[derive(Debug, Clone, Default)]

@@ -39,6 +39,9 @@ struct Options {
     /// Counts the messages per node with 20 providers and 5 linkds, and with 200 and 50.
     #[arg(long, exclusive = true)]
     growth: bool,
+    /// Lists the settings of the records simulator.
+    #[arg(long, exclusive = true)]
+    settings: bool,
 }
 
 /// The result of one run of either simulator.
@@ -52,6 +55,10 @@ struct Ran {
 
 fn main() -> Result<ExitCode> {
     let options = Options::parse();
+    if options.settings {
+        println!("{}", Setting::EACH.map(Setting::name).join("\n"));
+        return Ok(ExitCode::SUCCESS);
+    }
     if options.growth {
         print!("{}", growth::table(&growth::measure(20)?, &growth::measure(200)?));
         return Ok(ExitCode::SUCCESS);

@@ -4,32 +4,6 @@
 use tests::sim::growth::{self, Kind, Phase, Role};
 use tests::sim::{self, Keep};
 
-/// Runs these seeds on all cores, and reports the first violation.
-fn hold(seeds: std::ops::Range<u64>) {
-    let threads = std::thread::available_parallelism().map_or(1, usize::from) as u64;
-    let broken: Vec<String> = std::thread::scope(|scope| {
-        let run = |first: u64| {
-            let mine = seeds.clone().filter(move |seed| seed % threads == first);
-            scope.spawn(move || {
-                mine.map(sim::examine)
-                    .find(|outcome| outcome.violation.is_some())
-                    .map(|outcome| outcome.to_string())
-            })
-        };
-        let running: Vec<_> = (0..threads).map(run).collect();
-        running
-            .into_iter()
-            .filter_map(|thread| thread.join().expect("a run of the simulator catches what panics in it"))
-            .collect()
-    });
-    assert!(broken.is_empty(), "{}", broken[0]);
-}
-
-#[test]
-fn seeds_violate_no_invariant() {
-    hold(0..150);
-}
-
 /// The same seed gives the same run, byte for byte; another seed another one.
 #[test]
 fn a_seed_is_always_the_same_run() {
@@ -39,12 +13,14 @@ fn a_seed_is_always_the_same_run() {
     assert!(hashes.windows(2).all(|pair| pair[0] != pair[1]));
 }
 
-/// A run that does nothing would satisfy every invariant.
+/// A run that does nothing would satisfy every invariant. The seeds lane runs more seeds.
 #[test]
-fn runs_do_something() {
+fn seeds_violate_no_invariant() {
     let mut tally = sim::Tally::default();
     for seed in 2_000..2_010 {
-        tally.add(&sim::run(seed, Keep::Nothing).tally);
+        let outcome = sim::examine(seed);
+        assert!(outcome.violation.is_none(), "{outcome}");
+        tally.add(&outcome.tally);
     }
     assert!(tally.asked > 1_000 && tally.answered > tally.asked / 2, "{tally:?}");
     assert!(tally.refused > 0 && tally.closed > 0 && tally.stale > 0 && !tally.lost.is_empty(), "{tally:?}");

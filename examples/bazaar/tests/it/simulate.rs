@@ -1,4 +1,4 @@
-//! The game's bots in a simulation with faults. The long lane runs many more seeds.
+//! The game's bots in a simulation with faults. The seeds lane runs many more seeds.
 
 use linkstead::testing::{Cluster, Result};
 

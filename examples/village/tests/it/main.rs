@@ -128,7 +128,7 @@ async fn erasure_resets_the_house() -> Result {
     Ok(())
 }
 
-/// The long lane runs many more seeds.
+/// The seeds lane runs many more seeds.
 #[test]
 fn first_seed_passes() -> Result {
     Cluster::builder(village::provider).providers(3).linkds(2).simulated(0).run_bots(6, 10)

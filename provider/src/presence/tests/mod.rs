@@ -14,12 +14,12 @@ const SEEDS: u64 = 200;
 /// The invariants are asserted after every transaction, and completeness at the end of each run.
 /// Holds: G-21, G-22, G-23.
 #[test]
-fn sessions_stay_consistent_under_faults() {
-    let seeds = std::env::var("SEED").map_or(0..SEEDS, |seed| seed.parse().map(|it| it..it + 1).unwrap());
+fn seeded_sessions_stay_consistent_under_faults() {
+    let seeds = servers::rng::seeds(0..SEEDS);
     let mut seen = BTreeMap::<&str, u64>::new();
     for seed in seeds.clone() {
         let counts = std::panic::catch_unwind(|| World::new(seed).run());
-        for (what, count) in counts.unwrap_or_else(|_| panic!("failed with SEED={seed}")) {
+        for (what, count) in counts.unwrap_or_else(|_| panic!("failed with LINKSTEAD_TEST_SEED={seed}")) {
             *seen.entry(what).or_default() += count;
         }
     }

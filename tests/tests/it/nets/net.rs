@@ -154,7 +154,7 @@ fn demand_what_is_needed() {
     assert_eq!(who.stdout, b"0\n", "network namespaces are made by root: run the tests as root");
     for (program, package) in NEEDED {
         let there = Command::new(program).arg("--version").output().is_ok();
-        assert!(there, "{program} is missing: apt-get install {package} (./test.sh does)");
+        assert!(there, "{program} is missing: apt-get install {package} (./test.sh system does)");
     }
 }
 

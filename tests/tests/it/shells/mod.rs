@@ -18,9 +18,9 @@ mod twice;
 use plan::Theme;
 use twice::{VARIABLE, examine};
 
-/// Runs the first seeds of a theme.
-fn hold(theme: Theme, seeds: u64) {
-    for nth in 0..seeds {
+/// Runs the first seed of a theme. The seeds lane runs more.
+fn hold(theme: Theme) {
+    for nth in servers::rng::seeds(0..1) {
         if let Err(why) = examine(theme.seed(nth)) {
             panic!("{why}");
         }
@@ -29,48 +29,48 @@ fn hold(theme: Theme, seeds: u64) {
 
 /// Holds: Z-11.
 #[test]
-fn a_calm_cluster_answers_everything() {
-    hold(Theme::Calm, 1);
+fn seeded_calm_cluster_answers_everything() {
+    hold(Theme::Calm);
 }
 
 /// Requests lost between linkd and provider are reported after the idle timeout, and the two reconnect.
 #[test]
-fn partition_between_linkd_and_provider_heals() {
-    hold(Theme::LinkPartition, 2);
+fn seeded_partition_between_linkd_and_provider_heals() {
+    hold(Theme::LinkPartition);
 }
 
 /// Holds: Z-08, H-09.
 #[test]
-fn a_lost_provider_comes_back() {
-    hold(Theme::LostProvider, 2);
+fn seeded_lost_provider_comes_back() {
+    hold(Theme::LostProvider);
 }
 
 /// Holds: H-09.
 #[test]
-fn a_lost_linkd_comes_back() {
-    hold(Theme::LostLinkd, 2);
+fn seeded_lost_linkd_comes_back() {
+    hold(Theme::LostLinkd);
 }
 
 /// Requests keep succeeding for longer than every lease.
 /// Holds: Z-23, H-15.
 #[test]
-fn service_manager_outage_does_not_affect_players() {
-    hold(Theme::LostServiceManager, 2);
+fn seeded_service_manager_outage_does_not_affect_players() {
+    hold(Theme::LostServiceManager);
 }
 
 #[test]
-fn partitioned_player_reconnects() {
-    hold(Theme::PlayerPartition, 2);
+fn seeded_partitioned_player_reconnects() {
+    hold(Theme::PlayerPartition);
 }
 
 #[test]
-fn delays_lose_nothing() {
-    hold(Theme::Delays, 2);
+fn seeded_delays_lose_nothing() {
+    hold(Theme::Delays);
 }
 
 #[test]
-fn storms_pass() {
-    hold(Theme::Storm, 3);
+fn seeded_storms_pass() {
+    hold(Theme::Storm);
 }
 
 /// Another seed is another run, also without a fault.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use base::NodeId;
 use consensus::{Config, Error, RaftRole};
+use servers::rng::seeds;
 
 use super::runs::{all, config, twice};
 use super::world::{World, eager, member};
@@ -113,9 +114,9 @@ fn group_commits_with_high_latency() {
 
 /// Leader or follower, from the log or from a snapshot.
 #[test]
-fn member_with_lost_disk_recovers() {
-    twice(10..14, |seed| {
-        let mut world = World::new(seed, 3, 3, if seed < 12 { config() } else { eager(config()) });
+fn seeded_member_with_lost_disk_recovers() {
+    twice(seeds(10..14), |seed| {
+        let mut world = World::new(seed, 3, 3, if seed % 4 >= 2 { config() } else { eager(config()) });
         world.pass(SECOND);
         let victim = cast::<3>(&mut world)[seed as usize % 2].clone();
         world.wipe(&victim);
@@ -174,8 +175,8 @@ fn former_leader_can_lead_after_snapshot_install() {
 
 /// The target stalls until the election timers of all others have expired.
 #[test]
-fn transfer_elects_a_slow_target() {
-    for seed in 0..4 {
+fn seeded_transfer_elects_a_slow_target() {
+    for seed in seeds(0..4) {
         let mut world = World::new(seed, 5, 5, config());
         let [others @ .., target]: [String; 5] = cast(&mut world);
         let node = NodeId::new(&target).unwrap();

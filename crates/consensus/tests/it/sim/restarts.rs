@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consensus::Error;
+use servers::rng::seeds;
 
 use super::elections::{SECOND, cast, pause};
 use super::runs::{all, config, twice};
@@ -13,8 +14,8 @@ use crate::disk::CrashPoint;
 /// In its old term it would reuse the entry's ID, and the followers would treat the two entries as equal.
 /// Holds: Z-62.
 #[test]
-fn restarted_leader_recovers_entry_sent_ahead() {
-    twice(0..3, |seed| {
+fn seeded_restarted_leader_recovers_entry_sent_ahead() {
+    twice(seeds(0..3), |seed| {
         let mut world = World::new(seed, 3, 3, config());
         let [leader, follower, _] = cast(&mut world);
         pause(&mut world);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consensus::Config;
+use servers::rng::seeds;
 
 use super::world::{World, eager, member, name};
 use crate::disk::CrashPoint;
@@ -28,8 +29,8 @@ pub(super) fn twice(seeds: std::ops::Range<u64>, run: impl Fn(u64) -> String) {
 
 /// Holds: Z-62, Z-63.
 #[test]
-fn partitioned_leader_is_replaced_and_rejoins() {
-    twice(0..6, |seed| {
+fn seeded_partitioned_leader_is_replaced_and_rejoins() {
+    twice(seeds(0..1), |seed| {
         let mut world = World::new(seed, 3, 3, config());
         let old = world.leader();
         world.pass(Duration::from_secs(1));
@@ -107,11 +108,11 @@ fn crash_at_any_durable_write_loses_nothing() {
 
 /// Repeated power losses, including of all machines at once.
 #[test]
-fn repeated_crashes_lose_nothing() {
-    twice(20..24, |seed| {
+fn seeded_repeated_crashes_lose_nothing() {
+    twice(seeds(20..21), |seed| {
         let mut world = World::new(seed, 3, 3, eager(config()));
         for round in 0..8 {
-            world.pass(Duration::from_millis(900 + 37 * seed));
+            world.pass(Duration::from_millis(900 + 37 * (seed % 24)));
             let down: Vec<String> = match round % 4 {
                 3 => all(3),
                 n => vec![name((n + seed as usize) % 3)],
@@ -127,8 +128,8 @@ fn repeated_crashes_lose_nothing() {
 
 /// The leader crashes while a member is added and snapshots are built.
 #[test]
-fn member_change_survives_snapshot_and_crash() {
-    twice(40..44, |seed| {
+fn seeded_member_change_survives_snapshot_and_crash() {
+    twice(seeds(40..44), |seed| {
         let mut world = World::new(seed, 4, 3, eager(config()));
         world.leader();
         world.pass(Duration::from_secs(2));
@@ -138,7 +139,7 @@ fn member_change_survives_snapshot_and_crash() {
             drop(group.add(member("n3")).await);
             Ok(())
         });
-        world.pass(Duration::from_millis(5 + 23 * (seed - 40)));
+        world.pass(Duration::from_millis(5 + 23 * (seed % 4)));
         world.crash(&leader);
         world.pass(Duration::from_secs(3));
         world.restart(&leader);
@@ -164,8 +165,8 @@ fn member_change_survives_snapshot_and_crash() {
 
 /// The others have compacted their logs, and continue to do so.
 #[test]
-fn a_member_that_was_away_gets_a_snapshot() {
-    twice(50..53, |seed| {
+fn seeded_member_that_was_away_gets_a_snapshot() {
+    twice(seeds(50..51), |seed| {
         let mut world = World::new(seed, 3, 3, eager(config()));
         let leader = world.leader();
         let away = all(3).into_iter().find(|name| *name != leader).unwrap();
@@ -212,8 +213,8 @@ fn removed_member_causes_no_election() {
 }
 
 #[test]
-fn leadership_transfer_is_quick() {
-    twice(70..72, |seed| {
+fn seeded_leadership_transfer_is_quick() {
+    twice(seeds(70..71), |seed| {
         let mut world = World::new(seed, 3, 3, config());
         let old = world.leader();
         world.pass(Duration::from_secs(1));

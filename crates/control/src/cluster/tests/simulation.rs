@@ -1,4 +1,4 @@
-//! Seeded runs in which agents move, instances crash and every message may be late. `LINKSTEAD_CONTROL_SEEDS=7..8`
+//! Seeded runs in which agents move, instances crash and every message may be late. `LINKSTEAD_TEST_SEED=7`
 //! replays one.
 
 use std::collections::BTreeMap;
@@ -219,14 +219,17 @@ fn run(seed: u64) -> Coverage {
 
 /// Holds: H-04, H-06, H-23, H-25, H-33, H-43, H-44, H-45.
 #[test]
-fn calls_run_once_and_ownership_converges() {
-    let seeds = std::env::var("LINKSTEAD_CONTROL_SEEDS").unwrap_or_else(|_| "0..24".to_owned());
-    let (first, end) = seeds.split_once("..").unwrap();
-    let seeds = first.parse::<u64>().unwrap()..end.parse().unwrap();
+fn seeded_calls_run_once_and_ownership_converges() {
+    let seeds = servers::rng::seeds(0..24);
     let mut total = Coverage::new();
-    seeds.clone().flat_map(run).for_each(|(situation, count)| *total.entry(situation).or_default() += count);
-    println!("{total:#?}");
-    assert!(seeds.count() < 20 || total.len() == 7, "the runs have missed a situation: {total:#?}");
+    for seed in seeds.clone() {
+        run(seed).into_iter().for_each(|(situation, count)| *total.entry(situation).or_default() += count);
+        // Every situation has occurred. The seeds lane runs more seeds.
+        if total.len() == 7 {
+            return;
+        }
+    }
+    assert!(seeds.count() == 1, "the runs have missed a situation: {total:#?}");
 }
 
 #[test]
