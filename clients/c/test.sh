@@ -15,7 +15,7 @@ export PASSWORD="sésame 芝麻"
 
 # Debian's cbindgen predates edition 2024. As a dependency of the crate, it would slow every build of the workspace.
 generate_header() {
-    local tools=$out/cbindgen-$cbindgen_version
+    local tools=$target/c-tools/cbindgen-$cbindgen_version
     [[ -x $tools/bin/cbindgen ]] || cargo install --quiet --locked --debug --root "$tools" "cbindgen@$cbindgen_version"
     "$tools/bin/cbindgen" --quiet --config "$sdk/cbindgen.toml" "$sdk/src/lib.rs"
 }

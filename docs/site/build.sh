@@ -2,6 +2,7 @@
 # Builds the manual and the API reference into target/site. A warning of mdBook or rustdoc is an error.
 #
 # usage: docs/site/build.sh [CARGO-OPTION...]
+#        docs/site/build.sh --api DIRECTORY    with an API reference that is built already
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -30,9 +31,12 @@ RUST_LOG=warn mdbook-mermaid install "$book"
 mdbook build "$book" --dest-dir "$target/site" 2>&1 | tee "$book/log"
 ! grep -qE 'WARN|ERROR' "$book/log" || exit 1
 
-# The libraries that a game links, which are the kit and those that `linkstead` can refer to.
-packages=$(cargo tree -p linkstead -p linkstead-kit --all-features --edges normal --prefix none | grep -oE '^linkstead[a-z-]*' | sort -u)
-RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --keep-going $(printf -- '-p %s ' $packages) --features linkstead/dev,linkstead/data \
-    --features "$(printf 'linkstead-kit/%s ' quests loot energy segments saves analytics push)" "$@"
-cp -R "$target/doc" "$target/site/api"
+api=$target/doc
+if [[ ${1:-} == --api ]]; then
+    api=$2
+else
+    RUSTDOCFLAGS="-D warnings" cargo doc --no-deps --keep-going $(docs/site/packages.sh) --features linkstead/dev,linkstead/data \
+        --features "$(printf 'linkstead-kit/%s ' quests loot energy segments saves analytics push)" "$@"
+fi
+cp -R "$api" "$target/site/api"
 echo "open $target/site/index.html"

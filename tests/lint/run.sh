@@ -17,7 +17,7 @@ new_files() {
 # The tools under tests/lint and tests/scripts are source, although their directory is called tests.
 source_files() {
     new_files "$1" | grep -vE "$test_file" || true
-    new_files "$1" | grep -E '^tests/(lint|scripts)/' || true
+    new_files "$1" | grep -E '^tests/(lint|scripts)/' | grep -v '^tests/scripts/tests/' || true
 }
 
 # Runs a command on the files named on standard input, if there are any.

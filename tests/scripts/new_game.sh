@@ -2,7 +2,7 @@
 # Creates a project with `linkstead new` outside the checkout, and runs its tests and its bots.
 #
 #   new_game.sh LINKSTEAD prebuilt   compiles it against the libraries of the test build, in seconds
-#   new_game.sh LINKSTEAD cold       builds it with cargo from nothing, and checks its production build
+#   new_game.sh LINKSTEAD cargo      builds it with cargo, and checks its production build
 set -euo pipefail
 
 linkstead=$(realpath "$1")
@@ -29,7 +29,7 @@ else
     cargo fetch
     SECONDS=0
     cargo build 2>&1 | tee "$scratch/build.log"
-    echo "cold debug build: $SECONDS s on $(nproc) cores (target: 210 s on two)"
+    echo "debug build: $SECONDS s on $(nproc) cores (target from nothing: 210 s on two)"
     ! grep '^warning' "$scratch/build.log" || fail "the new project builds with warnings"
 fi
 
@@ -38,7 +38,7 @@ grep -q '^test result: ok. [1-9]' "$scratch/test.log" || fail "the new project r
 cargo run -- dev --base-port 0 --providers 2 --bots 20 --seconds 2 --json
 [[ -d data ]] || fail "dev stored no records in ./data"
 
-[[ $mode == cold ]] || exit 0
+[[ $mode == cargo ]] || exit 0
 
 # Prints the number of server packages that a build links.
 servers() {

@@ -48,6 +48,7 @@ def main(name: str, verdict: str, output: Path, logs: Path) -> None:
         print(f"\n=== {name}: the slowest of {len(tests)} tests")
         for test in sorted(tests, key=lambda test: -test.seconds)[:SLOWEST_MAX]:
             show([f"{test.seconds:6.1f} s  {test.name}"])
+        report_suites(name, tests)
     directories = sorted(path for path in logs.glob("*/*") if path.is_dir())
     needed = report_restarts(name, directories)
     if verdict != "ok":
@@ -63,6 +64,20 @@ def main(name: str, verdict: str, output: Path, logs: Path) -> None:
         shutil.copy(output, logs / "output.txt")
         print(f"The whole output and logs are in {logs}")
     remove_others(logs, directories, needed)
+
+
+def report_suites(name: str, tests: list[Test]) -> None:
+    """A suite is a top-level module of a test binary."""
+    suites: dict[str, list[float]] = {}
+    for test in tests:
+        binary, _, path = test.name.partition(" ")
+        suites.setdefault(f"{binary} {path.split('::')[0]}" if "::" in path else binary, []).append(
+            test.seconds
+        )
+
+    print(f"\n=== {name}: the costliest of {len(suites)} suites, by the sum of their tests' wall times")
+    for suite in sorted(suites, key=lambda suite: -sum(suites[suite]))[:SLOWEST_MAX]:
+        show([f"{sum(suites[suite]):6.1f} s  {len(suites[suite]):4} tests  {suite}"])
 
 
 def nextest_results(logs: Path) -> list[Test]:

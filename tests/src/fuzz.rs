@@ -45,7 +45,7 @@ impl Fuzzer {
     pub fn build() -> Result<Self> {
         let root = repo::root();
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-        // The packages of the default lane, so that dependencies have the features of its build.
+        // The packages of the system lane, so that dependencies have the features of its build.
         cargo.args([
             "test",
             "--workspace",

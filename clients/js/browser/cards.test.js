@@ -1,25 +1,22 @@
 // @ts-check
 /**
  * The example cards in Chromium: two guests on separate processes and PostgreSQL, while their provider is killed.
- * Screenshots go to a directory that is printed at the end, or to the one in the variable PICTURES.
+ * Screenshots go to the directory in the variable PICTURES.
  */
 
 import assert from "node:assert/strict";
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
 import { distantQuestReset } from "./cards-design.js";
 import { CARDS, PATIENCE, Process, after as wordAfter, browser, freePort } from "./cluster.js";
 import { startPostgres } from "./postgres.js";
 import { startServices } from "./processes.js";
+import { savePicture } from "./pictures.js";
 
 /** @import { Page } from "playwright-core" */
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 const PHONE = { width: 375, height: 700 };
-const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
 
 /** @param {Page} page @param {string} name */
 const press = (page, name) => page.getByRole("button", { name }).click();
@@ -28,7 +25,7 @@ const shows = (page, selector, hasText) => page.locator(selector, { hasText }).w
 /** @param {Page} page @param {string} name */
 async function picture(page, name) {
   const fullPage = await page.locator("#board").isHidden();
-  await page.screenshot({ path: join(pictures, `cards-${name}.png`), fullPage, animations: "disabled" });
+  await savePicture(page, `cards-${name}.png`, { fullPage, animations: "disabled" });
 }
 
 /** @param {Page} page @param {string} form @param {string} text */
@@ -93,7 +90,6 @@ describe("two guests in cards", { timeout: 600_000 }, () => {
 
   after(async () => {
     for (const cleanup of cleanups) await cleanup();
-    console.log(`pictures: ${pictures}`);
   });
 
   it("get the texts of the cards from the spreadsheet", async () => {

@@ -2,12 +2,13 @@
 /** A cluster with control instances, the operators' browsers, and the steps that the console's tests share. */
 
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { CARDS, LINKSTEAD, PATIENCE, Process, browser, root, after as wordAfter } from "./cluster.js";
+import { savePicture } from "./pictures.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -16,9 +17,6 @@ export const PASSWORD = "correct horse battery";
 const DESKTOP = { width: 1360, height: 850 };
 export const PHONE = { width: 375, height: 700 };
 export const U64_MAX = String(2n ** 64n - 1n);
-
-export const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
-mkdirSync(pictures, { recursive: true });
 
 /** Uncaught errors and violations of the Content-Security-Policy. @type {string[]} */
 export const faults = [];
@@ -158,7 +156,7 @@ export const control = (label, on = page) => top(on).getByLabel(label, { exact: 
 /** @param {string} route */
 export const open = (route, on = page) => on.goto(`${new URL(on.url()).origin}/#/${route}`);
 /** @param {string} name */
-export const picture = (name, on = page) => on.screenshot({ path: join(pictures, `console-${name}.png`) });
+export const picture = (name, on = page) => savePicture(on, `console-${name}.png`);
 /** @param {string} table */
 export const record = (table) =>
   page.locator(".card", { has: page.getByRole("heading", { name: new RegExp(`^${table} `) }) });

@@ -6,7 +6,8 @@ import { readFileSync } from "node:fs";
 import { after, afterEach, before, describe, it } from "node:test";
 
 import { HOSTILE, PHONE, button, control, faults, follow, invite, newBrowser, open, page } from "./console-session.js";
-import { approve, picture, pictures, press, see, setUp, startCards, stop, submit, type } from "./console-session.js";
+import { approve, picture, press, see, setUp, startCards, stop, submit, type } from "./console-session.js";
+import { savePicture } from "./pictures.js";
 
 /** @import { Page } from "playwright-core" */
 /** @typedef {{ account: string, request: (name: string, body?: unknown) => Promise<unknown> }} Guest */
@@ -91,7 +92,6 @@ describe("player support in cards", { timeout: 300_000 }, () => {
   });
   after(async () => {
     await stop();
-    console.log(`pictures: ${pictures}`);
   });
   afterEach(async () => {
     assert.deepEqual(faults.splice(0), []);
@@ -178,7 +178,7 @@ describe("player support in cards", { timeout: 300_000 }, () => {
     await press("Refresh");
     await page.getByRole("row", { name: "Zelda 3 × Crown" }).waitFor();
     await page.getByRole("row", { name: /^packs .* 2$/ }).waitFor();
-    await page.screenshot({ path: `${pictures}/console-player-whole.png`, fullPage: true });
+    await savePicture(page, "console-player-whole.png", { fullPage: true });
 
     await page.getByRole("row", { name: "Both" }).getByRole("button", { name: "Recall" }).click();
     await submit("Recall", { Reason: "wrong player" });

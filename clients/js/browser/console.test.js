@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * The console in Chromium, against `linkstead up --controls 2` with bots. The tests of a game share its cluster and
- * run in order. Screenshots go to a directory that is printed at the end, or to the one in the variable PICTURES.
+ * run in order. Screenshots go to the directory in the variable PICTURES.
  */
 
 import assert from "node:assert/strict";
@@ -9,12 +9,10 @@ import { readFileSync } from "node:fs";
 import { after, afterEach, before, describe, it } from "node:test";
 
 import { HOSTILE, PASSWORD, PHONE, U64_MAX, bots, button, coins, consoles, control } from "./console-session.js";
-import { approve, faults, follow, invite, newBrowser, open, page, picture, pictures, play } from "./console-session.js";
+import { approve, faults, follow, invite, newBrowser, open, page, picture, play } from "./console-session.js";
 import { press, record, see, setUp, setupLink, start, startProxy, stop, submit, type } from "./console-session.js";
 
 /** @typedef {import("playwright-core").Page} Page */
-
-after(() => console.log(`pictures: ${pictures}`));
 
 describe("the console of the bazaar", { timeout: 600_000 }, () => {
   /** The other operator's page. @type {Page} */

@@ -1,19 +1,13 @@
 // @ts-check
 /**
- * The tavern's page in Chromium, against a real cluster. Pictures of it go to a folder that is named at the end, or to
- * the one in the variable PICTURES.
+ * The tavern's page in Chromium, against a real cluster. Pictures of it go to the directory in the variable PICTURES.
  */
 
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
 
 import { Cluster, PATIENCE, browser } from "./cluster.js";
-
-const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
-mkdirSync(pictures, { recursive: true });
+import { savePicture } from "./pictures.js";
 
 /** @type {Cluster} */
 let cluster;
@@ -29,7 +23,6 @@ before(async () => {
 after(async () => {
   await chromium?.close();
   await cluster?.stop();
-  console.log(`pictures: ${pictures}`);
 });
 
 afterEach(async () => {
@@ -282,7 +275,7 @@ async function picture(page, name, width, height, colorScheme) {
   await page.setViewportSize({ width, height });
   const wide = await page.evaluate(() => document.documentElement.scrollWidth);
   assert.ok(wide <= width, `${name} is ${wide} wide`);
-  await page.screenshot({ path: join(pictures, `${name}.png`) });
+  await savePicture(page, `${name}.png`);
 }
 
 it("`up` crashes no provider of the tavern", async () => {

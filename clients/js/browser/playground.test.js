@@ -1,26 +1,25 @@
 // @ts-check
 /**
  * The playground in Chromium, served by `dev` of four games: a project of `linkstead new`, the game in `game/`, cards
- * and hello. Screenshots go to a directory that is printed at the end, or to the one in the variable PICTURES.
+ * and hello. Screenshots go to the directory in the variable PICTURES.
  */
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
 
 import { CARDS, HELLO, LINKSTEAD, PATIENCE, Process, browser, root } from "./cluster.js";
+import { savePicture } from "./pictures.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
 const HOSTILE = `<img src=x onerror="window.hacked=1"></pre><script>window.hacked=1</script>`;
 
-const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
-mkdirSync(pictures, { recursive: true });
 const scratch = mkdtempSync(join(tmpdir(), "linkstead-playground-"));
 
 /** @type {Awaited<ReturnType<typeof browser>>} */
@@ -46,7 +45,6 @@ before(async () => {
 after(async () => {
   await chromium?.close();
   rmSync(scratch, { recursive: true, force: true });
-  console.log(`pictures: ${pictures}`);
 });
 
 afterEach(async () => {
@@ -104,7 +102,7 @@ const control = (page, label) => page.getByLabel(label, { exact: true });
 /** @param {Page} page @param {string} name */
 const press = (page, name) => page.getByRole("button", { name, exact: true }).click();
 /** @param {Page} page @param {string} name */
-const picture = (page, name) => page.screenshot({ path: join(pictures, `playground-${name}.png`), fullPage: true });
+const picture = (page, name) => savePicture(page, `playground-${name}.png`, { fullPage: true });
 /** @param {Page} page @param {string | RegExp} text */
 const rows = (page, text) => page.locator("#rows", { hasText: text }).waitFor();
 /** @param {Page} page @param {string} guest */

@@ -21,7 +21,7 @@ function command(name) {
   const versions = existsSync(VERSIONS) ? readdirSync(VERSIONS).sort().reverse() : [];
   const directories = [...(process.env.PATH ?? "").split(delimiter), ...versions.map((it) => join(VERSIONS, it, "bin"))];
   const program = directories.map((directory) => join(directory, name)).find(existsSync);
-  if (!program) throw new Error(`${name} is not installed; ./test.sh installs what the tests need`);
+  if (!program) throw new Error(`${name} is not installed; ./test.sh system installs what the tests need`);
   const user = isRoot ? ["--reuid", "postgres", "--regid", "postgres", "--clear-groups"] : [];
   return ["--pdeathsig", "KILL", ...user, "--", program];
 }

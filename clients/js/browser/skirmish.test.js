@@ -1,12 +1,12 @@
 // @ts-check
 /**
  * The skirmish in Chromium, against real processes: its page, also while the match's host is killed, and its matches in
- * the playground. Screenshots go to a directory that is printed at the end, or to the one in the variable PICTURES.
+ * the playground. Screenshots go to the directory in the variable PICTURES.
  */
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
@@ -15,6 +15,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Cluster, PATIENCE, Process, SKIRMISH, after as wordAfter, browser, freePort } from "./cluster.js";
 import { startPostgres } from "./postgres.js";
 import { startServices } from "./processes.js";
+import { savePicture } from "./pictures.js";
 
 /** @typedef {import("playwright-core").Page} Page */
 
@@ -22,9 +23,6 @@ const HOSTILE = "<img src=x onerror=alert(1)>";
 const BULLETS = 1000;
 /** On the map. The first is between the spawn points of seats 0 and 1, and a shot at the second misses both. */
 const [OPPONENT, FLOOR] = [{ x: 280, y: 60 }, { x: 280, y: 600 }];
-
-const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
-mkdirSync(pictures, { recursive: true });
 
 /** Serves the page. @type {Cluster} */
 let up;
@@ -42,7 +40,6 @@ before(async () => {
 after(async () => {
   await chromium?.close();
   await up?.stop();
-  console.log(`pictures: ${pictures}`);
 });
 
 afterEach(async () => {
@@ -115,7 +112,7 @@ const shows = (page, id, hasText) => page.locator(`#${id}`, { hasText }).waitFor
 /** @param {Page} page @param {string} id */
 const figure = async (page, id) => Number(await page.locator(`#${id}`).textContent());
 /** @param {Page} page @param {string} name */
-const picture = (page, name) => page.screenshot({ path: join(pictures, `skirmish-${name}.png`) });
+const picture = (page, name) => savePicture(page, `skirmish-${name}.png`);
 
 /** @param {Page} page @param {string} name */
 async function logIn(page, name) {

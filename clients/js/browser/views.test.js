@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -12,20 +12,17 @@ import { after, it } from "node:test";
 import { LINKSTEAD, PATIENCE, Process, after as wordAfter, browser } from "./cluster.js";
 import { startPostgres } from "./postgres.js";
 import { startServices } from "./processes.js";
+import { savePicture } from "./pictures.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 
 const BAZAAR = join(dirname(LINKSTEAD), "bazaar");
 const [WALLET, PRICES] = ["Bank.wallet", "Market.prices"];
 
-const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
-mkdirSync(pictures, { recursive: true });
-
 /** Undoes what the test has started, last first. @type {(() => unknown)[]} */
 const cleanups = [];
 after(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
-  console.log(`pictures: ${pictures}`);
 });
 
 /** @param {string} program @param {string[]} args @param {{ cwd: string }} [options] */
@@ -106,7 +103,7 @@ it("a wallet and a price list stay live when their provider is killed", { timeou
   run(BAZAAR, ["bots", "--addrs", wordAfter(addresses, "clients on "), "--bots", "8", "--seconds", "300"]);
   await wallet.getByText("coins: 107,").waitFor();
   await changes(prices);
-  await page.screenshot({ path: join(pictures, "views-before.png") });
+  await savePicture(page, "views-before.png");
 
   await first.end("SIGKILL");
   await ann.getByText("PROVIDER_BROKEN").first().waitFor();
@@ -115,7 +112,7 @@ it("a wallet and a price list stay live when their provider is killed", { timeou
   await submit(page, "Market.offer", { kind: "apple", count: "1", price: "2" });
   await wallet.getByText("coins: 109,").waitFor();
   await changes(prices);
-  await page.screenshot({ path: join(pictures, "views-after.png") });
+  await savePicture(page, "views-after.png");
 
   await press(page, "Disconnect ann");
   await wallet.locator("[data-state=closed]").waitFor();

@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * The example village in Chromium, on separate processes and PostgreSQL. Ann has a desktop and Bob a phone.
- * Screenshots go to a directory that is printed at the end, or to the one in the variable PICTURES.
+ * Screenshots go to the directory in the variable PICTURES.
  */
 
 import assert from "node:assert/strict";
@@ -15,12 +15,12 @@ import { promisify } from "node:util";
 import { LINKSTEAD, PATIENCE, Process, after as wordAfter, browser, freePort } from "./cluster.js";
 import { startPostgres } from "./postgres.js";
 import { startServices } from "./processes.js";
+import { savePicture } from "./pictures.js";
 
 /** @import { Page } from "playwright-core" */
 
 const [VILLAGE, NEXT_BUILD] = ["village", "village-next"].map((program) => join(dirname(LINKSTEAD), program));
 const FURNITURE = Object.entries({ bed: [1, 1], lamp: [2, 1], table: [5, 2], chair: [6, 2], plant: [7, 1] });
-const pictures = process.env.PICTURES ?? mkdtempSync(join(tmpdir(), "linkstead-pictures-"));
 
 /** @param {Page} page @param {string} selector @param {string | RegExp} [hasText] */
 const shows = (page, selector, hasText) => page.locator(selector, { hasText }).waitFor();
@@ -98,7 +98,7 @@ describe("two players in the village", { timeout: 300_000 }, () => {
   /** @param {(page: Page) => Promise<unknown>} action */
   const both = (action) => Promise.all([ann, bob].map(action));
   /** @param {string} name */
-  const picture = (name) => both((page) => page.screenshot({ path: join(pictures, `village-${name}-${page === ann ? "desktop" : "phone"}.png`) }));
+  const picture = (name) => both((page) => savePicture(page, `village-${name}-${page === ann ? "desktop" : "phone"}.png`));
   /** @param {string[]} args */
   const operate = (...args) => promisify(execFile)(LINKSTEAD, [...args, "--ops", ops]);
   const field = async () => JSON.parse((await operate("zone", "show", "field", "--json")).stdout);
@@ -134,7 +134,6 @@ describe("two players in the village", { timeout: 300_000 }, () => {
 
   after(async () => {
     for (const cleanup of cleanups) await cleanup();
-    console.log(`pictures: ${pictures}`);
   });
 
   it("meet in the square and chat", async () => {

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { after, before, it } from "node:test";
 
 import { LINKSTEAD, PATIENCE, Process, SKIRMISH, after as wordAfter, browser } from "./cluster.js";
+import { savePicture } from "./pictures.js";
 
 /** @typedef {import("node:test").TestContext} TestContext */
 
@@ -127,7 +128,7 @@ it("the skirmish's page plays with its states in datagrams", async (t) => {
   await page.locator("#canvas").hover();
   for (const key of ["KeyD", "Space"]) await page.keyboard.down(key);
   await page.locator("#shots", { hasText: /^([3-9]|\d\d)/ }).waitFor();
-  if (process.env.PICTURES) await page.screenshot({ path: join(process.env.PICTURES, "skirmish-webtransport.png") });
+  await savePicture(page, "skirmish-webtransport.png");
   assert.ok((await unreliableFrames("datagram")) > 0);
 });
 

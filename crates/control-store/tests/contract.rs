@@ -160,7 +160,7 @@ async fn redis_login_and_unsafe_settings_are_reported() {
 }
 
 #[tokio::test]
-async fn later_format_is_rejected() {
+async fn redis_with_a_later_format_is_rejected() {
     let server = Redis::start(&[]).unwrap();
     let settings = DatabaseSettings::new(&server.url());
     Store::redis(&settings, "").await.unwrap().update("format", |_| (Update::Put(2), ())).await.unwrap();

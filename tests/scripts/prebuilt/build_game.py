@@ -27,7 +27,7 @@ def built_libraries() -> dict[str, list[Path]]:
     libraries: dict[str, list[Path]] = {}
     messages = Path(os.environ.get("LINKSTEAD_TEST_BUILD", TARGET / "test-build.json"))
     if not messages.exists():
-        sys.exit(f"failed to build the game: {messages} is missing; run ./test.sh quick first")
+        sys.exit(f"failed to build the game: {messages} is missing; run ./test.sh system build first")
     for line in messages.read_text().splitlines():
         message = json.loads(line)
         for file in message.get("filenames", []):

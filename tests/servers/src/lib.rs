@@ -54,6 +54,16 @@ pub use server::Server;
 /// The default limit of a wait, long enough for a busy machine.
 pub const PATIENCE: std::time::Duration = std::time::Duration::from_secs(60);
 
+/// Fails in the quick lane, which neither installs servers nor builds programs. Without this check, a test
+/// would pass there only on a machine that has run the system lane.
+fn require_system_lane(program: &str) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        std::env::var_os("LINKSTEAD_TEST_QUICK").is_none(),
+        "the quick lane has no {program}; add this test to `system_tests` in test.sh"
+    );
+    Ok(())
+}
+
 #[track_caller]
 fn or_panic<T>(result: anyhow::Result<T>) -> T {
     match result {

@@ -27,6 +27,7 @@ pub struct Built {
 ///
 /// Fails if the build fails.
 pub fn program(name: &str) -> Result<PathBuf> {
+    crate::require_system_lane(name)?;
     Ok(built()?.folder.join(name))
 }
 
@@ -36,7 +37,7 @@ pub fn program(name: &str) -> Result<PathBuf> {
 ///
 /// Fails if the build fails, or if the link cannot be created.
 pub fn test_game(name: &str) -> Result<PathBuf> {
-    let folder = built()?.folder.join("test-games");
+    let folder = program("test-game")?.with_file_name("test-games");
     std::fs::create_dir_all(&folder).with_context(|| format!("failed to create {folder:?}"))?;
 
     let link = folder.join(name);

@@ -14,6 +14,8 @@ use crate::{Capture, Kind, Launcher, PATIENCE, Process};
 ///
 /// Fails if it is not installed.
 pub fn find(name: &str) -> Result<PathBuf> {
+    crate::require_system_lane(name)?;
+
     if name == Kind::Mariadb.program()
         && let Some(mysqld) = crate::variant::mysqld()
     {
@@ -30,7 +32,7 @@ pub fn find(name: &str) -> Result<PathBuf> {
         dirs.extend(versions.into_iter().rev());
     }
     let found = dirs.into_iter().map(|dir| dir.join(name)).find(|file| file.is_file());
-    found.with_context(|| format!("{name} is not installed; ./test.sh installs what the tests need"))
+    found.with_context(|| format!("{name} is not installed; ./test.sh system installs what the tests need"))
 }
 
 fn is_root() -> Result<bool> {

@@ -237,6 +237,13 @@ fn report_of_many_failures_is_bounded() {
 }
 
 #[test]
+fn report_sums_the_times_of_a_suite() {
+    let root = TempDir::new().unwrap();
+    let report = report(root.path(), 3);
+    assert!(report.contains("6.0 s     4 tests  binary"), "{report}");
+}
+
+#[test]
 fn passed_stage_leaves_no_logs() {
     let root = TempDir::new().unwrap();
     assert!(report(root.path(), 0).contains("the slowest of 1 tests"));

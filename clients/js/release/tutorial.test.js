@@ -7,8 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
 
-import { PATIENCE, browser } from "./cluster.js";
-import { startPostgres } from "./postgres.js";
+import { PATIENCE, browser } from "../browser/cluster.js";
+import { startPostgres } from "../browser/postgres.js";
 import { Reader } from "./tutorial-reader.js";
 
 /** @import { Page } from "playwright-core" */

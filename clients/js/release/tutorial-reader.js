@@ -10,7 +10,7 @@ import { appendFileSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFi
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 
-import { LINKSTEAD, Process, root } from "./cluster.js";
+import { LINKSTEAD, Process, root } from "../browser/cluster.js";
 
 const PAGES = join(root, "docs/tutorial");
 const BLOCK = /(?:^(?<verb>Create|Replace|Append to|Change) `(?<file>[^`]+)`:\n\n)?^```(?<info>.+)\n(?<code>[^]*?)^```$/gm;
@@ -97,10 +97,10 @@ export class Reader {
   }
 }
 
-/** Builds against the libraries of the test build, unless TUTORIAL_CARGO is `real`. */
+/** Builds against the libraries of the test build, if TUTORIAL_CARGO is `prebuilt`. */
 function environment() {
   const programs = dirname(LINKSTEAD);
-  const isReal = process.env.TUTORIAL_CARGO === "real";
+  const isReal = process.env.TUTORIAL_CARGO !== "prebuilt";
   const PATH = (isReal ? programs : join(root, "tests/scripts/prebuilt")) + delimiter + process.env.PATH;
   const ownBuild = isReal && { CARGO_TARGET_DIR: undefined, CARGO_PROFILE_TEST_DEBUG: undefined };
   return { ...process.env, ...ownBuild, ...NO_SHEDDING, PATH, LINKSTEAD_PROGRAMS: programs, PYTHONUNBUFFERED: "1" };

@@ -1,0 +1,253 @@
+# The release lane of test.sh. Sourced, not executed.
+
+# The baselines of the benchmarks, and the instruction counter.
+bench_packages=(nats-server:nats-server etcd-server:etcd valgrind:valgrind iproute2:ip nodejs:node npm:npm)
+
+# The connection pooler that the backend tests also run through.
+pooler_packages=(pgbouncer:pgbouncer)
+
+# The programs that deploy/ configures. The Kubernetes tools come from conda-forge.
+deploy_packages=(prometheus:promtool nginx-light:nginx libnginx-mod-stream:/usr/lib/nginx/modules/ngx_stream_module.so)
+
+# The benchmarks bring the MongoDB driver through their features.
+bench_features=(--features linkstead-bench/mongodb,linkstead-bench/quic)
+# Gives a build of one package the features of the stage `mongodb`.
+release_features=(--package linkstead-workspace-hack --package linkstead-bench "${bench_features[@]}")
+
+# Builds only the programs. `--examples` selects the features of a test build.
+build_programs() {
+    cargo_linted build --profile test "${selection[@]}" --bins --examples
+}
+
+# Runs a program of the one release build, which has the features of release.sh. With a fixed name for the commit, a
+# new commit recompiles only the packages that it affects.
+released() {
+    LINKSTEAD_COMMIT=draft cargo build --release -p linkstead-cli -p linkstead-bench \
+        --features linkstead-bench/quic,linkstead-cli/mongodb,linkstead-cli/otlp,linkstead-cli/quic &&
+        "$target/release/$1" "${@:2}"
+}
+
+# Plants faults in the JavaScript client, and fails unless its tests find each.
+planted() {
+    npm --prefix clients/js ci --no-progress && npm --prefix clients/js run planted
+}
+
+# Installs packages from conda-forge under a name, once, and prints the directory of their programs.
+from_conda() {
+    # Not in the target directory, which a server's user may be unable to reach.
+    local prefix="${TMPDIR:-/tmp}/linkstead-$1-$UID"
+    if [[ ! -f $prefix/installed ]]; then
+        rm -rf "$prefix"
+        if ! micromamba create -qy -p "$prefix" -c conda-forge "${@:2}" >&2; then
+            echo "failed to install $2 from conda-forge: install micromamba, or see docs/testing.md" >&2
+            return 1
+        fi
+        touch "$prefix/installed"
+    fi
+    echo "$prefix/bin"
+}
+
+# A short run of every benchmark. Not through `linkstead bench`, which would build them again without QUIC.
+benchmarks() {
+    local benchmark status=0 PATH="$PATH"
+    released linkstead --version || return
+    # Colyseus needs a newer Node.js than Debian has, so it comes from conda-forge.
+    if ! has_node 22; then
+        PATH="$(from_conda node-22 nodejs=22):$PATH"
+    fi
+    for benchmark in "forward --baseline haproxy" txn "txn --backend postgres" "acquire --baseline redis" \
+        "acquire --mode raft" "redirect --baseline nats" rank "flush --backend "{sled,redb,postgres,mysql} \
+        "raft --baseline etcd" discovery; do
+        "$target/release/linkstead-bench" $benchmark --seconds 0.2 --json || status=1
+    done
+    for benchmark in "acquire --workload memory --keys 100000" "connections --count 2000" "failover --rounds 2" \
+        test-cluster "timers --count 20000 --seconds 1" "storm --sessions 500 --others 500 --seconds 1" \
+        "overload --seconds 1 --workload cpu-20ms-2x" \
+        "fanout --workload 100 --seconds 0.2" "presence --count 2000" \
+        "restart --bots 50 --rate 50 --rounds 1 --seconds 1" "match --matches 10 --rounds 1 --seconds 1" \
+        "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1" \
+        "memory --accounts 10000 --seconds 1" "capacity --workload 2x1000 --seconds 1" \
+        "scale --sessions 20000 --seconds 0.5" "growth --providers 20 --seconds 5" \
+        "fanout --baseline colyseus --seconds 0.5" \
+        "query --count 10000 --seconds 0.5" "kit --count 1000 --seconds 0.5" \
+        "match --workload network --seconds 1"; do
+        "$target/release/linkstead-bench" $benchmark --json || status=1
+    done
+    return $status
+}
+
+# The tests of the benchmarks, which run some at their smallest size and check their rows.
+bench_tests() {
+    local selection=("${release_features[@]}")
+    build "${selection[@]}" --tests && no_warnings && run_tests
+}
+
+# A provider without the mesh, with and without database backends, and the CLI without the example games.
+feature_sets() {
+    record_warnings cargo_linted test -p linkstead --no-default-features --test alone &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features postgres,mysql &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features mongodb &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features data &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features quic &&
+        record_warnings cargo clippy -p linkstead-c --features quic &&
+        record_warnings cargo clippy -p linkstead-cli --no-default-features &&
+        kit_parts &&
+        no_warnings
+}
+
+# Each part of the kit without the others.
+kit_parts() {
+    local part
+    for part in "" accounts passwords external friends guilds parties chat mail economy purchases leaderboards seasons \
+        external-core purchases-core seasons-core rewards counters quests loot energy segments saves analytics push; do
+        record_warnings cargo clippy -p linkstead-kit --no-default-features --features "$part" || return
+    done
+}
+
+# Runs the backend tests, except those that the arguments skip.
+backend_tests() {
+    local filters=(backends:: "$@" --skip _needs_mongodb)
+    [[ $(id -u) -eq 0 ]] || filters+=(--skip _needs_mount)
+    cargo_linted test --package linkstead-tables "${release_features[@]}" --test it -- "${filters[@]}"
+}
+
+# The backend tests with MySQL 8 in place of MariaDB. Debian has no MySQL, so it comes from conda-forge.
+mysql_8() {
+    local mysqld
+    mysqld="${LINKSTEAD_TEST_MYSQLD:-$(from_conda mysql-8 mysql-server=8)/mysqld}" || return
+    LINKSTEAD_TEST_MYSQLD="$mysqld" backend_tests --skip postgres --skip local:: --skip faults::
+}
+
+through_pgbouncer() {
+    LINKSTEAD_TEST_PGBOUNCER=1 backend_tests --skip mariadb --skip local:: --skip faults:: --skip tls::
+}
+
+# The tests that need MongoDB, and those that run on any database server. The faults need eleven processes each.
+mongodb() {
+    local selection=(--workspace "${bench_features[@]}")
+    local -x LINKSTEAD_TEST_MONGODB="${LINKSTEAD_TEST_MONGODB:-$(from_conda mongodb-8 mongodb=8.0)}"
+    build "${selection[@]}" --lib --bins --tests && no_warnings &&
+        rounds 1 database::mongodb:: &&
+        rounds 1 --test-threads 2 --skip cluster_faults _needs_mongodb scenarios:: unfinished_import different_database \
+            visible_to_other_processes from_one_storage_to_the_next &&
+        rounds 1 --test-threads 1 cluster_faults &&
+        "$target/debug/linkstead-bench" transfer --backend mongodb --workload uniform --accounts 2000 --seconds 1 --json
+}
+
+deploy_files() {
+    build_programs && tests/scripts/deploy.sh "$target/debug"
+}
+
+# Installations, upgrades from the previous chart and rollbacks with Helm 3 and 4. deploy.sh uses the same Kubernetes.
+helm_releases() {
+    local kubernetes etcd helm_3
+    kubernetes=$(from_conda kubernetes kubernetes-helm kubernetes-server docker-compose) &&
+        etcd=$(from_conda etcd etcd) && helm_3=$(from_conda helm-3 kubernetes-helm=3) &&
+        PATH="$kubernetes:$etcd:$PATH" python3 -B tests/scripts/deploy/releases.py "$helm_3/helm" "$kubernetes/helm"
+}
+
+# Builds one program of an earlier commit into $target/earlier/debug. The commits share their dependencies.
+build_earlier() {
+    local commit="$1" program="$2" source="$target/earlier/$1"
+    [[ -x $target/earlier/debug/$program ]] && return
+    mkdir -p "$source" && git archive "$commit" | tar -xC "$source" &&
+        (cd "$source" && cargo build --locked --workspace --bin "$program" --target-dir "$target/earlier")
+}
+
+# A provider of release 0.1.1 beside one with a commit log. LINKSTEAD_TEST_EARLIER names a directory with its `bazaar`.
+earlier_release() {
+    local programs="${LINKSTEAD_TEST_EARLIER:-$target/earlier/debug}"
+    [[ -x $programs/bazaar ]] || build_earlier 8e0f179 bazaar || return
+    build_programs &&
+        pg_virtualenv -t python3 -B tests/scripts/deploy/earlier_release.py "$target/debug" "$programs"
+}
+
+# A provider of release 0.1.2 beside one with dependent records.
+previous_release() {
+    build_earlier d35d10e cards && build_programs &&
+        pg_virtualenv -t python3 -B tests/scripts/deploy/previous_release.py "$target/debug" "$target/earlier/debug"
+}
+
+# Runs the lints, tests and conformance suite of one SDK. Its script installs the language's tools.
+sdk() {
+    build_programs && "clients/$1/test.sh" "$target/debug"
+}
+
+# A C#, a Lua and a browser client in a rolling restart. It uses the files that the SDKs' scripts leave behind.
+chat() {
+    npm --prefix clients/js ci --no-progress &&
+        CSHARP_CHAT="mono '$target/csharp/Chat.exe'" LUA_CHAT="lua5.4 clients/lua/conformance/chat.lua" \
+            LUA_PATH="clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/chat.test.js
+}
+
+# A C++ program, a LÖVE game and a browser duel in a rolling restart. It also uses the files of the SDKs' scripts.
+duel() {
+    npm --prefix clients/js ci --no-progress &&
+        CPP_DUEL="$target/c/duel" LUA_PATH="$PWD/clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/duel.test.js
+}
+
+# The default timeouts of all SDKs. It also uses the files of the SDKs' scripts.
+sdk_limits() {
+    npm --prefix clients/js ci --no-progress && node --test clients/js/release/limits.test.js
+}
+
+# The JavaScript client without the web's globals, over a mock of WeChat, and compiled in Babel's loose mode.
+mini_game() {
+    build_programs &&
+        npm --prefix clients/js ci --no-progress && node --test clients/js/release/mini-game.test.js
+}
+
+# A new project and the tutorial use the real cargo, and share their builds of the framework.
+new_project() {
+    build_programs &&
+        CARGO_BUILD_BUILD_DIR="$target/projects" tests/scripts/new_game.sh "$target/debug/linkstead" cargo
+}
+
+tutorial() {
+    build_programs && npm --prefix clients/js ci --no-progress &&
+        CARGO_BUILD_BUILD_DIR="$target/projects" node --test --test-reporter=spec clients/js/release/tutorial.test.js
+}
+
+# A draft of a release, with this lane's CLI, and the quick start of each package.
+release_packages() {
+    local helm dotnet
+    helm=$(from_conda helm-3 kubernetes-helm=3) && dotnet=$(from_conda dotnet dotnet-sdk=10) || return
+    local -x DOTNET_ROOT="${dotnet%/bin}/lib/dotnet"
+    local PATH="$helm:$DOTNET_ROOT:$PATH"
+    released linkstead --version && install_packages cmake:cmake zip:zip &&
+        LINKSTEAD_CLI="$target/release/linkstead" ./release.sh --draft &&
+        build_programs && tests/scripts/packages.sh "$target/debug"
+}
+
+release_lane() {
+    # The whole lane needs the build with the benchmarks anyway. Single stages reuse that of the system lane.
+    [[ ${#selected[@]} -gt 0 ]] || selection=(--workspace "${bench_features[@]}")
+    stage packages install_packages "${common_packages[@]}" "${bench_packages[@]}" "${pooler_packages[@]}" \
+        "${deploy_packages[@]}" "${browser_packages[@]}"
+    stage up released linkstead up --base-port 0 --bots 200 --seconds 10 --json
+    stage bench benchmarks
+    stage callgrind released linkstead-bench txn --callgrind --json
+    stage benchtests bench_tests
+    stage mysql mysql_8
+    stage pgbouncer through_pgbouncer
+    stage mongodb mongodb
+    stage features feature_sets
+    stage deploy deploy_files
+    stage helm helm_releases
+    stage earlier earlier_release
+    stage previous previous_release
+    stage c sdk c
+    stage cbench clients/c/bench/run.sh "$target/debug"
+    stage csharp sdk csharp
+    stage lua sdk lua
+    stage planted planted
+    stage minigame mini_game
+    stage chat chat
+    stage duel duel
+    stage limits sdk_limits
+    stage new new_project
+    stage tutorial tutorial
+    stage site docs/site/build.sh
+    stage dist release_packages
+    stage install tests/scripts/install.sh
+}

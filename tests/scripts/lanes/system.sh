@@ -1,0 +1,83 @@
+# The system lane of test.sh. Sourced, not executed.
+
+# Also the tools of the docs' commands, the servers that tests start, and the tools that confine and kill them.
+common_packages=("${static_packages[@]}" curl:curl postgresql:postgres mariadb-server:mariadbd
+    mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill openssl:openssl)
+browser_packages=(nodejs:node npm:npm chromium:chromium)
+# The browser test, wrong clocks, network namespaces with packet loss, and power cuts on a loop device.
+test_packages=("${browser_packages[@]}" faketime:faketime iproute2:ip nftables:nft
+    e2fsprogs:mkfs.ext4 xfsprogs:xfs_io)
+# The tests that the quick lane leaves out.
+run_system_tests() {
+    local filterset
+    if has_nextest; then
+        filterset="$(printf 'package(=%s) | ' "${system_packages[@]}")$(printf 'test(~%s) | ' "${system_tests[@]}")none()"
+        run_tests
+        return
+    fi
+
+    local status=0 selection=("${quick_selection[@]}")
+    run_tests "${system_tests[@]}" || status=1
+    selection=(--package linkstead-workspace-hack "${system_packages[@]/#/--package=}")
+    run_tests && return $status
+}
+
+# Succeeds if Node.js has at least this major version.
+has_node() {
+    node -e "process.exit(parseInt(process.versions.node) >= $1 ? 0 : 1)"
+}
+
+# The JavaScript client in Node and as a package, and the pages in Chromium against real processes.
+browser() {
+    if ! has_node 20; then
+        echo "node $(node --version) is too old: install node 20 or later" >&2
+        return 1
+    fi
+    npm --prefix clients/js ci --no-progress &&
+        npm --prefix clients/js run types &&
+        npm --prefix clients/js test &&
+        npm --prefix clients/js run browser
+}
+
+# The tutorial has its own test, and a Chinese page has the blocks of its English page.
+docs() {
+    "$target/debug/docs" $(git grep --untracked -lE '^ *```sh ci' -- '*.md' ':!*.zh-CN.md' ':!docs/tutorial')
+}
+
+# `cargo doc` would check every dependency again. A run of doctests gives rustdoc the libraries that are built.
+rustdoc_built() {
+    local -x LINKSTEAD_TEST_API="$target/api"
+    rm -rf "$LINKSTEAD_TEST_API"
+    RUSTDOC="$PWD/tests/scripts/prebuilt/api.sh" cargo_linted test --doc --no-fail-fast -p linkstead-workspace-hack \
+        $(docs/site/packages.sh)
+}
+
+site() {
+    [[ -d $target/api ]] || rustdoc_built || return
+    docs/site/build.sh --api "$target/api" &&
+        npm --prefix clients/js ci --no-progress && node --test docs/site/tests/site.test.mjs
+}
+
+system_lane() {
+    stage packages install_packages "${common_packages[@]}" "${test_packages[@]}"
+    stage build build "${selection[@]}" --lib --bins --tests
+    stage clippy no_warnings
+
+    # Each stage of a pair uses one core.
+    start rustdoc rustdoc_built
+    stage doctests cargo_linted test "${selection[@]}" --doc --no-fail-fast
+    finish
+
+    stage tests run_system_tests
+    stage pinned tests/scripts/seeds.py --build "$LINKSTEAD_TEST_BUILD" --pinned tests/seeds.txt
+
+    start size python3 -B tests/scripts/prebuilt/code_size.py
+    stage template tests/scripts/new_game.sh "$target/debug/linkstead" prebuilt
+    finish
+
+    stage browser browser
+
+    start site site
+    stage docs docs
+    finish
+}
