@@ -35,18 +35,19 @@ class Cache:
         self.tree = root / "tree"
         self.target = self.tree / "target"
 
-    def lock(self) -> None:
+    def lock(self) -> bool:
         """Holds the lock until this process ends. A server that a test leaves behind does not inherit it."""
         self.tree.mkdir(parents=True, exist_ok=True)
         descriptor = os.open(self.root / "lock", os.O_CREAT | os.O_RDWR, 0o600)
         for waited in range(LOCK_SECONDS_MAX):
             try:
-                return fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                return True
             except BlockingIOError:
                 if waited == 0:
                     print(f"waiting for another run in {self.root}", flush=True)
                 time.sleep(1)
-        sys.exit(f"failed to lock {self.root}: another run uses it; wait, or set LINKSTEAD_TEST_CACHE")
+        return False
 
     def update(self, checkout: Path) -> None:
         wanted = sources(checkout)
@@ -105,11 +106,15 @@ class Cache:
         git(self.root, "clone", "--quiet", "--no-checkout", str(checkout), str(clone))
         (clone / ".git").rename(self.tree / ".git")
         git(self.tree, "reset", "--quiet")
+        git(self.tree, "add", "--all")
 
     def trim(self, bytes_max: float) -> None:
         """Removes builds until the cache fits, and that of CI last."""
-        incremental = list(self.target.glob("*/incremental"))
-        for path in [*incremental, *(self.target / name for name in BUILDS), self.target]:
+        first = list(self.target.glob("*/incremental"))
+        # Cargo never removes outdated libraries, which would in time displace every other build.
+        first += [path for path in self.target.glob("debug") if size(path) > bytes_max * 0.75]
+
+        for path in [*first, *(self.target / name for name in BUILDS), self.target]:
             if not path.exists():
                 continue
             if size(self.root) <= bytes_max:
@@ -154,14 +159,15 @@ def git(directory: Path, *arguments: str) -> bytes:
 
 def run(command: list[str], tree: Path) -> int:
     """Runs the command in a process group that ends with this process, even if that is killed."""
-    watcher = subprocess.Popen(
-        ["sh", "-c", "trap '' INT; read _; kill -9 0"], stdin=subprocess.PIPE, process_group=0
-    )
+    # SIGTERM comes first, because nextest passes it on to the groups of its tests.
+    script = "trap '' INT TERM; read finished || { kill 0; sleep 2; }; kill -9 0"
+    watcher = subprocess.Popen(["sh", "-c", script], stdin=subprocess.PIPE, process_group=0)
     with watcher:
         signal.signal(signal.SIGINT, lambda number, _: os.killpg(watcher.pid, number))
         # A background group would be stopped when a program such as apt changes the terminal's modes.
         signal.signal(signal.SIGTTOU, signal.SIG_IGN)
         status = subprocess.call(command, cwd=tree, stdin=subprocess.DEVNULL, process_group=watcher.pid)
+        watcher.communicate(b"finished\n")
     return status if status >= 0 else 128 - status
 
 
@@ -182,7 +188,10 @@ def main(command: list[str]) -> int:
     for name in ["CARGO_BUILD_BUILD_DIR", "CARGO_TARGET_DIR", "GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"]:
         os.environ.pop(name, None)
 
-    cache.lock()
+    if not cache.lock():
+        print("the cache is still in use; running in the checkout", flush=True)
+        return run(command, checkout)
+
     cache.update(checkout)
     cache.trim(float(gigabytes) * 1e9)
     print(f"running in {cache.tree}", flush=True)

@@ -22,7 +22,7 @@ done
 
 rm -rf "$results"
 status=0
-CARGO_TARGET_DIR=$target/build CARGO_INCREMENTAL=1 timeout --signal INT "$budget" \
+CARGO_TARGET_DIR=$target/build CARGO_INCREMENTAL=1 timeout --foreground --signal INT "$budget" \
     cargo mutants --workspace "${files[@]}" --shuffle --gitignore true --timeout 60 \
     --cargo-arg=--lib --cargo-arg=--package=linkstead-workspace-hack --output "$target" || status=$?
 # 2 and 3 report missed mutants and timeouts, 124 the end of the budget. Anything else is a failure of the run.

@@ -23,7 +23,7 @@ try_cli() {
     ./linkstead new my-game --path "$root"
 }
 
-# Node has no page and no storage. The default lane runs this quick start in Chromium.
+# Node has no page and no storage. The system lane runs this quick start in Chromium.
 try_npm() {
     npm init --yes > /dev/null
     npm install --no-progress "$dist"/linkstead-*.tgz

@@ -56,8 +56,8 @@ measure() (
     cpu=$(awk -F '[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { printf "%.0f", sum }' "$logs/$stage_name.times")
     echo "$verdict $((SECONDS - began)) $cpu" > "$logs/$stage_name.row"
 
-    # After an edit during the run, it is not known which sources the stage has tested.
-    if [[ -n $passed && $verdict == ok && $(state_of_sources) == "$sources" ]]; then
+    # A stage may have tested other sources if they were edited meanwhile, or if it ran without the earlier stages.
+    if [[ -n $passed && ${#selected[@]} -eq 0 && $verdict == ok && $(state_of_sources) == "$sources" ]]; then
         echo "$sources" > "$passed/$stage_name"
     fi
 )
@@ -92,7 +92,7 @@ state_of_sources() {
         git diff --no-ext-diff --binary HEAD
         git ls-files -z --others --exclude-standard | xargs -0 cksum /dev/null || true
         rustc --version
-        env | sed -n '/^LINKSTEAD_TEST_LOGS=/d; /^LINKSTEAD_/p' | sort
+        env | sed -n '/^LINKSTEAD_TEST_LOGS=/d; /^LINKSTEAD_/p; /^TUTORIAL_CARGO=/p' | sort
     } | git hash-object --stdin
 }
 

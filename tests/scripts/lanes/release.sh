@@ -173,22 +173,26 @@ sdk() {
     build_programs && "clients/$1/test.sh" "$target/debug"
 }
 
+c_benchmark() {
+    build_programs && clients/c/bench/run.sh "$target/debug"
+}
+
 # A C#, a Lua and a browser client in a rolling restart. It uses the files that the SDKs' scripts leave behind.
 chat() {
-    npm --prefix clients/js ci --no-progress &&
+    build_programs && npm --prefix clients/js ci --no-progress &&
         CSHARP_CHAT="mono '$target/csharp/Chat.exe'" LUA_CHAT="lua5.4 clients/lua/conformance/chat.lua" \
             LUA_PATH="clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/chat.test.js
 }
 
 # A C++ program, a LÖVE game and a browser duel in a rolling restart. It also uses the files of the SDKs' scripts.
 duel() {
-    npm --prefix clients/js ci --no-progress &&
+    build_programs && npm --prefix clients/js ci --no-progress &&
         CPP_DUEL="$target/c/duel" LUA_PATH="$PWD/clients/lua/?.lua;$target/lua/?.lua;;" node --test clients/js/release/duel.test.js
 }
 
 # The default timeouts of all SDKs. It also uses the files of the SDKs' scripts.
 sdk_limits() {
-    npm --prefix clients/js ci --no-progress && node --test clients/js/release/limits.test.js
+    build_programs && npm --prefix clients/js ci --no-progress && node --test clients/js/release/limits.test.js
 }
 
 # The JavaScript client without the web's globals, over a mock of WeChat, and compiled in Babel's loose mode.
@@ -237,7 +241,7 @@ release_lane() {
     stage earlier earlier_release
     stage previous previous_release
     stage c sdk c
-    stage cbench clients/c/bench/run.sh "$target/debug"
+    stage cbench c_benchmark
     stage csharp sdk csharp
     stage lua sdk lua
     stage planted planted

@@ -53,7 +53,7 @@ rustdoc_built() {
 }
 
 site() {
-    [[ -d $target/api ]] || rustdoc_built || return
+    is_selected rustdoc || rustdoc_built || return
     docs/site/build.sh --api "$target/api" &&
         npm --prefix clients/js ci --no-progress && node --test docs/site/tests/site.test.mjs
 }

@@ -52,6 +52,9 @@ class BuildCacheTest(CheckoutTest):
         self.shell("git add .; ls target/debug/deps")
         self.shell("for it in target/site target/debug/game stray; do [ ! -e $it ]; done")
 
+    def test_git_lists_the_uncommitted_files(self):
+        self.assertIn("Cargo.toml", self.shell("git ls-files"))
+
     def test_build_from_the_future_is_removed(self):
         self.shell("mkdir -p target/debug/deps; touch -t 209901010000 target/debug/deps")
         self.shell("[ ! -e target/debug ]")
@@ -62,7 +65,7 @@ class BuildCacheTest(CheckoutTest):
         self.assertEqual([path.name for path in self.scratch.glob("*/tree/target/*")], ["debug"])
 
     def test_killed_run_ends_its_processes_and_frees_the_cache(self):
-        command = [*CACHED, "sh", "-c", "sleep 200 & echo started; wait"]
+        command = [*CACHED, "sh", "-c", "trap 'kill $!' TERM; setsid sleep 200 & echo started; wait"]
         run = subprocess.Popen(command, cwd=self.checkout, env=self.env, stdout=subprocess.PIPE)
         self.assertTrue(b"started\n" in run.stdout)
 

@@ -35,6 +35,10 @@ class StagesTest(CheckoutTest):
             change()
             self.assertEqual(self.ran(), "build one two")
 
+    def test_stage_that_ran_alone_runs_again(self):
+        self.ran("two")
+        self.assertEqual(self.ran(), "build one two")
+
     def test_stage_that_saw_an_edit_runs_again(self):
         self.ran(one="touch edit", two="rm edit")
         self.assertIn("one", self.ran())
