@@ -35,32 +35,37 @@ class Cache:
         self.tree = root / "tree"
         self.target = self.tree / "target"
 
-    def lock(self) -> bool:
+    def lock(self) -> None:
         """Holds the lock until this process ends. A server that a test leaves behind does not inherit it."""
         self.tree.mkdir(parents=True, exist_ok=True)
         descriptor = os.open(self.root / "lock", os.O_CREAT | os.O_RDWR, 0o600)
         for waited in range(LOCK_SECONDS_MAX):
             try:
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                return True
+                return
             except BlockingIOError:
                 if waited == 0:
                     print(f"waiting for another run in {self.root}", flush=True)
                 time.sleep(1)
-        return False
+        raise TimeoutError("another run still uses it")
 
     def update(self, checkout: Path) -> None:
         wanted = sources(checkout)
         surplus = list(self.surplus(Path(), wanted, {parent for path in wanted for parent in path.parents}))
         changed = [path for path in wanted if content(checkout / path) != content(self.tree / path)]
 
+        # Cargo reads the time of a link's target, so every file needs a new one before a link changes.
+        if any((checkout / path).is_symlink() for path in changed):
+            changed = sorted(wanted, key=lambda path: (checkout / path).is_symlink())
         # After the clock was set back, a changed source would look older than its build.
         if any(path.stat().st_mtime > time.time() + 1 for path in self.target.glob("*/deps")):
             self.remove(self.target)
         if changed or any(path.name not in (".git", "node_modules", "__pycache__") for path in surplus):
             self.remove_outputs()
         for path in changed + surplus:
-            self.remove_generated_code(path)
+            is_deleted_input = path not in wanted and path.suffix not in ("", ".rs")
+            if path.suffix == ".proto" or path.name == "build.rs" or is_deleted_input:
+                self.remove_generated_code(path)
         for path in [*surplus, *map(Path, LINT_RESULTS)]:
             self.remove(self.tree / path)
 
@@ -89,9 +94,6 @@ class Cache:
 
     def remove_generated_code(self, source: Path) -> None:
         """Cargo reruns a build script, but keeps the files that only an earlier run wrote."""
-        if source.suffix != ".proto" and source.name != "build.rs":
-            return
-
         for rules in list(self.target.glob("*/build/*/build_script_build-*.d")):
             words = rules.read_text(errors="replace").split()
             if any(str(parent / "build.rs") in words for parent in source.parents):
@@ -188,12 +190,14 @@ def main(command: list[str]) -> int:
     for name in ["CARGO_BUILD_BUILD_DIR", "CARGO_TARGET_DIR", "GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"]:
         os.environ.pop(name, None)
 
-    if not cache.lock():
-        print("the cache is still in use; running in the checkout", flush=True)
+    try:
+        cache.lock()
+        cache.update(checkout)
+        cache.trim(float(gigabytes) * 1e9)
+    except (OSError, subprocess.CalledProcessError) as error:
+        print(f"failed to use the cache {cache.root}: {error}; running in the checkout", flush=True)
         return run(command, checkout)
 
-    cache.update(checkout)
-    cache.trim(float(gigabytes) * 1e9)
     print(f"running in {cache.tree}", flush=True)
     status = run(command, cache.tree)
     cache.trim(float(gigabytes) * 1e9)
@@ -203,5 +207,5 @@ def main(command: list[str]) -> int:
 if __name__ == "__main__":
     try:
         sys.exit(main(sys.argv[1:]))
-    except (OSError, subprocess.CalledProcessError) as error:
-        sys.exit(f"failed to use the build cache: {error}; remove it, or set LINKSTEAD_TEST_CACHE")
+    except KeyboardInterrupt:
+        sys.exit(128 + signal.SIGINT)

@@ -161,11 +161,14 @@ def parse_arguments() -> argparse.Namespace:
     usage = "./test.sh seeds [MINUTES] [--seeds FROM..TO] [SIMULATOR[:SETTING]...]"
     parser = argparse.ArgumentParser(prog="./test.sh seeds", usage=usage, description=__doc__)
     parser.add_argument("names", nargs="*", metavar="SIMULATOR", help=", ".join(FAMILIES))
-    parser.add_argument("--seeds", type=parse_range, help="these seeds; without MINUTES, all of them")
-    parser.add_argument("--pinned", type=Path, metavar="FILE", help="the seeds of this file")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--seeds", type=parse_range, help="these seeds; without MINUTES, all of them")
+    choice.add_argument("--pinned", type=Path, metavar="FILE", help="the seeds of this file")
     # Cargo's JSON messages. Without them, only the arguments are checked.
     parser.add_argument("--build", type=Path, help=argparse.SUPPRESS)
     arguments = parser.parse_intermixed_args()
+    if arguments.pinned and not arguments.pinned.is_file():
+        parser.error(f"there is no file {arguments.pinned}")
 
     arguments.minutes = float("inf") if arguments.seeds or arguments.pinned else MINUTES_DEFAULT
     if arguments.names and re.fullmatch(r"\d*\.?\d+", arguments.names[0]):
@@ -194,6 +197,9 @@ def main(arguments: argparse.Namespace) -> int:
             simulator.seeds = seeds
 
     simulators = [it for it in simulators if it.seeds and any(map(it.is_named, names))]
+    if not simulators:
+        sys.exit(f"{arguments.pinned} has no seed for {', '.join(names)}")
+
     print(f"running {len(simulators)} simulators", flush=True)
     search(simulators, arguments.minutes * 60, os.cpu_count() or 1)
     return report(simulators)

@@ -13,6 +13,8 @@ logs="$(mktemp -d)"
 # The output of failed stages and the logs of failed tests stay here. Runs may share a target directory.
 kept="$target/test-logs/$(date +%Y%m%d-%H%M%S)-$$"
 trap 'rm -rf "$logs"' EXIT
+# After a program such as nextest has handled Ctrl-C, bash would start the next stage.
+trap 'exit 130' INT
 
 # Runs one stage. Unless it is a preparation, its failure does not stop the later ones.
 stage() {

@@ -63,18 +63,15 @@ system_lane() {
     stage build build "${selection[@]}" --lib --bins --tests
     stage clippy no_warnings
 
-    # Each stage of a pair uses one core.
+    # Each of these stages uses one core.
     start rustdoc rustdoc_built
     stage doctests cargo_linted test "${selection[@]}" --doc --no-fail-fast
+    stage template tests/scripts/new_game.sh "$target/debug/linkstead" prebuilt
+    stage size python3 -B tests/scripts/prebuilt/code_size.py
     finish
 
     stage tests run_system_tests
     stage pinned tests/scripts/seeds.py --build "$LINKSTEAD_TEST_BUILD" --pinned tests/seeds.txt
-
-    start size python3 -B tests/scripts/prebuilt/code_size.py
-    stage template tests/scripts/new_game.sh "$target/debug/linkstead" prebuilt
-    finish
-
     stage browser browser
 
     start site site

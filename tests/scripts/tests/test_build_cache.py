@@ -52,6 +52,20 @@ class BuildCacheTest(CheckoutTest):
         self.shell("git add .; ls target/debug/deps")
         self.shell("for it in target/site target/debug/game stray; do [ ! -e $it ]; done")
 
+    def test_new_target_of_a_link_takes_effect(self):
+        link = self.checkout / "src/main.rs"
+        for word in ["one", "two"]:
+            self.write(f"src/{word}.rs", f'fn main() {{ println!("<{word}>") }}')
+        for word in ["one", "two"]:
+            link.unlink(missing_ok=True)
+            link.symlink_to(f"{word}.rs")
+            self.assertIn(f"<{word}>", self.cargo())
+
+    def test_unusable_cache_runs_the_command_in_the_checkout(self):
+        (self.scratch / "linkstead-tests").touch()
+        self.shell("touch ran")
+        self.assertTrue((self.checkout / "ran").exists())
+
     def test_git_lists_the_uncommitted_files(self):
         self.assertIn("Cargo.toml", self.shell("git ls-files"))
 
