@@ -79,7 +79,9 @@ class BuildCacheTest(CheckoutTest):
         self.assertEqual([path.name for path in self.scratch.glob("*/tree/target/*")], ["debug"])
 
     def test_killed_run_ends_its_processes_and_frees_the_cache(self):
-        command = [*CACHED, "sh", "-c", "trap 'kill $!' TERM; setsid sleep 200 & echo started; wait"]
+        # The child prints the line, because a signal between its fork and its exec would be lost.
+        script = "trap 'kill $!' TERM; setsid sh -c 'echo started; exec sleep 200' & wait"
+        command = [*CACHED, "sh", "-c", script]
         run = subprocess.Popen(command, cwd=self.checkout, env=self.env, stdout=subprocess.PIPE)
         self.assertTrue(b"started\n" in run.stdout)
 
