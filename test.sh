@@ -20,7 +20,8 @@ $other_lanes
 # rustup and Debian put programs where a bare PATH does not look.
 export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin | tr " " :)"
 target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
-mkdir -p "$target"
+# Cargo creates this directory of the tests only when it compiles one.
+mkdir -p "$target/tmp"
 # Tests find programs and libraries through cargo's messages, and so start no cargo of their own.
 export LINKSTEAD_TEST_BUILD="$target/test-build.json"
 
