@@ -81,6 +81,11 @@ let nextPort = 19_000 + Math.floor(Math.random() * 900);
 export async function freePort() {
   for (;;) {
     const port = nextPort++;
+    // A second port stays bound, so that a test file that runs beside this one skips the first.
+    const claim = createServer().listen(port + 5_000, "127.0.0.1").unref();
+    const [claimed] = await Promise.allSettled([once(claim, "listening")]);
+    if (claimed.status === "rejected") continue;
+
     const server = createServer().listen(port, "127.0.0.1");
     const [{ status }] = await Promise.allSettled([once(server, "listening")]);
     await new Promise((closed) => server.close(closed));
