@@ -64,7 +64,7 @@ no_warnings() {
 }
 
 build() {
-    record_warnings cargo_linted build --profile test --timings --keep-going "$@" --message-format=json-render-diagnostics > "$LINKSTEAD_TEST_BUILD"
+    record_warnings cargo_linted build --profile test --keep-going "$@" --message-format=json-render-diagnostics > "$LINKSTEAD_TEST_BUILD"
 }
 
 has_nextest() {
