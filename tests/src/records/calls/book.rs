@@ -78,6 +78,8 @@ pub struct CallHistory {
     gone: BTreeMap<ProcessId, Mono>,
     /// When each provider last resumed.
     resumed: BTreeMap<usize, Mono>,
+    /// When each provider's latest dial of a peer succeeded.
+    dialled: BTreeMap<(usize, ProcessId), Mono>,
 }
 
 impl CallHistory {
@@ -110,6 +112,15 @@ impl CallHistory {
         let who = view.pid.who;
         self.looked = Some((who, self.resumed.get(&who).copied().unwrap_or_default()));
         self.views.insert(who, view);
+    }
+
+    /// Records that `viewer` has received the hello of `peer`.
+    pub fn dialled(&mut self, viewer: usize, peer: ProcessId, now: Mono) {
+        self.dialled.insert((viewer, peer), now);
+    }
+
+    pub fn dialled_at(&self, viewer: usize, peer: ProcessId) -> Mono {
+        self.dialled.get(&(viewer, peer)).copied().unwrap_or_default()
     }
 
     /// Records that a provider is paused.

@@ -106,6 +106,7 @@ impl World {
         match frame {
             Frame::Hello => {
                 if let Some(slot) = conn.dialling.take() {
+                    self.watch.ledger.book.dialled(process.pid.who, peer, self.now);
                     let (node, epoch) = (node(peer.who), Epoch(peer.life));
                     self.peers(process, Peers::Dialled { slot, generation, node, epoch });
                 }

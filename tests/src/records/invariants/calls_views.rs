@@ -33,7 +33,8 @@ fn nobody_false(ledger: &Ledger) -> Verdict {
     for sight in &ledger.book.views[&viewer].sights {
         let gone = ledger.book.gone_since(sight.pid).filter(|_| sight.state == State::Online);
         let Some(gone) = gone else { continue };
-        let since = gone.max(view);
+        // A hello may arrive after its sender has gone, and a new connection has missed no heartbeat.
+        let since = gone.max(view).max(ledger.book.dialled_at(viewer, sight.pid));
         hold(ledger.now.since(since) <= SHOWN_MAX, || {
             format!("p{viewer} shows {} online, but it has been down since {gone}", sight.pid)
         })?;

@@ -122,6 +122,19 @@ fn dead_peer_shown_online_is_rejected() {
 }
 
 #[test]
+fn heartbeats_count_from_a_late_hello() {
+    check("views", "p0 shows p1.1 online", [Span::ZERO, Span::millis(2)], |history, extra| {
+        let hello_at = Mono::ZERO + Span::millis(200);
+        history.watch.ledger.book.gone(P1, Mono::ZERO);
+        history.watch.ledger.book.dialled(P0.who, P1, hello_at);
+
+        history.watch.ledger.now = hello_at + HEARTBEAT + HEARTBEAT + extra;
+        history.watch.ledger.book.looks(view(P0, P1));
+        history.event(Seen::LocalStates);
+    });
+}
+
+#[test]
 fn wrong_final_view_is_rejected() {
     let mut suspects = view(P0, P1);
     suspects.sights[0].state = State::Suspect;
