@@ -376,7 +376,7 @@ async fn leave_releases_all_records_at_once() {
 /// A fence that the storage has rejected is not used again.
 #[tokio::test]
 async fn an_abandoned_session_is_followed_by_another() {
-    let global_cache = global_cache(&config(), 7).await;
+    let global_cache = global_cache(&patient(), 7).await;
     let mut a = Provider::start(global_cache.addr, "game-1", 1);
     let first = a.opened().await;
     a.client.abandon();

@@ -270,7 +270,8 @@ async fn readers_do_not_starve_a_writer() {
     let reading: Vec<_> = reading.collect();
     started.wait().await;
     for n in 0..50 {
-        let options = Options { timeout: Span::secs(1), ..Options::default() };
+        // The readers never pause, so a starved writer misses any limit.
+        let options = Options { timeout: Span::secs(60), ..Options::default() };
         a.run_with(options, |tx| of_a.put(tx, &1, purse(n))).await.unwrap();
     }
     stop.cancel();

@@ -26,7 +26,7 @@ async fn served(client: &Client) {
 /// Existing linkds route to a new provider and existing providers connect to a new linkd, though no
 /// configuration names them.
 ///
-/// Holds: H-13, H-14.
+/// Holds: H-13.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_nodes_are_discovered_by_subscribers() {
     let world = World::new();
