@@ -141,8 +141,15 @@ impl Cargo {
             path.is_dir() && path.canonicalize().is_ok_and(|dir| self.package_dir.starts_with(dir))
         };
         let outputs = profile_dir(program);
-        paths.filter(|path| !path.starts_with(outputs) && !contains_game(path)).collect()
+        paths
+            .filter(|path| !path.starts_with(outputs) && !is_generated(path) && !contains_game(path))
+            .collect()
     }
+}
+
+/// Returns whether a build script has written `path`. With `build.build-dir`, that is outside the target directory.
+fn is_generated(path: &Path) -> bool {
+    path.ancestors().any(|dir| dir.ends_with("out") && dir.with_file_name("root-output").is_file())
 }
 
 /// Returns the file that cargo has linked or copied to `program`, such as `deps/game-HASH`. The hash covers the

@@ -81,3 +81,22 @@ async fn source_that_every_build_changes_is_reported() {
     let cause = game.watch("", "").await.build().await.err().unwrap().cause;
     assert!(cause.contains("src/stamp") && cause.contains("OUT_DIR"), "{cause}");
 }
+
+/// Otherwise each run of the build script would look like a save, and start another build.
+#[tokio::test]
+async fn generated_code_in_a_build_directory_is_no_source() {
+    let game = Game::new();
+    let script =
+        r#"fn main() { std::fs::write(std::env::var("OUT_DIR").unwrap() + "/made.rs", "").unwrap(); }"#;
+    game.write("build.rs", script);
+    game.write("src/main.rs", r#"include!(concat!(env!("OUT_DIR"), "/made.rs")); fn main() {}"#);
+
+    let dir = game.0.path();
+    let flags =
+        format!("--offline --target-dir {0}/target --config build.build-dir='{0}/parts'", dir.display());
+    let build = Cargo::new(dir.into(), "my-game", Path::new("debug/my-game"), &flags).build().await;
+    assert!(build.program.is_ok() && dir.join("parts").is_dir());
+
+    let has = |name| build.sources.iter().any(|path| path.ends_with(name));
+    assert!(has("main.rs") && !has("made.rs"), "{:?}", build.sources);
+}
