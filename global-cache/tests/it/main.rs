@@ -4,7 +4,6 @@
 
 mod groups;
 mod handover;
-mod machine;
 mod queries;
 mod raft;
 mod refusing;

@@ -9,9 +9,9 @@ use node::admin::Operate;
 use node::config::{NodeConfig, Time};
 use node::{Clock, Shutdown};
 use serde_json::{Value, json};
+use servers::paused;
 use wire::cache::mode;
 
-use crate::machine::paused;
 use crate::world::{Provider, Received, config, global_cache, within};
 
 const KEY: &[u8] = b"\0\0\0\x07market";

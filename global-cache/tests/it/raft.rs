@@ -8,9 +8,9 @@ use global_cache::config::{Grants, Mode};
 use global_cache::server::{self, Env, Server};
 use net::Security;
 use node::config::RaftConfig;
+use servers::paused;
 use wire::cache::{self, message, mode};
 
-use crate::machine::paused;
 use crate::world::{Provider, Received, config, within};
 
 const REDIAL_DELAY: Duration = Duration::from_millis(10);
