@@ -15,7 +15,12 @@ export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
 
 install_tools() {
     if ! command -v dotnet > /dev/null; then
-        [[ -d $target/dotnet ]] || micromamba create -q -y -p "$target/dotnet" -c conda-forge 'dotnet-sdk=10'
+        # The marker is written last, so that an interrupted installation is repeated.
+        if [[ ! -f $target/dotnet/installed ]]; then
+            rm -rf "$target/dotnet"
+            micromamba create -q -y -p "$target/dotnet" -c conda-forge 'dotnet-sdk=10'
+            touch "$target/dotnet/installed"
+        fi
         export DOTNET_ROOT=$target/dotnet/lib/dotnet
         PATH=$DOTNET_ROOT:$PATH
     fi

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks deploy/ with the real tools. No container engine is needed: the containers run as processes.
-# Usage: deploy.sh DIR, where DIR holds the programs linkstead and bazaar.
+# Usage: deploy.sh DIR, where DIR holds the programs linkstead and bazaar. A new project links the libraries of that build.
 set -euo pipefail
 programs=$(realpath "$1")
 cd "$(dirname "$0")/../.."
@@ -13,6 +13,8 @@ if ! type helm kube-{apiserver,scheduler,controller-manager} docker-compose > /d
         exit 1
     fi
     micromamba create -qy -p "$prefix" -c conda-forge kubernetes-helm kubernetes-server docker-compose
+    # The stage `helm` shares this directory, and would install it again.
+    touch "$prefix/installed"
 fi
 
 chart=(deploy/helm/linkstead --values deploy/helm/example-values.yaml)
@@ -66,6 +68,7 @@ refuses defaults.minReadySeconds=30s minReadySeconds
 refuses '{linkd: {insecureClient: "false"}}' insecureClient
 refuses linkd.tlsSecret= "clients have no certificate"
 refuses linkd.tlsSecret=,linkd.insecureClient=true,linkd.quic=true "QUIC is always encrypted"
+refuses '{linkd: {ticketKeys: []}}' "list a key in linkd.ticketKeys"
 refuses linkd.quicPort=7711 quicPort
 refuses serviceManager.replicas=2 replicas
 refuses linkd.stop.propagation=1 propagation

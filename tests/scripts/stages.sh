@@ -87,13 +87,14 @@ resume() {
     mkdir -p "$passed"
 }
 
-# Prints a hash of the commit, the uncommitted changes, the compiler and the variables that can shorten a stage.
+# Prints a hash of the commit, the uncommitted changes, the compiler, and the user and variables that can shorten a stage.
 state_of_sources() {
     {
         git rev-parse HEAD
         git diff --no-ext-diff --binary HEAD
         git ls-files -z --others --exclude-standard | xargs -0 cksum /dev/null || true
         rustc --version
+        id -u
         env | sed -n '/^LINKSTEAD_TEST_LOGS=/d; /^LINKSTEAD_/p; /^TUTORIAL_CARGO=/p' | sort
     } | git hash-object --stdin
 }

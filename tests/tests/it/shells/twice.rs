@@ -9,6 +9,8 @@ pub const VARIABLE: &str = "LINKSTEAD_TURMOIL_SEED";
 const TEST: &str = "shells::one_seed";
 /// Lines shown for a failed run.
 const TAIL: usize = 80;
+/// Ends a run that hangs, even if this process was killed meanwhile.
+const SECONDS_MAX: &str = "300";
 
 /// A run's output, and whether it passed.
 struct Printed {
@@ -43,7 +45,8 @@ fn compare(seed: u64, one: Printed, other: &Printed) -> Result<Vec<String>, Stri
 
 fn run(seed: u64) -> Printed {
     let program = std::env::current_exe().expect("a test knows its own program");
-    let mut command = Command::new(program);
+    let mut command = Command::new("timeout");
+    command.args(["--foreground", SECONDS_MAX]).arg(program);
     command.args(["--exact", TEST, "--nocapture"]).env(VARIABLE, seed.to_string()).stdin(Stdio::null());
     let out = command.output().expect("the program of this test starts again");
     eprint!("{}", String::from_utf8_lossy(&out.stderr));
