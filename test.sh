@@ -25,14 +25,14 @@ mkdir -p "$target/tmp"
 # Tests find programs and libraries through cargo's messages, and so start no cargo of their own.
 export LINKSTEAD_TEST_BUILD="$target/test-build.json"
 
-# A linker, and the interpreters of the scripts and their linters.
-static_packages=(build-essential:cc git:git python3:python3 nodejs:node npm:npm)
+# A linker, the interpreters of the scripts and their linters, and the generator of the tests' RSA keys.
+static_packages=(build-essential:cc git:git python3:python3 nodejs:node npm:npm openssl:openssl)
 
 # The system lane has all tests of these packages, which the quick lane does not build.
 system_packages=(linkstead-{c,cli,compat-tests,conformance,fuzz,servers,tests})
 # It also has the tests whose names contain one of these. The quick lane has all others.
 system_tests=(backends:: processes:: kill:: http::failover:: _on_postgres {postgres,mariadb}_meets_ redis_
-    ui::mistakes clusters::large:: ::seeded_ _needs_)
+    ui::mistakes clusters::large:: ::seeded_ _with_faketime _needs_)
 
 # The name of a test that needs root ends with one of these.
 declare -A needs_root=(

@@ -2,7 +2,7 @@
 
 # Also the tools of the docs' commands, the servers that tests start, and the tools that confine and kill them.
 common_packages=("${static_packages[@]}" curl:curl postgresql:postgres mariadb-server:mariadbd
-    mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill openssl:openssl)
+    mariadb-client:mariadb redis-server:redis-server haproxy:haproxy util-linux:setpriv procps:pkill)
 browser_packages=(nodejs:node npm:npm chromium:chromium)
 # The browser test, wrong clocks, network namespaces with packet loss, and power cuts on a loop device.
 test_packages=("${browser_packages[@]}" faketime:faketime iproute2:ip nftables:nft

@@ -64,6 +64,16 @@ fn require_system_lane(program: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Makes a command see another wall clock; `time` is in the format of libfaketime. As on a real machine, the
+/// monotonic clock stays correct.
+#[track_caller]
+pub fn fake_wall_clock(command: &mut std::process::Command, time: &str) {
+    or_panic(require_system_lane("libfaketime"));
+    // The program `faketime` would leave its child running when it is killed.
+    command.env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketime.so.1").env("FAKETIME", time);
+    command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("NO_FAKE_STAT", "1");
+}
+
 #[track_caller]
 fn or_panic<T>(result: anyhow::Result<T>) -> T {
     match result {

@@ -13,14 +13,9 @@ use crate::process::{Process, addr_after, linkstead};
 /// The log line for a wrong clock.
 const WARNING: &str = "the system clock is earlier than this program's build time";
 
-/// The library that `faketime` preloads. Using the wrapper itself would leave the child running when it is
-/// killed.
-const FAKETIME: &str = "/usr/$LIB/faketime/libfaketime.so.1";
-
 /// Shifts a command's wall clock. As on a real machine, the monotonic clock stays correct.
 pub fn with_clock_offset(mut command: Command, offset: &str) -> Command {
-    command.env("LD_PRELOAD", FAKETIME).env("FAKETIME", offset);
-    command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("NO_FAKE_STAT", "1");
+    servers::fake_wall_clock(&mut command, offset);
     command
 }
 

@@ -15,17 +15,17 @@ use linkstead_kit::profiles::ProfileRequests;
 use servers::Process;
 
 #[tokio::test]
-async fn data_of_format_1_opens_whole() -> Result {
+async fn data_of_format_1_opens_whole_with_faketime() -> Result {
     opens_whole("kit-v1").await
 }
 
 #[tokio::test]
-async fn dependent_records_of_format_1_open_whole() -> Result {
+async fn dependent_records_of_format_1_open_whole_with_faketime() -> Result {
     opens_whole("kit-dependents-v1").await
 }
 
 #[tokio::test]
-async fn progression_of_format_1_opens_whole() -> Result {
+async fn progression_of_format_1_opens_whole_with_faketime() -> Result {
     opens_whole("kit-progression-v1").await
 }
 
@@ -37,11 +37,7 @@ async fn opens_whole(name: &str) -> Result {
     store::dump::import(&dir.path().join("records.export"), &data, store::Kind::Redb, &Default::default())?;
     let mut command = Command::new(env!("CARGO_BIN_EXE_cards"));
     // Tokens, letters, lines and trades expire.
-    command
-        .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketime.so.1")
-        .env("FAKETIME", "@2026-12-29 04:47:58")
-        .env("TZ", "UTC");
-    command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("NO_FAKE_STAT", "1");
+    servers::fake_wall_clock(command.env("TZ", "UTC"), "@2026-12-29 04:47:58");
     command.args(["dev", "--base-port", "0", "--web", "off", "--data-dir", "data"]).current_dir(&dir);
     let mut game = Process::spawn(command);
     let banner = game.wait_for("clients connect to ");
