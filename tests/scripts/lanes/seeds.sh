@@ -1,13 +1,14 @@
 # The seeds lane of test.sh. Sourced, not executed.
 
-# One call of cargo would build each named target for every named package.
+# One call of cargo would build each named target for every named package. `--benches` selects the unit tests of two
+# libraries; `--lib` would add those of the workspace hack, and with them the CLI.
 build_simulators() {
     local build=(cargo build --profile sim --message-format=json-render-diagnostics -p linkstead-workspace-hack)
     {
         "${build[@]}" -p linkstead-tests -p bazaar -p cards -p skirmish -p village --examples \
             --bin sim --bin bazaar --bin cards --bin skirmish --bin village &&
             "${build[@]}" -p linkstead-tests -p linkstead-consensus --test it &&
-            cargo test "${build[@]:2}" -p linkstead -p linkstead-control --lib --no-run
+            "${build[@]}" -p linkstead -p linkstead-control --benches
     } > "$target/sim-build.json"
 }
 
