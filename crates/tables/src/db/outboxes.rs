@@ -13,7 +13,7 @@ impl Db {
     /// runtime.
     ///
     /// Each provider with an outbox of this name delivers its own entries, those of its earlier instances,
-    /// and those of providers that do not come back.
+    /// and those of providers that have stopped delivering.
     ///
     /// # Errors
     ///

@@ -4,7 +4,8 @@ use std::fmt::{self, Display};
 use std::future::Future;
 use std::marker::PhantomData;
 use std::panic::AssertUnwindSafe;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
+use std::time::Duration;
 
 use base::NodeId;
 use base::fault::panic_text;
@@ -14,7 +15,10 @@ use super::scheduler::Name;
 use super::{Entry, EntryId, Outboxes};
 use crate::error::Error;
 use crate::table::Table;
-use crate::tx::{Attempt, CacheHandle, Options, Tx};
+use crate::tx::{Attempt, CacheHandle, Options, RUN_TIMEOUT, Tx};
+
+/// How long a delivery keeps other providers from its entry. A handler that takes longer may be hung.
+const HOLD_MAX: Duration = Duration::from_secs(300);
 
 /// Resolves to whether the entry still existed, or to the reason that delivery failed.
 pub(super) type Delivery = Pin<Box<dyn Future<Output = Result<bool, String>> + Send>>;
@@ -149,16 +153,28 @@ where
     fn deliver(&self, name: Name) -> Delivery {
         let (store, handler, key) = (self.store.clone(), self.handler.clone(), self.store.key(&name));
         Box::pin(caught(async move {
-            // The read waits until the entry is durable, so nothing is sent for a transaction that may be
-            // lost.
-            let entry = store.attempt().run(|tx| store.entries.get(tx, &key)).await;
-            let Some(entry) = entry.map_err(|error: Error| error.to_string())? else { return Ok(false) };
-            let remove = |tx: &mut Tx| store.entries.remove(tx, &key);
-            let message = T::decode(entry.message.as_slice())
-                .map_err(|error| format!("failed to decode the message: {error}"))?;
-            handler(EntryId(name.1), message).await.map_err(|error| error.to_string())?;
-            let removed = store.attempt().run_to_commit(remove).await;
-            removed.and_then(|(_, result)| result).map(|_| true).map_err(|error: Error| error.to_string())
+            // A provider that takes the entry over during a slow delivery must not send it too.
+            let hold =
+                store.entries.hold(&key, RUN_TIMEOUT.into()).await.map_err(|error| error.to_string())?;
+
+            let mut delivery = pin!(async {
+                // The read waits until the entry is durable, so nothing is sent for a transaction that may be
+                // lost.
+                let entry = store.attempt().run(|tx| store.entries.get(tx, &key)).await;
+                let Some(entry) = entry.map_err(|error: Error| error.to_string())? else { return Ok(false) };
+                let message = T::decode(entry.message.as_slice())
+                    .map_err(|error| format!("failed to decode the message: {error}"))?;
+                handler(EntryId(name.1), message).await.map_err(|error| error.to_string())?;
+
+                let removed = store.attempt().run_to_commit(|tx| store.entries.remove(tx, &key)).await;
+                removed.and_then(|(_, result)| result).map(|_| true).map_err(|error: Error| error.to_string())
+            });
+            if let Ok(delivered) = tokio::time::timeout(HOLD_MAX, &mut delivery).await {
+                return delivered;
+            }
+
+            drop(hold);
+            delivery.await
         }))
     }
 }

@@ -16,7 +16,7 @@ const FAILING_MAX: usize = 1_024;
 pub const RUNNING_MAX: usize = 16;
 /// Maximum number of tracked entries of other senders.
 const WATCHED_MAX: usize = 16_384;
-/// Number of scans that must find another sender's entry before it is taken over.
+/// Number of scans that must find another sender's entry, and no progress of that sender, before it is taken over.
 const LOOKS: u32 = 3;
 /// Retry backoff after a failure.
 const BACKOFF: Exponential = Exponential::new(Span::millis(100), Span::secs(30));
@@ -67,7 +67,7 @@ pub struct Scheduler {
     queued: BTreeSet<Name>,
     running: BTreeSet<Name>,
     failing: BTreeMap<Name, Failing>,
-    /// Entries of other senders, with the number of scans that found them.
+    /// Entries of other senders, with the number of scans that found them since their sender's last progress.
     watched: BTreeMap<Name, u32>,
     /// Whether the storage has entries that are not queued.
     behind: bool,
@@ -100,6 +100,8 @@ impl Scheduler {
             Event::Delivered(name) => {
                 self.running.remove(&name);
                 self.failing.remove(&name);
+                // Its absence from the next scan is not its sender's progress.
+                self.watched.remove(&name);
             }
             Event::Failed(name) => self.failed(now, name),
             Event::Wake => {}
@@ -130,6 +132,10 @@ impl Scheduler {
 
     fn found(&mut self, entries: Vec<Name>, all: bool) {
         self.looking &= all;
+        if all {
+            self.forget_working_senders(&entries);
+        }
+
         let mut watched = BTreeMap::new();
         for name in entries {
             if name.0 == self.me {
@@ -147,6 +153,14 @@ impl Scheduler {
         if all {
             self.watched = watched;
         }
+    }
+
+    /// Restarts the count for each sender of which another provider has delivered an entry since the previous scan.
+    fn forget_working_senders(&mut self, entries: &[Name]) {
+        let stored: BTreeSet<&Name> = entries.iter().collect();
+        let delivered = self.watched.keys().filter(|name| !stored.contains(name));
+        let working: BTreeSet<NodeId> = delivered.map(|(sender, _)| sender.clone()).collect();
+        self.watched.retain(|(sender, _), _| !working.contains(sender));
     }
 
     fn failed(&mut self, now: Mono, name: Name) {

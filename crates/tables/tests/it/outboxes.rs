@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base::{Epoch, Fence};
+use futures_util::FutureExt;
 use node::Clock;
 use servers::{Poll, paused};
 use tables::global_cache_client::embedded::Embedded;
@@ -249,6 +250,59 @@ fn orphaned_entries_are_delivered() {
         assert_eq!(coins(&other, &purses, 1).await, 50);
         assert_eq!(other.status().outboxes[0].delivered, 50);
         other.stop().await;
+    });
+}
+
+/// Sends `count` entries at the first of two providers. Returns the provider and the entry of each call of the handler,
+/// which takes as long as `duration` gives for that provider.
+async fn calls_of_a_backlog(count: u64, duration: fn(usize) -> Duration) -> Vec<(usize, u64)> {
+    let storage = backend();
+    let dbs = <[Db; 2]>::from(pair(&storage));
+    let (calls, mut called) = mpsc::unbounded_channel();
+    let outboxes = [0, 1].map(|provider| {
+        let calls = calls.clone();
+        let call = move |_, charge: Charge| {
+            calls.send((provider, charge.purse)).unwrap();
+            // Sleep: virtual time, in which an external service responds.
+            tokio::time::sleep(duration(provider)).map(Ok::<_, Error>)
+        };
+        dbs[provider].outbox_to("calls", call).unwrap()
+    });
+
+    for number in 0..count {
+        send(&dbs[0], &outboxes[0], number, 0).await;
+    }
+    while left(&storage).await > 0 {
+        // Sleep: virtual time, for longer than a poll would wait.
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    std::iter::from_fn(|| called.try_recv().ok()).collect()
+}
+
+#[test]
+fn a_working_sender_delivers_its_whole_backlog() {
+    paused(async {
+        let calls = calls_of_a_backlog(40, |_| Duration::from_secs(3)).await;
+        assert_eq!(calls, Vec::from_iter((0..40).map(|number| (0, number))));
+    });
+}
+
+/// The scans see no progress, so the other provider takes over.
+#[test]
+fn a_slow_delivery_is_not_repeated() {
+    paused(async {
+        let calls = calls_of_a_backlog(4, |_| Duration::from_secs(45)).await;
+        let mut entries: Vec<_> = calls.iter().map(|(_, entry)| *entry).collect();
+        entries.sort_unstable();
+        assert_eq!(entries, [0, 1, 2, 3], "{calls:?}");
+    });
+}
+
+#[test]
+fn a_hung_delivery_is_repeated_last() {
+    paused(async {
+        let calls = calls_of_a_backlog(2, |provider| Duration::from_secs([86_400, 1][provider])).await;
+        assert_eq!(calls, [(0, 0), (1, 1), (1, 0)]);
     });
 }
 

@@ -66,17 +66,37 @@ fn failed_entry_is_retried_with_backoff() {
     assert_eq!(scheduler.counts(), (0, 1));
 }
 
-/// Another node's entry is taken over after three scans have found it.
+fn theirs(number: u64) -> Name {
+    (node("other"), number)
+}
+
+fn scan(scheduler: &mut Scheduler, entries: impl IntoIterator<Item = Name>) -> Vec<Action> {
+    step(scheduler, 0, Event::Found { entries: entries.into_iter().collect(), all: true })
+}
+
+/// Another node's entry is taken over after three scans have found it, and its sender has delivered none meanwhile.
 #[test]
 fn orphaned_entries_are_taken_over() {
     let mut scheduler = scheduler();
-    let theirs = |number| (node("other"), number);
-    let look = |entries: &[Name]| Event::Found { entries: entries.to_vec(), all: true };
-    assert_eq!(step(&mut scheduler, 0, look(&[theirs(1), theirs(2)])), []);
-    assert_eq!(step(&mut scheduler, 0, look(&[theirs(2), theirs(3)])), []);
-    assert_eq!(step(&mut scheduler, 0, look(&[theirs(2), theirs(3)])), [Action::Deliver(theirs(2))]);
-    assert_eq!(step(&mut scheduler, 0, look(&[theirs(3), theirs(2)])), []);
-    assert_eq!(step(&mut scheduler, 0, Event::Delivered(theirs(2))), [Action::Deliver(theirs(3))]);
+    assert_eq!(scan(&mut scheduler, [1, 2].map(theirs)), []);
+    assert_eq!(scan(&mut scheduler, [2].map(theirs)), []);
+    assert_eq!(scan(&mut scheduler, [2, 3].map(theirs)), []);
+    assert_eq!(scan(&mut scheduler, [2, 3].map(theirs)), [Action::Deliver(theirs(2))]);
+
+    assert_eq!(step(&mut scheduler, 0, Event::Delivered(theirs(2))), []);
+    assert_eq!(scan(&mut scheduler, [3].map(theirs)), [Action::Deliver(theirs(3))]);
+}
+
+#[test]
+fn backlog_stays_with_a_working_sender() {
+    let mut scheduler = scheduler();
+    let orphan = (node("stopped"), 1);
+
+    let mut taken = Vec::new();
+    for first in 0..10 {
+        taken.extend(scan(&mut scheduler, (first..100).map(theirs).chain([orphan.clone()])));
+    }
+    assert_eq!(taken, [Action::Deliver(orphan)]);
 }
 
 /// Entries that overflow the queue are found by a later scan.
