@@ -33,6 +33,7 @@ use crate::auto_key::{AutoKey, Given};
 use crate::cache::Cache;
 use crate::collections::Collections;
 use crate::delayed::Delayed;
+use crate::dependents::ParentOf;
 use crate::error::{Error, OpenError};
 use crate::flush::open::{PLACES, place};
 use crate::game_clock::GameClock;
@@ -116,6 +117,8 @@ struct Shared {
     outboxes: Arc<Outboxes>,
     partitionings: Partitionings,
     collections: Collections,
+    /// The open tables of dependent records.
+    parents: Mutex<BTreeMap<TableId, Arc<ParentOf>>>,
     write_back: write_back::Selection,
     table_jobs: jobs::TableJobs,
     work: Arc<shell::Shared>,
@@ -256,6 +259,7 @@ impl Db {
             outboxes,
             partitionings: Partitionings::default(),
             collections: Collections::default(),
+            parents: Mutex::default(),
             write_back,
             table_jobs,
             work: shared,

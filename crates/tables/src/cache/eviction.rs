@@ -45,6 +45,11 @@ impl Cache {
         cells
     }
 
+    /// Like [`cells`](Self::cells), with those of dependent records.
+    pub(crate) fn cells_and_dependents(&self) -> Vec<CellRef> {
+        self.index.all()
+    }
+
     /// Adjusts the accounted size by `bytes`.
     pub(super) fn grown(&self, bytes: isize) {
         let mut evictor = self.evictor.lock();

@@ -36,7 +36,7 @@ impl Db {
     ) -> Result<Dependents<V::Key, V>, OpenError> {
         self.claim_switching::<V>(P::ID)?;
         let (table, switch) = self.switching_table(None)?;
-        Ok(Dependents::new(table, switch, parents, parent_key))
+        Ok(self.note_parents(Dependents::new(table, switch, parents, parent_key)))
     }
 
     /// Like [`dependents`](Self::dependents). Before the switch, `backfill` runs on a stored value of each record.
@@ -54,7 +54,7 @@ impl Db {
 
         self.claim_switching::<V>(P::ID)?;
         let (table, switch) = self.switching_table(Some(backfill))?;
-        Ok(Dependents::new(table, switch, parents, parent_key))
+        Ok(self.note_parents(Dependents::new(table, switch, parents, parent_key)))
     }
 
     /// Opens a table that no earlier release has, and that therefore needs no switch.
@@ -65,7 +65,7 @@ impl Db {
     ) -> Result<Dependents<V::Key, V>, OpenError> {
         self.claim_id(V::ID, V::TABLE)?;
         let table = self.shared.registrar.table_of_dependents();
-        Ok(Dependents::new(table, Some(Switch::always_on()), parents, parent_key))
+        Ok(self.note_parents(Dependents::new(table, Some(Switch::always_on()), parents, parent_key)))
     }
 }
 
@@ -73,6 +73,12 @@ impl Db {
 type Switching<V> = (Table<<V as Record>::Key, V>, Option<Arc<Switch>>);
 
 impl Db {
+    /// Lets [`probe`](Self::probe) read the table's records.
+    fn note_parents<V: Record>(&self, table: Dependents<V::Key, V>) -> Dependents<V::Key, V> {
+        self.shared.parents.lock().insert(V::ID, table.parent_of());
+        table
+    }
+
     /// A deferred record needs a deferred parent, which stays until the log is written back.
     fn claim_switching<V: Record>(&self, parents: TableId) -> Result<(), OpenError> {
         self.claim_id(V::ID, V::TABLE)?;

@@ -4,15 +4,18 @@ use bytes::Bytes;
 use storage::TableId;
 
 use super::Db;
-use crate::cell::LockCell;
+use crate::cell::{CellRef, LockCell};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
+use crate::index::Entry;
+use crate::record::Record;
+use crate::tx::{Dependent, Tx};
 
 impl Db {
     /// Returns the table and the encoded key of each shared record in the cache, whether it exists or not.
     #[doc(hidden)]
     pub fn cached_keys(&self) -> Vec<(TableId, Bytes)> {
-        let cells = self.shared.cache.cells();
+        let cells = self.shared.cache.cells_and_dependents();
         let keys = cells.iter().map(|cell| {
             let cell = cell.locked();
             (cell.shelf.meta().id, Bytes::copy_from_slice(&cell.key))
@@ -20,11 +23,10 @@ impl Db {
         keys.collect()
     }
 
-    /// Returns whether the table is open and has no dependent records. [`probe`](Self::probe) would give one of those a
-    /// grant of its own, which a write through its parent does not revoke.
+    /// Returns whether the table is open.
     #[doc(hidden)]
     pub fn can_probe(&self, table: TableId) -> bool {
-        self.shared.registrar.catalog().get(table).is_some_and(|entry| !entry.has_dependents)
+        self.shared.registrar.catalog().get(table).is_some()
     }
 
     /// Returns a record's table and key, for a message.
@@ -39,7 +41,8 @@ impl Db {
         }
     }
 
-    /// Acquires a record or a collection's page in `mode`, and returns its version and its encoding.
+    /// Acquires a record or a collection's page in `mode`, and returns its version and its encoding. For a dependent
+    /// record it acquires the parent, and the version is 0, because a write does not load the previous one.
     ///
     /// # Errors
     ///
@@ -53,10 +56,27 @@ impl Db {
             erased.ok_or(Error::Unfit { table: "a table", what: "this provider has not opened it" })?;
 
         self.run(|tx| {
+            if let Some(parent) = self.parent_of(tx, table, key)? {
+                let parent = tx.read_in_mode(parent, mode)?;
+                let at = tx.read_dependent(Dependent { table: &erased, key, parent })?;
+                return Ok(tx.value(at).as_ref().map(|value| (0, value.encode())));
+            }
+
             let cell = self.shared.cache.cell(&erased, key);
             let at = tx.read_in_mode(cell.clone(), mode)?;
             Ok(tx.value(at).as_ref().map(|value| (cell.locked().version, value.encode())))
         })
         .await
+    }
+
+    /// Returns the parent of a dependent record, or `None` for an ordinary one.
+    fn parent_of(&self, tx: &mut Tx, table: TableId, key: &[u8]) -> Result<Option<CellRef>, Error> {
+        if table == Entry::ID {
+            let indexes = self.shared.table_jobs.declared.lock().indexes.clone();
+            return indexes.iter().find_map(|index| index.parent_of(tx, key).transpose()).transpose();
+        }
+
+        let find = self.shared.parents.lock().get(&table).cloned();
+        find.map_or(Ok(None), |find| find(tx, key))
     }
 }

@@ -11,10 +11,13 @@ use crate::error::Error;
 use crate::global_cache_client::Mode;
 use crate::key::Key;
 use crate::record::{Durability, Record};
+use crate::table::catalog::decode;
 use crate::table::{Table, typed};
 use crate::tx::{Dependent, Tx};
 
 type FindParent<K> = dyn Fn(&mut Tx, &K) -> Option<Result<CellRef, Error>> + Send + Sync;
+/// Returns the parent of the record with an encoded key, or `None` while that record is an ordinary one.
+pub(crate) type ParentOf = dyn Fn(&mut Tx, &[u8]) -> Result<Option<CellRef>, Error> + Send + Sync;
 
 /// A table of dependent records. They are ordinary records until the table has switched. Clones share the same table.
 pub struct Dependents<K, V> {
@@ -117,6 +120,14 @@ impl<K: Key, V: Record<Key = K>> Dependents<K, V> {
             }
         }
         tx.all_cached()
+    }
+
+    pub(crate) fn parent_of(&self) -> Arc<ParentOf> {
+        let table = self.clone();
+        Arc::new(move |tx: &mut Tx, key: &[u8]| match decode::<K>(key) {
+            Some(key) if table.has_switched(tx)? => table.parent(tx, &key),
+            _ => Ok(None),
+        })
     }
 
     fn parent(&self, tx: &mut Tx, key: &K) -> Result<Option<CellRef>, Error> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use storage::Stored;
 
 use super::{Entry, EntryKey, IndexJob};
+use crate::cell::CellRef;
 use crate::error::Error;
 use crate::index_spec::IndexSpec;
 use crate::jobs::Failure;
@@ -61,6 +62,23 @@ impl IndexJob {
             }
             _ => Checked { records: 0, entries: keys.len(), differences, next },
         })
+    }
+
+    /// Returns the indexed record, if `key` is that of a dependent entry of this index.
+    pub fn parent_of(&self, tx: &mut Tx, key: &[u8]) -> Result<Option<CellRef>, Error> {
+        let Some(spec) = self.spec else { return Ok(None) };
+        let Some(mut rest) = key.strip_prefix(&self.indexes.regular_prefix(spec)[..]) else {
+            return Ok(None);
+        };
+        if !self.indexes.has_dependents(tx, spec)? {
+            return Ok(None);
+        }
+
+        // The record's key follows the value, and each field consumes its part of that.
+        for field in spec.fields {
+            field(&mut rest, &mut Vec::new());
+        }
+        self.job.table.cell(tx, rest).map(Some)
     }
 
     /// Reads an entry. A dependent one always belongs to the same record.

@@ -45,15 +45,18 @@ async fn check_records(cluster: &Cluster) -> Checked {
     let Ok(db) = cluster.db() else { return Ok(()) };
     let keys = all_keys(cluster, &db).await.map_err(|cause| Violation::new(USABLE, cause))?;
 
-    let check = |(table, key): (TableId, Bytes)| {
-        let record = Probe { cluster, name: db.describe_record(table, &key), table, key };
-        async move {
-            record.check_copies().await?;
-            until_it_holds(USABLE, RECOVERY, async || record.read_everywhere(Mode::Modify).await.map(drop))
-                .await
-        }
-    };
-    stream::iter(keys).map(check).buffered(RECORDS_AT_ONCE).try_collect().await
+    let probe =
+        |(table, key): (TableId, Bytes)| Probe { cluster, name: db.describe_record(table, &key), table, key };
+    let records: Vec<_> = keys.into_iter().map(probe).collect();
+
+    // All copies first, because a new grant of a parent drops the stale copies of its dependent records.
+    let copies = stream::iter(&records).map(Probe::check_copies);
+    copies.buffered(RECORDS_AT_ONCE).try_collect::<()>().await?;
+
+    let grants = stream::iter(&records).map(|record| {
+        until_it_holds(USABLE, RECOVERY, async move || record.read_everywhere(Mode::Modify).await.map(drop))
+    });
+    grants.buffered(RECORDS_AT_ONCE).try_collect().await
 }
 
 /// Returns the records that are stored, or in any provider's cache.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use linkstead::code;
 use linkstead::prelude::*;
 use linkstead::testing::{self, Cluster, Player, eventually, simulated};
+use tables::Mode;
 use tables::operator::{RecordOperation, RecordRequest};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -145,14 +146,24 @@ async fn misses_of_each_item_are_fetched_together() -> testing::Result {
     Ok(())
 }
 
-/// A simulation's check would cache a copy of a reply or an index entry, and report it as stale after its removal.
+/// A copy under a grant of its own would outlive the removal, and a simulation's check would report it as stale.
 #[simulated]
-async fn dependent_records_are_not_probed() -> testing::Result {
-    let (cluster, _) = start(true).await?;
+async fn probe_reads_a_reply_through_its_parent() -> testing::Result {
+    let (mut cluster, _) = start(true).await?;
+    cluster.stop_provider(1).await?;
+    eventually("the tables have switched", async || has_switched(&cluster)).await?;
+    let ann = cluster.player("ann").await?;
+    // The duplicate reads the stored reply, which then stays in the cache.
+    earn(&ann, 1).await?;
+    earn(&ann, 1).await?;
+
     let db = cluster.db()?;
-    let can_probe = |name| db.can_probe(db.tables().iter().find(|table| table.name == name).unwrap().id);
-    assert_eq!(["purse", "_once_ids", "_once", "_index_entries"].map(can_probe), [true, true, false, false]);
-    Ok(())
+    let replies = db.tables().iter().find(|table| table.name == "_once").unwrap().id;
+    let (_, key) = db.cached_keys().into_iter().find(|(table, _)| *table == replies).unwrap();
+    assert!(db.probe(replies, &key, Mode::Share).await?.is_some());
+
+    cluster.advance(9 * DAY).await?;
+    eventually("the reply is gone", async || Ok(db.probe(replies, &key, Mode::Share).await?.is_none())).await
 }
 
 /// A purse of the version before its index.
