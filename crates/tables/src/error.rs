@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use base::{Blame, Retry, Span};
-use storage::{BackendError, RECORD_BYTES_MAX, TableId};
+use storage::{BackendError, FailureKind, RECORD_BYTES_MAX, TableId};
 use wire::code::{self, Code};
 
 thread_local! {
@@ -19,7 +19,7 @@ pub enum Error {
     /// A cache miss. Propagate it with `?`; the transaction is retried once the record is available.
     #[error("a record is not cached yet; the transaction is retried once it is loaded")]
     NotYet,
-    /// Every attempt conflicted with another transaction. Retry later.
+    /// It conflicted with other transactions until its time limit, or too often. Retry later.
     #[error("transaction conflicted with concurrent changes in all {runs} attempts; try again")]
     Conflict { runs: u32 },
     /// The global cache denied an acquire with this error code. Retry after `retry_after`.
@@ -84,6 +84,15 @@ pub enum Error {
     Stopping,
 }
 
+/// Returns whether the storage is expected to recover without a change of the game or its configuration.
+fn is_outage(error: &BackendError) -> bool {
+    use FailureKind::{Away, Full, ReadOnly, Slow};
+    matches!(
+        error,
+        BackendError::Busy { .. } | BackendError::Database { trouble: Away | Slow | Full | ReadOnly, .. }
+    )
+}
+
 fn denial(number: i32) -> String {
     if number == code::TIMEOUT.number {
         return "timed out waiting for another provider to flush and release a record".to_owned();
@@ -121,6 +130,7 @@ impl Error {
         match self {
             Self::Denied { code, .. } => Code::find(*code).unwrap_or(&code::BUSY),
             Self::NotYet | Self::Conflict { .. } | Self::NoLease => &code::BUSY,
+            Self::Storage(error) if is_outage(error) => &code::BUSY,
             Self::Timeout(_) => &code::TIMEOUT,
             Self::Stopping => &code::SHUTTING_DOWN,
             Self::Duplicate { .. } => &code::DUPLICATE_VALUE,

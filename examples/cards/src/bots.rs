@@ -56,7 +56,7 @@ impl Collector {
     }
 }
 
-/// It includes `EXCEPTION`, the reply to a storage failure. Only the provider's log distinguishes a panic.
+/// It includes `EXCEPTION`, the reply to a commit whose outcome is unknown. Only the provider's log distinguishes a panic.
 fn is_outage(error: &Error) -> bool {
     error.retry() != Retry::Never && !matches!(error, Error::BadReply { .. })
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use wire::code;
 
 use super::call::GmCall;
-use crate::shared::error::Error;
+use crate::shared::error::{Error, is_unknown_commit};
 use crate::shared::game_codes::{self, GameCodes};
 
 /// The arguments of a function: a struct that derives `Deserialize` and `JsonSchema`.
@@ -139,9 +139,4 @@ pub(crate) fn failure(error: &Error, codes: GameCodes, is_atomic: bool) -> Failu
         }
         Error::Start(error) => Failure::new(Cause::Failed, error),
     }
-}
-
-/// Returns whether this is the text of a commit that may be durable. Its code is shared with definite failures.
-pub(crate) fn is_unknown_commit(text: &str) -> bool {
-    text == tables::Error::Unknown.to_string()
 }

@@ -17,7 +17,7 @@ use wire::login::{GameRefusal, ISSUED_BYTES_MAX, Issued, encode_authenticated};
 use wire::node::Frame;
 
 use super::state::Gateways;
-use crate::shared::error::{Error, Result};
+use crate::shared::error::{Error, Result, is_unknown_commit};
 use crate::shared::game_codes::{AllCodes, GameCodes};
 
 /// Limit on concurrent authentications; further requests get BUSY.
@@ -74,7 +74,8 @@ impl Login {
 ///
 /// The gateway waits for `linkd.auth_call_timeout` (5 s by default). It never retries a login, because a
 /// credential may be single-use. An [`Error::Game`] reaches the client as `AUTH_REFUSED`; an [`Issuer`] can pass
-/// it on. The code of an [`Error::Framework`] is passed on if the client is at fault.
+/// it on. The code of an [`Error::Framework`] is passed on if the client is at fault. After a temporary failure of
+/// the cluster, the client receives `BUSY` and retries.
 ///
 /// ```
 /// use linkstead::authentication::{AuthRequest, Authenticator};
@@ -123,8 +124,7 @@ pub trait Issuer: Send + Sync + 'static {
     fn log_in(&self, request: AuthRequest) -> impl Future<Output = Result<Login>> + Send;
 
     /// Returns the ID of a module of this provider that lists the issuer's codes in `errors(…)`. With
-    /// one, the client receives the number and name of an [`Error::Game`], but never its text. It also
-    /// receives `BUSY` for a temporary failure of the cluster, and so retries.
+    /// one, the client receives the number and name of an [`Error::Game`], but never its text.
     fn error_module(&self) -> Option<i32> {
         None
     }
@@ -219,7 +219,11 @@ pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<
                 return;
             }
             Ok(Ok(Err(error))) => {
-                tracing::debug!(%error, "a login was refused");
+                if error.blame() == Blame::Client || error.result(0) == code::KICKED.result() {
+                    tracing::debug!(%error, "a login was refused");
+                } else {
+                    tracing::warn!(%error, "failed to authenticate a login; refusing this attempt");
+                }
                 error
             }
             Ok(Err(_)) => {
@@ -258,7 +262,7 @@ fn refusal(error: &Error, errors: Option<&ErrorModule>) -> Refusal {
             return GameRefusal::encode(ModuleId((result >> 32) as i32), *code, name.unwrap_or_default());
         }
         // A gateway turns every other server-side code into AUTH_REFUSED, after which a client gives up.
-        (Error::Framework { code, .. }, Some(_)) if is_temporary(code) => &code::BUSY,
+        (Error::Framework { code, text }, _) if is_temporary(code) || is_unknown_commit(text) => &code::BUSY,
         (Error::Framework { code, .. }, _) => *code,
         (Error::Game { .. } | Error::Start(_), _) => &code::AUTH_REFUSED,
     };

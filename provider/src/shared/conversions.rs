@@ -62,8 +62,9 @@ impl From<node::config::Problem> for Error {
     }
 }
 
+/// The client receives `EXCEPTION`, because a direct write to the storage may have been applied.
 impl From<tables::BackendError> for Error {
     fn from(error: tables::BackendError) -> Self {
-        tables::Error::from(error).into()
+        Self::framework(&code::EXCEPTION, error.to_string())
     }
 }

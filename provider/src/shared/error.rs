@@ -128,6 +128,11 @@ fn description(code: &GameCode) -> String {
     if code.text.is_empty() { code.name.to_owned() } else { format!("{}: {}", code.name, code.text) }
 }
 
+/// Returns whether this is the text of a commit that may be durable. Its code is shared with definite failures.
+pub(crate) fn is_unknown_commit(text: &str) -> bool {
+    text == tables::Error::Unknown.to_string()
+}
+
 impl From<tables::Error> for Error {
     fn from(error: tables::Error) -> Self {
         Self::framework(error.code(), error.to_string())

@@ -5,6 +5,7 @@ use std::time::Duration;
 use linkstead::testing::simulated;
 use linkstead::{Account, AuthRequest, Authenticator, Config, Error, Result, code};
 use net::calls::CallError;
+use tables::backend::{BackendError, FailureKind};
 use wire::link::{AUTHENTICATE, message};
 
 use crate::game::game;
@@ -19,6 +20,12 @@ impl Authenticator for TestAuthenticator {
         match request.token.expose() {
             b"open" => Ok(request.account.unwrap_or_else(|| Account::new("stranger").expect("a name"))),
             b"banned" => Err(Error::framework(&code::KICKED, "for cheating")),
+            b"outage" => {
+                let away = BackendError::Database { trouble: FailureKind::Away, text: String::new() };
+                Err(tables::Error::Storage(away).into())
+            }
+            b"late" => Err(tables::Error::Timeout(base::Span::secs(5)).into()),
+            b"unknown" => Err(tables::Error::Unknown.into()),
             b"panic" => panic!("as the test wants it"),
             b"wait" => std::future::pending().await,
             _ => Err(Error::code(7, "the wrong word")),
@@ -59,6 +66,16 @@ async fn authenticator_replies_once_per_call() {
     assert_eq!(ask(&linkd, "ann", b"panic", SOON).await, Err(code::EXCEPTION.number));
     assert_eq!(ask(&linkd, "ann", b"wait", Duration::from_millis(50)).await, Err(code::TIMEOUT.number));
     assert_eq!(ask(&linkd, "ann", b"open", SOON).await, Ok("ann".to_owned()), "it lives on");
+}
+
+/// A gateway passes only BUSY on. After any other code, the client would discard its credentials.
+#[simulated]
+async fn outage_is_no_wrong_credential() {
+    let (builder, _stage) = game();
+    let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), Config::default()).await;
+    for token in ["outage", "late", "unknown"] {
+        assert_eq!(ask(&linkd, "ann", token.as_bytes(), SOON).await, Err(code::BUSY.number), "{token}");
+    }
 }
 
 #[simulated]

@@ -53,6 +53,8 @@ impl Cache {
             Err(error) => {
                 self.counts.load_errors.add(1);
                 self.note_storage_error(&error);
+                let table = locked.shelf.meta().name;
+                tracing::warn!(table, %error, "failed to load a record; failing the transactions that need it");
                 self.step_locked(&cell, &mut locked, Event::NotLoaded { seq: load.seq });
                 self.fail(&mut locked, &Error::Storage(error));
             }

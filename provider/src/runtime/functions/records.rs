@@ -9,8 +9,8 @@ use tables::operator::KeyCodec;
 
 use super::builtin::{Outcome, Text};
 use crate::functions::call::GmCall;
-use crate::functions::entry::is_unknown_commit;
 use crate::runtime::handle::Status;
+use crate::shared::error::is_unknown_commit;
 
 /// The size of a reply's values, which leaves space for its other fields.
 pub(super) const VALUES_BYTES_MAX: usize = PAYLOAD_BYTES_MAX * 7 / 8;

@@ -88,11 +88,10 @@ fn authenticator_may_have_its_own_log_in() {
 }
 
 #[simulated]
-async fn errors_stay_hidden_without_an_error_module() -> testing::Result {
+async fn game_errors_stay_hidden_without_an_error_module() -> testing::Result {
     let cluster = cluster(None).start().await?;
-    for method in ["knock", "outage"] {
-        assert_eq!(refusal(&cluster, method).await.code(), Some(&code::AUTH_REFUSED));
-    }
+    assert_eq!(refusal(&cluster, "knock").await.code(), Some(&code::AUTH_REFUSED));
+    assert_eq!(refusal(&cluster, "outage").await.code(), Some(&code::BUSY));
     Ok(())
 }
 
