@@ -128,6 +128,11 @@ pub trait Environment: Send + Sync {
     /// Returns the provider's current condition.
     fn condition(&self) -> Condition;
 
+    /// Returns whether the provider has lacked its records for a while, during which another provider had them.
+    fn is_replaced(&self) -> bool {
+        false
+    }
+
     /// Returns false while every gateway is drained.
     fn admits_clients(&self) -> bool {
         true

@@ -201,7 +201,8 @@ impl Router {
         }
     }
 
-    /// Picks an authenticating provider by rendezvous hash of the account, or else of the connection.
+    /// Picks an authenticating provider by rendezvous hash of the account, or else of the connection. One without
+    /// its records is chosen only if no other has them.
     fn authenticator(
         &self,
         sid: LinkSid,
@@ -212,7 +213,10 @@ impl Router {
         let key = account.map_or(&connection[..], |account| account.as_str().as_bytes());
         let able = |p: &&Provider| p.announced && p.authenticator && version.matches(p.app_version);
         let weight = |p: &&Provider| hash::parts([key, p.node.as_str().as_bytes()]);
-        let free = |p: &&Provider| !p.disabled && p.load.overload < OVERLOAD;
+        let needs_records = self.providers.iter().any(|p| able(&p) && !p.disabled && !p.health.unavailable);
+        let free = |p: &&Provider| {
+            !p.disabled && p.load.overload < OVERLOAD && !(needs_records && p.health.unavailable)
+        };
         match self.providers.iter().filter(able).filter(free).max_by_key(weight) {
             Some(provider) => Ok(provider.reference()),
             None if self.providers.iter().any(|p| able(&p) && !p.disabled) => Err(&code::BUSY),

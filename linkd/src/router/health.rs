@@ -80,6 +80,14 @@ impl Router {
         true
     }
 
+    /// Returns whether a provider has been unhealthy ever `since`, and a healthy one serves any of its modules.
+    pub(super) fn is_replaced(&self, now: Mono, provider: ProviderRef, since: Mono) -> bool {
+        let Some(old) = self.providers.get(provider).filter(|old| old.health.since <= since) else {
+            return false;
+        };
+        old.static_modules.iter().any(|id| self.has_replacement(now, old, *id, old.app_version))
+    }
+
     /// Returns whether `old` has been unhealthy, and another provider of `module` healthy, for long enough.
     fn has_replacement(&self, now: Mono, old: &Provider, module: ModuleId, version: AppVersion) -> bool {
         let replaces = |new: &Provider| {

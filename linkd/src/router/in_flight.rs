@@ -16,6 +16,8 @@ pub struct Request {
 const KEPT: usize = 64;
 /// Keys of one-way messages per session. A further one replaces the least recently used.
 const ONE_WAY_KEYS_MAX: usize = 16;
+/// Failed requests that are remembered. The late response to an older one reaches the client, which ignores it.
+const GIVEN_UP_MAX: usize = 64;
 
 /// One session's in-flight requests, oldest first. Responses mostly arrive in order, so a scan from the front
 /// beats a map. Allocates only to grow.
@@ -25,6 +27,8 @@ pub struct InFlight {
     requests: VecDeque<(Generation, Request, Option<u64>)>,
     /// The latest routing keys of one-way messages, whose end only a Release reveals.
     one_way: Vec<(Generation, u64)>,
+    /// The requests that a move has failed, and whose responses may still arrive; newest first.
+    given_up: Vec<(Generation, Request)>,
 }
 
 impl InFlight {
@@ -77,6 +81,20 @@ impl InFlight {
         self.requests.retain(|(conn, ..)| *conn != to);
         self.give_back();
         lost
+    }
+
+    /// Like [`lose`](Self::lose), for a connection that stays open.
+    pub fn give_up(&mut self, to: Generation) -> Vec<Request> {
+        let lost = self.lose(to);
+        self.given_up.splice(..0, lost.iter().map(|&request| (to, request)));
+        self.given_up.truncate(GIVEN_UP_MAX.max(lost.len()));
+        lost
+    }
+
+    /// Returns whether a response is for a request that was given up, and forgets that request.
+    pub fn take_given_up(&mut self, from: Generation, request: Request) -> bool {
+        let index = self.given_up.iter().position(|&failed| failed == (from, request));
+        index.map(|index| self.given_up.remove(index)).is_some()
     }
 
     /// Removes and returns all requests.

@@ -25,6 +25,9 @@ use super::{Action, Loss, ProviderRef, Router};
 const SLOW_AFTER: Span = Span::millis(200);
 /// A move continues without the provider's confirmation after this long, so that a hung hook blocks no session.
 const RELEASE_TIMEOUT: Span = Span::secs(30);
+/// A move from an unhealthy provider fails the requests there after this long. That provider has by then stopped
+/// committing them.
+const UNHEALTHY_TIMEOUT: Span = Span::secs(6);
 /// Added to the size of each held frame, which also limits their number.
 const FRAME_OVERHEAD_BYTES: usize = 32;
 
@@ -400,6 +403,7 @@ impl Router {
 
     pub(super) fn tick_moves(&mut self, now: Mono, actions: &mut Vec<Action>) {
         let mut overdue = Vec::new();
+        let mut stuck = Vec::new();
         for (&sid, active) in &mut self.moves.active {
             let waited = now.since(active.since);
             if waited >= SLOW_AFTER && !std::mem::replace(&mut active.is_slow, true) {
@@ -408,6 +412,15 @@ impl Router {
             if waited >= RELEASE_TIMEOUT && active.stage == Stage::Releasing {
                 overdue.push((active.from.conn, sid));
             }
+            if waited >= UNHEALTHY_TIMEOUT && matches!(active.stage, Stage::Releasing | Stage::Released) {
+                stuck.push((active.from, sid, active.since));
+            }
+        }
+
+        for (from, sid, since) in stuck {
+            if self.is_replaced(now, from, since) {
+                self.stop_waiting(now, sid, from, actions);
+            }
         }
 
         for (conn, sid) in overdue {
@@ -415,6 +428,21 @@ impl Router {
         }
 
         self.begin_moves(now);
+    }
+
+    /// Continues a move as if `from` had finished the session's messages. Their outcome is unknown.
+    fn stop_waiting(&mut self, now: Mono, sid: LinkSid, from: ProviderRef, actions: &mut Vec<Action>) {
+        let (Some(active), Some(session)) = (self.moves.active.get_mut(&sid), self.sessions.get_mut(sid))
+        else {
+            return;
+        };
+
+        let result = code::PROVIDER_BROKEN.result();
+        for request in session.owed.give_up(from.conn) {
+            actions.push(Action::Refuse { sid, type_id: request.type_id, session: request.session, result });
+        }
+        active.stage = Stage::Released;
+        self.continue_move(now, sid, actions);
     }
 
     /// Asserts this part's invariants.

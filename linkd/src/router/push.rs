@@ -125,6 +125,11 @@ impl Router {
         session.sent = self.sends;
         let is_diverted = session.is_diverted;
         if let Some(request) = pushed.reply {
+            // The client has had its response.
+            if session.owed.take_given_up(from, request) {
+                actions.push(Action::Dropped(Loss::ConnectionGone));
+                return true;
+            }
             session.owed.settle(from, request);
         }
 

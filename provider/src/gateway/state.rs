@@ -42,6 +42,8 @@ pub(crate) struct Gateways {
     pub report: watch::Sender<Report>,
     /// Why this provider cannot use its records. Linkds then prefer other providers.
     pub records_unavailable: watch::Sender<Option<String>>,
+    /// Its records have been unavailable for a while beside a healthy provider, so it gives up its work.
+    pub is_replaced: AtomicBool,
     /// Counts connections that became ready or ended, and changes of `records_unavailable`.
     pub changed: watch::Sender<u64>,
 }
@@ -62,6 +64,7 @@ impl Gateways {
             superseded: CancellationToken::new(),
             report: watch::Sender::default(),
             records_unavailable: watch::Sender::default(),
+            is_replaced: AtomicBool::new(false),
             changed: watch::Sender::default(),
             common,
         })

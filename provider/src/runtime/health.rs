@@ -1,4 +1,5 @@
-//! Publishes whether the provider can use its records: to its readiness, to linkds and to other providers.
+//! Publishes whether the provider can use its records: to its readiness, to linkds, to other providers and to its own
+//! match hosts.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,15 +14,16 @@ use super::parts::Parts;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long records must be unavailable before redirect groups move. A failover takes less.
 const MOVE_GROUPS_AFTER: Duration = Duration::from_secs(2);
-/// How long another provider must be healthy before this one gives up its unwritten records. In an outage of the
-/// whole database, the others are listed as unavailable by then.
-const RELEASE_AFTER: Duration = Duration::from_secs(4);
+/// How long another provider must be healthy before this one gives up its matches and its unwritten records. In an
+/// outage of the whole database, the others are listed as unavailable by then.
+const REPLACED_AFTER: Duration = Duration::from_secs(4);
 
 /// Follows the state of the records, and stops the provider if its storage is a diverged copy. `services` are its
 /// entries at the service manager.
 pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: Shutdown) {
     let Some(records) = parts.records.get() else { return };
-    let mut listing = Listing { services, unavailable: false, release: Release::NotNeeded };
+    let mut listing = Listing { services, unavailable: false, peer_healthy_since: None };
+    let mut has_abandoned = false;
     let (mut since, mut was_available) = (Instant::now(), false);
     let mut diverged = std::pin::pin!(records.diverged());
     while !parts.gateways.stopping.load(Ordering::SeqCst) {
@@ -38,8 +40,12 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
         }
         was_available |= cause.is_none();
         listing.update(&parts, cause.is_some() && since.elapsed() >= MOVE_GROUPS_AFTER);
-        if listing.release_is_due(&parts) && records.db().abandon_unacknowledged() {
-            listing.release = Release::Done;
+
+        let is_replaced = listing.is_replaced(&parts);
+        parts.gateways.is_replaced.store(is_replaced, Ordering::Relaxed);
+        has_abandoned &= listing.unavailable;
+        if is_replaced && !has_abandoned && records.db().abandon_unacknowledged() {
+            has_abandoned = true;
             tracing::warn!(
                 "dropped unacknowledged commits, so that healthy providers can acquire their records"
             );
@@ -72,27 +78,17 @@ pub(super) fn publish(parts: &Parts, cause: Option<String>) -> bool {
 struct Listing {
     services: Vec<Service>,
     unavailable: bool,
-    release: Release,
-}
-
-/// Whether the records with unwritten commits should go to other providers.
-#[derive(Clone, Copy)]
-enum Release {
-    NotNeeded,
-    At(Instant),
-    Done,
+    /// Since when it has been listed as unavailable beside a healthy provider.
+    peer_healthy_since: Option<Instant>,
 }
 
 impl Listing {
-    fn release_is_due(&mut self, parts: &Parts) -> bool {
-        self.release = match self.release {
-            _ if !self.unavailable => Release::NotNeeded,
-            Release::Done => Release::Done,
-            _ if !self.has_healthy_peer(parts) => Release::NotNeeded,
-            Release::NotNeeded => Release::At(Instant::now() + RELEASE_AFTER),
-            at @ Release::At(_) => at,
-        };
-        matches!(self.release, Release::At(at) if at <= Instant::now())
+    fn is_replaced(&mut self, parts: &Parts) -> bool {
+        if !self.unavailable || !self.has_healthy_peer(parts) {
+            self.peer_healthy_since = None;
+            return false;
+        }
+        self.peer_healthy_since.get_or_insert_with(Instant::now).elapsed() >= REPLACED_AFTER
     }
 
     /// Whether another provider of this one's first module can use its records.

@@ -31,15 +31,15 @@ const CANDIDATES_MAX: usize = 3;
 /// How long a match is not offered again to a host that has failed its trial, because each trial pauses the match.
 const TRIAL_BACKOFF: Duration = Duration::from_secs(30);
 
-/// Hands the matches over while the provider is leaving.
+/// Hands the matches over while the provider is leaving, or lacks its records beside a healthy host.
 pub(super) async fn drain(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let condition = shared.condition();
         // A zone would never finish.
-        let is_due =
+        let is_leaving =
             condition == Condition::Leaving || condition == Condition::Draining && shared.game.is_zone();
-        if is_due && !shared.hand_over_all(CONCURRENT_MAX, false).await {
+        if (is_leaving || shared.must_pass_on()) && !shared.hand_over_all(CONCURRENT_MAX, false).await {
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }
@@ -91,6 +91,10 @@ impl Shared {
         };
         let mut hosts: Vec<_> =
             self.membership.lock().responsive(Instant::now()).filter(is_other).cloned().collect();
+        // Two hosts without records would pass the match back and forth.
+        if wanted.is_empty() && self.condition() == Condition::WithoutRecords {
+            hosts.retain(HostRecord::is_healthy);
+        }
         if !hosts.is_empty() {
             let head = self.store.head(id).await?.ok_or(Refusal::Ended)?.head;
             hosts.retain(|host| has_space(host) && fits(host, &head, true));

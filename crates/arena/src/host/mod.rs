@@ -10,6 +10,7 @@ mod takeover;
 mod unreachable;
 mod upkeep;
 mod waking;
+mod without_storage;
 mod zones;
 
 use std::sync::Arc;
@@ -77,6 +78,7 @@ impl Host {
         shared.spawn_restarting("the takeover of matches", takeover::watch);
         shared.spawn_restarting("the handover of matches", handover::drain);
         shared.spawn(unreachable::watch(shared.clone()));
+        shared.spawn(without_storage::watch(shared.clone()));
         if shared.game.is_zone() {
             shared.stats.register_zones();
             shared.spawn_restarting("the loading of due zones", zones::waking::watch);

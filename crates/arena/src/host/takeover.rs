@@ -113,6 +113,12 @@ async fn scan(shared: &Arc<Shared>, orphans: &mut Orphans) -> Result<bool, Backe
         }
         let age = now - *orphans.entry(key).or_insert(before.get(&key).copied().unwrap_or(now));
         let needs_simulation = !stored.head.ended && unrecoverable(&stored).is_none();
+        let is_better =
+            |host: &HostRecord| host.is_healthy() && (!needs_simulation || can_run(host, &stored.head));
+        // This host would only have to pass it on.
+        if shared.env.is_replaced() && hosts.iter().any(is_better) {
+            continue;
+        }
         let failed = shared.failed_restores.lock().get(&stored.id).cloned();
         let failed = failed.filter(|failed| failed.applies_to(&stored));
         let can_run =

@@ -67,7 +67,11 @@ pub(crate) fn spawn(shared: &Arc<Shared>, id: u64, beginning: Beginning) {
     let (listing, host) = (Listing(shared.clone(), id, inbox), shared.clone());
     let _scope = Scope { match_id: Some(id), ..Scope::NONE }.enter();
     shared.spawn(Box::pin(async move {
-        let exit = own(&host, &listing.2, id, beginning).await;
+        let exit = tokio::select! {
+            biased;
+            exit = own(&host, &listing.2, id, beginning) => exit,
+            () = listing.2.abandoned.notified() => Exit::Done,
+        };
         if let Exit::Crashed(abort) = &exit {
             tracing::error!(
                 match_id = id,

@@ -186,7 +186,7 @@ async fn apply_result(shared: &Shared, events: u64, result: &MatchResult) -> Res
 /// Settles a match whose result is durable, notifies `viewers`, and removes the head.
 pub(crate) async fn settle(
     shared: &Shared,
-    journal: Journal,
+    mut journal: Journal,
     result: &MatchResult,
     viewers: Vec<Connection>,
 ) {
@@ -200,9 +200,16 @@ pub(crate) async fn settle(
     let unbinding = tokio::time::timeout(REWARDS_WAIT, shared.env.unbind(viewers.clone()));
     let (settled, _) = tokio::join!(waiting, unbinding);
     viewers.iter().for_each(|connection| shared.env.push(connection, Push::Ended(result)));
-    if settled.is_err() {
-        settling.await;
+
+    while settled.is_err() && tokio::time::timeout(REWARDS_WAIT, &mut settling).await.is_err() {
+        // The next scan of a healthy host finds the match, and repeats all steps.
+        if shared.must_pass_on() {
+            journal.head.released = true;
+            let _ = journal.commit().await;
+            return;
+        }
     }
+
     let is_retained = AbortCause::from_name(&result.aborted).retains_data();
     let expires = shared.now_ms() + millis(duration(shared.config.replay_retention));
     // If a successor has taken the match meanwhile, it closes it.

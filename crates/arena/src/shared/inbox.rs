@@ -155,6 +155,8 @@ pub(crate) struct Inbox {
     pub opened: OnceLock<Opened>,
     /// Wakes an event-driven match.
     pub changed: Notify,
+    /// Ends the match's task as a crash would.
+    pub abandoned: Notify,
     /// The latest durable record of a zone that is awake under this owner; otherwise the default.
     pub zone: watch::Sender<Arc<ZoneRecord>>,
     /// The allocation is draining.

@@ -54,6 +54,10 @@ impl HostRecord {
         (self.node.clone(), self.incarnation)
     }
 
+    pub fn is_healthy(&self) -> bool {
+        self.available && !self.slow
+    }
+
     pub fn has_build(&self, build: &str, content: u64) -> bool {
         self.build == build && self.content == content
     }
@@ -120,6 +124,11 @@ impl Membership {
             .max(self.polled_at)
             .zip(self.written_at)
             .is_some_and(|(scanned, written)| scanned <= written + self.lease / 2)
+    }
+
+    /// Returns whether this host has written no heartbeat for its lease, so that the others count it as dead.
+    pub fn has_expired(&self, now: Instant) -> bool {
+        self.written_at.is_some_and(|written| now > written + self.lease)
     }
 
     fn is_dead(&self, id: &HostId, seen: &Seen) -> bool {

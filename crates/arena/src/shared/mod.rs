@@ -201,6 +201,12 @@ impl Shared {
         if self.is_suspended() { Condition::Draining } else { self.env.condition() }
     }
 
+    /// Returns whether this host has its storage but not its records, and a healthy host can take its work.
+    pub fn must_pass_on(&self) -> bool {
+        self.env.is_replaced()
+            && self.membership.lock().responsive(Instant::now()).any(HostRecord::is_healthy)
+    }
+
     pub fn inbox(&self, id: u64) -> Option<Arc<Inbox>> {
         self.matches.lock().get(&id).cloned()
     }
@@ -274,7 +280,7 @@ impl Shared {
     }
 
     pub fn can_allocate_on(&self, host: &HostRecord) -> bool {
-        host.available && !host.slow && host.has_build(self.game.build, self.content)
+        host.is_healthy() && host.has_build(self.game.build, self.content)
     }
 
     /// Repeats an operation until it succeeds.

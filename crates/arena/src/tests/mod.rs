@@ -20,5 +20,6 @@ mod successors;
 mod traces;
 mod unreachable;
 mod upgrades;
+mod without_records;
 mod world;
 mod zones;

@@ -51,6 +51,8 @@ type Injector = Box<dyn FnMut(&str, &ConditionalWrite) -> Option<Fault> + Send>;
 pub struct Network {
     pub hosts: Mutex<BTreeMap<String, Host>>,
     pub conditions: Mutex<BTreeMap<String, Condition>>,
+    /// The hosts whose providers have lacked their records beside a healthy one.
+    pub replaced: Mutex<Vec<String>>,
     /// The host that each connection is bound to.
     pub routes: Mutex<BTreeMap<Connection, String>>,
     pub states: Mutex<Vec<(Connection, State)>>,
@@ -85,6 +87,10 @@ impl Environment for Port {
             .upgrade()
             .and_then(|it| it.conditions.lock().get(&self.0).copied())
             .unwrap_or(Condition::Serving)
+    }
+
+    fn is_replaced(&self) -> bool {
+        self.1.upgrade().is_some_and(|network| network.replaced.lock().contains(&self.0))
     }
 
     fn admits_clients(&self) -> bool {

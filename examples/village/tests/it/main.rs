@@ -5,9 +5,10 @@ use std::time::Duration;
 use linkstead::arena::{Match, MatchTester, Viewer};
 use linkstead::client::arena::{Visit, ZoneClient};
 use linkstead::serde_json::json;
-use linkstead::testing::{Cluster, Player, Result, eventually, simulated};
+use linkstead::testing::{Cluster, Failure, Player, Result, Simulation, StorageFault, eventually, simulated};
 use linkstead_kit::messages::DisplayName;
 use linkstead_kit::profiles::ProfileRequests;
+use tokio::time::{Instant, sleep_until, timeout_at};
 use village::messages::input::Action;
 use village::messages::{Area, Furniture, Input, Reply, Sprite, Traveller, VisitHouse};
 use village::rules::Foul;
@@ -139,4 +140,56 @@ fn first_seed_passes() -> Result {
 fn browser_types_match_the_modules() -> Result {
     expect_test::expect_file!["../../web/village.js"].assert_eq(&village::provider().types_js()?);
     Ok(())
+}
+
+/// The fault of the square's host stays. Some of the players have their sessions there too.
+async fn square_outlives(fault: impl Fn(&Simulation, &str) -> Result) -> Result {
+    let cluster = Cluster::builder(village::provider).providers(2).start().await?;
+    let mut visitors = Vec::new();
+    for number in 0..6 {
+        let player = cluster.player(&format!("player{number}")).await?;
+        visitors.push((ZoneClient::enter(&player, Area::MODULE, "square").await?, player));
+    }
+    let id = visitors[0].0.visit().match_id();
+    let host = cluster.match_host(id).await?;
+
+    // Sleep: virtual time, until all commits are written.
+    sleep_until(Instant::now() + Duration::from_secs(3)).await;
+    fault(&cluster.simulation()?, &format!("game-{}", host + 1))?;
+    let recovered = Instant::now() + Duration::from_secs(15);
+
+    let chat = Input { action: Some(Action::Chat("Hello".into())) };
+    let inputs: Vec<_> = visitors.iter().map(|(world, _)| world.visit().input::<Reply>(&chat)).collect();
+    for input in inputs {
+        timeout_at(recovered, input).await??;
+    }
+
+    // Sleep: virtual time, until the end of the recovery.
+    sleep_until(recovered).await;
+    for number in 0..6 {
+        let enter = async {
+            let newcomer = cluster.player(&format!("newcomer{number}")).await?;
+            let world = ZoneClient::enter(&newcomer, Area::MODULE, "square").await?;
+            Ok::<_, Failure>(world.visit().input::<Reply>(&chat).await?)
+        };
+        timeout_at(Instant::now() + Duration::from_secs(2), enter).await??;
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn square_outlives_its_hosts_stalled_storage() -> Result {
+    square_outlives(|simulation, host| Ok(simulation.set_storage_fault(host, Some(StorageFault::Stalled))?))
+        .await
+}
+
+#[simulated]
+async fn square_outlives_its_hosts_failing_storage() -> Result {
+    square_outlives(|simulation, host| Ok(simulation.set_storage_fault(host, Some(StorageFault::Failing))?))
+        .await
+}
+
+#[simulated]
+async fn square_outlives_its_hosts_global_cache() -> Result {
+    square_outlives(|simulation, host| Ok(simulation.partition(host, "global-cache-1")?)).await
 }

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 
-use super::check;
+use super::{World, check};
 
 #[test]
 fn new_sessions_and_routing_keys_avoid_it() {
@@ -112,4 +112,29 @@ fn drained_provider_is_no_alternative() {
             dispatch game-1 ann 7:1
         "#]],
     );
+}
+
+fn shown(world: &mut World, script: &str) -> Vec<String> {
+    let actions: Vec<_> = script.lines().flat_map(|line| world.run(line)).collect();
+    actions.iter().map(|action| world.show(action)).collect()
+}
+
+#[test]
+fn logins_prefer_an_authenticator_with_records() {
+    let mut world = World::default();
+    shown(&mut world, "judging provider\njudges game-1 1\njudges game-2 2");
+
+    for (client, sick, healthy) in [("a", "game-1", "game-2"), ("b", "game-2", "game-1")] {
+        shown(
+            &mut world,
+            &format!("records {sick} unavailable\nrecords {healthy} available\nclient {client}"),
+        );
+        assert_eq!(
+            shown(&mut world, &format!("auth {client} ann")),
+            [format!("judge {client} as ann by {healthy}")]
+        );
+    }
+
+    shown(&mut world, "records game-1 unavailable\nclient c");
+    assert!(shown(&mut world, "auth c ann")[0].starts_with("judge c as ann"));
 }

@@ -1,5 +1,6 @@
 //! Connects a match host to the provider's gateways and to the mesh.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use arena::host::{
@@ -65,6 +66,10 @@ impl Environment for ProviderEnvironment {
         } else {
             Condition::Serving
         }
+    }
+
+    fn is_replaced(&self) -> bool {
+        self.links.0.is_replaced.load(Ordering::Relaxed)
     }
 
     #[cfg(feature = "data")]

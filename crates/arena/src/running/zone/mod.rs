@@ -201,7 +201,7 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
 
     // A hook may fail until a corrected build has the zone.
     while tokio::time::timeout(SLEEP_TIMEOUT, &mut returning).await.is_err() {
-        if matches!(shared.condition(), Condition::Draining | Condition::Leaving) {
+        if matches!(shared.condition(), Condition::Draining | Condition::Leaving) || shared.must_pass_on() {
             journal.head.released = true;
             let _ = journal.commit().await;
             return;

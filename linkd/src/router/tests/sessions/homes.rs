@@ -127,3 +127,15 @@ fn earlier_login_is_attached_before_its_next_request() {
          attached a",
     ));
 }
+
+/// The first request hangs at game-1, and gets exactly one response.
+#[test]
+fn move_does_not_wait_for_a_hung_request() {
+    let mut game =
+        Game::after(&format!("{LOGGED_IN}\nreq a 7:2\nup game-2 7 11100\nrecords game-1 unavailable"));
+    game.script("wait 2000\nreleased a game-1");
+    assert!(game.run("wait 5000").is_empty());
+
+    assert_eq!(game.run("wait 1000"), ["refuse a call 9 PROVIDER_BROKEN", "attach game-2 a session 5"]);
+    assert_eq!(game.run("reply game-1 a 7:2"), ["dropped connection_gone"]);
+}
