@@ -11,7 +11,7 @@ use storage::{Backend, BackendError, Batch, TableId};
 pub use crate::cache::write_back::Admission;
 use crate::cache::{Cache, Counts, Load};
 use crate::cell::permit::Obstacle;
-use crate::cell::{CellRef, LockCell, Waiter};
+use crate::cell::{CellRef, LockCell, Waiter, address};
 use crate::dependents::{Dependents, Switch};
 use crate::error::Error;
 use crate::flush::pipeline::SealedBatch;
@@ -101,6 +101,21 @@ pub fn finish(cache: &Cache, mut tx: Tx, succeeded: bool) -> (Finish, Wants, Wan
     let finish = tx.finish(succeeded);
     cache.calls.run();
     (finish, std::mem::take(&mut tx.wants), tx.touched())
+}
+
+/// Reserves records until the result is dropped.
+pub fn reserve(cache: &Cache, records: &Wants) -> Box<dyn Send> {
+    Box::new(cache.reservations.reserve(records.iter().map(|(cell, _)| address(cell)).collect()))
+}
+
+/// Lets an attempt write reserved records.
+pub fn ignore_reservations(tx: &mut Tx) {
+    tx.ignores_reservations = true;
+}
+
+/// Whether an attempt has written a record that another transaction has reserved.
+pub fn must_yield(tx: &Tx) -> bool {
+    tx.reserved_write().is_some()
 }
 
 /// Sorts records into the global acquisition order, without duplicates.

@@ -21,6 +21,8 @@ use super::{backpressure, send};
 
 /// How long the queue of a released session waits for unavailable records. A failover takes less.
 const RECOVERY_WAIT: Duration = Duration::from_secs(1);
+/// How long its running requests may still commit. The linkd fails them a second later, and sends the next ones elsewhere.
+const COMMIT_WAIT: Duration = Duration::from_secs(5);
 
 /// Which sessions the linkds should move away from this provider.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -124,6 +126,11 @@ impl Conn {
         let sid = LinkSid(link_sid);
         let released = Released { conn: Arc::downgrade(self), sid };
         let session = self.session(sid).ok();
+        if let Some(session) =
+            session.clone().filter(|_| self.gateways.records_unavailable.borrow().is_some())
+        {
+            self.pool().spawn(give_up_running(Arc::downgrade(&session)));
+        }
         if close {
             // A session's data is dropped after its last request and its hooks.
             session.inspect(|session| drop(session.data.replace(Some(Arc::new(released)))));
@@ -150,6 +157,16 @@ impl Conn {
             self.report_in_flight();
             actions.into_iter().for_each(|action| self.perform(action));
         }
+    }
+}
+
+/// Keeps the slow transactions of a session that has left from committing after its later requests.
+async fn give_up_running(session: Weak<Session>) {
+    tokio::time::sleep(COMMIT_WAIT).await;
+    if let Some(session) = session.upgrade()
+        && session.conn.gateways.records_unavailable.borrow().is_some()
+    {
+        session.give_ups.fetch_add(1, Ordering::SeqCst);
     }
 }
 

@@ -1,7 +1,7 @@
 //! One client session at this provider, from `Opened` to its end.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU32, AtomicU64};
 
 use base::{Account, AppVersion, Generation, LinkSid, Role};
 use node::lock::Mutex;
@@ -28,6 +28,8 @@ pub(crate) struct Session {
     pub app_version: AppVersion,
     pub data: SessionData,
     pub one_way: OneWayCount,
+    /// How often a move has stopped waiting for its requests. Those from before must no longer commit.
+    pub give_ups: AtomicU32,
     /// When a request must next read the account's ban, in microseconds of the provider's clock.
     pub ban_check_due: AtomicU64,
     login: Mutex<Login, { lock_order::LOGIN }>,
@@ -67,6 +69,7 @@ impl Session {
             app_version,
             data: SessionData::default(),
             one_way: OneWayCount::default(),
+            give_ups: AtomicU32::new(0),
             ban_check_due: AtomicU64::new(0),
             login,
             role_changes: Notify::new(),

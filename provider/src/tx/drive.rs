@@ -7,6 +7,7 @@ use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::Poll;
 
 use futures_util::TryFutureExt;
@@ -14,7 +15,7 @@ use node::lock::Mutex;
 use node::task::Boxed;
 use tables::Durability;
 use tables::history::By;
-use tables::tx::{Attempt, Committed, End, Options};
+use tables::tx::{Attempt, Committed, End, Options, Queued};
 use wire::code;
 
 use super::effects::Effects;
@@ -68,8 +69,9 @@ pub(crate) async fn drive(cx: &Cx, options: &RunOptions<'_>, handler: &mut Handl
     let Some(db) = cx.common().db.get() else { return Err(tables::Error::Stopping.into()) };
 
     let mut attempt = db.attempt(Options { durability: options.durability, ..Options::default() });
+    let give_ups = give_ups(cx);
     loop {
-        match run(cx, options, &mut attempt, handler).await {
+        match run(cx, options, &mut attempt, handler, give_ups).await {
             Run::Again => {
                 metrics.tx_retries.add(1);
                 metrics.handler(options.handler).inspect(|handler| handler.retries.increment(1));
@@ -118,22 +120,32 @@ enum Run {
 }
 
 /// Runs one attempt. Every request in flight holds this future, so the large `Tx` stays in its box.
-async fn run(cx: &Cx, options: &RunOptions<'_>, attempt: &mut Attempt, handler: &mut Handler<'_>) -> Run {
+async fn run(
+    cx: &Cx,
+    options: &RunOptions<'_>,
+    attempt: &mut Attempt,
+    handler: &mut Handler<'_>,
+    give_ups: u32,
+) -> Run {
     let turn = cx.common().storage_wait(Wait::Records, pin!(attempt.turn())).await;
-    let turn = match turn {
+    let mut turn = match turn {
         Ok(turn) => turn,
         Err(error) => return given_up(cx, attempt, error),
     };
 
     let slot = Slot::default();
     let mut ran = match begin(cx, options, attempt, &slot, handler) {
+        // Boxed, so that the timer does not enlarge the future of every request.
+        Begun::Running(running) if turn.has_locks() => {
+            Box::pin(attempt.during_turn(&mut turn, caught(running))).await
+        }
         Begun::Running(running) => caught(running).await,
         // Unexpected: the same bytes were decoded before.
         Begun::Undecodable(error) => Ok(Err(error)),
-        Begun::Before(prior) => return end_before(cx, attempt, prior).await,
+        Begun::Before(prior) => return end_before(cx, attempt, turn, prior).await,
     };
 
-    let Some((tx, mut effects)) = prepare_commit(cx, options, &slot, &mut ran) else {
+    let Some((tx, mut effects)) = prepare_commit(cx, options, &slot, &mut ran, give_ups) else {
         return Run::Failed(tables::Error::Panicked("the handler retained its Tx".into()).into());
     };
     let succeeded = matches!(ran, Ok(Ok(_)));
@@ -198,6 +210,7 @@ fn prepare_commit(
     options: &RunOptions<'_>,
     slot: &Slot,
     ran: &mut Result<Result<Vec<u8>>, Panic>,
+    give_ups_before: u32,
 ) -> Option<(Box<tables::Tx>, Effects)> {
     let Inner { tx, effects, refusal } = slot.lock().take()?;
     let mut tx = tx?;
@@ -207,10 +220,11 @@ fn prepare_commit(
     }
     if options.order.is_some()
         && matches!(ran, Ok(Ok(_)))
-        && cx.session().is_some_and(|it| it.conn.is_closed())
+        && (cx.session().is_some_and(|it| it.conn.is_closed()) || give_ups(cx) != give_ups_before)
     {
         // The linkd has failed this request, and the session's next one may already have run elsewhere.
-        *ran = Ok(Err(Error::framework(&code::PROVIDER_BROKEN, "the connection to the linkd has closed")));
+        *ran =
+            Ok(Err(Error::framework(&code::PROVIDER_BROKEN, "the linkd no longer waits for this request")));
     }
     if let (Some(once), Ok(Ok(reply))) = (&options.once, &*ran)
         && let Err(error) = once.record(&mut tx, reply.clone())
@@ -224,6 +238,10 @@ fn prepare_commit(
     }
     tx.on_behalf_of(|| actor(cx, options.protocol));
     Some((tx, effects))
+}
+
+fn give_ups(cx: &Cx) -> u32 {
+    cx.session().map_or(0, |session| session.give_ups.load(Ordering::SeqCst))
 }
 
 /// Leaves the reply and the effects to the commit queue, unless the request's future must wait itself.
@@ -297,9 +315,10 @@ fn prior_result(cx: &Cx, once: Option<&Once<'_>>, tx: &mut tables::Tx) -> Result
 }
 
 /// Ends a duplicate, fenced or unverifiable request. It only read, and ending the attempt validates that read.
-async fn end_before(cx: &Cx, attempt: &mut Attempt, prior: Prior) -> Run {
+async fn end_before(cx: &Cx, attempt: &mut Attempt, turn: Queued, prior: Prior) -> Run {
     let (tx, before) = *prior;
     let ended = cx.common().storage_wait(Wait::Records, pin!(attempt.end_eagerly(tx, before.is_ok()))).await;
+    drop(turn);
 
     match (ended, before) {
         (None, _) => Run::Again,

@@ -34,6 +34,7 @@ mod plan;
 mod process;
 mod provider;
 mod raft_log;
+mod reservations;
 mod second_shard;
 mod shard;
 mod stale_leader;

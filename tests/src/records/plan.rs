@@ -75,10 +75,12 @@ pub enum Setting {
     /// Connections to the global cache break often while the network and the storage are slow, so that repeated
     /// acquires cross their grants.
     Reconnects,
+    /// One of the other settings, by seed, where retries reserve their records.
+    Reservations,
 }
 
 impl Setting {
-    pub const EACH: [Self; 26] = [
+    pub const EACH: [Self; 27] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -105,8 +107,9 @@ impl Setting {
         Self::Indexes,
         Self::Dependents,
         Self::Reconnects,
+        Self::Reservations,
     ];
-    /// The settings that `WriteBack`, `Views`, `Indexes` and `Dependents` take turns with.
+    /// The settings that `WriteBack`, `Views`, `Indexes`, `Dependents` and `Reservations` take turns with.
     const DEFERRED: [Self; 8] = [
         Self::Crashes,
         Self::Disk,
@@ -196,23 +199,34 @@ impl Setting {
                 1 => Fault::CachePause { span: span(rng, 3_000) },
                 _ => Fault::Disconnect { who },
             },
-            Self::Disk => match rng.below(5) {
-                0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 5_000)), span: span(rng, 8_000) },
-                1 => Fault::Storage { trouble: StorageFault::Refuses(None), span: span(rng, 6_000) },
-                2 => Fault::Storage { trouble: StorageFault::Forgets, span: span(rng, 6_000) },
-                3 => Fault::Crash { who, span: span(rng, 1_000) },
-                _ => Fault::StorageCrash,
-            },
+            Self::Disk => Self::fault_of_disk(rng, who),
             Self::Stuck => {
                 Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 9_000) }
             }
-            Self::All | Self::Moves | Self::WriteBack | Self::Views | Self::Indexes | Self::Dependents => {
+            Self::All
+            | Self::Moves
+            | Self::WriteBack
+            | Self::Views
+            | Self::Indexes
+            | Self::Dependents
+            | Self::Reservations => {
                 let kind = rng.pick(&Self::WRONG).unwrap_or(Self::Pauses);
                 kind.fault(rng, providers)
             }
             Self::Calls | Self::CallsApart | Self::CallsKilled | Self::CallsAll => {
                 self.fault_of_calls(rng, providers)
             }
+        }
+    }
+
+    fn fault_of_disk(rng: &mut Rng, who: usize) -> Fault {
+        let span = |rng: &mut Rng, most| rng.millis(50, most);
+        match rng.below(5) {
+            0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 5_000)), span: span(rng, 8_000) },
+            1 => Fault::Storage { trouble: StorageFault::Refuses(None), span: span(rng, 6_000) },
+            2 => Fault::Storage { trouble: StorageFault::Forgets, span: span(rng, 6_000) },
+            3 => Fault::Crash { who, span: span(rng, 1_000) },
+            _ => Fault::StorageCrash,
         }
     }
 
@@ -307,6 +321,7 @@ impl Plan {
                 let plan = borrowed();
                 Self { setting, workers: plan.workers + VIEWS, views: VIEWS, ..plan }
             }
+            Setting::Reservations => Self { setting, workers: 3, ..borrowed() },
             Setting::Indexes | Setting::Dependents => Self { setting, ..borrowed() },
             _ => Self::draw_own(setting, seed),
         }

@@ -5,7 +5,9 @@ use base::Span;
 use super::invariants::Seen;
 use super::item::{Event, Item};
 use super::phase::Phase;
+use super::plan::Setting;
 use super::provider::Process;
+use super::reservations::Reserving;
 use super::views;
 use super::work::{Ended, Op, State, Worker};
 use super::world::World;
@@ -42,6 +44,7 @@ impl World {
             };
             let op = op.filter(|_| !process.stopping)?;
             worker.begin(op, self.rng.one_in(6), self.now);
+            worker.reserving = (self.plan.setting == Setting::Reservations).then(Reserving::default);
         } else if matches!(worker.state, State::Ran { .. }) {
             let (committed, over) = worker.finish(process, &self.keys);
             ended = over;
@@ -92,11 +95,21 @@ impl World {
             worker.state = State::Again;
             return self.later(pid, after.max(Span::millis(5)), event);
         }
+        if matches!(worker.state, State::Yielding) {
+            self.watch.tally.yielded += 1;
+            worker.state = State::Again;
+            return self.later(pid, Span::millis(20), event);
+        }
         if matches!(worker.state, State::Again | State::Lease) {
             self.ids += 1;
             worker.run(process, self.ids);
         }
-        let slow = if self.rng.one_in(40) { 60_000 } else { 800 };
+        let slow = match &worker.reserving {
+            // It may outlast the time for which writers yield.
+            Some(reserving) if reserving.is_holding() && self.rng.one_in(4) => 200_000,
+            _ if self.rng.one_in(40) => 60_000,
+            _ => 800,
+        };
         let wait = Span::micros(self.rng.between(0, slow));
         self.after(wait, Item::In { pid, event });
     }

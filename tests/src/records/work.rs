@@ -15,6 +15,7 @@ use tables::{Error, Level, Tx, sim};
 use super::keys::{Keys, Once, Seen as Record, Tables};
 use super::ledger::Run;
 use super::provider::Process;
+use super::reservations::Reserving;
 use super::views::View;
 
 /// Timeout of a transaction, including retries.
@@ -91,6 +92,8 @@ pub enum State {
     Lease,
     /// An acquire was denied; retry after this delay.
     Denied(Span),
+    /// It has written a reserved record; retry after a delay.
+    Yielding,
     /// It runs again at its next step.
     Again,
     /// It is committed, and its answer waits for the storage.
@@ -121,6 +124,8 @@ pub struct Worker {
     /// The transaction that already executed the call.
     pub before: Option<u64>,
     pub view: View,
+    /// `None` in the settings without reservations.
+    pub reserving: Option<Reserving>,
 }
 
 /// How a transaction ended.
@@ -233,6 +238,7 @@ impl Worker {
             call: None,
             before: None,
             view: View::default(),
+            reserving: None,
         }
     }
 
@@ -268,6 +274,9 @@ impl Worker {
         if self.sync {
             tx.require(tables::Durability::Sync);
         }
+        if let Some(reserving) = &mut self.reserving {
+            reserving.begin_attempt(&process.cache, &mut tx);
+        }
         let mut notes = Notes::default();
         let succeeded = self.op.run(&process.tables, &mut tx, id, &mut notes).is_ok();
         if matches!(self.op, Op::View { .. }) {
@@ -283,7 +292,17 @@ impl Worker {
             return (None, None);
         };
         let leased = sim::leased_until(&process.cache) > process.cache.now();
+        let must_yield = succeeded && sim::must_yield(&tx);
         let (finish, wants, touched) = sim::finish(&process.cache, tx, succeeded);
+        if let Some(reserving) = &mut self.reserving {
+            reserving.end_attempt([&touched[..], &wants].concat());
+            if must_yield && matches!(finish, Finish::Conflict) {
+                reserving.yield_from(process.cache.now());
+                self.state = State::Yielding;
+                return (None, None);
+            }
+        }
+
         // As in the real runner, the parents stay pinned. Their next grants would make the load useless.
         if matches!(finish, Finish::NotYet)
             && !wants.is_empty()
@@ -404,6 +423,7 @@ impl Worker {
         }
         self.leave(process);
         self.line.clear();
+        self.reserving = None;
         self.ticket += 1;
     }
 }

@@ -181,6 +181,11 @@ fn dependent_records_hold_with_crashes_and_evictions() {
     hold_until(Setting::Dependents, |tally| tally.entries_checked > 1_000 && tally.evicted > 0);
 }
 
+#[test]
+fn records_hold_with_reservations() {
+    hold_with(Setting::Reservations, |tally| tally.yielded > 50 && tally.evicted > 0);
+}
+
 /// The same seed gives the same run, byte for byte; another seed another one.
 #[test]
 fn a_seed_of_records_is_always_the_same_run() {

@@ -30,7 +30,14 @@ pub struct Queue {
 /// Held queue locks, released on drop.
 #[derive(Debug, Default)]
 pub struct Queued {
-    _guards: Vec<OwnedMutexGuard<()>>,
+    guards: Vec<OwnedMutexGuard<()>>,
+}
+
+impl Queued {
+    /// Returns whether other transactions may be waiting for it.
+    pub fn has_locks(&self) -> bool {
+        !self.guards.is_empty()
+    }
 }
 
 impl Default for Queue {
@@ -51,6 +58,6 @@ impl Queue {
         for stripe in stripes {
             guards.push(self.stripes[stripe].clone().lock_owned().await);
         }
-        Queued { _guards: guards }
+        Queued { guards }
     }
 }

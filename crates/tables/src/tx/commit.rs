@@ -111,7 +111,7 @@ impl Tx {
 
     /// Returns the address of a written record on which it must yield to another transaction.
     #[inline]
-    pub(super) fn reserved_write(&self) -> Option<usize> {
+    pub(crate) fn reserved_write(&self) -> Option<usize> {
         if self.ignores_reservations {
             return None;
         }

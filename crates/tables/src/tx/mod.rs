@@ -139,7 +139,7 @@ pub struct Tx {
     /// Whether its history row also has the tables that keep no history.
     history_forced: bool,
     /// Whether it may write reserved records, because it has its own or has yielded long enough.
-    ignores_reservations: bool,
+    pub(crate) ignores_reservations: bool,
     by: Option<Box<By>>,
     /// Whether it computes a view.
     pub(crate) is_watched: bool,

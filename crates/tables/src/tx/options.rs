@@ -15,7 +15,7 @@ pub struct Options {
     pub level: Level,
     /// The minimum durability before the result is returned.
     pub durability: Durability,
-    /// The time limit, including all retries.
+    /// The time after which no wait continues and no further attempt begins.
     pub timeout: Span,
 }
 

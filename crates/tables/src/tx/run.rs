@@ -1,5 +1,7 @@
 //! The retry loop. Cache misses are awaited without holding locks, and conflicts are retried.
 
+mod turn;
+
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
@@ -11,10 +13,9 @@ use super::fast_path::abort;
 use super::inputs::Inputs;
 use super::pins::Pins;
 use super::{CacheHandle, Committed, Finish, Options, Prerequisite, Tx};
-use crate::cache::queue::Queued;
 use crate::cache::reservations::Reservation;
 use crate::cache::timeouts::Awaited;
-use crate::cell::{CellRef, LockCell, address};
+use crate::cell::{CellRef, LockCell};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
 
@@ -22,8 +23,6 @@ use crate::global_cache_client::Mode;
 pub const OVERTAKEN_MAX: u32 = 256;
 /// Number of conflicts after which a transaction queues on its records.
 const CONFLICTS_BEFORE_QUEUE: u32 = 3;
-/// Number of conflicts after which it also reserves them, since shorter transactions win without queueing.
-const CONFLICTS_BEFORE_RESERVATION: u32 = 8;
 /// How long a transaction yields after it first meets a reservation. The holder may be waiting for it.
 const YIELD_MAX: Span = Span::millis(100);
 /// Number of conflicts and lost records after which a transaction pins its records for longer.
@@ -38,7 +37,8 @@ const CONFLICTS: &str = "this provider's other transactions on the same records"
 
 /// One transaction across all its attempts, used by handlers and [`Db::run`](crate::Db::run).
 ///
-/// Call [`begin`](Self::begin) and [`end`](Self::end) for each attempt, until `end` returns an outcome.
+/// Call [`turn`](Self::turn), [`begin`](Self::begin) and [`end`](Self::end) for each attempt, until `turn` fails or
+/// `end` returns an outcome.
 pub struct Attempt {
     cache: CacheHandle,
     options: Options,
@@ -140,6 +140,7 @@ impl Attempt {
                 Ok(Some(End::Failed(error)))
             }
             Finish::Conflict if self.conflicts + 1 < CONFLICTS_BEFORE_QUEUE => {
+                self.keep_aborts(tx);
                 (self.conflicts, self.setbacks) = (self.conflicts + 1, self.setbacks + 1);
                 Ok(None)
             }
@@ -296,55 +297,6 @@ impl Attempt {
         if !self.is_large && missed > 0 || self.setbacks + 1 >= SETBACKS_BEFORE_LONG_PINS {
             self.pins.add(tx.touched());
         }
-    }
-
-    /// Waits until the next attempt may begin. Keep the result until that attempt has ended.
-    pub async fn turn(&mut self) -> Result<Queued, Error> {
-        let now = self.cache.now();
-        let until = *self.until.get_or_insert(now + self.options.timeout);
-        let queues = self.conflicts >= CONFLICTS_BEFORE_QUEUE && self.pins.cells().len() > 0;
-        if !queues && self.cache.may_begin_now() {
-            // Fast path: a timer would cost as much as the whole transaction.
-            return Ok(Queued::default());
-        }
-        Box::pin(self.wait_for_turn(queues, now, until)).await
-    }
-
-    async fn wait_for_turn(&mut self, queues: bool, now: Mono, until: Mono) -> Result<Queued, Error> {
-        let cache = self.cache.cache().clone();
-        let turn = async {
-            cache.may_begin().await?;
-            if !queues {
-                return Ok(Queued::default());
-            }
-            // The records come first: behind the queue's locks, each handover would serve one transaction.
-            tokio::select! {
-                biased;
-                () = cache.stopped() => return Err(Error::Stopping),
-                acquired = self.pins.acquire(&cache, Vec::new(), true) => acquired?,
-            }
-
-            let queued = cache.queue.turn(self.pins.ids()).await;
-            if self.should_reserve() && cache.now() < until {
-                let records = self.pins.cells().map(address).collect();
-                self.reservation = Some(Box::new(cache.reservations.reserve(records)));
-            }
-            Ok(queued)
-        };
-        let waited = tokio::time::timeout(until.since(now).into(), turn).await;
-        let other_wait =
-            if cache.pipeline.open.is_full() { Awaited::OwnFlush } else { Awaited::Other(CONFLICTS) };
-        match waited.unwrap_or_else(|_| Err(self.late(other_wait))) {
-            Ok(queued) => Ok(queued),
-            // The attempt will miss the record and return here.
-            Err(error) => self.retry(until, error).await.map(|()| Queued::default()),
-        }
-    }
-
-    /// Only every second attempt reserves, so that waiting writers can commit. Otherwise their deadlines would
-    /// expire one by one, and each would make a reserved attempt conflict.
-    fn should_reserve(&self) -> bool {
-        self.conflicts >= CONFLICTS_BEFORE_RESERVATION && self.conflicts.is_multiple_of(2)
     }
 
     /// Waits until a commit is durable enough to be acknowledged.

@@ -1,13 +1,15 @@
-//! A starving transaction reserves its records, and other writers yield to it for a limited time.
+//! A starving transaction reserves its records, and other writers yield to it for a limited time. Its deadline ends both.
 
 use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use base::Span;
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 use servers::paused;
-use tables::tx::{Attempt, End};
+use tables::tx::{Attempt, End, Queued};
 use tables::{Db, Error, Options, Table, Tx};
 use tokio::time::Instant;
 
@@ -39,14 +41,20 @@ impl Bank {
 
     /// Loses eight attempts, and returns during the ninth.
     async fn reserve(&self) -> (Attempt, Tx) {
+        let (attempt, tx, _turn) = self.lose(8).await;
+        (attempt, tx)
+    }
+
+    /// Loses this many attempts, and returns during the next.
+    async fn lose(&self, count: u32) -> (Attempt, Tx, Queued) {
         let mut attempt = self.db.attempt(Options::default());
         let mut conflicts = 0;
         loop {
-            let _turn = attempt.turn().await.unwrap();
+            let turn = attempt.turn().await.unwrap();
             let mut tx = attempt.begin();
             self.add(&mut tx, CONTENDED).unwrap();
-            if conflicts == 8 {
-                return (attempt, tx);
+            if conflicts == count {
+                return (attempt, tx, turn);
             }
 
             self.write(CONTENDED).await.unwrap();
@@ -193,5 +201,56 @@ fn a_holder_commits_after_a_stall() {
             ended = attempt.end(tx, true).await;
         }
         assert!(matches!(ended, Some(End::Over(_))), "{ended:?}");
+    });
+}
+
+/// The first conflicts wait for nothing, so no wait would notice the deadline.
+#[test]
+fn no_attempt_begins_after_the_deadline() {
+    paused(async {
+        let bank = Bank::open().await;
+        let (mut attempt, mut tx, turn) = bank.lose(0).await;
+        let aborts = Arc::new(AtomicU32::new(0));
+        let counted = aborts.clone();
+        tx.on_abort(move || _ = counted.fetch_add(1, Ordering::Relaxed));
+
+        // Sleep: virtual time, in which the attempt awaits a slow service.
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        bank.write(CONTENDED).await.unwrap();
+        assert!(attempt.end(tx, true).await.is_none());
+        drop(turn);
+
+        assert_eq!(attempt.turn().await.unwrap_err(), Error::Conflict { runs: 1 });
+        drop(attempt);
+        assert_eq!(aborts.load(Ordering::Relaxed), 1);
+    });
+}
+
+#[test]
+fn a_slow_first_attempt_commits() {
+    paused(async {
+        let bank = Bank::open().await;
+        let (mut attempt, tx, _turn) = bank.lose(0).await;
+
+        // Sleep: virtual time, in which the attempt awaits a slow service.
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert!(matches!(attempt.end(tx, true).await, Some(End::Over(_))));
+    });
+}
+
+#[test]
+fn the_deadline_frees_the_queue_and_the_reservation() {
+    paused(async {
+        let bank = Bank::open().await;
+        let (mut attempt, _tx, mut turn) = bank.lose(8).await;
+
+        let others = async {
+            // Sleep: virtual time, until just after the holder's deadline.
+            tokio::time::sleep(Duration::from_millis(5_010)).await;
+            let began = Instant::now();
+            let (.., queued) = bank.lose(3).await;
+            (queued.has_locks(), began.elapsed())
+        };
+        assert_eq!(attempt.during_turn(&mut turn, others).await, (true, Duration::ZERO));
     });
 }

@@ -1,8 +1,9 @@
 //! The provider that runs a request: by role, and after its linkd is lost.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use linkstead::testing::{self, Cluster, eventually, simulated};
+use linkstead::testing::{self, Cluster, StorageFault, eventually, simulated};
 use linkstead::{Cx, Record, Result, Role, Table, Tx, code, module};
 use tokio::sync::Notify;
 
@@ -31,6 +32,19 @@ impl Hall {
         // A retry must not wait again.
         CONTINUE.notify_one();
         Ok(())
+    }
+
+    #[handler]
+    async fn forge(&self, tx: &mut Tx, item: u32) -> Result<()> {
+        self.0.put(tx, &item, Gear {})?;
+        // Sleep: virtual time, in which a slow service responds.
+        tokio::time::sleep(Duration::from_secs(20)).await;
+        Ok(())
+    }
+
+    #[handler]
+    async fn drop_gear(&self, tx: &mut Tx, item: u32) -> Result<bool> {
+        Ok(self.0.remove(tx, &item)?)
     }
 }
 
@@ -71,6 +85,34 @@ async fn hash_role_with_sessions_is_opt_in() -> testing::Result {
     assert_eq!(BTreeSet::from_iter(by_role).len(), 2);
     let without_role = cluster.player("cid").await?.request(Heroes::LOCATE, ()).await;
     assert_eq!(without_role.unwrap_err().code(), Some(&code::NO_ROLE));
+    Ok(())
+}
+
+/// The provider has its storage again when the handler returns, but the session's next request has run elsewhere.
+#[simulated]
+async fn transaction_does_not_commit_after_its_session_left() -> testing::Result {
+    let cluster = Cluster::builder(provider).providers(2).start().await?;
+    cluster.put_record(7_u32, Gear {}).await?;
+    let ann = cluster.player("ann").await?;
+    assert!(ann.request(Hall::DROP_GEAR, 7).await?);
+    let sick = format!("game-{}", cluster.provider_of(&ann).unwrap() + 1);
+    // Sleep: virtual time, until the removal is written.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+
+    cluster.simulation()?.set_storage_fault(&sick, Some(StorageFault::Failing))?;
+    let next = async {
+        // Sleep: virtual time, until the gateway moves sessions.
+        tokio::time::sleep(Duration::from_secs(4)).await;
+        ann.request(Hall::DROP_GEAR, 8).await
+    };
+    let (forged, next) = tokio::join!(ann.request_within(Hall::FORGE, 7, Duration::from_secs(30)), next);
+    assert_eq!(forged.unwrap_err().code(), Some(&code::PROVIDER_BROKEN));
+    next?;
+
+    cluster.simulation()?.set_storage_fault(&sick, None)?;
+    // Sleep: virtual time, until the handler has returned.
+    tokio::time::sleep(Duration::from_secs(15)).await;
+    assert!(cluster.record::<Gear>(7_u32).await?.is_none());
     Ok(())
 }
 

@@ -152,6 +152,8 @@ pub struct Tally {
     pub views_evicted: u64,
     /// Index entries that were compared with their records, summed over all batches.
     pub entries_checked: u64,
+    /// Attempts that yielded to a reservation.
+    pub yielded: u64,
 }
 
 impl Tally {
@@ -164,6 +166,7 @@ impl Tally {
         self.views_sent += other.views_sent;
         self.views_evicted += other.views_evicted;
         self.entries_checked += other.entries_checked;
+        self.yielded += other.yielded;
         self.answered += other.answered;
         self.unknown += other.unknown;
         self.denied += other.denied;
