@@ -1,12 +1,16 @@
 //! How an operator's command finds a provider's ops port, and the certificate for one on another machine.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use net::Security;
 use node::admin::{AdminError, Client};
 use node::task::Boxed;
 use node::tls::Pair;
 use serde_json::Value;
+
+/// Time that a provider has to return its status. The others are used without it.
+pub const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The option that every command with `--ops` has.
 #[derive(Debug, Clone, clap::Args)]
@@ -46,4 +50,30 @@ pub fn providers_of(nodes: &Value, module: i32) -> Vec<String> {
 
     let providers = nodes.as_array().into_iter().flatten().filter(serves);
     providers.filter_map(|node| node["ops"].as_str()).map(str::to_owned).collect()
+}
+
+/// Like [`providers_of`], but begins with one that [can serve](can_serve), if there is one.
+pub fn find_providers<'a>(
+    credentials: &'a Credentials,
+    nodes: &Value,
+    module: i32,
+) -> Boxed<'a, Vec<String>> {
+    let mut addresses = providers_of(nodes, module);
+    Box::pin(async move {
+        for (position, address) in addresses.iter().enumerate() {
+            let status = async { credentials.connect(address).await?.status().await };
+            let status = tokio::time::timeout(STATUS_TIMEOUT, status).await;
+            if matches!(status, Ok(Ok(status)) if can_serve(&status)) {
+                addresses[..=position].rotate_right(1);
+                break;
+            }
+        }
+        addresses
+    })
+}
+
+/// Returns whether the provider with this status is running and has its records. A command prefers such a provider,
+/// and still tries the others, whose errors give the cause of an outage.
+pub fn can_serve(status: &Value) -> bool {
+    status["records"]["unavailable"].is_null() && status["lifecycle"]["state"] == "running"
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
+use game_program::ops::can_serve;
 use linkstead::arena::Refusal;
 use node::admin::{Call, CallFailure};
 use node::output::print_line;
@@ -175,9 +176,13 @@ impl<'a> Hosts<'a> {
         })
     }
 
-    /// Returns each provider once per match type, with its status of that type.
+    /// Returns each provider once per match type, with its status of that type. Those that can serve come first.
     fn entries(&self) -> impl Iterator<Item = (&Provider, &Value)> {
-        let responding = self.providers.iter().filter_map(|it| Some((it, it.status.as_ref().ok()?)));
+        let mut responding: Vec<_> =
+            self.providers.iter().filter_map(|it| Some((it, it.status.as_ref().ok()?))).collect();
+        responding.sort_by_key(|(_, status)| !can_serve(status));
+
+        let responding = responding.into_iter();
         responding.flat_map(|(provider, status)| types(status).iter().map(move |entry| (provider, entry)))
     }
 

@@ -1,17 +1,13 @@
 //! Finds the tables that the cluster's providers have open, and a provider for a request.
 
-use std::time::Duration;
-
 use base::AppVersion;
+use game_program::ops::{STATUS_TIMEOUT, can_serve};
 use serde_json::Value;
 use tables::operator::KeyCodec;
 use tokio::task::JoinSet;
 
 use crate::Failed;
 use crate::operate::{OpsArgs, text};
-
-/// Time that a provider has to return its status. The others are used without it.
-const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A provider and its status.
 pub struct Provider {
@@ -64,8 +60,7 @@ impl Provider {
     /// Prefers a provider that can use its records, then the newest game version, which has the most fields.
     fn preference(&self) -> Option<(bool, AppVersion)> {
         let status = self.status.as_ref().ok()?;
-        let usable = status["records"]["unavailable"].is_null() && status["lifecycle"]["state"] == "running";
-        Some((usable, text(status, "app_version").parse().unwrap_or_default()))
+        Some((can_serve(status), text(status, "app_version").parse().unwrap_or_default()))
     }
 
     fn has_own_storage(&self) -> bool {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, anyhow, bail};
 use serde::{Deserialize, Serialize};
 
+use super::builds::Builds;
 use super::plan::Pool;
 
 const VERSION: u32 = 1;
@@ -35,6 +36,9 @@ pub struct Progress {
     /// Whether the batch failed its observation, and has not been restarted since.
     #[serde(default)]
     pub has_failed: bool,
+    /// For each provider that must restart again, the builds with which it had come back.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub new_builds: BTreeMap<String, Builds>,
     pub done: BTreeSet<String>,
     pub skipped: BTreeSet<String>,
     /// Whether nodes may have been added to the first pool.

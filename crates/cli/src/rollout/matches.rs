@@ -1,20 +1,15 @@
 //! The matches in a rollout: whether they fit on the remaining providers, and why some have not left a provider.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail};
-use node::admin::{Call, Client};
 use serde::Serialize;
 use serde_json::Value;
-use wire::code;
 
+use super::builds::Builds;
 use super::capacity::Strategy;
 use super::survey::Node;
-use crate::matches::{SERVICE, count_matches, items, types};
+use crate::matches::{count_matches, items, types};
 use crate::operate::text;
-
-const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The matches of one type, and the capacity for them while a batch restarts and other providers have failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -55,17 +50,20 @@ pub fn loads<'a>(
     by_type.into_iter().map(load).collect()
 }
 
-/// Describes the first type of which `node` still has matches.
-pub fn remaining(node: &Node, nodes: &[Node]) -> Option<String> {
-    let own = types(&node.status).iter().find(|entry| entry["matches"] != 0)?;
-    let state = match other_hosts(node, own, nodes).filter(|other| takes(other, own, &own["build"])).count() {
-        0 => {
-            format!("no other provider runs their build {:?} or can migrate them, so they must finish there", text(own, "build"))
-        }
-        _ => {
-            "they are moving to other providers of their region that have free capacity and can restore or migrate them"
-                .to_owned()
-        }
+/// Describes the first type of which `node` still has matches. It omits the zones of `new_builds` that no other host
+/// takes: they never finish, and the provider takes them back after its restart.
+pub fn remaining(node: &Node, nodes: &[Node], new_builds: &Builds) -> Option<String> {
+    let can_move = |own: &Value| other_hosts(node, own, nodes).any(|other| takes(other, own, &own["build"]));
+    let stays =
+        |own: &Value| own["zones"] == true && new_builds.contains(own, &own["build"]) && !can_move(own);
+    let own = types(&node.status).iter().find(|entry| entry["matches"] != 0 && !stays(entry))?;
+
+    let state = if can_move(own) {
+        "they are moving to other providers of their region that have free capacity and can restore or migrate them"
+            .to_owned()
+    } else {
+        let build = text(own, "build");
+        format!("no other provider runs their build {build:?} or can migrate them, so they must finish there")
     };
     Some(format!(
         "{} has {} of {}; {state}",
@@ -90,67 +88,13 @@ fn takes(other: &Value, own: &Value, build: &Value) -> bool {
             && (own["build"] != *build || own["zones"] == true || other["content"] == own["content"])
 }
 
-/// The builds of which a provider is the last host, each after its module. Their unloaded matches belong to no
-/// provider, so a drain does not wait for them.
-pub struct LastBuilds<'a>(Vec<(&'a Value, &'a Value)>);
-
-impl<'a> LastBuilds<'a> {
-    /// Ignores a type without another host, because nothing shows which builds the new release takes.
-    pub fn of(node: &'a Node, nodes: &'a [Node]) -> Option<Self> {
-        let mut last = Vec::new();
-        for own in types(&node.status).iter().filter(|own| other_hosts(node, own, nodes).next().is_some()) {
-            for build in items(&own["continues"]).iter().chain([&own["build"]]) {
-                if !other_hosts(node, own, nodes).any(|other| takes(other, own, build)) {
-                    last.push((&own["module"], build));
-                }
-            }
-        }
-        (!last.is_empty()).then_some(Self(last))
-    }
-
-    /// Fails without waiting if these builds have an unloaded match, which may stay open for days. It first reopens
-    /// the provider `name`, because a drained one loads no match.
-    pub async fn check_unloaded(&self, name: &str, mut provider: Client) -> Result<()> {
-        let found = self.find_unloaded(&mut provider).await.context("failed to list the matches")?;
-        let Some(lost) = found else { return Ok(()) };
-        let cause = format!("{name} is the last host for {lost}");
-        let undrained = provider.drain(false).await;
-        undrained
-            .with_context(|| format!("{cause}, and stays drained; undrain it, so that they can load"))?;
-        bail!(
-            "{cause}, so it is open again. Resume when they have ended, or abandon the rollout and start one with \
-             that build in Match::CONTINUES (zones never end). --retire-old-version restarts it regardless"
-        )
-    }
-
-    /// Describes an unloaded match of these builds.
-    async fn find_unloaded(&self, provider: &mut Client) -> Result<Option<String>> {
-        let call = |method: &str| Call {
-            service: SERVICE.into(),
-            method: method.into(),
-            json: "{}".into(),
-            timeout: LIST_TIMEOUT,
-        };
-        let listed = match provider.call(call("unloaded_builds")).await? {
-            // A provider of 0.1.2 can list only its first unloaded matches.
-            Err(failure) if failure.code == code::METHOD_NOT_FOUND.number => {
-                provider.call(call("list")).await?
-            }
-            listed => listed,
-        };
-        let listed = listed.map_err(|failure| anyhow!(failure.text))?;
-        Ok(self.unloaded_in(&listed.parse()?))
-    }
-
-    fn unloaded_in(&self, listed: &Value) -> Option<String> {
-        items(listed).iter().find_map(|of_type| {
-            let is_lost = |it: &&Value| {
-                it["state"] == "unloaded" && self.0.contains(&(&of_type["module"], &it["build"]))
-            };
-            let build = &items(&of_type["matches"]).iter().find(is_lost)?["build"];
-            Some(format!("unloaded matches of {} with build {build}", text(of_type, "type")))
-        })
-    }
+/// Returns the builds of which `node` is the last host. Their unloaded matches belong to no provider, so a drain does
+/// not wait for them. It ignores a type without another host, because nothing shows which builds the new release takes.
+pub fn last_builds(node: &Node, nodes: &[Node]) -> Builds {
+    Builds::matching(node, |own, build| {
+        let mut others = other_hosts(node, own, nodes).peekable();
+        others.peek().is_some() && !others.any(|other| takes(other, own, build))
+    })
 }
 
 #[cfg(test)]
@@ -184,40 +128,49 @@ mod tests {
         let mut nodes = [host("a", "1", 2, 9), host("b", "2", 1, 9)];
         nodes[1].status["matches"][0]["continues"] = json!(["1"]);
         nodes[1].status["matches"][0]["content"] = json!("other");
-        assert!(remaining(&nodes[0], &nodes).unwrap().contains("must finish"));
+        assert!(remaining(&nodes[0], &nodes, &Builds::default()).unwrap().contains("must finish"));
         nodes[0].status["matches"][0]["continues"] = json!([]);
-        let [forth, back] = nodes.each_ref().map(|node| remaining(node, &nodes).unwrap());
+        let [forth, back] = nodes.each_ref().map(|node| remaining(node, &nodes, &Builds::default()).unwrap());
         assert!(forth.contains("they are moving") && back.contains("must finish"), "{forth} / {back}");
-        assert!(LastBuilds::of(&nodes[0], &nodes).is_none());
+        assert_eq!(last_builds(&nodes[0], &nodes), Builds::default());
     }
 
     #[test]
     fn only_zones_move_to_other_content() {
         let mut nodes = [host("a", "1", 2, 9), host("b", "1", 1, 9)];
         nodes[1].status["matches"][0]["content"] = json!("other");
-        assert!(LastBuilds::of(&nodes[0], &nodes).is_some());
+        assert_eq!(last_builds(&nodes[0], &nodes), Builds::of(&nodes[0]));
         nodes[0].status["matches"][0]["zones"] = json!(true);
-        assert!(LastBuilds::of(&nodes[0], &nodes).is_none());
+        assert_eq!(last_builds(&nodes[0], &nodes), Builds::default());
     }
 
     /// Build 3 has dropped build 1 from its list.
     #[test]
-    fn unloaded_match_holds_its_last_host_back() {
+    fn continued_build_has_a_last_host() {
         let mut nodes = [host("a", "2", 0, 9), host("b", "3", 0, 9)];
         nodes[0].status["matches"][0]["continues"] = json!(["1"]);
         nodes[1].status["matches"][0]["continues"] = json!(["2"]);
-        let last = LastBuilds::of(&nodes[0], &nodes).unwrap();
-        let listed =
-            |build: &str| json!([{ "type": "Duel", "matches": [{ "state": "unloaded", "build": build }] }]);
-        assert_eq!(last.unloaded_in(&listed("1")).unwrap(), r#"unloaded matches of Duel with build "1""#);
-        assert_eq!(last.unloaded_in(&listed("2")), None);
-        assert!(LastBuilds::of(&nodes[0], &nodes[..1]).is_none());
+        assert_eq!(last_builds(&nodes[0], &nodes), Builds::of(&host("a", "1", 0, 9)));
+        assert_eq!(last_builds(&nodes[0], &nodes[..1]), Builds::default());
+    }
+
+    #[test]
+    fn only_zones_of_a_new_build_without_another_host_stay() {
+        for (is_zone, other_build, stays) in [(true, "1", true), (true, "2", false), (false, "1", false)] {
+            let mut nodes = [host("a", "2", 1, 9), host("b", other_build, 0, 9)];
+            nodes[0].status["matches"][0]["zones"] = json!(is_zone);
+
+            let remains = |new_builds| remaining(&nodes[0], &nodes, &new_builds).is_some();
+            assert_eq!(remains(Builds::of(&nodes[0])), !stays, "{is_zone} {other_build}");
+            assert!(remains(Builds::default()));
+        }
     }
 
     #[test]
     fn matches_of_the_last_old_provider_must_finish() {
         let nodes = [host("a", "1", 2, 9), host("b", "2", 1, 9), host("c", "2", 0, 9)];
-        let [a, b, c] = nodes.each_ref().map(|node| remaining(node, &nodes).unwrap_or_default());
+        let [a, b, c] =
+            nodes.each_ref().map(|node| remaining(node, &nodes, &Builds::default()).unwrap_or_default());
         assert_eq!(
             a,
             "a has 2 matches of Duel; no other provider runs their build \"1\" or can migrate them, so they must finish there"

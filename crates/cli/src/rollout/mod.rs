@@ -5,11 +5,13 @@
 //! | `survey` | queries the nodes |
 //! | `capacity` | the load on the remaining nodes |
 //! | `matches` | the capacity for matches, and those that have not left a provider |
+//! | `builds` | the builds of match types, and the stored matches that need them |
 //! | `plan` | pools of interchangeable nodes, and their batches |
 //! | `journal` | the progress on disk |
 //! | `shell` | runs the operator's commands |
 //! | `run` | restarts, waits and probes |
 
+mod builds;
 mod capacity;
 mod journal;
 mod matches;

@@ -1,15 +1,14 @@
 //! The steps of a rollout: surge, restart a batch, wait for its nodes, probe.
 
 mod drain;
+mod leadership;
 mod surge;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
-use base::NodeId;
 use net::hello::Role;
-use node::admin::Change;
 use node::output::print_line;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -156,8 +155,7 @@ impl Rollout<'_> {
 
         let names: BTreeSet<_> = batch.iter().map(|node| node.name.clone()).collect();
         if let Some(leader) = batch.iter().find(|node| node.is_leader()) {
-            self.transfer_leadership(leader, pool).await?;
-            nodes = self.wait(|nodes| self.unready(nodes, |_| true)).await?;
+            nodes = self.transfer_leadership(leader, pool).await?;
         }
 
         self.progress.is_pending = true;
@@ -188,6 +186,13 @@ impl Rollout<'_> {
 
         let stopping: Vec<_> =
             nodes.iter().filter(|node| batch.contains_key(&node.name) && !is_back(&node.name)).collect();
+        for node in &stopping {
+            if self.progress.has_failed || is_new(node) {
+                self.record_new_builds(node);
+            }
+        }
+        self.save()?;
+
         self.drain_matches(&stopping).await?;
         self.progress.is_pending = false;
         self.save()?;
@@ -221,7 +226,11 @@ impl Rollout<'_> {
         let nodes = self.wait(|nodes| old(nodes).or_else(|| self.unready(nodes, |_| true))).await?;
 
         let names = batch.into_keys().collect();
-        if let Err(cause) = self.observe(&nodes, &names).await {
+        let checks = async {
+            self.check_new_builds(&nodes).await?;
+            self.observe(&nodes, &names).await
+        };
+        if let Err(cause) = checks.await {
             // The next run restarts the batch again, with the release that the operator has corrected.
             self.progress.has_failed = true;
             self.record_batch(nodes.iter().filter(|node| names.contains(&node.name)))?;
@@ -290,18 +299,6 @@ impl Rollout<'_> {
                 format!("warning: {} served no request; use more bots, or those of its version", node.name);
             self.report("unprobed", [&node.name], &text);
         }
-    }
-
-    async fn transfer_leadership(&self, leader: &Node, pool: &Pool) -> Result<()> {
-        let Some(successor) = pool.nodes.iter().find(|name| **name != leader.name) else { return Ok(()) };
-        let text = format!("transferring the leadership from {} to {successor}", leader.name);
-        self.report("transferring", [&leader.name], &text);
-        let mut client = self.options.scope.credentials.connect(&leader.ops).await?;
-        client
-            .group(Change::Transfer(NodeId::new(successor)?))
-            .await
-            .context("failed to transfer the leadership")?;
-        Ok(())
     }
 
     /// Describes the first of the selected nodes that is missing or not ready.

@@ -29,6 +29,7 @@ mod record;
 mod reference;
 mod roles;
 mod run;
+mod scripted;
 mod skirmish;
 mod tavern_rooms;
 mod tickets;

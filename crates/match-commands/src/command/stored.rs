@@ -7,7 +7,7 @@ use std::time::Duration;
 use arena::host::{Archive, MatchType, Storage};
 use arena::{Recording, Refusal};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use game_program::ops::{Credentials, providers_of};
+use game_program::ops::{Credentials, find_providers};
 use game_program::sources::SourceArgs;
 use node::admin::{Call, Client};
 use serde::de::DeserializeOwned;
@@ -94,7 +94,7 @@ impl StoredArgs {
 
         let mut readers = Vec::new();
         for game in types {
-            let addresses = providers_of(&nodes, game.module);
+            let addresses = find_providers(&self.credentials, &nodes, game.module).await;
             // A new release may add a type.
             if addresses.is_empty() {
                 warn(&format!("warning: the cluster at {ops} has no running provider of {}", game.name));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use game_data::Bundle;
-use game_program::ops::{Credentials, providers_of};
+use game_program::ops::{Credentials, find_providers};
 use node::admin::{Call, Client};
 use serde_json::{Value, json};
 
@@ -34,7 +34,7 @@ impl ClusterArgs {
     pub async fn connect(self) -> Result<Connection, String> {
         let mut entry = self.credentials.connect(&self.ops).await.map_err(|error| error.to_string())?;
         let nodes = entry.topology().await.map_err(|error| error.to_string())?;
-        let mut addresses = providers_of(&nodes, MODULE_ID);
+        let mut addresses = find_providers(&self.credentials, &nodes, MODULE_ID).await;
         // In a cluster with several games, `--ops` selects the provider.
         addresses.sort_by_key(|address| *address != self.ops);
 

@@ -27,7 +27,8 @@ async fn main() -> linkstead::Result<()> {
         "game_rewards" => rewards::run().await,
         "game_tables" => linkstead::run(|| sword_shop::provider(sword_shop::schema())).await,
         "game_turns" => turns::run().await,
-        "game_zones" => zones::run().await,
+        "game_zones" => zones::run::<false>().await,
+        "game_zones_next" => zones::run::<true>().await,
         _ => {
             eprintln!("there is no test game {name:?}; start this program through a link with a game's name");
             std::process::exit(2)

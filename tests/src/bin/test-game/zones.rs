@@ -9,8 +9,9 @@ use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::{Record, Result, Table, Tx, module};
 use prost::Message;
 
+/// The next build has the same rules.
 #[derive(Clone, PartialEq, Message)]
-struct Meadow {
+struct Meadow<const IS_NEXT: bool> {
     #[prost(btree_map = "uint32, message", tag = "1")]
     bags: BTreeMap<u32, Bag>,
 }
@@ -26,10 +27,11 @@ struct Bag {
     entries: u32,
 }
 
-impl Match for Meadow {
+impl<const IS_NEXT: bool> Match for Meadow<IS_NEXT> {
     const MODULE: i32 = 33;
     const NAME: &'static str = "Meadow";
-    const BUILD: &'static str = "1";
+    const BUILD: &'static str = if IS_NEXT { "2" } else { "1" };
+    const CONTINUES: &'static [&'static str] = if IS_NEXT { &["1"] } else { &[] };
 
     type Setup = String;
     /// The next zone. An empty name gathers an item.
@@ -71,7 +73,7 @@ impl Match for Meadow {
     }
 }
 
-impl Zone for Meadow {
+impl<const IS_NEXT: bool> Zone for Meadow<IS_NEXT> {
     type Payload = Bag;
 
     fn layout(name: &str) -> Option<Layout> {
@@ -117,10 +119,10 @@ impl Tally {
     }
 }
 
-fn hooks(tallies: &Table<String, Tally>) -> Hooks<Meadow> {
+fn hooks<const IS_NEXT: bool>(tallies: &Table<String, Tally>) -> Hooks<Meadow<IS_NEXT>> {
     let [entries, events, exits] = [(); 3].map(|()| tallies.clone());
-    Hooks::<Meadow>::new()
-        .on_enter(move |tx, player: &mut Crossing<Meadow>| -> Result<()> {
+    Hooks::<Meadow<IS_NEXT>>::new()
+        .on_enter(move |tx, player: &mut Crossing<Meadow<IS_NEXT>>| -> Result<()> {
             let tally = entries.get_or_default(tx, &player.account)?;
             if tally.entries == 0 {
                 player.payload.owner.clone_from(&player.account);
@@ -136,7 +138,7 @@ fn hooks(tallies: &Table<String, Tally>) -> Hooks<Meadow> {
             tally.check("on_event", &delivery.event.owner, &delivery.event);
             Ok(())
         })
-        .on_leave(move |tx, player: &mut Crossing<Meadow>| -> Result<()> {
+        .on_leave(move |tx, player: &mut Crossing<Meadow<IS_NEXT>>| -> Result<()> {
             let tally = exits.get_or_default(tx, &player.account)?;
             tally.check("on_leave", &player.account, &player.payload);
             tally.exits += 1;
@@ -161,7 +163,7 @@ struct Visitor;
 impl Scenario for Visitor {
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
         // A fault may interrupt either step, and the next round then logs in again.
-        if let Ok(world) = ZoneClient::enter(&bot.client(), Meadow::MODULE, "town").await {
+        if let Ok(world) = ZoneClient::enter(&bot.client(), Meadow::<false>::MODULE, "town").await {
             let _ = world.leave().await;
         }
         bot.think().await;
@@ -169,10 +171,10 @@ impl Scenario for Visitor {
     }
 }
 
-pub async fn run() -> Result<()> {
+pub async fn run<const IS_NEXT: bool>() -> Result<()> {
     linkstead::run(|| {
         linkstead::provider("meadows")
-            .zones::<Meadow>(|setup| Ok(hooks(&setup.table()?)))
+            .zones::<Meadow<IS_NEXT>>(|setup| Ok(hooks(&setup.table()?)))
             .module(|setup| Ok(Tallies(setup.table()?)))
             .bots(|| Visitor)
     })

@@ -1,5 +1,8 @@
 //! Empties the providers of a batch of their matches. A stop would release the matches, and without a host of their
 //! build they would be aborted.
+//!
+//! A provider that must restart again may be the only host of the release that is being rolled out. Its new builds
+//! cannot hold back that restart, so they are checked afterwards.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Rollout;
 use crate::matches::types;
+use crate::rollout::builds::{Builds, Search};
 use crate::rollout::survey::{Node, POLL_INTERVAL};
 use crate::rollout::{RunOptions, matches};
 
@@ -35,8 +39,70 @@ impl Rollout<'_> {
         }
 
         for node in nodes.iter().filter(|node| hosts.contains_key(&node.name)) {
-            if let Some(builds) = matches::LastBuilds::of(node, &nodes) {
-                builds.check_unloaded(&node.name, scope.credentials.connect(&node.ops).await?).await?;
+            self.check_last_builds(node, &nodes).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails without waiting if `node` may be the last host for an unloaded match, which can stay open for days. It
+    /// first reopens the provider, because a drained one loads no match.
+    async fn check_last_builds(&self, node: &Node, nodes: &[Node]) -> Result<()> {
+        let credentials = &self.options.scope.credentials;
+        let name = &node.name;
+        let last = matches::last_builds(node, nodes).without(&self.new_builds(name));
+        let cause = match last.find_unloaded(&Search::new(credentials, name, nodes)).await {
+            Ok(None) => return Ok(()),
+            Ok(Some(lost)) => format!("{name} is the last host for {lost}"),
+            Err(error) => {
+                format!("{name} may be the last host for unloaded matches (failed to list them: {error:#})")
+            }
+        };
+
+        let undrained = async { credentials.connect(&node.ops).await?.drain(false).await };
+        undrained
+            .await
+            .with_context(|| format!("{cause}, and stays drained; undrain it, so that they can load"))?;
+        bail!(
+            "{cause}, so it is open again. Resume when they have ended, or abandon the rollout and start one with \
+             that build in Match::CONTINUES (zones never end). --retire-old-version restarts it regardless"
+        )
+    }
+
+    /// Records the builds of a provider that this rollout has restarted, and is about to restart again.
+    pub(super) fn record_new_builds(&mut self, node: &Node) {
+        if is_host(node) {
+            self.progress.new_builds.entry(node.name.clone()).or_default().extend(Builds::of(node));
+        }
+    }
+
+    fn new_builds(&self, name: &str) -> Builds {
+        self.progress.new_builds.get(name).cloned().unwrap_or_default()
+    }
+
+    /// Fails if the repeated restart of the batch has left matches of a new build without a host, as a return to the
+    /// previous release does.
+    pub(super) async fn check_new_builds(&self, nodes: &[Node]) -> Result<()> {
+        if self.options.retire_old_version {
+            return Ok(());
+        }
+
+        for name in self.progress.batch.keys() {
+            let dropped =
+                nodes.iter().fold(self.new_builds(name), |left, node| left.without(&Builds::of(node)));
+            let search = Search::new(&self.options.scope.credentials, name, nodes);
+
+            // An ownerless match may be unloaded meanwhile, so this order misses none.
+            let found = match dropped.find_ownerless(&search).await.context("failed to list the matches")? {
+                None => {
+                    dropped.find_unloaded(&search).await.context("failed to list the unloaded matches")?
+                }
+                found => found,
+            };
+            if let Some(lost) = found {
+                bail!(
+                    "the restart of {name} has left no host for {lost}; install a release that runs that build or has \
+                     it in Match::CONTINUES. --retire-old-version continues regardless"
+                );
             }
         }
         Ok(())
@@ -73,7 +139,9 @@ impl Rollout<'_> {
                 bail!("{} restarted during its drain; see its log", node.name);
             }
 
-            let remaining = |node: &Node| Some((node.name.clone(), matches::remaining(node, &nodes)?));
+            let remaining = |node: &Node| {
+                Some((node.name.clone(), matches::remaining(node, &nodes, &self.new_builds(&node.name))?))
+            };
             let Some((name, why)) =
                 nodes.iter().filter(|node| hosts.contains_key(&node.name)).find_map(remaining)
             else {

@@ -82,8 +82,12 @@ async fn drain_keeps_matches_unless_it_moves_them() {
 }
 
 fn start_rollout(site: &Site, args: &[&str]) -> Process {
+    start_rollout_observing(site, "0s", args)
+}
+
+pub fn start_rollout_observing(site: &Site, window: &str, args: &[&str]) -> Process {
     let mut command = linkstead(&["rollout", "run", "--ops", site.ops(), "--role=provider", "--failures=0"]);
-    command.args(["--observe=0s", "--probe=true", "--restart=echo order $ROLLOUT_NODE"]);
+    command.args(["--observe", window, "--probe=true", "--restart=echo order $ROLLOUT_NODE"]);
     command.args(args).current_dir(site.dir.path());
     Process::spawn_with_log(command)
 }

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use wire::Rpc;
 
 use super::super::world::game;
-use super::commands::rollout;
+use super::commands::{rollout, start_rollout_observing};
 use super::launcher::{PROCESS, children};
 use super::players::request;
 use super::site::{POLL, SHORT_LEASE, Site};
@@ -250,6 +250,44 @@ async fn visit_outlasts_a_drain_a_move_and_a_rollout() {
 
     // A rollout finds the builds of sleeping zones in this list.
     POLL.until("the town sleeps", async || site.run(&["match", "list"]).1.contains("1 unloaded")).await;
+}
+
+/// The town has migrated to the first upgraded host, so no other host can take it during the repeated restart.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rollout_resumes_after_a_crash_of_the_new_build() {
+    let mut site = Site::shared_of(GAME, Kind::Postgres, &[]).await;
+    let mut ann = Bot::enter(&site, "ann".to_owned()).await;
+    site.cluster.game = "game_zones_next";
+
+    let mut paused = start_rollout_observing(&site, "1h", &[]);
+    tokio::task::block_in_place(|| {
+        paused.wait_for("order game-1");
+        site.game("game-1").stop();
+        site.start("game-1");
+        paused.wait_for("observing game-1");
+    });
+    site.until_connected().await;
+    site.json(&["zone", "move", "town", "--to", "game-1"]);
+    ann.gather().await;
+
+    tokio::task::block_in_place(|| {
+        site.game("game-1").kill();
+        site.start("game-1");
+        paused.wait_for("the rollout is paused: game-1 restarted during the observation window");
+        paused.end();
+    });
+    ann.gather().await;
+
+    let mut resumed = start_rollout_observing(&site, "0s", &["--match-deadline=20s"]);
+    tokio::task::block_in_place(|| {
+        for name in ["game-1", "game-2"] {
+            resumed.wait_for(&format!("order {name}"));
+            site.game(name).stop();
+            site.start(name);
+        }
+        resumed.wait_for("the rollout has restarted 2 nodes");
+    });
+    ann.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
