@@ -62,9 +62,6 @@ use clap::{Args, Parser};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Has a provider's program name for its exit watcher, which starts this program by its path.
-const PROGRAM_VARIABLE: &str = "BENCH_PROGRAM";
-
 /// The echo's request: handler `echo` of module `Echo`.
 const ECHO: TypeId = TypeId::new(ModuleId(900), ProtocolId(hash::hash32("Echo.echo")));
 
@@ -166,8 +163,6 @@ fn main() -> ExitCode {
     let mut arguments = std::env::args_os();
     let program = arguments.next().unwrap_or_default();
     let first = arguments.next().unwrap_or_default();
-    let reports_exit = arguments.any(|argument| argument == "report-exit");
-    let program = std::env::var_os(PROGRAM_VARIABLE).filter(|_| reports_exit).unwrap_or(program);
 
     let provide = |game: linkstead::Builder| block_on(async { Ok(game.run().await?) });
     let ran = match (Path::new(&program).file_name().and_then(OsStr::to_str), first.to_str()) {
@@ -190,7 +185,6 @@ fn main() -> ExitCode {
         #[cfg(feature = "quic")]
         (Some(matches::network::gallery::PROVIDER), _) => provide(matches::network::gallery::provider()),
         _ if restart::is_provider() => block_on(restart::provide()),
-        _ if reports_exit => provide(test_cluster::provider()),
         _ => run(Bench::parse()),
     };
     match ran {

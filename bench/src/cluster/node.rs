@@ -29,7 +29,7 @@ pub async fn start(spec: Spec) -> Result<Node> {
 /// Returns the command of a provider. The program name selects its game.
 pub fn provider(program: &str) -> Result<Command> {
     let mut command = process::ourselves(&[], false)?;
-    command.arg0(program).env(crate::PROGRAM_VARIABLE, program);
+    command.arg0(program);
     Ok(command)
 }
 

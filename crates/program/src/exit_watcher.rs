@@ -1,9 +1,11 @@
 //! Finds out for certain that a provider's process has exited. The provider keeps one end of a local socket open
 //! for as long as it lives, so the other end reads the end of the stream only after its last thread has gone.
 //!
-//! The provider writes lines. The last one describes it for the report, or is empty after a clean stop.
+//! The provider writes lines. The last one describes it for the report, or is empty after a clean stop. A line
+//! may contain a password, so it passes only through sockets and pipes.
 
 use std::ffi::OsString;
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use std::os::unix::fs::FileTypeExt;
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -13,8 +15,15 @@ use std::process::{Child, Command, Stdio};
 
 use tokio::sync::mpsc;
 
-/// A shell takes far less memory than a second copy of the game. It ignores the signals that stop a whole service.
-const SCRIPT: &str = r#"trap '' HUP INT TERM; last=; while read -r line; do last=$line; done; [ -z "$last" ] || exec "$@" "$last""#;
+/// The environment variable that makes a game's executable an exit watcher before its `main`. Its value is the socket
+/// to listen on, or [`STDIN`].
+pub const VARIABLE: &str = "LINKSTEAD_WATCH_EXITS";
+/// The value of [`VARIABLE`] for one report, whose line is on standard input.
+pub const STDIN: &str = "-";
+
+/// A shell takes far less memory than a second copy of the game. It ignores the signals that stop a whole service,
+/// and SIGPIPE, which a Rust program ignores only from its `main` on. `unset` keeps the line out of the environment.
+const WAIT: &str = r#"trap '' HUP INT PIPE TERM; unset last line; while read -r line; do last=$line; done; [ -z "$last" ] ||"#;
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 /// Exits that wait for their report. Further ones wait in their threads.
 const EXITS_MAX: usize = 16;
@@ -26,20 +35,31 @@ pub struct Lifeline {
 }
 
 enum Place {
-    Child {
-        /// This program and its arguments before the line. Its path changes once its file is replaced.
-        command: Vec<OsString>,
-        last: Option<Child>,
-    },
+    Child { shell: Box<Command>, last: Option<Child> },
     Socket(PathBuf),
 }
 
 impl Lifeline {
+    /// Uses a child process, which runs this executable with [`VARIABLE`] after the exit.
+    pub fn to_own_executable() -> Self {
+        // `printf` is built into the shell, so the line is no argument of a process.
+        let mut shell = shell(&format!(r#"printf '%s\n' "$last" | {VARIABLE}={STDIN} "$1""#));
+
+        // The open file stays this build when its path is replaced or removed. Only Linux can execute it.
+        match File::open("/proc/self/exe") {
+            Ok(executable) => shell.arg("/proc/self/fd/1").stdout(executable),
+            Err(_) => shell.args(own_path()),
+        };
+        Self { place: Place::Child { shell, last: None }, stream: None }
+    }
+
     /// Uses a child process, which runs this program with `arguments` and the last line after the exit.
+    #[deprecated(note = "it runs `main` again; use `to_own_executable`")]
+    #[doc(hidden)]
     pub fn to_child(arguments: Vec<OsString>) -> Self {
-        let program = std::env::current_exe().map(OsString::from).ok().or_else(|| std::env::args_os().next());
-        let command = program.into_iter().chain(arguments).collect();
-        Self { place: Place::Child { command, last: None }, stream: None }
+        let mut shell = shell(r#"exec "$@" "$last""#);
+        shell.args(own_path()).args(arguments);
+        Self { place: Place::Child { shell, last: None }, stream: None }
     }
 
     /// Uses the process that called [`listen`].
@@ -52,7 +72,7 @@ impl Lifeline {
     ///
     /// # Errors
     ///
-    /// Fails if there is no watcher.
+    /// Fails if there is no watcher, or another user owns it.
     pub async fn set(&mut self, line: &str) -> io::Result<()> {
         let stream = match &mut self.stream {
             Some(stream) => stream,
@@ -84,23 +104,49 @@ impl Drop for Lifeline {
 impl Place {
     async fn open(&mut self) -> io::Result<UnixStream> {
         let stream = match self {
-            // A blocking call would wait for a frozen watcher whose backlog is full.
-            Self::Socket(path) => tokio::net::UnixStream::connect(path).await?.into_std()?,
-            Self::Child { command, last } => {
+            Self::Socket(path) => {
+                // A blocking call would wait for a frozen watcher whose backlog is full.
+                let stream = tokio::net::UnixStream::connect(path).await?;
+                check_owner(stream.peer_cred()?.uid())?;
+                stream.into_std()?
+            }
+            Self::Child { shell, last } => {
                 // It has closed its end, and would stay a zombie.
                 let _ = last.take().map(|mut ended| ended.try_wait());
 
                 let (ours, theirs) = UnixStream::pair()?;
-                let mut shell = Command::new("/bin/sh");
-                shell.args(["-c", SCRIPT, "exit-watcher"]).args(command);
-                shell.stdin(std::os::fd::OwnedFd::from(theirs)).stdout(Stdio::null());
-                // A group of its own, so that a signal to the provider's group leaves it alive.
-                *last = Some(shell.process_group(0).spawn()?);
+                let spawned = shell.stdin(std::os::fd::OwnedFd::from(theirs)).spawn();
+                // With a copy of the shell's end in this process, a write would not show that the shell has ended.
+                shell.stdin(Stdio::null());
+                *last = Some(spawned?);
                 ours
             }
         };
         stream.set_nonblocking(true).map(|()| stream)
     }
+}
+
+/// Returns a shell that waits for the end of its standard input, and then runs `report`.
+fn shell(report: &str) -> Box<Command> {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", &format!("{WAIT} {report}"), "exit-watcher"]).stdout(Stdio::null());
+    // A group of its own, so that a signal to the provider's group leaves it alive.
+    shell.process_group(0);
+    Box::new(shell)
+}
+
+fn own_path() -> Option<OsString> {
+    std::env::current_exe().map(OsString::from).ok().or_else(|| std::env::args_os().next())
+}
+
+/// Refuses a watcher whose user could not read this process's secrets anyway.
+fn check_owner(uid: u32) -> io::Result<()> {
+    if uid == 0 || uid == rustix::process::geteuid().as_raw() {
+        return Ok(());
+    }
+
+    let why = format!("the socket belongs to user {uid}; run the watcher as the provider's user");
+    Err(io::Error::new(ErrorKind::PermissionDenied, why))
 }
 
 /// Accepts providers on a socket, and returns the last line of each after its exit.
@@ -125,8 +171,8 @@ pub fn listen(path: &Path) -> io::Result<mpsc::Receiver<String>> {
     Ok(receiver)
 }
 
-/// Waits for the end of the stream. An error proves nothing.
-fn last_line(stream: impl Read) -> Option<String> {
+/// Waits for the end of the stream, and returns its last line unless that is empty. An error proves nothing.
+pub fn last_line(stream: impl Read) -> Option<String> {
     let mut stream = BufReader::new(stream);
     let mut last = String::new();
     loop {
@@ -146,5 +192,12 @@ mod tests {
     fn last_line_counts_unless_it_is_empty() {
         assert_eq!(last_line(&b"one\ntwo\n"[..]).as_deref(), Some("two"));
         assert_eq!(last_line(&b"one\n\n"[..]), None);
+    }
+
+    #[test]
+    fn watcher_of_another_user_is_refused() {
+        let own = rustix::process::geteuid().as_raw();
+        assert!(check_owner(own).is_ok() && check_owner(0).is_ok());
+        assert_eq!(check_owner(own + 1).unwrap_err().kind(), ErrorKind::PermissionDenied);
     }
 }

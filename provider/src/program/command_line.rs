@@ -85,7 +85,7 @@ enum Command {
     Match(match_commands::MatchArgs),
     /// Report the exits of the providers that connect to provider.exit_watcher.socket.
     WatchExit,
-    /// Report the exit of the provider that started this process.
+    /// Report the exit of a provider of an earlier build, whose watcher runs this program by its path.
     #[command(hide = true)]
     ReportExit { incarnation: String },
     /// Print the version.

@@ -1,7 +1,6 @@
 //! Ends the leases of a provider whose process has exited: at the global cache, the service manager and the match hosts.
 //! The report has the provider's own credentials, and names one incarnation. If it fails, the leases expire.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,18 +11,19 @@ use futures_util::stream::FuturesUnordered;
 use game_program::exit_watcher::{Lifeline, listen};
 use game_program::output::{exit, usable};
 use game_program::sources::SourceArgs;
-use net::InOrder;
 use net::hello::{LocalIdentity, Role};
+use net::{InOrder, Security};
+use node::config::NodeConfig;
 use node::{Clock, Directory, Join, Shutdown, signal, startup, telemetry};
 use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::load::Start;
+use crate::runtime::program::Root;
 use crate::runtime::start::Builder;
-use crate::shared::config::Config;
-use crate::shared::exit_watcher_config::ExitWatcherConfig;
-use crate::shared::records_config::Arbiter;
+use crate::shared::records_config::{Arbiter, RecordsConfig};
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::runtime::program::exit_report";
@@ -34,11 +34,32 @@ const RECONNECT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The line that a provider leaves with its watcher.
 #[derive(Serialize, Deserialize)]
-struct Incarnation {
+pub(super) struct Incarnation {
     node: String,
     epoch: u64,
     /// The members of the first shard.
     global_caches: Vec<String>,
+    /// An earlier build leaves it out. The subcommands use their own configuration instead.
+    pub recipients: Option<Recipients>,
+}
+
+/// The part of a provider's configuration and of its game that a report needs.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Recipients {
+    /// It names the certificate files, which are read for the report because they may have been renewed.
+    pub settings: NodeConfig,
+    has_global_cache: bool,
+    /// `None` for a game without matches, whose watcher then gets no password.
+    hosts: Option<MatchHosts>,
+}
+
+/// The place of the match hosts' records.
+#[derive(Serialize, Deserialize)]
+struct MatchHosts {
+    modules: Vec<i32>,
+    records: RecordsConfig,
+    /// Serialising `records` masks the password in its URL.
+    url: String,
 }
 
 /// The task that keeps a provider's watcher up to date.
@@ -49,21 +70,15 @@ pub(super) struct Watcher {
 
 impl Watcher {
     /// Returns `None` if no other provider can be waiting for this one's leases.
-    pub fn start(
-        config: &ExitWatcherConfig,
-        provider: &Config,
-        mut flags: Vec<OsString>,
-        node: &NodeId,
-        service_manager: &Directory,
-    ) -> Option<Self> {
-        let has_global_cache = provider.records.arbiter != Arbiter::Embedded;
-        if !config.enabled || !has_global_cache && provider.mesh_listen().is_none() {
+    pub fn start(game: &Builder, root: &Root, node: &NodeId, service_manager: &Directory) -> Option<Self> {
+        let config = &game.game.exit_watcher;
+        let recipients = game.recipients(root);
+        if !config.enabled || !recipients.has_global_cache && root.provider.mesh_listen().is_none() {
             return None;
         }
 
-        flags.push("report-exit".into());
         let lifeline = match config.socket.as_os_str().is_empty() {
-            true => Lifeline::to_child(flags),
+            true => Lifeline::to_own_executable(),
             false => Lifeline::to_socket(config.socket.clone()),
         };
         let stop = CancellationToken::new();
@@ -71,6 +86,7 @@ impl Watcher {
             lifeline,
             config.socket.clone(),
             node.clone(),
+            recipients,
             service_manager.clone(),
             stop.clone(),
         ));
@@ -89,6 +105,7 @@ async fn inform(
     mut lifeline: Lifeline,
     socket: PathBuf,
     node: NodeId,
+    recipients: Recipients,
     service_manager: Directory,
     stop: CancellationToken,
 ) {
@@ -96,10 +113,15 @@ async fn inform(
         let Ok(epoch) = service_manager.epoch().await else { return };
         let mut global_caches = crate::records::global_caches(&service_manager);
         let connected = metrics::gauge!("linkstead_exit_watcher_connected");
+        let mut line = Incarnation {
+            node: node.to_string(),
+            epoch: epoch.0,
+            global_caches: Vec::new(),
+            recipients: Some(recipients),
+        };
         let mut is_failing = false;
         loop {
-            let addresses = global_caches.borrow_and_update().clone();
-            let line = Incarnation { node: node.to_string(), epoch: epoch.0, global_caches: addresses };
+            line.global_caches = global_caches.borrow_and_update().clone();
             let written = lifeline.set(&serde_json::json!(line).to_string()).await;
             connected.set(u8::from(written.is_ok()));
             match (&written, std::mem::replace(&mut is_failing, written.is_err())) {
@@ -146,24 +168,10 @@ impl Builder {
             );
         }
         usable(startup::begin(&start.root.node, &[]));
-        let shutdown = usable(Shutdown::new(start.root.node.budgets(), Clock::start()));
-        usable(signal::take_over(shutdown.clone()));
-        let failed = |error: std::io::Error| {
-            let is_taken = error.kind() == std::io::ErrorKind::AddrInUse;
-            let remedy =
-                if is_taken { "; another watcher or a file has this path, so choose another" } else { "" };
-            format!(
-                "failed to listen on {} (provider.exit_watcher.socket): {error}{remedy}",
-                socket.display()
-            )
-        };
-        let mut exits = usable(listen(&socket).map_err(failed));
-        tracing::info!(target: LOG_TARGET, socket = %socket.display(), "watching for the exits of providers");
+        let mut exits = Exits::listen(socket, &start.root.node);
+        tracing::info!(target: LOG_TARGET, socket = %exits.socket.display(), "watching for the exits of providers");
 
-        while let Some(line) = shutdown.stopping().run_until_cancelled(exits.recv()).await {
-            let Some(line) = line else {
-                exit(1, &failed(std::io::Error::other("it accepts no more connections")))
-            };
+        while let Some(line) = exits.recv().await {
             // The certificate may have been renewed.
             let renewed = self.prepare(sources);
             self.report_exit(renewed.as_ref().unwrap_or(&start), &line).await;
@@ -172,16 +180,81 @@ impl Builder {
     }
 
     async fn report_exit(&mut self, start: &Start, line: &str) {
-        let parsed = serde_json::from_str::<Incarnation>(line).ok();
-        let Some((node, exited)) = parsed.and_then(|it| Some((NodeId::new(&it.node).ok()?, it))) else {
+        let Some((node, exited)) = Incarnation::parse(line) else {
             return tracing::warn!(
                 target: LOG_TARGET,
                 "failed to report a provider's exit: its description is invalid; its leases expire instead"
             );
         };
-        let epoch = Epoch(exited.epoch);
-        let settings = &start.root.node;
-        let security = &start.prepared.security.security;
+        let recipients = self.recipients(&start.root);
+        exited.report(&node, &recipients, &start.prepared.security.security).await;
+    }
+
+    fn recipients(&self, root: &Root) -> Recipients {
+        let records = &root.provider.records;
+        let modules: Vec<_> = self.match_types.iter().map(|it| it.game.module).collect();
+        let has_matches = !modules.is_empty();
+
+        Recipients {
+            settings: root.node.clone(),
+            has_global_cache: records.arbiter != Arbiter::Embedded,
+            hosts: has_matches.then(|| MatchHosts {
+                modules,
+                records: records.clone(),
+                url: records.url.clone(),
+            }),
+        }
+    }
+}
+
+/// The socket of a watcher that is a process of its own. Its errors end that process.
+pub(super) struct Exits {
+    pub socket: PathBuf,
+    lines: mpsc::Receiver<String>,
+    shutdown: Shutdown,
+}
+
+impl Exits {
+    pub fn listen(socket: PathBuf, settings: &NodeConfig) -> Self {
+        let shutdown = usable(Shutdown::new(settings.budgets(), Clock::start()));
+        usable(signal::take_over(shutdown.clone()));
+
+        let lines = usable(listen(&socket).map_err(|error| {
+            let is_taken = error.kind() == std::io::ErrorKind::AddrInUse;
+            let remedy =
+                if is_taken { "; another watcher or a file has this path, so choose another" } else { "" };
+            format!(
+                "failed to listen on {} (provider.exit_watcher.socket): {error}{remedy}",
+                socket.display()
+            )
+        }));
+        Self { socket, lines, shutdown }
+    }
+
+    /// Returns the line of the next provider that exits, or `None` after a stop signal.
+    pub async fn recv(&mut self) -> Option<String> {
+        let line = self.shutdown.stopping().run_until_cancelled(self.lines.recv()).await?;
+        if line.is_none() {
+            exit(
+                1,
+                &format!("failed to accept providers on {}; restart this watcher", self.socket.display()),
+            );
+        }
+        line
+    }
+}
+
+impl Incarnation {
+    /// Returns no cause of a failure, because that could quote a password.
+    pub fn parse(line: &str) -> Option<(NodeId, Self)> {
+        let exited: Self = serde_json::from_str(line).ok()?;
+        Some((NodeId::new(&exited.node).ok()?, exited))
+    }
+
+    /// Sends the report to all recipients at once, and logs each failure.
+    pub async fn report(&self, node: &NodeId, recipients: &Recipients, security: &Security) {
+        let epoch = Epoch(self.epoch);
+        let settings = &recipients.settings;
         let join = Join::new(settings, node.clone(), "provider", String::new(), security.clone());
         let identity = LocalIdentity {
             cluster: settings.cluster.clone(),
@@ -192,28 +265,14 @@ impl Builder {
         };
         tracing::warn!(target: LOG_TARGET, %node, %epoch, "a provider's process has exited and may still hold leases; ending them");
 
-        let modules: Vec<_> = self.match_types.iter().map(|it| it.game.module).collect();
-        let records = &start.root.provider.records;
-        let global_caches =
-            if records.arbiter == Arbiter::Embedded { &[][..] } else { &exited.global_caches };
+        let global_caches = if recipients.has_global_cache { &self.global_caches[..] } else { &[] };
         let global_cache =
             to_leader(global_caches, |at| tables::arbiter::client::report_exit(at, security, &identity));
         let service_manager = to_leader(&join.directory, |at| node::discovery::report_exit(at, &join, epoch));
-        let hosts = async {
-            let storage =
-                if modules.is_empty() { None } else { crate::records::shared(None, records).await? };
-            let Some(backend) = storage else { return Ok(()) };
-            let storage =
-                arena::host::Storage::start(Arc::downgrade(&backend), &tokio::runtime::Handle::current());
-            for module in modules {
-                arena::host::report_exit(storage.clone(), module, node.as_str(), epoch.0).await?;
-            }
-            Ok(())
-        };
         tokio::join!(
-            log_failure(&node, "the global cache", global_cache),
-            log_failure(&node, "the service manager", service_manager),
-            log_failure(&node, "the match hosts", hosts),
+            log_failure(node, "the global cache", global_cache),
+            log_failure(node, "the service manager", service_manager),
+            log_failure(node, "the match hosts", to_match_hosts(recipients.hosts.as_ref(), node, epoch)),
         );
     }
 }
@@ -242,6 +301,18 @@ where
         }
     }
     Ok(reported?)
+}
+
+async fn to_match_hosts(hosts: Option<&MatchHosts>, node: &NodeId, epoch: Epoch) -> Reported {
+    let Some(hosts) = hosts else { return Ok(()) };
+    let records = RecordsConfig { url: hosts.url.clone(), ..hosts.records.clone() };
+    let Some(backend) = crate::records::shared(None, &records).await? else { return Ok(()) };
+
+    let storage = arena::host::Storage::start(Arc::downgrade(&backend), &tokio::runtime::Handle::current());
+    for &module in &hosts.modules {
+        arena::host::report_exit(storage.clone(), module, node.as_str(), epoch.0).await?;
+    }
+    Ok(())
 }
 
 async fn log_failure(node: &NodeId, recipient: &str, report: impl Future<Output = Reported>) {

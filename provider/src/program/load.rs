@@ -36,7 +36,6 @@ pub(crate) struct Start {
     pub reload: Reload,
     pub tracing: config::Tracing,
     pub watchdog: config::Watchdog,
-    pub flags: Vec<std::ffi::OsString>,
 }
 
 impl Builder {
@@ -192,18 +191,7 @@ impl Builder {
                 let reload = Reload { sources: args.sources(), sections: self.game_sections()? };
                 let tracing = loaded.tracing().clone();
                 let watchdog = loaded.watchdog().clone();
-                let flags = args.to_flags();
-                Ok(Start {
-                    root: loaded.config,
-                    http,
-                    prepared,
-                    probes,
-                    warnings,
-                    reload,
-                    tracing,
-                    watchdog,
-                    flags,
-                })
+                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload, tracing, watchdog })
             }
             prepared => {
                 // An ignored variable may be the cause.

@@ -9,10 +9,12 @@
 //! | `production` | the checks for a live game |
 //! | `serve` | telemetry, the ops port and signal handling |
 //! | `exit_report` | ends the leases of a provider whose process has exited |
+//! | `before_main` | sends that report without the game's `main` |
 //! | `reload` | reloads the overload thresholds |
 //! | `http` | the game's own HTTP routes |
 //! | `bots`, `types`, `matches` | the builder's side of these subcommands |
 
+mod before_main;
 mod bots;
 pub(crate) mod command_line;
 mod exit_report;

@@ -19,7 +19,6 @@ use super::reload::Reload;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
 use crate::runtime::parts::Parts;
-use crate::runtime::program::Root;
 use crate::runtime::start::{Builder, Env, Linkds};
 use crate::runtime::unsaved::{self, UnsavedCommits};
 use crate::shared::error::Result;
@@ -36,16 +35,16 @@ impl Builder {
     /// Joins the cluster and serves until a signal or an operator stops the provider. Returns the commits that
     /// call for an exit code of their own.
     pub(crate) async fn serve(self, start: Start) -> Result<Option<UnsavedCommits>> {
-        let Start { root, http, prepared, probes, warnings, reload, watchdog, flags, .. } = start;
-        let Root { node: settings, provider } = root;
+        let Start { root, http, prepared, probes, warnings, reload, watchdog, .. } = start;
+        let settings = &root.node;
         let Prepared { node, security: proven, .. } = prepared;
-        startup::begin(&settings, &warnings).map_err(StartError::from)?;
+        startup::begin(settings, &warnings).map_err(StartError::from)?;
         let metrics = telemetry::metrics().map_err(StartError::from)?;
 
         let security = proven.security.clone();
         let taken = |error: io::Error| StartError::from(BadSetting::new("node", "ops", error.to_string()));
         let listener = net::Tcp::listen(settings.ops_or(OPS_PORT)).map_err(taken)?;
-        let ops_address = startup::ops_address(&settings, listener.local_addr().map_err(StartError::from)?);
+        let ops_address = startup::ops_address(settings, listener.local_addr().map_err(StartError::from)?);
 
         let shutdown = Shutdown::new(settings.budgets(), Clock::start()).map_err(StartError::from)?;
         // Installed before anything advertises the process, so that the first signal always stops it
@@ -56,7 +55,7 @@ impl Builder {
 
         let cancel = CancellationToken::new();
         let service_manager = node::discovery::join(
-            Join::new(&settings, node.clone(), "provider", ops_address, security.clone()),
+            Join::new(settings, node.clone(), "provider", ops_address, security.clone()),
             cancel.clone(),
         );
         let mut env = Env::new(&settings.cluster, node.clone(), Linkds::Directory(service_manager.clone()));
@@ -75,7 +74,7 @@ impl Builder {
         let serving =
             node::task::spawn(ops::serve_secured(listener, shown, late.clone(), security, cancel.clone()));
 
-        let watcher = Watcher::start(&self.game.exit_watcher, &provider, flags, &node, &service_manager);
+        let watcher = Watcher::start(&self, &root, &node, &service_manager);
         let starting = self.program.starting.clone();
         let running = tokio::select! {
             biased;
@@ -86,7 +85,7 @@ impl Builder {
                 return Ok(unsaved);
             }
             () = show_admission(&service_manager, &readiness) => return Ok(None),
-            running = self.begin_boxed(provider, env, shutdown.clone(), cancel.clone()) => running?,
+            running = self.begin_boxed(root.provider, env, shutdown.clone(), cancel.clone()) => running?,
         };
 
         super::http::serve(&running, &http).map_err(StartError::from)?;

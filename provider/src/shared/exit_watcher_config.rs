@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct ExitWatcherConfig {
     /// Whether a provider with a mesh or a global cache has a watcher.
     pub enabled: bool,
-    /// The socket of a `watch-exit` process on this machine. Empty: the watcher is a child process.
+    /// The socket of a separate watcher on this machine. Empty: the watcher is a child process.
     pub socket: PathBuf,
 }
 

@@ -33,7 +33,9 @@ spec:
   initContainers:
     - name: exit-watcher
       restartPolicy: Always
-      {{- include "linkstead.container" . | nindent 6 }}
+      {{- $watch := dict "name" "LINKSTEAD_WATCH_EXITS" "value" "/run/linkstead/exits" }}
+      {{- include "linkstead.container" (set (omit . "env") "env" (append .env $watch)) | nindent 6 }}
+      # With that variable, the game's `main` does not run. An image that ignores it needs these arguments.
       args: [watch-exit, --config, /etc/linkstead/config/values.toml, --config, /etc/linkstead/config/chart.toml]
       resources: {{ toJson $values.exitWatcherResources }}
   {{- end }}

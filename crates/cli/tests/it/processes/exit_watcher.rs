@@ -1,15 +1,20 @@
 //! The report of a killed provider's exit. The leases are so long that only the report can end them in time.
 
+use std::io::Write;
 use std::process::Command;
 use std::time::Duration;
 
-use servers::{Kind, Poll, Process, Server};
+use servers::ours::program;
+use servers::{Capture, Kind, Launcher, Poll, Process, Server};
 
 use super::deployment::{Deployment, Node, open_with_retry};
 use super::world::game;
 use crate::process::{free_addr, output};
 
 const EVICTED: &str = "its watcher reported that its process has exited";
+const ENABLED: &str = "provider.exit_watcher.enabled=true";
+/// The output of the `main` of `test-game` under any name but a game's.
+const MAIN_HAS_RUN: &str = "there is no test game";
 
 struct Site {
     server: Server,
@@ -43,11 +48,13 @@ impl Site {
         fixed.map(str::to_owned).into()
     }
 
-    /// Starts a provider that holds ann's account, and then a second one.
     async fn providers(&self, setting: &str) -> [Node; 2] {
-        let settings = self.settings(setting);
-        let settings: Vec<_> = settings.iter().map(String::as_str).collect();
-        let first = self.cluster.provider_with(1, &settings).ready();
+        self.providers_from(Command::new(game("bazaar")), &self.settings(setting)).await
+    }
+
+    /// Starts `command` as a provider that holds ann's account, and then a second provider.
+    async fn providers_from(&self, command: Command, settings: &[String]) -> [Node; 2] {
+        let first = self.cluster.spawn(self.cluster.layout().provider(1).with(settings), command).ready();
         assert!(self.cluster.open("ann").await);
         [first, self.cluster.provider(2, &self.server.url("bazaar")).ready()]
     }
@@ -79,12 +86,12 @@ impl Site {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kill_ends_the_leases_and_a_freeze_does_not() {
     let mut site = Site::start();
-    let [first, _second] = site.providers("provider.exit_watcher.enabled=true").await;
+    let [first, _second] = site.providers(ENABLED).await;
 
     first.process.signal("STOP");
     let other =
         serde_json::json!({ "node": "game-1", "epoch": 1, "global_caches": [site.global_cache_addr] });
-    let mut report = site.command("provider.exit_watcher.enabled=true", &["report-exit", &other.to_string()]);
+    let mut report = site.command(ENABLED, &["report-exit", &other.to_string()]);
     assert!(report.end().success() && !report.seen.join("\n").contains("failed"), "{:?}", report.seen);
     // Sleep: a wrong report would have arrived by then.
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -114,4 +121,90 @@ async fn separate_watcher_reports_a_kill() {
 
     watcher.signal("TERM");
     assert!(watcher.end().success());
+}
+
+/// A pipe can be read only once.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn kill_is_reported_with_a_piped_config() {
+    let mut site = Site::start();
+    let url = site.server.url("bazaar");
+    let config = format!("[provider.records]\nbackend = 'postgres'\nurl = '{url}'\narbiter = 'directory'");
+    let mut piped = Command::new("bash");
+    piped.args(["-c", r#"exec "$0" --config <(echo "$CONFIG") "$@""#]).arg(game("bazaar"));
+    piped.env("CONFIG", config);
+
+    let [first, _second] = site.providers_from(piped, &[]).await;
+    first.process.signal("KILL");
+    site.expect_takeover().await;
+}
+
+/// The game has matches, so the report also opens the database, with a password. A deployment has removed the executable.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn report_needs_neither_main_nor_the_programs_path() {
+    let mut site = Site::start();
+    site.server.add_user("bazaar", "player", "plum").unwrap();
+    let url = site.server.url("bazaar").replace("linkstead@", "player:plum@");
+    let settings = site.settings(&format!("provider.records.url={url}"));
+
+    let built = program("test-game").unwrap();
+    let dir = tempfile::tempdir_in(built.parent().unwrap()).unwrap();
+    let path = dir.path().join("game_turns");
+    std::fs::hard_link(&built, &path).unwrap();
+    let spec = site.cluster.layout().provider(1).with(settings);
+    let mut first = site.cluster.spawn(spec, Command::new(&path)).ready();
+
+    dir.close().unwrap();
+    first.kill();
+    site.global_cache.process.wait_for(EVICTED);
+
+    first.process.wait_for("may still hold leases");
+    first.process.end();
+    let log = first.process.seen.join("\n");
+    for text in [MAIN_HAS_RUN, "failed to report", "plum"] {
+        assert!(!log.contains(text), "{log}");
+    }
+}
+
+/// The watcher has the arguments of the chart's sidecar, but no configuration, and its `main` would fail.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn separate_watcher_reports_without_main() {
+    let mut site = Site::start();
+    let dir = tempfile::tempdir().unwrap();
+    let socket = dir.path().join("exits");
+    let mut command = Command::new(program("test-game").unwrap());
+    command.arg("watch-exit").env("LINKSTEAD_WATCH_EXITS", &socket);
+    let mut watcher = Process::spawn_with_log(command);
+    watcher.wait_for("watching for the exits");
+
+    let setting = format!("provider.exit_watcher.socket={}", socket.display());
+    let [first, _second] = site.providers(&setting).await;
+    first.process.signal("KILL");
+    site.expect_takeover().await;
+
+    watcher.signal("TERM");
+    assert!(watcher.end().success(), "{:?}", watcher.seen);
+}
+
+/// The password file is a named pipe without a writer, so opening it blocks.
+#[test]
+fn blocked_report_ends_at_its_time_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let password = dir.path().join("password");
+    servers::program::run(Command::new("mkfifo").arg(&password)).unwrap();
+    let records = serde_json::json!({ "backend": "postgres", "password_file": password });
+    let recipients = serde_json::json!({
+        "settings": { "insecure": true, "directory": [] },
+        "has_global_cache": false,
+        "hosts": { "modules": [1], "records": records, "url": format!("postgres://game@{}/game", free_addr()) },
+    });
+    let line =
+        serde_json::json!({ "node": "game-1", "epoch": 1, "global_caches": [], "recipients": recipients });
+
+    let mut command = Command::new(program("test-game").unwrap());
+    command.env("LINKSTEAD_WATCH_EXITS", "-");
+    let mut report = Launcher::new(Capture::Both).with_input().start(&mut command).unwrap();
+    writeln!(report.input.take().unwrap(), "{line}").unwrap();
+
+    report.wait_for("timed out, perhaps on a");
+    assert_eq!(report.end().code(), Some(1));
 }
