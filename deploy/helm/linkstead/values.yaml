@@ -18,7 +18,7 @@ skipRaftCheck: false
 
 # Defaults for every role. A role or a set of providers overrides them under the same names.
 defaults:
-  # For the providers' sidecar, which takes about 45 MB.
+  # For the providers' sidecar.
   exitWatcherResources: { requests: { cpu: 10m, memory: 64Mi }, limits: { cpu: "1", memory: 256Mi } }
   # The Secret with ca.pem, and POD.pem and POD.key of each pod. Empty: RELEASE-ROLE-certs.
   certificatesSecret: ""
@@ -52,7 +52,8 @@ linkd:
   replicas: 3
   # Clients need longer to move than requests need to finish.
   stop: { drain: 60 }
-  # ticket, jwt or provider. Configure the last two in `config`.
+  # ticket, jwt or module. Configure jwt in `config`. module, also spelled provider, is the game's own login, which a
+  # project of `linkstead new` needs.
   auth: ticket
   # The Secret with the public ticket keys, and their names in it.
   ticketKeysSecret: ticket-keys

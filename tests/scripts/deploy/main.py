@@ -8,10 +8,12 @@ import urllib.parse
 from pathlib import Path
 
 from apiserver import ApiServer, Object
-from chart import Pod, Release, pods_of
+from chart import Pod, Release, issue_certificates, pods_of, render
 from control import check_control
 from machine import Machine, check_config, database_url, get, replace_all, run, wait
+from new_project import check_new_project
 from upgrade import check_upgrade
+from values import check_values
 
 DEPLOY = Path("deploy").resolve()
 
@@ -60,22 +62,6 @@ def check_compose(machine: Machine) -> None:
         machine.start(name, [program, command], env)
     machine.wait_until_ready(nodes, 7700)
     print(run("linkstead", *[local("bots", word) for word in services["bots"]["command"]]), end="")
-
-
-def render(server: ApiServer, certs: Path) -> list[Object]:
-    """Returns the chart's objects and its certificate Secrets, as the API server has validated them."""
-    helm = DEPLOY / "helm"
-    values = [f"--values={helm / 'example-values.yaml'}", "--set=linkd.quic=true"]
-    objects = server.dry_run_all(
-        run("helm", "template", "prod", helm / "linkstead", "--namespace=game", *values)
-    )
-    pods = pods_of(objects)
-    for name, role in {(pod.name.rpartition("-")[0], pod.role) for pod in pods}:
-        ordinals = [str(pod.ordinal) for pod in pods if pod.name.rpartition("-")[0] == name]
-        secret = run(helm / "issue-certificates.sh", certs, name, role, ordinals[0], ordinals[-1])
-        objects += server.dry_run_all(secret)
-    print(f"kube-apiserver accepts {len(objects)} objects")
-    return objects
 
 
 def bots(certs: Path, addresses: list[str]) -> None:
@@ -143,14 +129,22 @@ def check_chart(machine: Machine) -> None:
     run("linkstead", "cert", "init", "--dir", certs)
     run("linkstead", "cert", "issue", "--dir", certs, "--role=linkd", "--node=clients", "--name=localhost")
     run("linkstead", "ticket", "keygen", "--kid=1", "--dir", certs)
-    with Machine(machine.directory / "kubernetes") as control_plane:
-        server = ApiServer(control_plane)
-        objects = render(server, certs)
-        check_upgrade(control_plane, server)
     tls = {"tls.crt": (certs / "clients.pem").read_text(), "tls.key": (certs / "clients.key").read_text()}
     tickets = {"ticket-1.pub": (certs / "ticket-1.pub").read_text()}
     secrets = {"clients-tls": tls, "ticket-keys": tickets, "database": {"url": database_url("chart")}}
     secrets["control-registry"] = {"url": database_url("control")}
+
+    with Machine(machine.directory / "kubernetes") as control_plane:
+        server = ApiServer(control_plane)
+        objects = server.dry_run_all(render("linkd.quic=true"))
+        objects += issue_certificates(server, certs, pods_of(objects))
+        print(f"kube-apiserver accepts {len(objects)} objects")
+        with Machine(machine.directory / "values") as checks:
+            check_values(checks, server, certs, secrets)
+        with Machine(machine.directory / "project") as project:
+            check_new_project(project, server, certs, secrets)
+        check_upgrade(control_plane, server)
+
     release = Release(machine, objects, secrets)
     for pod in release.pods:
         release.start(pod)

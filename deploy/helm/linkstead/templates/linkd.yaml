@@ -3,7 +3,7 @@
 listen = "{{ include "linkstead.wildcard" .root }}:7710"
 ws_listen = "{{ if .websocketOrigins }}{{ include "linkstead.wildcard" .root }}:7711{{ else }}off{{ end }}"
 provider_listen = "{{ include "linkstead.wildcard" .root }}:7712"
-auth = {{ toJson .auth }}
+auth = {{ .auth | replace "provider" "module" | toJson }}
 insecure_client = {{ .insecureClient }}
 {{- with .websocketOrigins }}
 
@@ -30,7 +30,10 @@ key = "/etc/linkstead/clients/tls.key"
 
 {{- $linkd := .Values.linkd }}
 {{- $secrets := dict }}
-{{- if eq $linkd.auth "ticket" }}{{ $_ := set $secrets "tickets" $linkd.ticketKeysSecret }}{{ end }}
+{{- if eq $linkd.auth "ticket" }}
+{{- if not $linkd.ticketKeys }}{{ fail "tickets cannot be verified; list a key in linkd.ticketKeys, or change linkd.auth" }}{{ end }}
+{{- $_ := set $secrets "tickets" $linkd.ticketKeysSecret }}
+{{- end }}
 {{- if $linkd.tlsSecret }}
 {{- $_ := set $secrets "clients" $linkd.tlsSecret }}
 {{- else if not $linkd.insecureClient }}
