@@ -134,8 +134,10 @@ mongodb() {
         "$target/debug/linkstead-bench" transfer --backend mongodb --workload uniform --accounts 2000 --seconds 1 --json
 }
 
+# `check-config` accepts MongoDB only with its driver.
 deploy_files() {
-    build_programs && tests/scripts/deploy.sh "$target/debug"
+    local selection=(--workspace "${bench_features[@]}")
+    build "${selection[@]}" --bins --examples && tests/scripts/deploy.sh "$target/debug"
 }
 
 # Installations, upgrades from the previous chart and rollbacks with Helm 3 and 4. deploy.sh uses the same Kubernetes.
