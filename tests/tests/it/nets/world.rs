@@ -186,9 +186,14 @@ pub fn provider(layout: &Layout, host: &Host, database: &Server) -> Spec {
     ])
 }
 
-/// Returns the settings with which other providers reach a machine's provider.
-pub fn mesh_settings(host: &Host) -> [String; 2] {
-    [format!("node.host={}", host.address), format!("provider.mesh.listen={}:7740", host.address)]
+/// Returns the settings with which other providers reach a machine's provider. It has no exit watcher, whose report
+/// would overtake the mesh's own detection of a kill.
+pub fn mesh_settings(host: &Host) -> [String; 3] {
+    [
+        format!("node.host={}", host.address),
+        format!("provider.mesh.listen={}:7740", host.address),
+        "provider.exit_watcher.enabled=false".to_owned(),
+    ]
 }
 
 /// Creates certificates with the CLI for `centres` service managers and global caches, a linkd, and these
