@@ -78,7 +78,7 @@ export const CODES = Object.freeze([
   code("NOT_AUTHED", 1, "client", "never", 0, "a game message arrived before login", "send Auth first"),
   code("NO_PROVIDER", 2, "us", "after", 1000, "no provider of this module is reachable now", "retry; if this persists, start a provider"),
   code("PROVIDER_BUSY", 3, "us", "after", 1000, "the provider is overloaded", "retry after a delay"),
-  code("PROVIDER_BROKEN", 4, "peer", "unknown", 0, "the provider that this session was bound to disconnected", "restore any state that it kept in memory, and retry only with a request id"),
+  code("PROVIDER_BROKEN", 4, "peer", "unknown", 0, "the provider disconnected, or lost its records before a commit was durable", "restore any state that it kept in memory, and retry only with a request id"),
   code("FRAME_TOO_LARGE", 100, "client", "never", 0, "a frame announces more bytes than allowed", "send smaller frames or raise linkd.frame_max"),
   code("EMPTY_FRAME", 101, "client", "never", 0, "a frame announces no payload", "send at least the family byte"),
   code("BAD_FRAME", 102, "client", "never", 0, "a payload has a malformed head", "check the client's encoder against docs/reference/wire.md"),

@@ -132,6 +132,7 @@ impl Error {
             Self::NotYet | Self::Conflict { .. } | Self::NoLease => &code::BUSY,
             Self::Storage(error) if is_outage(error) => &code::BUSY,
             Self::Timeout(_) => &code::TIMEOUT,
+            Self::Unknown => &code::PROVIDER_BROKEN,
             Self::Stopping => &code::SHUTTING_DOWN,
             Self::Duplicate { .. } => &code::DUPLICATE_VALUE,
             Self::IndexNotReady { .. } => &code::INDEX_NOT_READY,
@@ -141,7 +142,6 @@ impl Error {
             | Self::ReadOnly { .. }
             | Self::CrossStore { .. }
             | Self::Unfit { .. }
-            | Self::Unknown
             | Self::Storage(_)
             | Self::Schema(_)
             | Self::Panicked(_) => &code::EXCEPTION,

@@ -76,7 +76,7 @@ codes! {
     NOT_AUTHED = 1, Client, Retry::Never, "a game message arrived before login", "send Auth first";
     NO_PROVIDER = 2, Us, LATER, "no provider of this module is reachable now", "retry; if this persists, start a provider";
     PROVIDER_BUSY = 3, Us, LATER, "the provider is overloaded", "retry after a delay";
-    PROVIDER_BROKEN = 4, Peer, Retry::Unknown, "the provider that this session was bound to disconnected", "restore any state that it kept in memory, and retry only with a request id";
+    PROVIDER_BROKEN = 4, Peer, Retry::Unknown, "the provider disconnected, or lost its records before a commit was durable", "restore any state that it kept in memory, and retry only with a request id";
 
     // Closing a client connection.
     FRAME_TOO_LARGE = 100, Client, Retry::Never, "a frame announces more bytes than allowed", "send smaller frames or raise linkd.frame_max";

@@ -19,6 +19,10 @@ mod message {
 
 /// The size limit of an encoded [`Issued`].
 pub const ISSUED_BYTES_MAX: usize = 4_096;
+/// The text of a provider's refusal of Authenticate after a panic. An earlier release sends no text.
+pub const PANICKED: &str = "panicked";
+/// The text of its refusal with BUSY after a commit whose outcome is unknown.
+pub const OUTCOME_UNKNOWN: &str = "unknown";
 
 impl Credential {
     /// Creates a credential whose other fields are empty.

@@ -56,9 +56,9 @@ impl Collector {
     }
 }
 
-/// It includes `EXCEPTION`, the reply to a commit whose outcome is unknown. Only the provider's log distinguishes a panic.
 fn is_outage(error: &Error) -> bool {
-    error.retry() != Retry::Never && !matches!(error, Error::BadReply { .. })
+    let is_bug = matches!(error, Error::BadReply { .. }) || error.code() == Some(&linkstead::code::EXCEPTION);
+    error.retry() != Retry::Never && !is_bug
 }
 
 /// Bots choose at random, and race with each other and with their own requests from before an outage.

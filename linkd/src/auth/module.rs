@@ -52,6 +52,8 @@ pub(super) async fn call(link: Link, proof: Proof, timeout: Duration) -> Outcome
         },
         Err(CallError::Refused(refusal)) => match GameRefusal::decode(&refusal) {
             Some(refusal) => Outcome::RefusedByGame(refusal),
+            None if refusal.text == wire::login::PANICKED => Outcome::Failed(&code::EXCEPTION),
+            None if refusal.text == wire::login::OUTCOME_UNKNOWN => Outcome::Failed(&code::PROVIDER_BROKEN),
             None => Outcome::Failed(client_code(refusal.code)),
         },
         Err(error) => {

@@ -13,11 +13,11 @@ use tokio::sync::Semaphore;
 use wire::code::{self, Code};
 use wire::hello::Refusal;
 use wire::link::message;
-use wire::login::{GameRefusal, ISSUED_BYTES_MAX, Issued, encode_authenticated};
+use wire::login::{GameRefusal, ISSUED_BYTES_MAX, Issued, OUTCOME_UNKNOWN, PANICKED, encode_authenticated};
 use wire::node::Frame;
 
 use super::state::Gateways;
-use crate::shared::error::{Error, Result, is_unknown_commit};
+use crate::shared::error::{Error, Result};
 use crate::shared::game_codes::{AllCodes, GameCodes};
 
 /// Limit on concurrent authentications; further requests get BUSY.
@@ -75,7 +75,7 @@ impl Login {
 /// The gateway waits for `linkd.auth_call_timeout` (5 s by default). It never retries a login, because a
 /// credential may be single-use. An [`Error::Game`] reaches the client as `AUTH_REFUSED`; an [`Issuer`] can pass
 /// it on. The code of an [`Error::Framework`] is passed on if the client is at fault. After a temporary failure of
-/// the cluster, the client receives `BUSY` and retries.
+/// the cluster, the client receives `BUSY` and retries. After a panic, it receives `EXCEPTION`.
 ///
 /// ```
 /// use linkstead::authentication::{AuthRequest, Authenticator};
@@ -228,7 +228,7 @@ pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<
             }
             Ok(Err(_)) => {
                 tracing::error!("the authenticator panicked");
-                Error::framework(&code::EXCEPTION, "")
+                tables::Error::Panicked(String::new()).into()
             }
             Err(_) => {
                 running.abort();
@@ -256,17 +256,26 @@ fn read(body: &[u8]) -> Option<AuthRequest> {
 
 /// Omits the error's text, which may reveal something about the credential.
 fn refusal(error: &Error, errors: Option<&ErrorModule>) -> Refusal {
-    let code = match (error, errors) {
+    let (code, text) = match (error, errors) {
         (Error::Game { code, .. }, Some(ErrorModule { id, codes, all })) => {
             let (result, name) = all.resolve(*id, codes, error);
             return GameRefusal::encode(ModuleId((result >> 32) as i32), *code, name.unwrap_or_default());
         }
-        // A gateway turns every other server-side code into AUTH_REFUSED, after which a client gives up.
-        (Error::Framework { code, text }, _) if is_temporary(code) || is_unknown_commit(text) => &code::BUSY,
-        (Error::Framework { code, .. }, _) => *code,
-        (Error::Game { .. } | Error::Start(_), _) => &code::AUTH_REFUSED,
+        // A gateway turns every server-side code but BUSY into AUTH_REFUSED, unless it knows the text.
+        (Error::Framework { code, .. }, _) if **code == code::PROVIDER_BROKEN => {
+            (&code::BUSY, OUTCOME_UNKNOWN)
+        }
+        (Error::Framework { code, .. }, _) if is_temporary(code) => (&code::BUSY, ""),
+        (Error::Framework { text, .. }, _) if is_panic(text) => (&code::EXCEPTION, PANICKED),
+        (Error::Framework { code, .. }, _) => (*code, ""),
+        (Error::Game { .. } | Error::Start(_), _) => (&code::AUTH_REFUSED, ""),
     };
-    Refusal { code: code.number, ..Refusal::default() }
+    Refusal { code: code.number, text: text.to_owned(), ..Refusal::default() }
+}
+
+/// Other errors with the code EXCEPTION may come from a malformed credential, such as a text that `?` has converted.
+fn is_panic(text: &str) -> bool {
+    text.starts_with(&tables::Error::Panicked(String::new()).to_string())
 }
 
 fn is_temporary(code: &Code) -> bool {

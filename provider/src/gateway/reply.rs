@@ -18,7 +18,7 @@ use super::job::Work;
 use super::send::{self, Body};
 use super::session::Session;
 use crate::shared::descriptor::Protocol;
-use crate::shared::error::{Error, Result};
+use crate::shared::error::{Error, Result, is_unknown_commit};
 use crate::shared::game_codes::GameCodes;
 use crate::shared::metrics::{Drop, HandlerIndex};
 
@@ -92,12 +92,13 @@ impl Answer {
             Ok(body) => self.send(conn, sid, 0, Body::Encoded(&body)),
             Err(error) => {
                 let _scope = conn.scope(sid).enter();
-                // The client is referred to this log.
+                let code = error.code();
                 tracing::warn!(
                     protocol = conn.protocol_name(self),
-                    "handler failed: {error}; replying EXCEPTION"
+                    "handler failed: {error}; replying {}",
+                    code.name
                 );
-                self.send(conn, sid, code::EXCEPTION.result(), Body::Refusal)
+                self.send(conn, sid, code.result(), Body::Refusal)
             }
         }
     }
@@ -164,8 +165,8 @@ fn log_failure(protocol: &Protocol, name: Option<&str>, error: &Error) {
 
     match error {
         // The client is referred to this log.
-        Error::Framework { code, text } if code.number == code::EXCEPTION.number => {
-            tracing::warn!(protocol = protocol.name, "handler failed: {text}; replying EXCEPTION");
+        Error::Framework { code, text } if **code == code::EXCEPTION || is_unknown_commit(text) => {
+            tracing::warn!(protocol = protocol.name, "handler failed: {text}; replying {}", code.name);
         }
         _ => tracing::debug!(protocol = protocol.name, code = name, %error, "refused"),
     }

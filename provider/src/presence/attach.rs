@@ -318,8 +318,8 @@ fn refusal(to: &Attachment, request: &Request, error: &Error) -> Refusal {
     if code.number == code::RESUME_REFUSED.number {
         count("resume_refused");
         tracing::info!(%account, %link, %error, "refused a resume");
-    } else if code.number == code::EXCEPTION.number {
-        tracing::warn!(%account, %link, %error, "failed to attach a connection; replying EXCEPTION");
+    } else if [code::EXCEPTION, code::PROVIDER_BROKEN].contains(code) {
+        tracing::warn!(%account, %link, %error, "failed to attach a connection; replying {}", code.name);
     } else {
         tracing::debug!(%account, %link, %error, "refused to attach a connection");
     }

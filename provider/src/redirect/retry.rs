@@ -94,8 +94,9 @@ impl RetryState {
 
 /// After a broken connection a rejection leaves the outcome unknown, unless it comes from the method itself.
 fn unknown(failed: CallError) -> CallError {
+    let of_method = [code::EXCEPTION.number, code::PROVIDER_BROKEN.number];
     match failed {
-        CallError::Refused(refusal) if refusal.game == 0 && refusal.code != code::EXCEPTION.number => {
+        CallError::Refused(refusal) if refusal.game == 0 && !of_method.contains(&refusal.code) => {
             CallError::Broken
         }
         other => other,
@@ -154,7 +155,9 @@ mod tests {
         assert!(again(&mut tries, CallError::Broken));
         let next = |failed| RetryState { broke: true, ..RetryState::new(true) }.failed(Mono(0), LEFT, failed);
         assert_eq!(next(refused(&code::BUSY)), Next::Told(CallError::Broken));
-        assert_eq!(next(refused(&code::EXCEPTION)), Next::Told(refused(&code::EXCEPTION)));
+        for code in [&code::EXCEPTION, &code::PROVIDER_BROKEN] {
+            assert_eq!(next(refused(code)), Next::Told(refused(code)));
+        }
         assert_eq!(next(CallError::Timeout), Next::Told(CallError::Timeout));
     }
 

@@ -62,9 +62,11 @@ impl From<node::config::Problem> for Error {
     }
 }
 
-/// The client receives `EXCEPTION`, because a direct write to the storage may have been applied.
+/// In an outage the client receives `PROVIDER_BROKEN`, because a direct write to the storage may have been applied.
 impl From<tables::BackendError> for Error {
     fn from(error: tables::BackendError) -> Self {
-        Self::framework(&code::EXCEPTION, error.to_string())
+        let error = tables::Error::from(error);
+        let code = if *error.code() == code::BUSY { &code::PROVIDER_BROKEN } else { &code::EXCEPTION };
+        Self::framework(code, error.to_string())
     }
 }

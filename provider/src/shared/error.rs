@@ -128,7 +128,7 @@ fn description(code: &GameCode) -> String {
     if code.text.is_empty() { code.name.to_owned() } else { format!("{}: {}", code.name, code.text) }
 }
 
-/// Returns whether this is the text of a commit that may be durable. Its code is shared with definite failures.
+/// Returns whether this is the text of a commit that may be durable.
 pub(crate) fn is_unknown_commit(text: &str) -> bool {
     text == tables::Error::Unknown.to_string()
 }

@@ -379,7 +379,11 @@ fn given_up(cx: &Cx, attempt: &mut Attempt, error: tables::Error) -> Run {
         _ => {}
     }
 
-    Run::Failed(attempt.explain(error))
+    Run::Failed(match attempt.explain(error) {
+        // Nothing was committed, whereas a caller takes TIMEOUT for an unknown outcome.
+        Error::Framework { code, text } if *code == code::TIMEOUT => Error::framework(&code::BUSY, text),
+        error => error,
+    })
 }
 
 type Panic = Box<dyn std::any::Any + Send>;

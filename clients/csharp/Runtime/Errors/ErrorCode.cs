@@ -19,7 +19,7 @@ namespace Linkstead
         NoProvider = 2,
         /// <summary>the provider is overloaded; retry after a delay</summary>
         ProviderBusy = 3,
-        /// <summary>the provider that this session was bound to disconnected; restore any state that it kept in memory, and retry only with a request id</summary>
+        /// <summary>the provider disconnected, or lost its records before a commit was durable; restore any state that it kept in memory, and retry only with a request id</summary>
         ProviderBroken = 4,
         /// <summary>a frame announces more bytes than allowed; send smaller frames or raise linkd.frame_max</summary>
         FrameTooLarge = 100,
@@ -199,7 +199,7 @@ namespace Linkstead
             new(ErrorCode.NotAuthed, "NOT_AUTHED", Retry.Never, 0, "a game message arrived before login; send Auth first"),
             new(ErrorCode.NoProvider, "NO_PROVIDER", Retry.After, 1000, "no provider of this module is reachable now; retry; if this persists, start a provider"),
             new(ErrorCode.ProviderBusy, "PROVIDER_BUSY", Retry.After, 1000, "the provider is overloaded; retry after a delay"),
-            new(ErrorCode.ProviderBroken, "PROVIDER_BROKEN", Retry.Unknown, 0, "the provider that this session was bound to disconnected; restore any state that it kept in memory, and retry only with a request id"),
+            new(ErrorCode.ProviderBroken, "PROVIDER_BROKEN", Retry.Unknown, 0, "the provider disconnected, or lost its records before a commit was durable; restore any state that it kept in memory, and retry only with a request id"),
             new(ErrorCode.FrameTooLarge, "FRAME_TOO_LARGE", Retry.Never, 0, "a frame announces more bytes than allowed; send smaller frames or raise linkd.frame_max"),
             new(ErrorCode.EmptyFrame, "EMPTY_FRAME", Retry.Never, 0, "a frame announces no payload; send at least the family byte"),
             new(ErrorCode.BadFrame, "BAD_FRAME", Retry.Never, 0, "a payload has a malformed head; check the client's encoder against docs/reference/wire.md"),

@@ -40,6 +40,9 @@ impl Issuer for Door {
             "guest" => Ok(login.with_issued(Issued::new(account))),
             "oversized" => Ok(login.with_issued(Issued::new("x".repeat(4_096)))),
             "outage" => Err(Error::framework(&code::UNAVAILABLE, "the storage is down")),
+            "malformed" => Err("not a number".to_owned().into()),
+            "unknown" => Err(tables::Error::Unknown.into()),
+            "bug" => panic!("as the test wants it"),
             _ => Err(Error::detailed(&DoorError::Locked, "the key is under the mat")),
         }
     }
@@ -68,6 +71,15 @@ async fn error_module_passes_the_games_code_on() -> testing::Result {
     );
     assert_eq!(refusal(&cluster, "outage").await.code(), Some(&code::BUSY));
     assert_eq!(refusal(&cluster, "oversized").await.code(), Some(&code::AUTH_REFUSED));
+    Ok(())
+}
+
+#[simulated]
+async fn panic_and_unknown_commit_are_no_wrong_credential() -> testing::Result {
+    let cluster = cluster(None).start().await?;
+    assert_eq!(refusal(&cluster, "bug").await.code(), Some(&code::EXCEPTION));
+    assert_eq!(refusal(&cluster, "unknown").await.code(), Some(&code::PROVIDER_BROKEN));
+    assert_eq!(refusal(&cluster, "malformed").await.code(), Some(&code::AUTH_REFUSED));
     Ok(())
 }
 

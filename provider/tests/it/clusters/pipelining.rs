@@ -227,7 +227,7 @@ async fn encoded_and_resumed_replies_keep_their_order() -> testing::Result {
 async fn unwritten_commit_times_out_without_its_pushes() -> testing::Result {
     let game = Game::start(|game| game).await?;
     let error = game.ann.request(Steps::SAVE, step(1)).await.unwrap_err();
-    assert_eq!(error.code(), Some(&code::EXCEPTION));
+    assert_eq!(error.code(), Some(&code::PROVIDER_BROKEN));
     game.cluster.resume_database();
     assert_eq!(game.ann.request(Steps::SAVE, step(2)).await?.gold, 3);
     game.expect_steps(&[2]).await

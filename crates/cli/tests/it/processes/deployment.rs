@@ -131,9 +131,8 @@ pub async fn open_with_retry(client: &Client) -> bool {
     Poll::every_ms(50).until("the account opens", open).await.fresh
 }
 
-/// A storage outage is reported as EXCEPTION.
 pub fn is_temporary(error: &Error) -> bool {
-    error.retry() != Retry::Never || error.to_string().contains("EXCEPTION")
+    error.retry() != Retry::Never && !error.to_string().contains("EXCEPTION")
 }
 
 /// Returns the time limit for progress after a fault of MongoDB.
