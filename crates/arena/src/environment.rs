@@ -70,7 +70,7 @@ pub enum Condition {
     Serving,
     /// It has no gateway, so it hands its matches to a host that has one.
     Unreachable,
-    /// It cannot use its records, so it can resume a match but not start one.
+    /// It cannot use its records or is cut off from other nodes, so it can resume a match but starts none.
     WithoutRecords,
     /// It finishes its matches and takes no others.
     Draining,
@@ -128,7 +128,7 @@ pub trait Environment: Send + Sync {
     /// Returns the provider's current condition.
     fn condition(&self) -> Condition;
 
-    /// Returns whether the provider has lacked its records for a while, during which another provider had them.
+    /// Returns whether the provider has been unable to serve for a while, during which another provider could.
     fn is_replaced(&self) -> bool {
         false
     }
@@ -151,6 +151,11 @@ pub trait Environment: Send + Sync {
 
     /// Undoes [`bind`](Self::bind) for the connections that are still routed here.
     fn unbind(&self, connections: Vec<Connection>) -> Pending<'_, ()>;
+
+    /// The same for all connections. Returns whether it has succeeded.
+    fn unbind_all(&self) -> Pending<'_, bool> {
+        Box::pin(async { true })
+    }
 
     /// Returns those of the connections that have ended, or whose gateway is unreachable.
     fn absent(&self, _connections: Vec<Connection>) -> Pending<'_, Vec<Connection>> {

@@ -72,8 +72,10 @@ pub fn find_providers<'a>(
     })
 }
 
-/// Returns whether the provider with this status is running and has its records. A command prefers such a provider,
+/// Returns whether the provider with this status is running, has its records and is not cut off. A command prefers such a provider,
 /// and still tries the others, whose errors give the cause of an outage.
 pub fn can_serve(status: &Value) -> bool {
-    status["records"]["unavailable"].is_null() && status["lifecycle"]["state"] == "running"
+    status["records"]["unavailable"].is_null()
+        && status["obstacle"].is_null()
+        && status["lifecycle"]["state"] == "running"
 }

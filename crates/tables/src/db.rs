@@ -382,6 +382,12 @@ impl Db {
         self.shared.embedded.is_none() && self.shared.cache.abandon_unacknowledged()
     }
 
+    /// While this is set, a transaction fails at once if it lacks a record. A provider without its storage would
+    /// otherwise keep taking records from healthy ones.
+    pub fn refuse_acquires(&self, refuses: bool) {
+        self.shared.cache.refuses_acquires.store(refuses, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// Rejects new transactions, flushes all commits and releases all records.
     pub async fn stop(&self) {
         self.shared.outboxes.close().await;

@@ -72,6 +72,12 @@ fn transaction(
 ) -> Reply {
     Box::pin(async move {
         validate(&arguments)?;
+        // The control plane then asks another provider.
+        if cx.gateways().is_replaced.load(std::sync::atomic::Ordering::Relaxed)
+            && let Some(cause) = &*cx.gateways().records_unavailable.borrow()
+        {
+            return Err(failure(&Error::framework(&code::BUSY, cause), codes, true));
+        }
 
         let durability = if spec.risk == Risk::Read { Durability::Memory } else { Durability::Sync };
         let options = RunOptions::new(spec.id, durability);

@@ -253,7 +253,7 @@ impl Conn {
         };
 
         // The borrow orders concurrent reports, so that the last one has the current state.
-        let unavailable = self.gateways.records_unavailable.borrow();
+        let unavailable = self.gateways.obstacle.borrow();
         let options =
             message::LoadOptions { records_unavailable: unavailable.is_some(), sheds_requests: true };
         let _ = self.link.notice(link::LOAD, &[], &[load.encode_to_vec(), options.encode_to_vec()].concat());

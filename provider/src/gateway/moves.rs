@@ -126,9 +126,7 @@ impl Conn {
         let sid = LinkSid(link_sid);
         let released = Released { conn: Arc::downgrade(self), sid };
         let session = self.session(sid).ok();
-        if let Some(session) =
-            session.clone().filter(|_| self.gateways.records_unavailable.borrow().is_some())
-        {
+        if let Some(session) = session.clone().filter(|_| self.gateways.obstacle.borrow().is_some()) {
             self.pool().spawn(give_up_running(Arc::downgrade(&session)));
         }
         if close {
@@ -142,7 +140,7 @@ impl Conn {
                 drop(released);
             });
         }
-        if self.gateways.records_unavailable.borrow().is_some() && !self.gateways.is_leaving() {
+        if self.gateways.obstacle.borrow().is_some() && !self.gateways.is_leaving() {
             self.pool().spawn(self.clone().give_up_queue(sid));
         }
         Ok(())
@@ -151,7 +149,7 @@ impl Conn {
     /// Refuses the queued requests of a session that waits to leave, since each would take its full time limit.
     async fn give_up_queue(self: Arc<Self>, sid: LinkSid) {
         tokio::time::sleep(RECOVERY_WAIT).await;
-        if self.gateways.records_unavailable.borrow().is_some() {
+        if self.gateways.obstacle.borrow().is_some() {
             let mut actions = Vec::new();
             self.sessions().refuse_waiting(sid, &mut actions);
             self.report_in_flight();
@@ -164,7 +162,7 @@ impl Conn {
 async fn give_up_running(session: Weak<Session>) {
     tokio::time::sleep(COMMIT_WAIT).await;
     if let Some(session) = session.upgrade()
-        && session.conn.gateways.records_unavailable.borrow().is_some()
+        && session.conn.gateways.obstacle.borrow().is_some()
     {
         session.give_ups.fetch_add(1, Ordering::SeqCst);
     }

@@ -40,9 +40,11 @@ pub(crate) struct Gateways {
     pub superseded: CancellationToken,
     /// The last load report.
     pub report: watch::Sender<Report>,
-    /// Why this provider cannot use its records. Linkds then prefer other providers.
+    /// Why this provider cannot use its records.
     pub records_unavailable: watch::Sender<Option<String>>,
-    /// Its records have been unavailable for a while beside a healthy provider, so it gives up its work.
+    /// Why it cannot serve: its records, or a cut in the network. Linkds then prefer other providers.
+    pub obstacle: watch::Sender<Option<String>>,
+    /// It has been unable to serve for a while beside a healthy provider, so it gives up its work.
     pub is_replaced: AtomicBool,
     /// Counts connections that became ready or ended, and changes of `records_unavailable`.
     pub changed: watch::Sender<u64>,
@@ -64,6 +66,7 @@ impl Gateways {
             superseded: CancellationToken::new(),
             report: watch::Sender::default(),
             records_unavailable: watch::Sender::default(),
+            obstacle: watch::Sender::default(),
             is_replaced: AtomicBool::new(false),
             changed: watch::Sender::default(),
             common,

@@ -27,7 +27,7 @@ const EXTRA_SERVER: &str = "server_id";
 /// Metadata key for a module's name, which `topology` shows.
 const EXTRA_MODULE: &str = "module";
 
-/// Metadata key of a provider that cannot use its records.
+/// Metadata key of a provider that cannot serve.
 pub(super) const EXTRA_UNAVAILABLE: &str = "records_unavailable";
 
 /// One service per module: prefix and module id.
@@ -73,9 +73,9 @@ pub(crate) fn follow_members(redirects: &Arc<Redirects>, module: &'static Descri
     });
 }
 
-/// Returns the providers that cannot use their records. This provider's own state is also taken from the list, so
+/// Returns the providers that cannot serve. This provider's own state is also taken from the list, so
 /// that all providers compute the same owners.
-pub(super) fn unavailable(services: &Services) -> BTreeSet<NodeId> {
+fn unavailable(services: &Services) -> BTreeSet<NodeId> {
     let flagged = services.values().filter(|instance| instance.service.extra.contains_key(EXTRA_UNAVAILABLE));
     flagged.map(|instance| instance.node.clone()).collect()
 }

@@ -318,6 +318,7 @@ impl Status {
             "in_flight": parts.gateways.in_flight(),
             "overload": parts.common.gauge.pressure() as u8,
             "disabled": parts.gateways.is_disabled(),
+            "obstacle": *parts.gateways.obstacle.borrow(),
             "drain": super::leave::status(parts),
             "matches": parts.matches.status(false),
             "lifecycle": node::ops::lifecycle_json(statistics),

@@ -76,7 +76,7 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
     let measuring = spawn_loop("the load report", measure(parts.clone(), service_manager.clone()));
     let leaving = spawn_loop("the drain", leave::watch(parts.clone(), services.clone(), shutdown.clone()));
     // Ends when the shutdown begins.
-    spawn_loop("the health check of the records", health::watch(parts.clone(), services, shutdown.clone()));
+    spawn_loop("the health check", health::watch(parts.clone(), services, shutdown.clone()));
     let hurrying = node::task::spawn_local(hurry(shutdown.clone(), cancel));
     let ending = node::task::spawn_local(stop_when_superseded(
         parts.gateways.clone(),

@@ -31,7 +31,7 @@ const CANDIDATES_MAX: usize = 3;
 /// How long a match is not offered again to a host that has failed its trial, because each trial pauses the match.
 const TRIAL_BACKOFF: Duration = Duration::from_secs(30);
 
-/// Hands the matches over while the provider is leaving, or lacks its records beside a healthy host.
+/// Hands the matches over while the provider is leaving, or cannot serve beside a healthy host.
 pub(super) async fn drain(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -93,7 +93,7 @@ impl Shared {
             self.membership.lock().responsive(Instant::now()).filter(is_other).cloned().collect();
         // Two hosts without records would pass the match back and forth.
         if wanted.is_empty() && self.condition() == Condition::WithoutRecords {
-            hosts.retain(HostRecord::is_healthy);
+            hosts.retain(HostRecord::can_substitute);
         }
         if !hosts.is_empty() {
             let head = self.store.head(id).await?.ok_or(Refusal::Ended)?.head;
@@ -132,7 +132,8 @@ impl Shared {
             }
         }
         // The mesh is cut too. The others find the match in the storage, and claim it only if they can restore it.
-        if has_unreachable && wanted.is_empty() && self.condition() == Condition::Unreachable {
+        let must_leave = self.condition() == Condition::Unreachable || self.must_pass_on();
+        if has_unreachable && wanted.is_empty() && must_leave {
             return inbox.hand_over(String::new()).await;
         }
         Err(refusal)

@@ -5,12 +5,12 @@ pub(crate) mod congestion;
 mod handover;
 mod matchmaker;
 mod operator;
+mod replaced;
 mod requests;
 mod takeover;
 mod unreachable;
 mod upkeep;
 mod waking;
-mod without_storage;
 mod zones;
 
 use std::sync::Arc;
@@ -78,7 +78,7 @@ impl Host {
         shared.spawn_restarting("the takeover of matches", takeover::watch);
         shared.spawn_restarting("the handover of matches", handover::drain);
         shared.spawn(unreachable::watch(shared.clone()));
-        shared.spawn(without_storage::watch(shared.clone()));
+        shared.spawn(replaced::watch(shared.clone()));
         if shared.game.is_zone() {
             shared.stats.register_zones();
             shared.spawn_restarting("the loading of due zones", zones::waking::watch);

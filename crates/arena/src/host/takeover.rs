@@ -41,7 +41,7 @@ pub(super) async fn watch(shared: Arc<Shared>) {
             let membership = shared.membership.lock();
             (membership.alive_ids(), !membership.dead().is_empty())
         };
-        // A host without gateways may lack the mesh too, and then releases its matches without a call.
+        // A host that is cut off may lack the mesh, and then releases its matches without a call.
         let stranded: u32 =
             shared.membership.lock().alive().filter(|host| host.cut_off).map(|host| host.matches).sum();
         if std::mem::replace(&mut known_stranded, stranded) != stranded {
@@ -114,7 +114,7 @@ async fn scan(shared: &Arc<Shared>, orphans: &mut Orphans) -> Result<bool, Backe
         let age = now - *orphans.entry(key).or_insert(before.get(&key).copied().unwrap_or(now));
         let needs_simulation = !stored.head.ended && unrecoverable(&stored).is_none();
         let is_better =
-            |host: &HostRecord| host.is_healthy() && (!needs_simulation || can_run(host, &stored.head));
+            |host: &HostRecord| host.can_substitute() && (!needs_simulation || can_run(host, &stored.head));
         // This host would only have to pass it on.
         if shared.env.is_replaced() && hosts.iter().any(is_better) {
             continue;

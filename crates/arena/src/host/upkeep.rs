@@ -12,6 +12,7 @@ use crate::allocation::request::AllocationState;
 use crate::config::duration;
 use crate::error::Error;
 use crate::running::{self, Beginning};
+use crate::storage::records::HostRecord;
 
 /// The shortest time between two reads of the reservations, and the retry interval of a start or a cancellation.
 const RESERVATIONS_INTERVAL: Duration = Duration::from_millis(25);
@@ -73,15 +74,15 @@ pub(super) async fn clean_up(shared: Arc<Shared>) {
     }
 }
 
-/// Releases the reservations of matches whose host died before Ready.
+/// Releases the reservations of matches whose host died or was replaced before Ready.
 async fn fail_lost_starts(shared: &Shared) -> Result<(), Error> {
     let allocator = &shared.allocator;
     let reserved = allocator.tables.reservations.scan_prefix(&(allocator.module,), None, HOSTS_MAX).await?;
     shared.scan_hosts().await?;
-    let alive = shared.membership.lock().alive_ids();
-    for ((_, node), reserved) in
-        reserved.iter().filter(|((_, node), _)| alive.iter().all(|host| host.0 != *node))
-    {
+    let can_start = |host: &&HostRecord| !(host.cut_off && host.slow);
+    let able: Vec<_> = shared.membership.lock().alive().filter(can_start).map(|it| it.node.clone()).collect();
+
+    for ((_, node), reserved) in reserved.iter().filter(|((_, node), _)| !able.contains(node)) {
         for reservation in reserved.matches.iter().filter(|it| it.state == AllocationState::Allocated as u32)
         {
             let id = reservation.match_id;

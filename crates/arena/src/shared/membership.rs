@@ -58,6 +58,11 @@ impl HostRecord {
         self.available && !self.slow
     }
 
+    /// Returns whether it can take the work of a host that has been replaced.
+    pub fn can_substitute(&self) -> bool {
+        self.is_healthy() && !self.cut_off
+    }
+
     pub fn has_build(&self, build: &str, content: u64) -> bool {
         self.build == build && self.content == content
     }
@@ -197,7 +202,7 @@ impl Shared {
             available: matches!(condition, Condition::Serving | Condition::WithoutRecords),
             slow: is_late || condition == Condition::WithoutRecords,
             stopped: false,
-            cut_off: condition == Condition::Unreachable,
+            cut_off: condition == Condition::Unreachable || self.env.is_replaced(),
             continues: self.game.continues.iter().map(ToString::to_string).collect(),
             uptimes: uptimes.unwrap_or_default(),
         }

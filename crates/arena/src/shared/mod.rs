@@ -198,13 +198,30 @@ impl Shared {
     }
 
     pub fn condition(&self) -> Condition {
-        if self.is_suspended() { Condition::Draining } else { self.env.condition() }
+        let has_substitute = || {
+            let membership = self.membership.lock();
+            membership.responsive(Instant::now()).any(|host| self.is_like(host) && host.can_substitute())
+        };
+        match self.env.condition() {
+            _ if self.is_suspended() => Condition::Draining,
+            // It has its records, so it serves as long as no other host can.
+            Condition::Serving if self.env.is_replaced() && has_substitute() => Condition::WithoutRecords,
+            condition => condition,
+        }
     }
 
-    /// Returns whether this host has its storage but not its records, and a healthy host can take its work.
+    /// Returns whether this is another host of the same build and region.
+    pub fn is_like(&self, host: &HostRecord) -> bool {
+        host.node != self.node.as_str()
+            && host.region == self.region
+            && host.has_build(self.game.build, self.content)
+    }
+
+    /// Returns whether this host has its storage but cannot serve, and a healthy host can take its work.
     pub fn must_pass_on(&self) -> bool {
         self.env.is_replaced()
-            && self.membership.lock().responsive(Instant::now()).any(HostRecord::is_healthy)
+            && self.condition() != Condition::Serving
+            && self.membership.lock().responsive(Instant::now()).any(HostRecord::can_substitute)
     }
 
     pub fn inbox(&self, id: u64) -> Option<Arc<Inbox>> {

@@ -314,7 +314,7 @@ pub(crate) struct HostRecord {
     /// It has ended, so its lease does not need to expire.
     #[prost(bool, tag = "11")]
     pub stopped: bool,
-    /// It has no gateway, and may release its matches.
+    /// It has no gateway or has been replaced, and may release its matches.
     #[prost(bool, tag = "12")]
     pub cut_off: bool,
     /// The other builds whose matches it migrates.

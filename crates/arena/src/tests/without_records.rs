@@ -42,7 +42,7 @@ fn match_moves_only_to_a_healthy_host() {
     });
 }
 
-/// While no other provider has the storage, the input waits and the match stays.
+/// While its provider is not replaced, or it is the only host, the input waits and the match stays.
 #[test]
 fn replaced_host_without_storage_fails_its_inputs() {
     paused(async {
@@ -52,8 +52,19 @@ fn replaced_host_without_storage_fails_its_inputs() {
         let mut ann = world.player(&a, "ann", id).await;
         assert_eq!(play(&world, &mut ann, 1, SHOOT).await, Some(Ok(8)));
 
-        let _outage = world.pause("a").await;
+        let outage = world.pause("a").await;
+        lose_records(&world, "a");
         let mut input = Box::pin(a.input(&ann.connection, ann.input(2, SHOOT)));
+        assert!(timeout(LONG, &mut input).await.is_err());
+        world.network.conditions.lock().clear();
+        world.network.replaced.lock().clear();
+        drop(outage);
+        timeout(LONG, input).await.unwrap().unwrap();
+
+        world.start("b");
+        eventually(async || (a.placeable() == 2).then_some(())).await;
+        let _outage = world.pause("a").await;
+        let mut input = Box::pin(a.input(&ann.connection, ann.input(3, SHOOT)));
         assert!(timeout(LONG, &mut input).await.is_err());
 
         lose_records(&world, "a");
@@ -77,5 +88,19 @@ fn healthy_host_settles_an_ended_match() {
         world.start("b");
         lose_records(&world, "a");
         eventually(async || (world.rewards(id).await.1 == 1).then_some(())).await;
+    });
+}
+
+/// Its provider is cut off from the others, but has its records.
+#[test]
+fn cut_off_host_serves_until_another_one_can() {
+    paused(async {
+        let world = World::new(|_| {});
+        world.network.replaced.lock().push("a".to_owned());
+        let a = world.start("a");
+        let id = running(&world, &request("r", 9)).await;
+
+        world.start("b");
+        eventually(async || (owner(&a, id).await == ("b".to_owned(), 2)).then_some(())).await;
     });
 }

@@ -112,6 +112,8 @@ pub struct Cache {
     pub(crate) scans: Semaphore,
     storage: &'static str,
     stopping: AtomicBool,
+    /// See [`Db::refuse_acquires`](crate::Db::refuse_acquires).
+    pub(crate) refuses_acquires: AtomicBool,
 }
 
 impl std::fmt::Debug for Cache {
@@ -158,6 +160,7 @@ impl Cache {
             scans: Semaphore::new(SCANS_MAX),
             storage,
             stopping: AtomicBool::new(false),
+            refuses_acquires: AtomicBool::new(false),
         }
     }
 

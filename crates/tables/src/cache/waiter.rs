@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use storage::{BackendError, FailureKind};
+
 use super::Cache;
 pub use crate::cell::Waiter;
 use crate::cell::permit::Event;
@@ -31,6 +33,10 @@ impl Cache {
     fn want_one(&self, cell: &mut CellRef, mode: Mode, waiter: &Arc<Waiter>) {
         loop {
             let mut locked = cell.locked();
+            if self.refuses_acquires.load(Ordering::Relaxed) && locked.permit.usable() < mode {
+                let text = "this provider cannot use its records, and leaves them to the others".to_owned();
+                return waiter.fail(BackendError::Database { trouble: FailureKind::Away, text }.into());
+            }
             if !locked.gone {
                 locked.waiters.push(waiter.clone());
                 let request = self.requests.fetch_add(1, Ordering::Relaxed);

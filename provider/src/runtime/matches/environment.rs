@@ -119,6 +119,15 @@ impl Environment for ProviderEnvironment {
         })
     }
 
+    fn unbind_all(&self) -> Pending<'_, bool> {
+        Box::pin(async move {
+            let conns = self.links.0.conns.all();
+            let sessions = conns.iter().flat_map(|conn| conn.sessions().states());
+            let links: Vec<_> = sessions.map(|session| session.link()).collect();
+            bind::unbind(&self.links.0, self.module, &links).await.is_ok()
+        })
+    }
+
     fn absent(&self, connections: Vec<Connection>) -> Pending<'_, Vec<Connection>> {
         Box::pin(async move {
             let links: Vec<_> = connections.iter().map(link).collect();

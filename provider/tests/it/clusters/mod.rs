@@ -15,6 +15,7 @@ mod indexes;
 mod large;
 mod login_queue;
 mod matches;
+mod outages;
 mod pairs;
 mod personal_data;
 mod pipelining;

@@ -1,0 +1,105 @@
+//! Publishes whether the provider can serve: to linkds, to other providers and to its own match hosts.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `standing` | decides whether it serves, and whether it gives up its work |
+//! | `cuts` | selects the providers that give way when a part of the network is cut |
+//! | `peers` | observes the other providers and the gateways, and lists this provider's state |
+
+mod cuts;
+mod peers;
+mod standing;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use node::{Service, Shutdown};
+
+use super::parts::Parts;
+use crate::gateway::state::Gateways;
+use peers::Peers;
+use standing::Standing;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Follows the provider's state, and stops it if its storage is a diverged copy. `services` are its entries at the
+/// service manager.
+pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: Shutdown) {
+    let Some(records) = parts.records.get() else { return };
+    let gateways = &parts.gateways;
+    let mut peers = Peers::new(parts.clone(), services, records.is_shared());
+    let mut standing = Standing::default();
+    let (mut has_abandoned, mut has_served) = (false, false);
+    let mut diverged = std::pin::pin!(records.diverged());
+
+    while !gateways.stopping.load(Ordering::SeqCst) {
+        let now = parts.common.clock.now();
+        let cause = records.unavailable();
+        let verdict = standing.step(now, cause.as_deref(), peers.observe(now));
+
+        publish_records(gateways, cause.clone());
+        if publish_obstacle(gateways, verdict.obstacle.clone()) {
+            match (&cause, &verdict.obstacle) {
+                (Some(cause), _) => {
+                    tracing::warn!(%cause, "records are unavailable; linkds prefer other providers")
+                }
+                (None, Some(cause)) => {
+                    tracing::warn!(%cause, "this provider is cut off; passing its work to the others")
+                }
+                (None, None) if has_served => {
+                    tracing::info!("records are available again; this provider serves")
+                }
+                (None, None) => {}
+            }
+        }
+        has_served |= verdict.obstacle.is_none();
+        peers.list(verdict.listed);
+        gateways.is_replaced.store(verdict.is_replaced, Ordering::Relaxed);
+
+        records.db().refuse_acquires(verdict.frees_records);
+        has_abandoned &= cause.is_some();
+        if verdict.frees_records && !has_abandoned && records.db().abandon_unacknowledged() {
+            has_abandoned = true;
+            tracing::warn!(
+                "dropped unacknowledged commits, so that healthy providers can acquire their records"
+            );
+        }
+
+        if let Ok(error) = tokio::time::timeout(POLL_INTERVAL, &mut diverged).await {
+            tracing::error!(%error, "failed to join the cluster's storage; stopping");
+            // Set only here.
+            let _ = parts.fatal.set(error);
+            return shutdown.hurry();
+        }
+    }
+    // The hooks of the stop may need records.
+    records.db().refuse_acquires(false);
+}
+
+/// Publishes the state of the records before the provider is advertised.
+pub(super) fn publish(parts: &Parts, cause: Option<String>) {
+    publish_records(&parts.gateways, cause.clone());
+    publish_obstacle(&parts.gateways, cause);
+}
+
+fn publish_records(gateways: &Gateways, cause: Option<String>) {
+    if *gateways.records_unavailable.borrow() != cause {
+        gateways.records_unavailable.send_replace(cause);
+        gateways.connections_changed();
+    }
+}
+
+/// Returns whether the provider has begun or ceased to serve, and then notifies the linkds.
+fn publish_obstacle(gateways: &Gateways, obstacle: Option<String>) -> bool {
+    if *gateways.obstacle.borrow() == obstacle {
+        return false;
+    }
+
+    let changed = obstacle.is_some() != gateways.obstacle.send_replace(obstacle).is_some();
+    if changed {
+        let report = *gateways.report.borrow();
+        gateways.conns.announced().iter().for_each(|conn| conn.report(&report));
+    }
+    changed
+}
