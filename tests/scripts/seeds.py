@@ -70,7 +70,8 @@ def find_simulators(build: Path) -> Iterator[Simulator]:
 
     for game in GAMES:
         command = [programs[game], "simulate", "--seeds={seed}..={seed}", "--keep-going"]
-        yield Simulator(game, command, weight=8)
+        yield Simulator(game, command, weight=5)
+        yield Simulator(f"{game}:lasting", [*command, "--lasting-fault"], weight=5)
         yield Simulator(f"{game}:twice", [*command, "--twice"], weight=2)
 
 

@@ -49,6 +49,8 @@ pub fn table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {
 
 /// The table of all index entries.
 pub const INDEX_ENTRIES: TableId = Entry::ID;
+/// The table of all outboxes.
+pub const OUTBOX_ENTRIES: TableId = crate::outbox::Entry::ID;
 
 /// Like [`table`], with indexes that are ready. A cache can have only one such table.
 pub fn indexed_table<V: Record>(cache: &Arc<Cache>) -> Table<V::Key, V> {

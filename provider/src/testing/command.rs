@@ -71,6 +71,7 @@ fn run_seed(game: Factory, seed: u64, args: &SimulateArgs, mut sources: SourceAr
         bots: args.bots,
         seconds: args.seconds,
         scenario: args.scenario.clone(),
+        has_lasting_fault: args.lasting_fault,
         faults: args.faults.clone().map(|numbers| numbers.0),
     };
 

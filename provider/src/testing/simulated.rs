@@ -51,13 +51,14 @@ pub struct SimulatedCluster {
     builder: ClusterBuilder,
     seed: u64,
     faults: Option<Vec<u32>>,
+    has_lasting_fault: bool,
 }
 
 impl ClusterBuilder {
     /// Runs the cluster in a simulation, whose delays and random numbers come from `seed`. Its leases keep their
     /// defaults.
     pub fn simulated(self, seed: u64) -> SimulatedCluster {
-        SimulatedCluster { builder: self, seed, faults: None }
+        SimulatedCluster { builder: self, seed, faults: None, has_lasting_fault: false }
     }
 }
 
@@ -69,11 +70,12 @@ impl SimulatedCluster {
     /// Returns the test's error, with the seed. Also fails if the cluster does not start, or the test does not end
     /// within an hour of virtual time, or after [`faults`](Self::faults).
     pub fn run(self, test: impl AsyncFnOnce(Cluster) -> Result + 'static) -> Result {
-        let Self { builder, seed, faults } = self;
-        if faults.is_some() {
-            return Err(Failure::new(
-                "`faults` applies only to `run_bots`; in `run`, use `cluster.simulation()`",
-            ));
+        let Self { builder, seed, faults, has_lasting_fault } = self;
+        if faults.is_some() || has_lasting_fault {
+            let method = if has_lasting_fault { "lasting_fault" } else { "faults" };
+            return Err(Failure(format!(
+                "`{method}` applies only to `run_bots`; in `run`, use `cluster.simulation()`"
+            )));
         }
 
         let ran = run_to_end(seed, TICK, async move { test(builder.start().await?).await });
@@ -87,14 +89,20 @@ impl SimulatedCluster {
     ///
     /// Fails with the check that has failed, and the faults. Also fails if the game has no bots.
     pub fn run_bots(self, count: u32, seconds: u64) -> Result {
-        let Self { builder, seed, faults } = self;
-        let report = Trial { seed, bots: count, seconds, scenario: None, faults }.run(builder)?;
+        let Self { builder, seed, faults, has_lasting_fault } = self;
+        let report =
+            Trial { seed, bots: count, seconds, scenario: None, faults, has_lasting_fault }.run(builder)?;
         if report.failure.is_some() { Err(Failure::new(report)) } else { Ok(()) }
     }
 
     /// Makes [`run_bots`](Self::run_bots) inject only these of the seed's faults, like `--faults`.
     pub fn faults(self, numbers: &[u32]) -> Self {
         Self { faults: Some(numbers.to_vec()), ..self }
+    }
+
+    /// Makes [`run_bots`](Self::run_bots) also give one provider a fault that stays, like `--lasting-fault`.
+    pub fn lasting_fault(self) -> Self {
+        Self { has_lasting_fault: true, ..self }
     }
 }
 

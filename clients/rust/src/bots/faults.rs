@@ -2,8 +2,8 @@
 //! again, and its views must be current. It injects no fault itself.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::TypeId;
@@ -32,9 +32,15 @@ pub struct Faults {
     /// The views to follow throughout the run, with empty arguments, and their names.
     pub views: Vec<(TypeId, &'static str)>,
     stale_views: Arc<Mutex<BTreeSet<&'static str>>>,
+    demanded_since: Arc<OnceLock<Instant>>,
 }
 
 impl Faults {
+    /// From now on, a failed round fails its bot, in a run with a clone of these conditions.
+    pub fn demand_service(&self) {
+        self.demanded_since.get_or_init(Instant::now);
+    }
+
     /// Returns the views of which a subscription has not become current after a run with a clone of these conditions.
     pub fn stale_views(&self) -> Vec<&'static str> {
         self.stale_views.lock().iter().copied().collect()
@@ -104,6 +110,7 @@ impl Recovery {
                 Ok(()) if give_up.is_some() => return Ok(()),
                 Ok(()) => {}
                 Err(failure) if is_wrong_result(&failure) => return Err(failure),
+                Err(failure) if self.faults.demanded_since.get().is_some() => return Err(failure),
                 Err(failure) if give_up.is_some_and(|at| Instant::now() >= at) => return Err(failure),
                 Err(failure) => {
                     tracing::info!(target: "client", index, %failure, "a bot's round failed");
@@ -132,7 +139,8 @@ impl Recovery {
         let began = Instant::now();
         let played = scenario.play(&mut player.bot).await;
         player.bot.round += 1;
-        let unserved = player.bot.unserved.take().filter(|_| began >= self.run.ends);
+        let counts_from = *self.faults.demanded_since.get().unwrap_or(&self.run.ends);
+        let unserved = player.bot.unserved.take().filter(|_| began >= counts_from);
         played?;
 
         self.run.tally.rounds.fetch_add(1, Ordering::Relaxed);

@@ -170,6 +170,28 @@ impl Simulation {
         Ok(())
     }
 
+    /// Loses all packets from one machine to another, until [`repair_one_way`](Self::repair_one_way).
+    ///
+    /// # Errors
+    ///
+    /// As [`partition`](Self::partition).
+    pub fn cut_one_way(&self, from: &str, to: &str) -> Result<(), Error> {
+        let [from, to] = self.link(from, to)?;
+        turmoil::partition_oneway(from, to);
+        Ok(())
+    }
+
+    /// Ends a [`cut_one_way`](Self::cut_one_way). A connection that has lost a packet stays silent.
+    ///
+    /// # Errors
+    ///
+    /// As [`partition`](Self::partition).
+    pub fn repair_one_way(&self, from: &str, to: &str) -> Result<(), Error> {
+        let [from, to] = self.link(from, to)?;
+        turmoil::repair_oneway(from, to);
+        Ok(())
+    }
+
     /// Sets the longest delay of the packets between two machines; most take a fifth of it. `None` restores the usual
     /// few milliseconds.
     ///

@@ -10,11 +10,13 @@
 //! | `wakers` | a fixed order for tasks that tokio wakes in a random one |
 //! | [`plan`] | the faults of a seed |
 //! | `inject` | applies a plan to the network, the storage and the clocks |
+//! | [`lasting`] | the fault of one provider that stays |
 //! | [`search`] | `simulate`: runs many seeds, and shortens a failing plan |
 
 mod controls;
 mod dice;
 mod inject;
+pub mod lasting;
 mod machine;
 pub mod plan;
 pub mod search;

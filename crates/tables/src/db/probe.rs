@@ -23,6 +23,13 @@ impl Db {
         keys.collect()
     }
 
+    /// Returns whether a commit has been acknowledged, but is not in the storage yet.
+    #[doc(hidden)]
+    pub fn has_unwritten_acknowledgements(&self) -> bool {
+        let pipeline = &self.shared.cache.pipeline;
+        pipeline.open.acknowledged() > pipeline.durable()
+    }
+
     /// Returns whether the table is open.
     #[doc(hidden)]
     pub fn can_probe(&self, table: TableId) -> bool {

@@ -4,11 +4,13 @@
 //! |---|---|
 //! | `supervisor` | stops nodes as planned, and restarts every node that has ended |
 //! | `contention` | makes providers take records from each other |
+//! | `lasting` | checks that the others serve while one provider's fault stays |
 //! | `progress` | checks that records, matches and sessions work again |
 //! | `invariants` | checks the game's own conditions |
 
 mod contention;
 mod invariants;
+mod lasting;
 mod progress;
 mod supervisor;
 #[cfg(test)]
@@ -20,12 +22,14 @@ use std::time::Duration;
 use base::{ModuleId, ProtocolId, TypeId};
 use client::bots::{Faults, Summary};
 use dev::simulation::Simulation;
+use dev::simulation::lasting::LastingFault;
 use dev::simulation::plan::{self, Nodes, Planned};
 use dev::simulation::search::{Report, Violation};
 use futures_util::future::join_all;
 use node::task::boxed_local;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::host::Host;
 use super::simulated::run_to_end;
 use super::{Cluster, ClusterBuilder, Failure, Result};
 use crate::runtime::start::Builder;
@@ -36,6 +40,7 @@ const RECOVERY: Duration = Duration::from_secs(90);
 /// Longer than a test's tick, because idle machines cost as much per tick as busy ones.
 const TICK: Duration = Duration::from_millis(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const ALL_SERVE: &str = "every node serves";
 
 /// The result of a check.
 type Checked = std::result::Result<(), Violation>;
@@ -47,6 +52,7 @@ pub(super) struct Trial {
     pub scenario: Option<String>,
     /// The numbers of the faults to inject, or `None` for all.
     pub faults: Option<Vec<u32>>,
+    pub has_lasting_fault: bool,
 }
 
 impl Trial {
@@ -75,6 +81,9 @@ impl Trial {
         let simulation = cluster.simulation()?;
         let nodes = cluster.nodes();
         let plan = self.plan(&nodes)?;
+        if self.has_lasting_fault && nodes.providers.len() < 2 {
+            return Err(Failure::new("a lasting fault needs at least two providers"));
+        }
         let mut report = Report::new(self.seed, &plan);
 
         let game = cluster.game();
@@ -91,6 +100,9 @@ impl Trial {
             recovered?;
             check_bots(&summary)?;
             check_views(&cluster, &conditions)?;
+            if self.has_lasting_fault {
+                boxed_local(self.outlast(&cluster, &simulation, &mut report)).await?;
+            }
             progress::check(&cluster).await?;
             report.has_matches = cluster.on_provider(0, progress::has_matches).await.unwrap_or(false);
             invariants::check(&mut cluster, &game.program.invariants).await
@@ -104,6 +116,21 @@ impl Trial {
         report.milliseconds = u64::try_from(simulation.elapsed().as_millis())?;
         report.digest = format!("{:016x}", simulation.digest());
         Ok(report)
+    }
+
+    /// Runs the phase with the lasting fault, and waits until the cluster has recovered from it.
+    async fn outlast(&self, cluster: &Cluster, simulation: &Simulation, report: &mut Report) -> Checked {
+        let fault = LastingFault::draw(self.seed, &cluster.nodes());
+        let description = report.lasting_fault.insert(fault.to_string());
+
+        let phase = lasting::Phase { trial: self, cluster, simulation, fault: &fault };
+        if phase.run().await? == lasting::Outcome::Locked {
+            description.push_str("; it ended early, because acknowledged commits kept their records locked");
+        }
+
+        let serves = |host: &Host| supervisor::obstacle(cluster, &host.provider.running).map(Failure);
+        until_it_holds(ALL_SERVE, RECOVERY, async || cluster.running().find_map(serves).map_or(Ok(()), Err))
+            .await
     }
 
     fn plan(&self, nodes: &Nodes) -> Result<Vec<Planned>> {
@@ -154,7 +181,7 @@ async fn under_faults(
         injected?;
 
         let serving = async || supervisors.iter().try_for_each(Supervisor::check_serves);
-        Ok((summary, until_it_holds("every node serves", RECOVERY, serving).await))
+        Ok((summary, until_it_holds(ALL_SERVE, RECOVERY, serving).await))
     };
     tokio::select! {
         biased;

@@ -9,6 +9,7 @@ use futures_util::FutureExt;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::POLL_INTERVAL;
+use crate::runtime::handle::Running;
 use crate::testing::{Cluster, Failure, Result};
 
 /// A node that has not stopped by then is killed.
@@ -65,11 +66,7 @@ impl<'a> Supervisor<'a> {
         let stopping = self.has_outages_left.get().then(|| "it is stopping".to_owned());
         let obstacle = self.down.borrow().clone().or(stopping).or_else(|| {
             let cluster = self.cluster.borrow();
-            let running = cluster.provider(self.provider?).ok()?;
-            running
-                .waits_for()
-                .or_else(|| running.records_unavailable())
-                .or_else(|| cluster.missing_peers(running))
+            obstacle(&cluster, cluster.provider(self.provider?).ok()?)
         });
         obstacle.map_or(Ok(()), |why| Err(Failure(format!("{} does not serve: {why}", self.name))))
     }
@@ -152,4 +149,10 @@ impl<'a> Supervisor<'a> {
         let host = self.provider.and_then(|index| self.cluster.borrow_mut().providers[index].take());
         drop(host);
     }
+}
+
+/// Returns why a running provider does not serve.
+pub(super) fn obstacle(cluster: &Cluster, provider: &Running) -> Option<String> {
+    let own = || provider.parts.gateways.obstacle.borrow().clone();
+    provider.waits_for().or_else(own).or_else(|| cluster.missing_peers(provider))
 }

@@ -42,6 +42,9 @@ pub struct SimulateArgs {
     /// Number of gateways.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=8))]
     pub linkds: u16,
+    /// Then give one provider a fault that stays, and check that the others serve in its place.
+    #[arg(long)]
+    pub lasting_fault: bool,
     /// List every seed that fails, and shorten no plan.
     #[arg(long)]
     pub keep_going: bool,
@@ -74,6 +77,7 @@ impl SimulateArgs {
         flags.extend([format!("--bots={bots}"), format!("--seconds={seconds}")]);
         flags.extend([format!("--providers={providers}"), format!("--linkds={linkds}")]);
         flags.extend(self.scenario.iter().map(|name| format!("--scenario={name}")));
+        flags.extend(self.lasting_fault.then(|| "--lasting-fault".to_owned()));
         flags
     }
 }

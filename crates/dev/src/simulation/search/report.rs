@@ -11,6 +11,9 @@ pub struct Report {
     pub seed: u64,
     /// The faults that were injected.
     pub faults: Vec<InjectedFault>,
+    /// The fault that stayed, if that phase has begun.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasting_fault: Option<String>,
     pub failure: Option<Violation>,
     /// The requests that were answered.
     pub requests: u64,
@@ -71,6 +74,7 @@ impl fmt::Display for Report {
         }
 
         f.write_str(if self.faults.is_empty() { "\nfaults: none" } else { "\nfaults:" })?;
-        self.faults.iter().try_for_each(|fault| write!(f, "\n  {}", fault.text))
+        self.faults.iter().try_for_each(|fault| write!(f, "\n  {}", fault.text))?;
+        self.lasting_fault.iter().try_for_each(|fault| write!(f, "\nlasting fault: {fault}"))
     }
 }
