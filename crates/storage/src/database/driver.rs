@@ -44,8 +44,23 @@ pub(super) trait Driver: Clone + Send + 'static {
     /// See [`Backend::batch_time`](crate::Backend::batch_time).
     const BATCH_TIME: Option<Duration> = None;
 
-    /// Connects to a writable server and creates missing tables.
-    async fn connect(&self) -> Result<Self::Session, Fault>;
+    /// Connects to a writable server.
+    async fn connect(&self, if_empty: IfEmpty) -> Result<Self::Session, Fault>;
+}
+
+/// The action on a database without the tables.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum IfEmpty {
+    Create,
+    /// The storage has been opened before. Its other connections would take new tables for its own.
+    Refuse,
+}
+
+impl IfEmpty {
+    pub fn check_creates(self) -> Result<(), Fault> {
+        let text = "the storage's tables are missing; restore them, or restart to create an empty storage";
+        if self == Self::Create { Ok(()) } else { Err(Fault::new(FailureKind::Denied, text, true)) }
+    }
 }
 
 /// One connection. Each call has its own timeout and finishes any transaction that it begins; otherwise the

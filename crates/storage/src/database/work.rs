@@ -17,7 +17,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::apply::{self, apply};
-use super::driver::{Answers, Driver, Fault, Session, Writer};
+use super::driver::{Answers, Driver, Fault, IfEmpty, Session, Writer};
 use crate::error::FailureKind;
 use crate::{Applied, BackendError, Batch, ConditionalWrite, LOG_TARGET, Order, Stored, TableId, Then};
 
@@ -118,7 +118,7 @@ pub(super) async fn run<D: Driver>(
     background: mpsc::Receiver<BackgroundWrite>,
     opened: Reply<(StoreId, Handle)>,
 ) {
-    let first = match driver.connect().await {
+    let first = match driver.connect(IfEmpty::Create).await {
         Ok(first) => first,
         // The opener may have stopped waiting.
         Err(fault) => return drop(opened.send(Err(fault.error))),
@@ -231,7 +231,7 @@ impl<D: Driver> Connection<D> {
         {
             return Err(error.clone().into());
         }
-        let connected = self.driver.connect().await.and_then(|session| match session.id() {
+        let connected = self.driver.connect(IfEmpty::Refuse).await.and_then(|session| match session.id() {
             id if id == self.id => Ok(session),
             id => {
                 let text = format!(

@@ -15,7 +15,7 @@ use rustls::pki_types::CertificateDer;
 use tempfile::NamedTempFile;
 use tokio::sync::OnceCell;
 
-use super::super::driver::{Driver, Fault, within};
+use super::super::driver::{Driver, Fault, IfEmpty, within};
 use super::super::settings::{DatabaseSettings, bad};
 use super::super::tls;
 use super::commands::Commands;
@@ -100,13 +100,13 @@ impl Driver for Mongodb {
     /// The batch in flight and the open one then fit well into the time that a lease allows for flushing.
     const BATCH_TIME: Option<Duration> = Some(Duration::from_millis(400));
 
-    async fn connect(&self) -> Result<MongodbSession, Fault> {
+    async fn connect(&self, if_empty: IfEmpty) -> Result<MongodbSession, Fault> {
         let client = self.client.get_or_try_init(|| self.create_client()).await?;
         let database = client.database(&self.database);
         let hello = within(self.timeout, database.run_command(doc! { "hello": 1 }).into_future()).await?;
         let is_sharded = check_server(&hello)?;
         let commands = Commands::new(database, is_sharded, self.timeout, self.disconnects.clone());
-        Ok(MongodbSession { id: setup::open(&commands).await?, commands })
+        Ok(MongodbSession { id: setup::open(&commands, if_empty).await?, commands })
     }
 }
 

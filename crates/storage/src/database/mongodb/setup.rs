@@ -5,7 +5,7 @@ use std::time::Duration;
 use mongodb::bson::{Document, doc, rawdoc};
 use store::StoreId;
 
-use super::super::driver::{FORMAT, Fault, identity, within};
+use super::super::driver::{FORMAT, Fault, IfEmpty, identity, within};
 use super::commands::{Commands, Writes};
 use super::documents::{RECORDS, STORAGE, WRITERS, binary};
 use super::stalled;
@@ -17,11 +17,12 @@ const SHARD_KEYS: [(&str, &str); 2] = [(RECORDS, "_id"), (WRITERS, "node")];
 const CREATE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the storage id, which is written last.
-pub(super) async fn open(commands: &Commands) -> Result<StoreId, Fault> {
+pub(super) async fn open(commands: &Commands, if_empty: IfEmpty) -> Result<StoreId, Fault> {
     loop {
         if let Some(found) = commands.find_one(STORAGE, doc! { "_id": "storage" }).await? {
             return identity(found.get_binary("id")?.bytes, found.get_i32("format")?, FORMAT);
         }
+        if_empty.check_creates()?;
         create_collections(commands).await?;
         let id = binary(&super::super::fresh_id()?.0.to_be_bytes());
         let mut writes = Writes::default();

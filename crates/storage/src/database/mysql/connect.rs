@@ -8,7 +8,7 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Error, Opts, OptsBuilder};
 use store::StoreId;
 
-use super::super::driver::{Driver, FORMAT, FORMAT_WITH_LOGS, Fault, within};
+use super::super::driver::{Driver, FORMAT, FORMAT_WITH_LOGS, Fault, IfEmpty, within};
 use super::super::fresh_id;
 use super::super::hosts::Hosts;
 use super::super::settings::{DatabaseSettings, bad};
@@ -65,7 +65,12 @@ impl Mysql {
         Ok(Self { hosts, mode, plaintext: base, encrypted, packet_bytes_max, timeout: settings.timeout })
     }
 
-    async fn dial(&self, host: &Host, address: Option<IpAddr>) -> Result<MysqlSession, Fault> {
+    async fn dial(
+        &self,
+        host: &Host,
+        address: Option<IpAddr>,
+        if_empty: IfEmpty,
+    ) -> Result<MysqlSession, Fault> {
         let mut conn = within(self.hosts.deadline, self.negotiate(host, address)).await?;
         let variables = typed(within(self.timeout, conn.query(VARIABLES)).await?)?;
         let packet_bytes_max = check_variables(&variables)?.min(self.packet_bytes_max);
@@ -82,6 +87,7 @@ impl Mysql {
         let id = match identity(&mut conn, self.timeout).await? {
             Some(id) => id,
             None => {
+                if_empty.check_creates()?;
                 make(&mut conn, self.timeout).await?;
                 identity(&mut conn, self.timeout).await?.ok_or_else(|| {
                     Fault::new(FailureKind::Other, "tables are missing after being created", true)
@@ -138,8 +144,8 @@ impl Driver for Mysql {
 
     const NAME: &'static str = "mysql";
 
-    async fn connect(&self) -> Result<MysqlSession, Fault> {
-        self.hosts.connect(async |host, address| Box::pin(self.dial(host, address)).await).await
+    async fn connect(&self, if_empty: IfEmpty) -> Result<MysqlSession, Fault> {
+        self.hosts.connect(async |host, address| Box::pin(self.dial(host, address, if_empty)).await).await
     }
 }
 

@@ -12,7 +12,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{AsyncMessage, Client, Config, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::super::driver::{Driver, FORMAT, FORMAT_WITH_LOGS, Fault, within};
+use super::super::driver::{Driver, FORMAT, FORMAT_WITH_LOGS, Fault, IfEmpty, within};
 use super::super::hosts::Hosts;
 use super::super::settings::{DatabaseSettings, bad};
 use super::super::tls::Mode;
@@ -68,7 +68,12 @@ impl Postgres {
         Ok(Self { config, hosts, mode, tls, setup: setup.join("; "), timeout: settings.timeout })
     }
 
-    async fn dial(&self, host: &Host, address: Option<IpAddr>) -> Result<PostgresSession, Fault> {
+    async fn dial(
+        &self,
+        host: &Host,
+        address: Option<IpAddr>,
+        if_empty: IfEmpty,
+    ) -> Result<PostgresSession, Fault> {
         let (client, unreplicated) = within(self.hosts.deadline, self.negotiate(host, address)).await?;
         let setup = format!("{}; show transaction_read_only", self.setup);
         let results =
@@ -83,6 +88,7 @@ impl Postgres {
         let id = match identity(&client, self.timeout).await? {
             Some(id) => id,
             None => {
+                if_empty.check_creates()?;
                 within(self.timeout * 2, make(&client)).await?;
                 identity(&client, self.timeout).await?.ok_or_else(|| {
                     Fault::new(FailureKind::Other, "tables are missing after being created", true)
@@ -159,8 +165,8 @@ impl Driver for Postgres {
 
     const NAME: &'static str = "postgres";
 
-    async fn connect(&self) -> Result<PostgresSession, Fault> {
-        self.hosts.connect(async |host, address| Box::pin(self.dial(host, address)).await).await
+    async fn connect(&self, if_empty: IfEmpty) -> Result<PostgresSession, Fault> {
+        self.hosts.connect(async |host, address| Box::pin(self.dial(host, address, if_empty)).await).await
     }
 }
 

@@ -211,10 +211,16 @@ async fn other_database(kind: Kind) {
     backend.apply(batch(1, 1, 1, vec![put(ROLES, "a", 1, "1")])).await.unwrap();
     proxy.lead_to(servers[1].port);
     proxy.break_all();
-    let refused = backend.apply(batch(1, 2, 2, vec![put(ROLES, "a", 1, "2")])).await.unwrap_err();
-    let denied = matches!(&refused, BackendError::Database { trouble: FailureKind::Denied, .. });
-    assert!(denied && refused.to_string().contains("but the server has storage"), "{refused}");
+    let is_refused = async |cause: &str| {
+        let refused = backend.apply(batch(1, 2, 2, vec![put(ROLES, "a", 1, "2")])).await.unwrap_err();
+        let denied = matches!(&refused, BackendError::Database { trouble: FailureKind::Denied, .. });
+        if denied && refused.to_string().contains(cause) { Ok(()) } else { Err(refused) }
+    };
+    is_refused("tables are missing").await.unwrap();
+
     let other = Database::open(&DatabaseSettings::new(&servers[1].url("game"))).await.unwrap();
+    let is_other = async || is_refused("but the server has storage").await;
+    servers::Poll::every_ms(50).until("the other storage is refused", is_other).await;
     assert_eq!(other.tables().await, Ok(Vec::new()));
 }
 
