@@ -25,7 +25,7 @@ end
 -- codes: begin
 code("EXCEPTION", -1, "unknown", 0, "the handler failed unexpectedly; look for the panic or error in the provider's log")
 code("TIMEOUT", -10, "unknown", 0, "no reply arrived in time; retry only with a request id")
-code("BUSY", -19, "after", 200, "too many requests are in flight; retry after a delay; if this persists, add providers")
+code("BUSY", -19, "after", 200, "the server is overloaded, or its records are unavailable; retry after a delay; if this persists, check the database or add providers")
 code("NOT_AUTHED", 1, "never", 0, "a game message arrived before login; send Auth first")
 code("NO_PROVIDER", 2, "after", 1000, "no provider of this module is reachable now; retry; if this persists, start a provider")
 code("PROVIDER_BUSY", 3, "after", 1000, "the provider is overloaded; retry after a delay")

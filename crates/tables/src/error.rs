@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 
 use base::{Blame, Retry, Span};
-use storage::{BackendError, FailureKind, RECORD_BYTES_MAX, TableId};
+use storage::{BackendError, RECORD_BYTES_MAX, TableId};
 use wire::code::{self, Code};
 
 thread_local! {
@@ -84,13 +84,9 @@ pub enum Error {
     Stopping,
 }
 
-/// Returns whether the storage is expected to recover without a change of the game or its configuration.
+/// Returns whether the storage itself has failed, and not the request or its record.
 fn is_outage(error: &BackendError) -> bool {
-    use FailureKind::{Away, Full, ReadOnly, Slow};
-    matches!(
-        error,
-        BackendError::Busy { .. } | BackendError::Database { trouble: Away | Slow | Full | ReadOnly, .. }
-    )
+    matches!(error, BackendError::Busy { .. } | BackendError::Database { .. } | BackendError::Storage(_))
 }
 
 fn denial(number: i32) -> String {

@@ -72,7 +72,7 @@ codes! {
     // Numbers that Zeze's clients know.
     EXCEPTION = -1, Us, Retry::Unknown, "the handler failed unexpectedly", "look for the panic or error in the provider's log";
     TIMEOUT = -10, Peer, Retry::Unknown, "no reply arrived in time", "retry only with a request id";
-    BUSY = -19, Us, SOON, "too many requests are in flight", "retry after a delay; if this persists, add providers";
+    BUSY = -19, Us, SOON, "the server is overloaded, or its records are unavailable", "retry after a delay; if this persists, check the database or add providers";
     NOT_AUTHED = 1, Client, Retry::Never, "a game message arrived before login", "send Auth first";
     NO_PROVIDER = 2, Us, LATER, "no provider of this module is reachable now", "retry; if this persists, start a provider";
     PROVIDER_BUSY = 3, Us, LATER, "the provider is overloaded", "retry after a delay";

@@ -24,6 +24,10 @@ impl Authenticator for TestAuthenticator {
                 let away = BackendError::Database { trouble: FailureKind::Away, text: String::new() };
                 Err(tables::Error::Storage(away).into())
             }
+            b"denied" => {
+                let denied = BackendError::Database { trouble: FailureKind::Denied, text: String::new() };
+                Err(tables::Error::Storage(denied).into())
+            }
             b"late" => Err(tables::Error::Timeout(base::Span::secs(5)).into()),
             b"unknown" => Err(tables::Error::Unknown.into()),
             b"panic" => panic!("as the test wants it"),
@@ -48,7 +52,12 @@ async fn ask(
     match linkd.link.call::<message::Authenticated>(AUTHENTICATE, &ask, timeout).await {
         Ok(answer) => Ok(answer.account),
         Err(CallError::Refused(refusal)) => {
-            assert!(refusal.text.is_empty(), "the game's error text must not be sent: {}", refusal.text);
+            let marks = ["", wire::login::PANICKED, wire::login::OUTCOME_UNKNOWN];
+            assert!(
+                marks.contains(&refusal.text.as_str()),
+                "the game's error text must not be sent: {}",
+                refusal.text
+            );
             Err(refusal.code)
         }
         Err(error) => Err(error.code().number),
@@ -73,7 +82,7 @@ async fn authenticator_replies_once_per_call() {
 async fn outage_is_no_wrong_credential() {
     let (builder, _stage) = game();
     let (_running, _gateway, linkd) = pair(builder.authenticator(TestAuthenticator), Config::default()).await;
-    for token in ["outage", "late", "unknown"] {
+    for token in ["outage", "denied", "late", "unknown"] {
         assert_eq!(ask(&linkd, "ann", token.as_bytes(), SOON).await, Err(code::BUSY.number), "{token}");
     }
 }

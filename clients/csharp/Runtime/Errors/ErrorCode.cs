@@ -11,7 +11,7 @@ namespace Linkstead
         Exception = -1,
         /// <summary>no reply arrived in time; retry only with a request id</summary>
         Timeout = -10,
-        /// <summary>too many requests are in flight; retry after a delay; if this persists, add providers</summary>
+        /// <summary>the server is overloaded, or its records are unavailable; retry after a delay; if this persists, check the database or add providers</summary>
         Busy = -19,
         /// <summary>a game message arrived before login; send Auth first</summary>
         NotAuthed = 1,
@@ -195,7 +195,7 @@ namespace Linkstead
         {
             new(ErrorCode.Exception, "EXCEPTION", Retry.Unknown, 0, "the handler failed unexpectedly; look for the panic or error in the provider's log"),
             new(ErrorCode.Timeout, "TIMEOUT", Retry.Unknown, 0, "no reply arrived in time; retry only with a request id"),
-            new(ErrorCode.Busy, "BUSY", Retry.After, 200, "too many requests are in flight; retry after a delay; if this persists, add providers"),
+            new(ErrorCode.Busy, "BUSY", Retry.After, 200, "the server is overloaded, or its records are unavailable; retry after a delay; if this persists, check the database or add providers"),
             new(ErrorCode.NotAuthed, "NOT_AUTHED", Retry.Never, 0, "a game message arrived before login; send Auth first"),
             new(ErrorCode.NoProvider, "NO_PROVIDER", Retry.After, 1000, "no provider of this module is reachable now; retry; if this persists, start a provider"),
             new(ErrorCode.ProviderBusy, "PROVIDER_BUSY", Retry.After, 1000, "the provider is overloaded; retry after a delay"),
