@@ -119,7 +119,11 @@ impl Pooled {
             let hold = match (waits, redirects.executor.owners()) {
                 (Some(partition), Some(owners)) => {
                     let left = until.saturating_duration_since(Instant::now());
-                    Some(owners.hold(partition, left).await?)
+                    tokio::select! {
+                        biased;
+                        hold = owners.hold(partition, left) => Some(hold?),
+                        error = passed_on(&redirects, partition) => return Err(error),
+                    }
                 }
                 _ => hold,
             };
@@ -133,6 +137,17 @@ impl Pooled {
         };
         ending.result = Some(result);
     }
+}
+
+/// Returns once this provider cannot serve, and another one owns the group. The caller then calls that one.
+async fn passed_on(redirects: &Redirects, partition: GroupId) -> Error {
+    let own = &redirects.common.identity.node;
+    let is_owner = || redirects.executor.members(partition.module).owner(partition) == Some(own);
+    while redirects.gateways.obstacle.borrow().is_none() || is_owner() {
+        // A change may come just before this wait.
+        let _ = tokio::time::timeout(Duration::from_secs(1), redirects.executor.changed()).await;
+    }
+    Error::framework(&code::NOT_OWNER, format!("{own} cannot serve, and has passed the group on"))
 }
 
 /// A call in the run queue.

@@ -10,7 +10,7 @@ use linkstead::{Cx, Record, Result, Table, Tx, code, module};
 #[record(table = "flag", id = 1, key = u32, durability = "sync")]
 struct Flag {}
 
-struct Flags(Table<u32, Flag>);
+struct Flags(Table<u32, Flag>, FlagsCalls);
 
 #[module(id = 1, choice = "hash_account")]
 impl Flags {
@@ -28,10 +28,21 @@ impl Flags {
     async fn locate(&self, cx: &Cx, _request: ()) -> Result<u32> {
         Ok(cx.server_id().0)
     }
+
+    #[handler]
+    async fn locate_owner(&self, cx: &Cx, key: u32) -> Result<u32> {
+        self.1.owner(cx, key).await
+    }
+
+    #[redirect_hash(groups = 128)]
+    async fn owner(&self, cx: &Cx, _key: u32) -> Result<u32> {
+        Ok(cx.server_id().0)
+    }
 }
 
 async fn start(providers: usize) -> testing::Result<Cluster> {
-    let game = || linkstead::provider("flags").module(|setup| Ok(Flags(setup.table()?)));
+    let game =
+        || linkstead::provider("flags").module(|setup| Ok(Flags(setup.table()?, setup.redirect::<Flags>())));
     Cluster::builder(game).providers(providers).start().await
 }
 
@@ -85,6 +96,19 @@ async fn provider_without_storage_takes_no_records() -> testing::Result {
 
     let read = tokio::time::timeout(Duration::from_millis(1), cluster.record::<Flag>(1_u32)).await?;
     assert!(read.unwrap_err().to_string().contains("leaves them to the others"));
+    Ok(())
+}
+
+#[simulated]
+async fn waiting_calls_leave_an_owner_without_the_global_cache() -> testing::Result {
+    let cluster = start(2).await?;
+    let players = players(&cluster).await?;
+    cluster.simulation()?.partition("game-1", "global-cache-1")?;
+
+    let calls = players.iter().zip(0..).map(|(player, key)| player.request(Flags::LOCATE_OWNER, key));
+    for owner in futures_util::future::join_all(calls).await {
+        owner?;
+    }
     Ok(())
 }
 
