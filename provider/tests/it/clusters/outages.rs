@@ -20,6 +20,16 @@ impl Flags {
     }
 
     #[handler]
+    async fn raise_grouped(&self, tx: &mut Tx, key: u32) -> Result<()> {
+        Ok(tx.grouped(|tx| self.0.put(tx, &key, Flag {}))?)
+    }
+
+    #[handler]
+    async fn lower(&self, tx: &mut Tx, key: u32) -> Result<bool> {
+        Ok(self.0.remove(tx, &key)?)
+    }
+
+    #[handler]
     async fn fail(&self, _tx: &mut Tx, _request: ()) -> Result<()> {
         panic!("as the test wants it")
     }
@@ -96,6 +106,29 @@ async fn provider_without_storage_takes_no_records() -> testing::Result {
 
     let read = tokio::time::timeout(Duration::from_millis(1), cluster.record::<Flag>(1_u32)).await?;
     assert!(read.unwrap_err().to_string().contains("leaves them to the others"));
+    Ok(())
+}
+
+/// The sick provider has the records 1 and 2, and an acknowledged commit of the second.
+#[simulated]
+async fn only_the_unwritten_record_stays_locked() -> testing::Result {
+    let cluster = start(2).await?;
+    let ann = cluster.player("ann").await?;
+    ann.request(Flags::RAISE, 1).await?;
+    ann.request(Flags::LOWER, 2).await?;
+    let sick = format!("game-{}", cluster.provider_of(&ann).unwrap() + 1);
+    cluster.simulation()?.set_storage_fault(&sick, Some(StorageFault::Stalled))?;
+    ann.request(Flags::RAISE_GROUPED, 2).await?;
+    pass(15).await;
+
+    for key in [1, 3] {
+        ann.request_within(Flags::RAISE, key, Duration::from_secs(1)).await?;
+    }
+    let locked = ann.request_within(Flags::RAISE, 2, Duration::from_secs(6)).await;
+    assert_eq!(locked.unwrap_err().code(), Some(&code::BUSY));
+
+    cluster.simulation()?.set_storage_fault(&sick, None)?;
+    assert!(cluster.record::<Flag>(2_u32).await?.is_some());
     Ok(())
 }
 
