@@ -31,6 +31,7 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
     let mut peers = Peers::new(parts.clone(), services, records.is_shared());
     let mut standing = Standing::default();
     let (mut has_abandoned, mut has_served) = (false, false);
+    let mut logged = (gateways.records_unavailable.borrow().is_some(), gateways.obstacle.borrow().is_some());
     let mut diverged = std::pin::pin!(records.diverged());
 
     while !gateways.stopping.load(Ordering::SeqCst) {
@@ -39,19 +40,10 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
         let verdict = standing.step(now, cause.as_deref(), peers.observe(now));
 
         publish_records(gateways, cause.clone());
-        if publish_obstacle(gateways, verdict.obstacle.clone()) {
-            match (&cause, &verdict.obstacle) {
-                (Some(cause), _) => {
-                    tracing::warn!(%cause, "records are unavailable; linkds prefer other providers")
-                }
-                (None, Some(cause)) => {
-                    tracing::warn!(%cause, "this provider is cut off; passing its work to the others")
-                }
-                (None, None) if has_served => {
-                    tracing::info!("records are available again; this provider serves")
-                }
-                (None, None) => {}
-            }
+        publish_obstacle(gateways, verdict.obstacle.clone());
+        let state = (cause.is_some(), verdict.obstacle.is_some());
+        if std::mem::replace(&mut logged, state) != state {
+            log(cause.as_deref(), verdict.obstacle.as_deref(), has_served);
         }
         has_served |= verdict.obstacle.is_none();
         peers.list(verdict.listed);
@@ -77,6 +69,17 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
     records.db().refuse_acquires(false);
 }
 
+fn log(records: Option<&str>, obstacle: Option<&str>, has_served: bool) {
+    match (records, obstacle) {
+        (Some(cause), _) => tracing::warn!(%cause, "records are unavailable; linkds prefer other providers"),
+        (None, Some(cause)) => {
+            tracing::warn!(%cause, "this provider cannot serve; passing its work to the others")
+        }
+        (None, None) if has_served => tracing::info!("this provider serves again, and has its records"),
+        (None, None) => {}
+    }
+}
+
 /// Publishes the state of the records before the provider is advertised.
 pub(super) fn publish(parts: &Parts, cause: Option<String>) {
     publish_records(&parts.gateways, cause.clone());
@@ -90,10 +93,10 @@ fn publish_records(gateways: &Gateways, cause: Option<String>) {
     }
 }
 
-/// Returns whether the provider has begun or ceased to serve, and then notifies the linkds.
-fn publish_obstacle(gateways: &Gateways, obstacle: Option<String>) -> bool {
+/// Notifies the linkds if the provider has begun or ceased to serve.
+fn publish_obstacle(gateways: &Gateways, obstacle: Option<String>) {
     if *gateways.obstacle.borrow() == obstacle {
-        return false;
+        return;
     }
 
     let changed = obstacle.is_some() != gateways.obstacle.send_replace(obstacle).is_some();
@@ -101,5 +104,4 @@ fn publish_obstacle(gateways: &Gateways, obstacle: Option<String>) -> bool {
         let report = *gateways.report.borrow();
         gateways.conns.announced().iter().for_each(|conn| conn.report(&report));
     }
-    changed
 }
