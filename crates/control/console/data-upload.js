@@ -67,7 +67,7 @@ const findingsTable = (findings) =>
   ]);
 
 /** @param {DataReport} report @param {(hash: string) => void} compare */
-function result({ hash, error_count, errors, warnings, ignored, kept }, compare) {
+function result({ hash, error_count, errors, warnings, notes, ignored, kept }, compare) {
   if (!hash) {
     const more = error_count > errors.length && hint(t("data.firstErrors", errors.length));
     const summary = el("p", { class: "failure", role: "alert" }, t("data.errors", number(error_count)));
@@ -78,6 +78,7 @@ function result({ hash, error_count, errors, warnings, ignored, kept }, compare)
     kept.length > 0 && el("p", {}, t("data.kept"), " ", text(kept.join(", "))),
     ignored.length > 0 && hint(t("data.ignored"), " ", text(ignored.join("; "))),
     findingsTable(warnings),
+    findingsTable(notes ?? []),
     row(action(t("data.compare"), () => compare(hash), { kind: "primary" })),
   ];
 }

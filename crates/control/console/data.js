@@ -8,7 +8,7 @@ import { number, t } from "./language.js";
 import { live, pager } from "./live.js";
 import { schemaEditor } from "./schema.js";
 import { paragraph } from "./support.js";
-import { action, badge, card, hint, link, mono, row, stack, table, tabs, text, time } from "./widgets.js";
+import { action, badge, card, hint, link, mono, padded, row, stack, table, tabs, text, time } from "./widgets.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Page } from "./page.js" */
@@ -186,7 +186,9 @@ async function differences(page, of, to) {
   ]);
   // Only a comparison with the current bundle shows what a publication would change.
   const publish = !from && !of.current.startsWith(to) && publishAction(page, of, to);
+  const warnings = (diff.warnings ?? []).map((it) => el("div", { lang: "en" }, paragraph(it)));
   return [
+    warnings.length > 0 && card(t("data.warnings"), null, padded(...warnings)),
     card(from ? t("data.fromTo", short(from), short(to)) : t("data.fromCurrent", short(to)), publish, totals),
     diff.rows.length > 0 && card(null, null, rows),
     pager(page, "data", diff.next === null ? null : String(diff.next)),

@@ -386,6 +386,7 @@ export const en = {
   "data.compare": "Compare with current",
   "data.fromTo": "From {0} to {1}",
   "data.fromCurrent": "From the current version to {0}",
+  "data.warnings": "Check before you publish",
   "data.noDifferences": "There are no differences.",
   "data.added": "Rows added",
   "data.changed": "Rows changed",

@@ -363,11 +363,13 @@ export interface DataReport {
   error_count: number;
   errors: DataFinding[];
   warnings: DataFinding[];
+  notes?: DataFinding[];
   ignored: string[];
   kept: string[];
 }
 
 export interface DataDiff {
+  warnings?: string[];
   tables: { table: string; added: number; removed: number; changed: number }[];
   rows: {
     table: string;

@@ -387,6 +387,7 @@ export const zh = {
   "data.compare": "与当前版本比较",
   "data.fromTo": "从 {0} 到 {1}",
   "data.fromCurrent": "从当前版本到 {0}",
+  "data.warnings": "发布前请确认",
   "data.noDifferences": "没有差异。",
   "data.added": "新增行数",
   "data.changed": "修改行数",

@@ -8,8 +8,8 @@ use serde_json::Value;
 use crate::bundle::{Document, StoredTable};
 use crate::convert::{self, Cell, Locale, Medium, damage};
 use crate::data::Data;
-use crate::problem::{Problem, Problems, quoted};
-use crate::row::{Context, TableSpec};
+use crate::problem::{LISTED_MAX, Problem, Problems, quoted};
+use crate::row::{Context, Finding, Level, TableSpec};
 
 pub(crate) const ROWS_MAX: usize = 2_000_000;
 /// The rows times the columns of all tables.
@@ -88,6 +88,8 @@ struct DraftTable {
     /// Some of its keys could not be read.
     is_partial: bool,
     has_invalid_row: bool,
+    /// It is optional, and has no source.
+    is_omitted: bool,
 }
 
 pub(crate) struct Draft<'a> {
@@ -95,6 +97,7 @@ pub(crate) struct Draft<'a> {
     pub context: &'a [Context],
     pub problems: Problems,
     pub warnings: Vec<Problem>,
+    pub notes: Vec<Problem>,
     origins: Vec<Origin>,
     tables: Vec<DraftTable>,
     cells: usize,
@@ -108,6 +111,7 @@ impl<'a> Draft<'a> {
             context,
             problems: Problems::default(),
             warnings: Vec::new(),
+            notes: Vec::new(),
             origins: Vec::new(),
             tables,
             cells: 0,
@@ -116,9 +120,16 @@ impl<'a> Draft<'a> {
 
     /// Returns the tables for which no source has been found.
     pub fn missing(&self) -> Vec<usize> {
-        let is_found =
-            |table: usize| self.tables[table].is_partial || self.origins.iter().any(|it| it.table == table);
+        let is_found = |table: usize| {
+            let DraftTable { is_partial, is_omitted, .. } = self.tables[table];
+            is_partial || is_omitted || self.origins.iter().any(|it| it.table == table)
+        };
         (0..self.specs.len()).filter(|table| !is_found(*table)).collect()
+    }
+
+    /// Leaves an optional table without rows. The bundle lacks it, so a publication can distinguish it from an empty file.
+    pub fn omit(&mut self, table: usize) {
+        self.tables[table].is_omitted = true;
     }
 
     /// Records that rows of a table could not be read.
@@ -162,7 +173,7 @@ impl<'a> Draft<'a> {
         self.origins.push(origin);
     }
 
-    pub fn finish(mut self) -> Result<(Data, Document), Problems> {
+    pub fn finish(&mut self) -> Result<(Data, Document), Problems> {
         for (spec, table) in self.specs.iter().zip(&mut self.tables) {
             table.rows.sort_by(|one, other| one.key(spec).cmp(other.key(spec)));
         }
@@ -172,18 +183,33 @@ impl<'a> Draft<'a> {
         });
         let data = Data::new(typed.collect());
         let mut problems = std::mem::take(&mut self.problems);
+        let mut warnings = std::mem::take(&mut self.warnings);
+        let mut notes = Vec::new();
         for (spec, table) in self.specs.iter().zip(&self.tables) {
             self.check_keys(spec, table, &mut problems);
             for row in &table.rows {
-                if self.check_references(spec, row, &mut problems) && row.is_valid {
-                    for (column, text) in (spec.failed_rules)(&row.values, &data, self.context) {
-                        problems.add(self.problem(row, spec.column(&column), text));
+                if !self.check_references(spec, row, &mut problems) || !row.is_valid {
+                    continue;
+                }
+
+                let is_stored = self.origins[row.origin].locale.medium == Medium::Bundle;
+                for Finding { level, column, text } in (spec.run_rules)(&row.values, &data, self.context) {
+                    let problem = self.problem(row, spec.column(&column), text);
+                    match level {
+                        Level::Error => problems.add(problem),
+                        Level::ErrorInFiles if !is_stored => problems.add(problem),
+                        Level::Note => notes.extend((notes.len() < LISTED_MAX).then_some(problem)),
+                        _ => warnings.extend((warnings.len() < LISTED_MAX).then_some(problem)),
                     }
                 }
             }
         }
         problems.into_result()?;
-        let stored = self.specs.iter().zip(self.tables).map(|(spec, table)| {
+        self.warnings = warnings;
+        self.notes = notes;
+
+        let tables = self.specs.iter().zip(std::mem::take(&mut self.tables));
+        let stored = tables.filter(|(_, table)| !table.is_omitted).map(|(spec, table)| {
             let columns = spec.columns.iter().map(|column| column.name.to_owned()).collect();
             let rows = table.rows.into_iter().map(|row| row.values).collect();
             (

@@ -19,6 +19,8 @@ pub enum Kind {
     },
     Bool,
     Text,
+    /// The text of a value whose type another cell decides. A number keeps the digits that its format hides.
+    Literal,
     Time,
     Duration,
     /// The variants' names, and their explicit numbers.
@@ -39,6 +41,10 @@ impl Kind {
             Self::Optional(inner) | Self::List(inner) => inner,
             other => other,
         }
+    }
+
+    pub(crate) fn may_be_empty(&self) -> bool {
+        matches!(self, Self::Optional(_) | Self::List(_))
     }
 
     pub(crate) fn is_key(&self) -> bool {

@@ -39,6 +39,7 @@ pub use source::{ReadOptions, modification_marks};
 pub mod private {
     pub use serde_json::Value;
 
+    pub use crate::convert::{check_duration_unit, literal_value};
     pub use crate::field::Kind;
     pub use crate::row::Column;
 }

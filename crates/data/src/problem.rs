@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// Further problems are only counted.
-const LISTED_MAX: usize = 10_000;
+pub(crate) const LISTED_MAX: usize = 10_000;
 const QUOTED_CHARS_MAX: usize = 60;
 
 /// One error in the data. A part of its place that does not apply is empty or 0.

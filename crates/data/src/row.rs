@@ -63,7 +63,7 @@ pub struct Column {
 pub struct Check<'a> {
     data: &'a Data,
     context: &'a [Context],
-    failed: FailedRules,
+    findings: Vec<Finding>,
 }
 
 impl<'a> Check<'a> {
@@ -73,15 +73,36 @@ impl<'a> Check<'a> {
     }
 
     /// Returns the values of type `T` from [`Schema::context`](crate::Schema::context). A stored bundle is checked
-    /// without any, so that a new build still starts on it.
+    /// without any, so that a new build still starts on it. When a game's program or the console checks files, the
+    /// context also has the current `SystemTime`.
     pub fn context<T: 'static>(&self) -> impl Iterator<Item = &'a T> + use<'a, T> {
         self.context.iter().filter_map(|value| value.0.downcast_ref())
     }
 
     /// Reports `text` at this row's `column`, unless the rule holds.
     pub fn require(&mut self, holds: bool, column: &str, text: impl Display) {
+        self.report(holds, Level::Error, column, &text);
+    }
+
+    /// Like [`require`](Self::require), but only a warning for a row of a stored bundle. Use it for a rule that
+    /// published data may break, so that a new build still starts on that data and can roll back to it.
+    pub fn require_in_files(&mut self, holds: bool, column: &str, text: impl Display) {
+        self.report(holds, Level::ErrorInFiles, column, &text);
+    }
+
+    /// Reports `text` as a warning, unless the rule holds.
+    pub fn warn_unless(&mut self, holds: bool, column: &str, text: impl Display) {
+        self.report(holds, Level::Warning, column, &text);
+    }
+
+    /// Shows the designer how a cell is understood, such as the next times of a schedule.
+    pub fn note(&mut self, column: &str, text: impl Display) {
+        self.report(false, Level::Note, column, &text);
+    }
+
+    fn report(&mut self, holds: bool, level: Level, column: &str, text: &dyn Display) {
         if !holds {
-            self.failed.push((column.to_owned(), text.to_string()));
+            self.findings.push(Finding { level, column: column.to_owned(), text: text.to_string() });
         }
     }
 }
@@ -89,8 +110,20 @@ impl<'a> Check<'a> {
 /// A fact about the game for its rules. The wrapper keeps `Schema` usable in `catch_unwind`.
 pub(crate) type Context = Arc<AssertUnwindSafe<Box<dyn Any + Send + Sync>>>;
 
-/// Pairs of a column and a text.
-type FailedRules = Vec<(String, String)>;
+/// A result of a row's rules.
+pub(crate) struct Finding {
+    pub level: Level,
+    pub column: String,
+    pub text: String,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Level {
+    Error,
+    ErrorInFiles,
+    Warning,
+    Note,
+}
 
 /// A `Vec` of one row type, sorted by key.
 pub(crate) type TypedRows = Box<dyn Any + Send + Sync>;
@@ -104,8 +137,8 @@ pub(crate) struct TableSpec {
     pub further_keys: &'static [usize],
     /// Leaves out the rows that do not convert.
     pub collect: fn(&[&[Value]]) -> TypedRows,
-    pub failed_rules: fn(&[Value], &Data, &[Context]) -> FailedRules,
-    /// It is empty in a bundle that lacks it.
+    pub run_rules: fn(&[Value], &Data, &[Context]) -> Vec<Finding>,
+    /// It is empty in a bundle or a directory that lacks it.
     pub is_optional: bool,
 }
 
@@ -118,7 +151,7 @@ impl TableSpec {
             key: R::KEY_COLUMN,
             further_keys: R::FURTHER_KEY_COLUMNS,
             collect: collect::<R>,
-            failed_rules: failed_rules::<R>,
+            run_rules: run_rules::<R>,
             is_optional: false,
         }
     }
@@ -156,8 +189,8 @@ fn collect<R: Row>(rows: &[&[Value]]) -> TypedRows {
     Box::new(rows)
 }
 
-fn failed_rules<R: Row>(values: &[Value], data: &Data, context: &[Context]) -> FailedRules {
-    let mut check = Check { data, context, failed: Vec::new() };
+fn run_rules<R: Row>(values: &[Value], data: &Data, context: &[Context]) -> Vec<Finding> {
+    let mut check = Check { data, context, findings: Vec::new() };
     match catch_unwind(AssertUnwindSafe(|| R::from_values(values).map(|row| row.check(&mut check)))) {
         Ok(converted) => check.require(converted.is_some(), "", "the values do not fit the row type"),
         Err(panic) => {
@@ -165,5 +198,5 @@ fn failed_rules<R: Row>(values: &[Value], data: &Data, context: &[Context]) -> F
             check.require(false, "", format_args!("the game's rule panicked: {text}"));
         }
     }
-    check.failed
+    check.findings
 }

@@ -3,6 +3,7 @@
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use bytes::Bytes;
 
@@ -22,7 +23,11 @@ use crate::source::{self, ReadOptions, Reader};
 pub struct Schema {
     pub(crate) tables: Vec<TableSpec>,
     context: Vec<Context>,
+    comparisons: Vec<Comparison>,
 }
+
+/// The argument of [`Schema::warn_of_changes`].
+type Comparison = fn(&Data, &Data, SystemTime) -> Vec<String>;
 
 /// Data that has passed every check.
 #[derive(Debug, Clone)]
@@ -38,21 +43,27 @@ pub struct Built {
     pub ignored: Vec<String>,
     /// The findings that may be mistakes, such as a hidden sheet.
     pub warnings: Vec<Problem>,
+    /// The results of [`Check::note`](crate::Check::note).
+    pub notes: Vec<Problem>,
+    /// The optional tables that have no file, or that the bundle lacks. They are empty.
+    pub omitted: Vec<String>,
     /// The tables that an upload has no file for, and that are taken from the current bundle.
     #[doc(hidden)]
     pub kept: Vec<String>,
 }
 
 impl Built {
-    fn new(data: Data, document: &Document, bundle: Bundle) -> Self {
+    fn new(draft: Draft<'_>, data: Data, document: &Document, bundle: Bundle) -> Self {
+        let Draft { specs, warnings, notes, .. } = draft;
         let rows = document.iter().map(|(name, table)| (name.clone(), table.rows.len())).collect();
-        Self { data, bundle, rows, ignored: Vec::new(), warnings: Vec::new(), kept: Vec::new() }
+        let omitted =
+            specs.iter().map(|spec| spec.name.to_owned()).filter(|it| !document.contains_key(it)).collect();
+        Self { data, bundle, rows, ignored: Vec::new(), warnings, notes, omitted, kept: Vec::new() }
     }
 
     fn from_draft(mut draft: Draft<'_>, ignored: Vec<String>) -> Result<Self, Problems> {
-        let warnings = std::mem::take(&mut draft.warnings);
         let (data, document) = draft.finish()?;
-        Ok(Self { ignored, warnings, ..Self::new(data, &document, Bundle::pack(&document)?) })
+        Ok(Self { ignored, ..Self::new(draft, data, &document, Bundle::pack(&document)?) })
     }
 }
 
@@ -68,8 +79,8 @@ impl Schema {
         self
     }
 
-    /// Adds a table that is empty in a bundle that lacks it, so that a build can be rolled out before its data. The
-    /// designers' directory must have it.
+    /// Adds a table that is empty without a file, and in a bundle that lacks it, so that a build can be rolled out
+    /// before its data. A publication without it is refused while its current version has rows.
     pub fn optional_table<R: Row>(mut self) -> Self {
         self.tables.push(TableSpec { is_optional: true, ..TableSpec::of::<R>() });
         self
@@ -81,10 +92,38 @@ impl Schema {
         self
     }
 
-    /// Adds the tables and the context of another schema.
+    /// Adds a function that lists what players lose by a publication. It gets the current tables, the new ones and
+    /// the time of the change. Operators see its texts before they publish or roll back.
+    pub fn warn_of_changes(mut self, compare: fn(&Data, &Data, SystemTime) -> Vec<String>) -> Self {
+        self.comparisons.push(compare);
+        self
+    }
+
+    /// Returns the texts of the functions of [`warn_of_changes`](Self::warn_of_changes).
+    #[doc(hidden)]
+    pub fn change_warnings(&self, before: &Data, after: &Data, at: SystemTime) -> Vec<String> {
+        self.comparisons.iter().flat_map(|compare| compare(before, after, at)).collect()
+    }
+
+    /// Returns those of the `omitted` tables that have rows in `current`.
+    #[doc(hidden)]
+    pub fn emptied_tables(
+        &self,
+        omitted: &[String],
+        current: &Bundle,
+    ) -> Result<Vec<&'static str>, Problems> {
+        let mut document = current.document()?;
+        let specs = self.tables.iter().filter(|spec| omitted.iter().any(|name| name == spec.name));
+        let emptied =
+            specs.filter(|spec| take_table(&mut document, spec).is_some_and(|it| !it.rows.is_empty()));
+        Ok(emptied.map(|spec| spec.name).collect())
+    }
+
+    /// Adds the tables, the context and the comparisons of another schema.
     pub fn merge(mut self, other: Self) -> Self {
         self.tables.extend(other.tables);
         self.context.extend(other.context);
+        self.comparisons.extend(other.comparisons);
         self
     }
 
@@ -139,43 +178,53 @@ impl Schema {
         let mut document = current.document()?;
         let mut kept = Vec::new();
         for table in absent {
-            if let Some(stored) = take_table(&mut document, &self.tables[table]) {
-                add_stored(table, stored, reader.draft);
-                kept.push(self.tables[table].name.to_owned());
+            let spec = &self.tables[table];
+            match take_table(&mut document, spec) {
+                Some(stored) => add_stored(table, stored, reader.draft),
+                None if spec.is_optional => reader.draft.omit(table),
+                None => continue,
             }
+            kept.push(spec.name.to_owned());
         }
         let ignored = reader.finish("the upload");
         Ok(Built { kept, ..Built::from_draft(draft, ignored)? })
     }
 
     fn build_bundle(&self, bytes: Bytes) -> Result<Built, Problems> {
-        let bundle = Bundle::from_bytes(bytes)?;
-        let (data, document) = self.read_bundle(&bundle)?;
-        Ok(Built::new(data, &document, bundle))
+        Ok(self.read_bundle(&Bundle::from_bytes(bytes)?)?.0)
     }
 
     /// Checks a bundle, which may be from another build of the game, and returns its tables and their client columns.
     /// Unknown tables and columns are ignored, and an absent `Option` or `Vec` column is empty.
     #[doc(hidden)]
     pub fn load(&self, bundle: &Bundle) -> Result<(Data, Pages), Problems> {
-        let (data, document) = self.read_bundle(bundle)?;
-        Ok((data, Pages::encode(self, &document)))
+        self.load_with_findings(bundle).map(|(built, pages)| (built.data, pages))
     }
 
-    fn read_bundle(&self, bundle: &Bundle) -> Result<(Data, Document), Problems> {
+    /// Like [`load`](Self::load), with the warnings and the omitted tables.
+    #[doc(hidden)]
+    pub fn load_with_findings(&self, bundle: &Bundle) -> Result<(Built, Pages), Problems> {
+        let (built, document) = self.read_bundle(bundle)?;
+        Ok((built, Pages::encode(self, &document)))
+    }
+
+    fn read_bundle(&self, bundle: &Bundle) -> Result<(Built, Document), Problems> {
         let mut draft = self.draft()?;
         draft.context = &[];
         let mut document = bundle.document()?;
         for (table, spec) in self.tables.iter().enumerate() {
             match take_table(&mut document, spec) {
                 Some(stored) => add_stored(table, stored, &mut draft),
+                None if spec.is_optional => draft.omit(table),
                 None => {
                     let place = format!("table {}", spec.name);
                     draft.fail(table, Some(Problem::in_file(&place, "the bundle lacks this table")));
                 }
             }
         }
-        draft.finish()
+
+        let (data, document) = draft.finish()?;
+        Ok((Built::new(draft, data, &document, bundle.clone()), document))
     }
 
     /// Checks the declarations first.
@@ -238,13 +287,7 @@ fn is_bundle(path: &Path) -> bool {
 }
 
 fn take_table(document: &mut Document, spec: &TableSpec) -> Option<StoredTable> {
-    let stored = document.extract_if(.., |name, _| spec.is_named(name)).next().map(|(_, stored)| stored);
-    if stored.is_some() || !spec.is_optional {
-        return stored;
-    }
-
-    let columns = spec.columns.iter().map(|column| column.name.to_owned()).collect();
-    Some(StoredTable { columns, ..StoredTable::default() })
+    document.extract_if(.., |name, _| spec.is_named(name)).next().map(|(_, stored)| stored)
 }
 
 fn add_stored(table: usize, stored: StoredTable, draft: &mut Draft<'_>) {
@@ -254,7 +297,7 @@ fn add_stored(table: usize, stored: StoredTable, draft: &mut Draft<'_>) {
     let mut positions = Vec::new();
     for (at, Column { name, kind, .. }) in spec.columns.iter().enumerate() {
         let position = stored.columns.iter().position(|name| spec.column(name) == Some(at));
-        if position.is_none() && !matches!(kind, Kind::Optional(_) | Kind::List(_)) {
+        if position.is_none() && !kind.may_be_empty() {
             draft.problems.add(origin.problem(0, None, format_args!("the bundle lacks the column {name}")));
         }
         origin.columns.push(position.map(|_| (*name).to_owned()));

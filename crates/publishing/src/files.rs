@@ -1,6 +1,7 @@
 //! The place of a game's data files, and the section `[game.data]`.
 
 use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 
 use game_data::{Built, ReadOptions, Schema};
 use game_program::settings::GameSettings;
@@ -70,8 +71,17 @@ impl Files {
         if config.path.as_os_str().is_empty() { self.path.clone() } else { config.path.clone() }
     }
 
+    pub(crate) fn is_bundle(&self, config: &FilesConfig) -> bool {
+        self.path(config).extension().is_some_and(|it| it.eq_ignore_ascii_case("bundle"))
+    }
+
     pub async fn build(&self, config: &FilesConfig) -> Result<Built> {
-        let schema = self.schema.clone();
+        // The wall clock only selects the times that the rules' warnings and notes name.
+        self.build_at(config, SystemTime::UNIX_EPOCH + Duration::from_secs(node::clock::unix_seconds())).await
+    }
+
+    pub(crate) async fn build_at(&self, config: &FilesConfig, now: SystemTime) -> Result<Built> {
+        let schema = self.schema.clone().context(now);
         let path = self.path(config);
         let options = config.options().map_err(|bad| invalid(bad.why))?;
         in_background(move || schema.build(path, &options).map_err(invalid)).await

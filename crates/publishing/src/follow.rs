@@ -28,6 +28,7 @@ const FAILURES_PER_WARNING: u32 = 50;
 const CLOCK_POLL: Duration = Duration::from_secs(1);
 const FILE_POLL: Duration = Duration::from_millis(200);
 const REFUSAL_BYTES_MAX: usize = 2_000;
+const WARNINGS_LOGGED_MAX: usize = 20;
 
 impl Subjects {
     /// Returns the background tasks. Fails if this build refuses a current version.
@@ -68,12 +69,18 @@ impl Subject {
 
         let publishes = reloads || FilesConfig::of(settings).publish_at_start;
         let hash = self.persist("publish the first version", || self.first_version(publishes)).await?;
-        self.persist("load the current version", || self.load(&hash)).await.map(drop).map_err(|error| {
+        let loaded = self.persist("load the current version", || self.load(&hash)).await.map_err(|error| {
             refused(format_args!(
                 "this build refuses the current version of {}; publish one that fits, or set game.data.publish_at_start: {error}",
                 self.name
             ))
-        })
+        })?;
+
+        // Files that were just read have had their warnings, with their places.
+        for warning in loaded.warnings.iter().take(WARNINGS_LOGGED_MAX).filter(|_| !publishes) {
+            tracing::warn!(target: LOG_TARGET, "check the published data: {warning}");
+        }
+        Ok(())
     }
 
     /// The overrides of settings stay as long as this build accepts them.
@@ -85,7 +92,13 @@ impl Subject {
     async fn first_version(self: &Arc<Self>, publishes: bool) -> Result<String> {
         match self.transact(|tx| Ok(self.heads.get(tx, &self.name)?)).await? {
             Some(head) if publishes && self.is_replaced_at_start(&head.hash).await => {
-                Ok(self.publish(self.upload_own("at the start").await?, Checks::Skip).await?.hash)
+                let own = self.upload_own("at the start").await?;
+                if let Content::Tables(files) = &self.content
+                    && !files.is_bundle(&FilesConfig::of(&self.provider.settings))
+                {
+                    self.check_omitted(&own.hash).await?;
+                }
+                self.publish_own(own, Checks::Skip).await
             }
             Some(head) => Ok(head.hash.clone()),
             None => {
@@ -103,7 +116,9 @@ impl Subject {
     async fn upload_own(&self, note: &str) -> Result<Publication> {
         let bundle = match &self.content {
             Content::Tables(files) => {
-                let built = files.build(&FilesConfig::of(&self.provider.settings)).await?;
+                let built = files
+                    .build_at(&FilesConfig::of(&self.provider.settings), self.provider.clock.now())
+                    .await?;
                 built.warnings.iter().for_each(
                     |warning| tracing::warn!(target: LOG_TARGET, "check the data files: {warning}"),
                 );
@@ -119,6 +134,14 @@ impl Subject {
             note: note.to_owned(),
             ..Publication::default()
         })
+    }
+
+    /// Returns the current hash. No operator compares these versions, so the log gets the warnings.
+    async fn publish_own(self: &Arc<Self>, own: Publication, checks: Checks) -> Result<String> {
+        for warning in self.change_warnings(&own.hash, 0).await?.iter().take(WARNINGS_LOGGED_MAX) {
+            tracing::warn!(target: LOG_TARGET, "check the change of the data files: {warning}");
+        }
+        Ok(self.publish(own, checks).await?.hash)
     }
 
     async fn vote_on_proposals(self: Arc<Self>) {
@@ -215,8 +238,9 @@ impl Subject {
                 }
 
                 published.clone_from(&seen);
-                let publish =
-                    || async { self.publish(self.upload_own("a file was saved").await?, Checks::Run).await };
+                let publish = || async {
+                    self.publish_own(self.upload_own("a file was saved").await?, Checks::Run).await
+                };
                 if let Err(error) = self.persist("publish the saved files", publish).await {
                     tracing::error!(
                         target: LOG_TARGET,

@@ -14,6 +14,7 @@
 //! | `staging` | the files that designers upload in the console |
 //! | `kept` | refuses an upload that would undo a later change of another table |
 //! | `publish`, `preview` | votes and versions, and the game's checks against its records |
+//! | `warnings` | the losses that a publication would cause, and the refusal of a forgotten file |
 //! | `follow` | each provider's start and background tasks |
 //! | `operations`, `command` | the requests of operators |
 
@@ -33,6 +34,7 @@ mod settings;
 mod staging;
 mod subject;
 mod upload;
+mod warnings;
 
 use std::time::SystemTime;
 

@@ -24,6 +24,7 @@ use crate::records::{Publication, StoredBundle};
 use crate::retention::BUNDLES_MAX;
 use crate::settings::Overrides;
 use crate::subject::{Subject, Tables};
+use crate::warnings::listed;
 use crate::{TABLES, in_background, unix_millis};
 
 const NAME_BYTES_MAX: usize = 64;
@@ -163,7 +164,8 @@ impl Subjects {
         })
     }
 
-    /// Returns one page of the differences between two bundles.
+    /// Returns one page of the differences between two bundles. The first page against the current one has the
+    /// warnings about a publication.
     pub fn compare(&self, request: Compare) -> Boxed<'_, Result<Value>> {
         let Compare { subject, from, to, skip } = request;
         Box::pin(async move {
@@ -172,11 +174,15 @@ impl Subjects {
             let before = subject.download(from.as_deref().unwrap_or(catalog.current())).await?;
             let after = subject.download(&to).await?;
 
-            in_background(move || {
+            let compare = move || {
                 let before = before.document().map_err(invalid)?;
                 Ok(json!(game_data::diff::between(&before, &after.document().map_err(invalid)?, skip)))
-            })
-            .await
+            };
+            let mut diff = in_background(compare).await?;
+
+            let is_publication = from.is_none() && skip == 0;
+            diff["warnings"] = json!(if is_publication { subject.warnings(&to).await? } else { Vec::new() });
+            Ok(diff)
         })
     }
 
@@ -204,20 +210,13 @@ impl Subjects {
     pub fn roll_back<'a>(&'a self, request: Rollback, caller: &'a Caller) -> Boxed<'a, Result<Outcome>> {
         let Rollback { subject, version } = request;
         Box::pin(async move {
-            let catalog = self.find(&subject)?.read_catalog().await?;
-            let found = match version {
-                Some(number) => catalog.versions.iter().find(|it| it.number == number),
-                None => catalog.versions.iter().nth_back(1),
-            };
-            let found =
-                found.ok_or_else(|| invalid("there is no such earlier version; `data list` shows them"))?;
+            let found = earlier_version(self.find(&subject)?, version).await?;
 
             let mut caller = caller.clone();
             if caller.reason.is_empty() {
                 caller.reason = format!("rollback to version {}", found.number);
             }
-            self.publish_with(Publish { subject, hash: found.hash.clone(), at: None }, &caller, Checks::Skip)
-                .await
+            self.publish_with(Publish { subject, hash: found.hash, at: None }, &caller, Checks::Skip).await
         })
     }
 
@@ -272,6 +271,17 @@ impl Subjects {
             "list" => self.list().await?,
             "publish" => json!(self.publish(arguments(call)?, &caller).await?),
             "rollback" => json!(self.roll_back(arguments(call)?, &caller).await?),
+            "publish_warnings" => {
+                let Publish { subject, hash, at } = arguments(call)?;
+                let subject = self.find(&subject)?;
+                let at_ms = at.map_or(Ok(0), |at| future_time(subject, &at))?;
+                json!(listed(&subject.change_warnings(&hash, at_ms).await?))
+            }
+            "rollback_warnings" => {
+                let Rollback { subject, version } = arguments(call)?;
+                let subject = self.find(&subject)?;
+                json!(subject.warnings(&earlier_version(subject, version).await?.hash).await?)
+            }
             "set" => json!(self.set(arguments(call)?, &caller).await?),
             "cancel" => json!(self.cancel(arguments(call)?).await?),
             "upload" => {
@@ -283,6 +293,15 @@ impl Subjects {
             other => return Err(invalid(format_args!("there is no method {other:?}"))),
         })
     }
+}
+
+async fn earlier_version(subject: &Subject, number: Option<u64>) -> Result<Publication> {
+    let catalog = subject.read_catalog().await?;
+    let found = match number {
+        Some(number) => catalog.versions.iter().find(|it| it.number == number),
+        None => catalog.versions.iter().nth_back(1),
+    };
+    found.cloned().ok_or_else(|| invalid("there is no such earlier version; `data list` shows them"))
 }
 
 fn arguments<T: DeserializeOwned>(call: &Call) -> Result<T> {

@@ -52,6 +52,7 @@ impl Subject {
         self.agree(&wanted.hash).await?;
         let mut checked = None;
         if checks == Checks::Run {
+            self.check_omitted(&wanted.hash).await?;
             self.preview(&wanted.hash).await?;
             checked = self.check_kept(&wanted.hash).await?;
         }
@@ -67,6 +68,7 @@ impl Subject {
     pub(crate) async fn publish_due(self: &Arc<Self>, due: &Publication) -> Result<()> {
         let accept = async {
             self.agree(&due.hash).await?;
+            self.check_omitted(&due.hash).await?;
             self.preview(&due.hash).await?;
             self.check_kept(&due.hash).await
         };

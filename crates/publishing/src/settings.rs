@@ -4,6 +4,7 @@
 use std::any::{Any, TypeId};
 use std::sync::Arc;
 
+use game_data::private::{check_duration_unit, literal_value};
 use game_data::{Bundle, Document, StoredTable};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -51,7 +52,8 @@ impl Section {
         }
     }
 
-    /// Converts a cell's text to a value of the setting `key`: as a string if it takes one, or else as JSON.
+    /// Converts a cell's text to a value of the setting `key`: as a string if it takes one, or else as JSON, or as a
+    /// column of numbers or booleans reads it.
     ///
     /// # Errors
     ///
@@ -68,7 +70,24 @@ impl Section {
 
         // A spreadsheet writes TRUE.
         let json = text.parse().or_else(|_| text.to_lowercase().parse());
-        checked(text.into()).or_else(|why| json.map_or(Err(why), checked))
+        let value = checked(text.into()).or_else(|why| json.map_or(Err(why), checked));
+        value.or_else(|why| match literal_value(text, &|it| checked(it.clone()).is_ok()) {
+            Ok(value) => value.ok_or(why),
+            Err(why) => Err(format!("{}.{key}: {why}", self.name)),
+        })
+    }
+
+    /// Checks the unit of a new value, if the setting `key` is a duration.
+    ///
+    /// # Errors
+    ///
+    /// Returns the cause if the unit has two possible meanings.
+    pub fn check_unit(&self, key: &str, text: &str) -> Result<(), String> {
+        let accepts = |text: &str| (self.check_types)(json!({ key: text })).is_ok();
+        match check_duration_unit(text) {
+            Err(why) if accepts("1month") && !accepts("month") => Err(format!("{}.{key}: {why}", self.name)),
+            _ => Ok(()),
+        }
     }
 
     /// Only this rejects an unknown key. A stored one must not stop a later build that has removed the setting.
@@ -77,6 +96,9 @@ impl Section {
         all.sort_all_objects();
         schema::check(&self.schema, &all)
             .map_err(|(key, why)| invalid(format_args!("{}.{key}: {why}", self.name)))?;
+        for (key, value) in overrides {
+            self.check_unit(key, value.as_str().unwrap_or_default()).map_err(invalid)?;
+        }
         if all.to_string().len() > OVERRIDES_BYTES_MAX {
             return Err(invalid("the values of a section exceed 16 KiB; use a data table"));
         }

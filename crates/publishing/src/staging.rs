@@ -59,6 +59,8 @@ pub struct Report {
     /// The first 100.
     errors: Vec<Finding>,
     warnings: Vec<Finding>,
+    /// How cells are understood, such as the next times of a schedule.
+    notes: Vec<Finding>,
     /// The files and sheets that belong to no table.
     ignored: Vec<String>,
     /// The tables without a file, which have the rows of the current version.
@@ -148,7 +150,7 @@ impl Staging {
         let files: Vec<_> =
             upload.files.into_iter().map(|(name, bytes)| (name, Bytes::from(bytes))).collect();
 
-        let schema = declared.schema.clone();
+        let schema = declared.schema.clone().context(subject.provider.clock.now());
         let options = FilesConfig::of(&subject.provider.settings).options().map_err(invalid)?;
         let current = subject.download(subject.read_catalog().await?.current()).await?;
         let base = current.hash().to_owned();
@@ -171,6 +173,7 @@ impl Report {
         Self {
             hash: Some(built.bundle.hash().to_owned()),
             warnings: findings(&built.warnings),
+            notes: findings(&built.notes),
             ignored: built
                 .ignored
                 .iter()

@@ -4,8 +4,8 @@ use std::any::Any;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use game_data::Bundle;
 use game_data::client::Pages;
+use game_data::{Built, Bundle, Problem};
 use node::lock::Mutex;
 use node::task::Boxed;
 use tables::{Db, Table, Tx};
@@ -26,6 +26,9 @@ pub struct Loaded {
     /// The `Data`, or the settings.
     pub value: Arc<dyn Any + Send + Sync>,
     pub pages: Option<Pages>,
+    pub(crate) warnings: Vec<Problem>,
+    /// The optional tables that the bundle lacks.
+    pub(crate) omitted: Vec<String>,
 }
 
 /// This build's verdict on a bundle.
@@ -177,11 +180,13 @@ impl Subject {
     fn check(&self, bundle: Bundle) -> Result<Loaded> {
         match &self.content {
             Content::Tables(files) => {
-                let (data, pages) = files.schema.load(&bundle).map_err(refused)?;
-                Ok(Loaded { bundle, value: Arc::new(data), pages: Some(pages) })
+                let (built, pages) = files.schema.load_with_findings(&bundle).map_err(refused)?;
+                let Built { data, warnings, omitted, .. } = built;
+                Ok(Loaded { bundle, value: Arc::new(data), pages: Some(pages), warnings, omitted })
             }
             Content::Settings(section) => {
-                Ok(Loaded { value: section.load(&bundle, &self.provider.settings)?, bundle, pages: None })
+                let value = section.load(&bundle, &self.provider.settings)?;
+                Ok(Loaded { bundle, value, pages: None, warnings: Vec::new(), omitted: Vec::new() })
             }
         }
     }

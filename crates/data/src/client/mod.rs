@@ -97,7 +97,9 @@ fn encode(tag: u32, kind: &Kind, value: &Value, out: &mut Vec<u8>) {
             encoding::uint64::encode(tag, &(number.as_i128().unwrap_or_default() as u64), out);
         }
         (Kind::Bool, Value::Bool(value)) => encoding::bool::encode(tag, value, out),
-        (Kind::Text | Kind::Choice(_), Value::String(text)) => encoding::string::encode(tag, text, out),
+        (Kind::Text | Kind::Literal | Kind::Choice(_), Value::String(text)) => {
+            encoding::string::encode(tag, text, out)
+        }
         _ => encoding::string::encode(tag, &value.to_string(), out),
     }
 }

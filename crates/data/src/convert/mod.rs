@@ -19,10 +19,11 @@ use crate::row::is_same_name;
 use cell::Formatted;
 pub(crate) use cell::{Cell, unify_line_ends};
 pub(crate) use damage::failed_formula;
+pub use time::check_duration_unit;
 
 const UNKNOWN_DISPLAY: &str = "the cell's number format hides its value or is not supported; format the column as text and enter it again";
 const HIDDEN_DIGITS: &str =
-    "the cell's number format hides digits; enter the value with its unit, such as 1.5s";
+    "the cell's number format hides digits; enter the whole value as text, such as 1.5s or gem:13";
 
 /// The conventions of one sheet.
 #[derive(Debug, Clone, Default)]
@@ -49,7 +50,7 @@ pub(crate) fn convert(kind: &Kind, cell: Cell, locale: &Locale) -> Result<Value,
         Cell::Json(Value::String(text)) if !matches!(kind.element(), Kind::Json(_)) => {
             match Cell::text(&text) {
                 // Unlike an empty cell, an empty string is a deliberate value.
-                Cell::Empty if matches!(kind, Kind::Text) => return Ok(text.into()),
+                Cell::Empty if matches!(kind, Kind::Text | Kind::Literal) => return Ok(text.into()),
                 cell => cell,
             }
         }
@@ -57,6 +58,8 @@ pub(crate) fn convert(kind: &Kind, cell: Cell, locale: &Locale) -> Result<Value,
     };
     match (kind, cell) {
         (_, Cell::Invalid(why)) => Err(why),
+        (Kind::Literal, Cell::Formatted(cell)) => convert(&Kind::Text, exact_literal(*cell)?, locale),
+        (Kind::Literal, cell) => convert(&Kind::Text, cell, locale),
         (Kind::Optional(_), Cell::Empty) => Ok(Value::Null),
         (Kind::List(_), Cell::Empty) => Ok(Value::Array(Vec::new())),
         (_, Cell::Empty) => Err("the value is missing; enter one, or make the field an `Option`".to_owned()),
@@ -93,16 +96,57 @@ fn stored_or_shown(kind: &Kind, Formatted { stored, shown }: Formatted) -> Resul
 
     if let Cell::Number(value) = stored {
         let exact = number::exact_text(value)?;
-        let digits =
-            |text: &str| text.replace(|it: char| !it.is_ascii_digit(), "").trim_matches('0').to_owned();
         if number::is_scientific(&shown) {
             return Err(UNKNOWN_DISPLAY.to_owned());
         }
-        if matches!(kind, Kind::Duration) && digits(&exact) != digits(&shown) {
+        let hides_digits = match kind {
+            Kind::Duration => digits(&exact) != digits(&shown),
+            Kind::Counted { .. } => shown.split([':', '：']).all(|part| digits(part) != digits(&exact)),
+            _ => false,
+        };
+        if hides_digits {
             return Err(HIDDEN_DIGITS.to_owned());
         }
     }
     Ok(Cell::Text(shown))
+}
+
+/// Returns the displayed text if that has the stored value, as `0042` and `90s` do, and otherwise the stored number.
+fn exact_literal(cell: Formatted) -> Result<Cell, String> {
+    let Cell::Number(value) = cell.stored else { return stored_or_shown(&Kind::Text, cell) };
+    let Some(shown) = cell.shown.filter(|it| !number::is_scientific(it)) else { return Ok(cell.stored) };
+
+    let read = |text: &str| number::parse_float(text, false).map(number::to_15_digits);
+    if read(&shown) == Ok(number::to_15_digits(value)) {
+        return Ok(Cell::Text(shown));
+    }
+    if read(&shown.replace(',', "")).is_ok() {
+        return Ok(cell.stored);
+    }
+
+    let is_exact = digits(&shown).is_empty() || digits(&shown) == digits(&number::exact_text(value)?);
+    if is_exact { Ok(Cell::Text(shown)) } else { Err(HIDDEN_DIGITS.to_owned()) }
+}
+
+fn digits(text: &str) -> String {
+    text.replace(|it: char| !it.is_ascii_digit(), "").trim_matches('0').to_owned()
+}
+
+/// Reads a text as a column of integers, of floats or of booleans does. Returns the first reading that `accepts` takes.
+///
+/// # Errors
+///
+/// Returns the cause if a whole number is needed, and the text has decimals or two possible meanings.
+pub fn literal_value(text: &str, accepts: &dyn Fn(&Value) -> bool) -> Result<Option<Value>, String> {
+    let kinds = [Kind::Integer { min: i64::MIN, max: u64::MAX }, Kind::Float { max: f64::MAX }, Kind::Bool];
+    let readings = kinds.map(|kind| scalar(&kind, text.to_owned(), &Locale::default()));
+    if let Some(value) = readings.iter().flatten().find(|value| accepts(value)) {
+        return Ok(Some(value.clone()));
+    }
+
+    let [integer, ..] = readings;
+    let lacks_only_marks = text.replace([',', '.'], "").parse().is_ok_and(|it: i64| accepts(&it.into()));
+    if lacks_only_marks { integer.map(|_| None) } else { Ok(None) }
 }
 
 fn json_scalar(kind: &Kind, value: Value) -> Result<Value, String> {
@@ -111,9 +155,7 @@ fn json_scalar(kind: &Kind, value: Value) -> Result<Value, String> {
         (Kind::Integer { min, max }, Some(integer), _) => number::integer(integer, *min, *max),
         // Luban writes Unix seconds.
         (Kind::Time, Some(seconds), _) => {
-            let time = i64::try_from(seconds).ok().and_then(|it| jiff::Timestamp::from_second(it).ok());
-            time.map(|time| time.to_string().into())
-                .ok_or_else(|| format!("{seconds} is not a time in Unix seconds"))
+            time::from_seconds(seconds).ok_or_else(|| format!("{seconds} is not a time in Unix seconds"))
         }
         (Kind::Float { .. }, _, Some(float)) | (_, None, Some(float)) => {
             convert(kind, Cell::Number(float), &Locale::default())

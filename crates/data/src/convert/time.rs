@@ -1,6 +1,8 @@
 //! Points in time and durations. A duration has the syntax of the configuration files.
 
+use jiff::Timestamp;
 use jiff::civil::DateTime;
+use jiff::tz::AmbiguousOffset;
 use serde_json::Value;
 
 use super::Locale;
@@ -10,11 +12,31 @@ use crate::problem::quoted;
 const DATES: [&str; 8] =
     ["%Y-%m-%d", "%Y.%m.%d", "%Y年%m月%d日", "%d-%b-%Y", "%d %b %Y", "%d %B %Y", "%b %d, %Y", "%B %d, %Y"];
 const TIMES: [&str; 5] = ["", " %H:%M", " %H:%M:%S%.f", " %I:%M %p", " %I:%M:%S %p"];
+/// The end of the year 9999 in any zone, in Unix seconds.
+const SECONDS_MAX: i128 = 253_402_300_800 + 86_400;
 
 pub(super) fn duration(text: &str) -> Result<Value, String> {
-    let duration = humantime::parse_duration(text)
-        .map_err(|_| format!("{} is not a duration with a unit, such as 90s or 2h 30m", quoted(text)))?;
+    check_duration_unit(text)?;
+
+    let duration = humantime::parse_duration(&text.to_lowercase()).map_err(|error| match error {
+        humantime::DurationError::NumberOverflow => {
+            format!("{} is too long or too precise for a duration", quoted(text))
+        }
+        _ => format!("{} is not a duration with a unit, such as 90s or 2h 30m", quoted(text)),
+    })?;
     Ok(humantime::format_duration(duration).to_string().into())
+}
+
+/// Checks the units of a duration.
+///
+/// # Errors
+///
+/// Refuses `M`, which the syntax reads as months and the configuration as minutes.
+pub fn check_duration_unit(text: &str) -> Result<(), String> {
+    if text.split(|it: char| !it.is_alphabetic()).any(|unit| unit == "M") {
+        return Err(format!("the unit M in {} can mean minutes or months; write m or months", quoted(text)));
+    }
+    Ok(())
 }
 
 pub(super) fn point(text: &str, locale: &Locale) -> Result<Value, String> {
@@ -23,6 +45,11 @@ pub(super) fn point(text: &str, locale: &Locale) -> Result<Value, String> {
     }
     let shown = quoted(text);
     let Some(local) = local(text) else {
+        if has_form_of_time(text) {
+            return Err(format!(
+                "{shown} has a year outside 1900 to 9999, or a day, time or offset that does not exist"
+            ));
+        }
         return Err(format!("{shown} is not a time with the year first, such as 2030-01-31 18:00+08:00"));
     };
     let Some(zone) = &locale.time_zone else {
@@ -31,19 +58,44 @@ pub(super) fn point(text: &str, locale: &Locale) -> Result<Value, String> {
         ));
     };
 
-    let time = zone.to_ambiguous_timestamp(local).unambiguous();
-    time.map(|time| time.to_string().into())
-        .map_err(|_| format!("a change of the clocks skips or repeats {shown}; add an offset such as +01:00"))
+    let AmbiguousOffset::Unambiguous { offset } = zone.to_ambiguous_timestamp(local).offset() else {
+        return Err(format!("a change of the clocks skips or repeats {shown}; add an offset such as +01:00"));
+    };
+    Ok(offset.to_timestamp(local).unwrap_or_else(|_| latest()).to_string().into())
 }
 
-fn with_zone(text: &str) -> Option<jiff::Timestamp> {
+pub(super) fn from_seconds(seconds: i128) -> Option<Value> {
+    let seconds = i64::try_from(seconds).ok().filter(|_| seconds <= SECONDS_MAX)?;
+    Some(Timestamp::from_second(seconds.min(latest().as_second())).ok()?.to_string().into())
+}
+
+/// The stored form ends 26 hours before the year 9999 does. Its last second stands for the rest, which means "no end".
+fn latest() -> Timestamp {
+    Timestamp::constant(Timestamp::MAX.as_second(), 0)
+}
+
+fn with_zone(text: &str) -> Option<Timestamp> {
     text.parse().ok().or_else(|| {
         let (time, offset) = match ["Z", "UTC", "GMT"].iter().find_map(|zone| text.strip_suffix(zone)) {
             Some(time) => (time, "Z"),
             None => text.split_at(text.rfind(['+', '-']).filter(|at| text[..*at].contains(':'))?),
         };
-        format!("{}{offset}", local(time.trim_end())?).parse().ok()
+        let local = local(time.trim_end())?;
+        let is_offset = format!("2001-01-01T00:00{offset}").parse::<Timestamp>().is_ok();
+        is_offset.then(|| format!("{local}{offset}").parse().unwrap_or_else(|_| latest()))
     })
+}
+
+/// Returns whether the text would be a time with other numbers.
+fn has_form_of_time(text: &str) -> bool {
+    let runs = text.as_bytes().chunk_by(|one, other| one.is_ascii_digit() == other.is_ascii_digit());
+    let valid = runs.flat_map(|run| match run {
+        [b'0'..=b'9', _, _, _, ..] => b"2001",
+        [b'0'..=b'9', ..] => &b"01"[..],
+        other => other,
+    });
+    String::from_utf8(valid.copied().collect())
+        .is_ok_and(|it| with_zone(&it).is_some() || local(&it).is_some())
 }
 
 fn local(text: &str) -> Option<DateTime> {

@@ -1,5 +1,7 @@
 //! Finds the cells of each declared column. A list may span several columns of the sheet.
 
+use std::collections::BTreeSet;
+
 use super::luban;
 use super::merged::Area;
 use super::sheet::SheetRow;
@@ -16,8 +18,10 @@ pub(super) struct Header {
     pub row: u32,
     /// The position of the rows' tags, in a sheet of Luban.
     pub tag_position: Option<u32>,
-    /// One for each declared column; `None` if its absence has been reported.
+    /// One for each declared column; `None` if it is omitted, or its absence has been reported.
     spans: Vec<Option<Span>>,
+    /// The optional columns that the header lacks.
+    omitted: Vec<usize>,
     key: usize,
 }
 
@@ -40,15 +44,21 @@ pub(super) fn named_columns(row: &SheetRow, spec: &TableSpec) -> impl Iterator<I
 }
 
 impl Header {
-    /// Finds each declared column. An optional one is needed too, or a misspelt name would empty it.
+    /// Finds each declared column.
     pub fn read(row: &SheetRow, merged: &[Area], origin: &Origin, draft: &mut Draft<'_>) -> Self {
         let spec = &draft.specs[origin.table];
         let named: Vec<_> = named_columns(row, spec).collect();
         let mut spans = Vec::new();
+        let mut omitted = Vec::new();
         for (at, name) in spec.columns.iter().map(|column| column.name).enumerate() {
             let found: Vec<_> = named.iter().filter(|it| it.1 == at).map(|it| it.0).collect();
             let span = match found[..] {
                 [first] => Span::read(row, first, merged),
+                [] if spec.columns[at].kind.may_be_empty() => {
+                    omitted.push(at);
+                    spans.push(None);
+                    continue;
+                }
                 [] => Err(missing_column(row, spec, name)),
                 [one, other, ..] => Err(format!(
                     "the columns {} and {} are both {name}; rename or remove one",
@@ -58,7 +68,7 @@ impl Header {
             };
             spans.push(span.map_err(|why| draft.problems.add(origin.problem(row.number, None, why))).ok());
         }
-        Self { row: row.number, tag_position: tag_position(row), spans, key: spec.key }
+        Self { row: row.number, tag_position: tag_position(row), spans, omitted, key: spec.key }
     }
 
     pub fn key_position(&self) -> Option<u32> {
@@ -116,13 +126,60 @@ impl Header {
         }
     }
 
+    /// Refuses omitted columns if the sheet has an unknown one, which may be one of them with a misspelt or lost name.
+    pub fn check_omitted(
+        &mut self,
+        titles: &SheetRow,
+        rows: &[SheetRow],
+        merged: &[Area],
+        origin: &Origin,
+        draft: &mut Draft<'_>,
+    ) {
+        if self.omitted.is_empty() {
+            return;
+        }
+
+        let spec = &draft.specs[origin.table];
+        let mut known: BTreeSet<u32> = named_columns(titles, spec).map(|(position, _)| position).collect();
+        let comments =
+            titles.cells.iter().filter(|(_, it)| it.as_text().is_some_and(|it| it.starts_with('#')));
+        known.extend(comments.map(|(position, _)| *position));
+        let headers: Vec<_> = merged
+            .iter()
+            .filter(|it| it.contains(titles.number, it.left) && known.contains(&it.left))
+            .collect();
+        let is_known = |at: u32| {
+            known.contains(&at)
+                || self.column_at(at).is_some()
+                || headers.iter().any(|it| it.contains(titles.number, at))
+        };
+        let mut cells = [titles].into_iter().chain(rows).flat_map(|row| &row.cells);
+        let Some((position, _)) = cells.find(|(position, _)| !is_known(*position)) else { return };
+
+        let names: Vec<_> = self.omitted.drain(..).map(|at| spec.columns[at].name).collect();
+        let text = match names.iter().find(|name| similar_title(titles, spec, name).is_some()) {
+            Some(name) => missing_column(titles, spec, name),
+            None => format!(
+                "the header lacks {} and has the unknown column {}; correct that column's name, begin it with # if it \
+                 has notes, or add the missing columns",
+                names.join(", "),
+                letters(*position)
+            ),
+        };
+        draft.problems.add(origin.problem(titles.number, None, text));
+    }
+
     /// Returns the label of each declared column in messages.
     pub fn labels(&self, spec: &TableSpec) -> Vec<Option<String>> {
         let label = |span: &Span, name: &str| match span.first == span.last {
             true => format!("{} ({name})", letters(span.first)),
             false => format!("{} to {} ({name})", letters(span.first), letters(span.last)),
         };
-        self.spans.iter().zip(spec.columns).map(|(span, it)| Some(label(span.as_ref()?, it.name))).collect()
+        let labels = self.spans.iter().zip(spec.columns).enumerate().map(|(at, (span, column))| match span {
+            Some(span) => Some(label(span, column.name)),
+            None => self.omitted.contains(&at).then(|| column.name.to_owned()),
+        });
+        labels.collect()
     }
 
     /// Returns one cell per declared column.
@@ -140,8 +197,9 @@ impl Header {
             }
         }
 
-        for ((cell, span), column) in cells.iter_mut().zip(&self.spans).zip(spec.columns) {
-            match span {
+        for (at, (cell, column)) in cells.iter_mut().zip(spec.columns).enumerate() {
+            match &self.spans[at] {
+                None if self.omitted.contains(&at) => {}
                 // The row must not reach the game's rules, which would report the empty value again.
                 None => *cell = Cell::Invalid(String::new()),
                 Some(span) if self.tag_position.is_some() => {
@@ -189,11 +247,15 @@ fn tag_position(row: &SheetRow) -> Option<u32> {
 }
 
 fn missing_column(row: &SheetRow, spec: &TableSpec, name: &str) -> String {
-    let titles = row.cells.iter().filter_map(|(_, cell)| cell.as_text());
-    match similar(name, titles.filter(|it| spec.column(it).is_none())) {
+    match similar_title(row, spec, name) {
         Some(title) => format!("the header lacks the column {name}; is it {}? Then rename it", quoted(title)),
-        None => format!("the header lacks the column {name}; add it, even if no row has a value there"),
+        None => format!("the header lacks the column {name}; add it"),
     }
+}
+
+fn similar_title<'a>(row: &'a SheetRow, spec: &TableSpec, name: &str) -> Option<&'a str> {
+    let titles = row.cells.iter().filter_map(|(_, cell)| cell.as_text());
+    similar(name, titles.filter(|it| spec.column(it).is_none() && !it.starts_with('#')))
 }
 
 /// Returns `A` for column 0 and `AA` for column 26.

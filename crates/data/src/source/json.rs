@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::{ReadOptions, luban};
 use crate::convert::Cell;
 use crate::draft::{Draft, Origin, ROWS_MAX, too_many};
-use crate::field::Kind;
 use crate::problem::{quoted, similar};
 
 pub(super) fn read(
@@ -47,7 +46,8 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Reports the columns that no object has. Luban omits an absent value, so an optional column gets at most a warning.
+/// Reports the columns that no object has. Luban omits absent values and exports the fields of other programs too, so
+/// beside an omitted optional column, an unknown field is an error only if its name is similar.
 fn labels(rows: &Entries<Entries<Value>>, origin: &Origin, draft: &mut Draft<'_>) -> Vec<Option<String>> {
     let spec = &draft.specs[origin.table];
     let names: BTreeSet<&str> = rows.0.iter().flat_map(|(_, it)| &it.0).map(|(name, _)| &**name).collect();
@@ -59,14 +59,20 @@ fn labels(rows: &Entries<Entries<Value>>, origin: &Origin, draft: &mut Draft<'_>
             continue;
         }
 
-        let other = similar(column.name, names.iter().copied().filter(|it| spec.column(it).is_none()));
-        let remedy = other.map_or("add it".to_owned(), |it| format!("is it {}? Then rename it", quoted(it)));
-        let problem =
-            origin.problem(0, None, format_args!("no object has the field {}; {remedy}", column.name));
-        if matches!(column.kind, Kind::Optional(_) | Kind::List(_)) {
-            draft.warnings.extend(other.map(|_| problem));
+        let mut unknown = names
+            .iter()
+            .copied()
+            .filter(|it| spec.column(it).is_none() && !it.starts_with(['#', '$']) && *it != luban::TAG_FIELD);
+        let other = similar(column.name, unknown.clone());
+        let problem = |other: Option<&str>| {
+            let remedy =
+                other.map_or("add it".to_owned(), |it| format!("is it {}? Then rename it", quoted(it)));
+            origin.problem(0, None, format_args!("no object has the field {}; {remedy}", column.name))
+        };
+        if column.kind.may_be_empty() && other.is_none() {
+            draft.warnings.extend(unknown.next().map(|it| problem(Some(it))));
         } else {
-            draft.problems.add(problem);
+            draft.problems.add(problem(other));
             labels[at] = None;
         }
     }

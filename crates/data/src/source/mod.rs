@@ -167,17 +167,27 @@ impl<'a, 'schema> Reader<'a, 'schema> {
         tables
     }
 
-    /// Reports the missing tables, and returns the files and sheets that belong to no table.
+    /// Omits or reports the missing tables, and returns the files and sheets that belong to no table.
     pub fn finish(self, root: &str) -> Vec<String> {
         for table in self.draft.missing() {
             let problem = match self.left_out.iter().find(|it| it.0 == table) {
                 Some((_, problem)) => Some(problem.clone()),
                 None if self.has_unreadable_file => None,
+                None if self.draft.specs[table].is_optional && self.misnamed(table).is_none() => {
+                    self.draft.omit(table);
+                    continue;
+                }
                 None => Some(Problem::in_file(root, self.describe_missing(table))),
             };
             self.draft.fail(table, problem);
         }
         self.ignored.into_iter().map(|(place, _)| place).collect()
+    }
+
+    /// Returns the ignored file or sheet that was probably meant for a table.
+    fn misnamed(&self, table: usize) -> Option<&(String, String)> {
+        let name = similar(self.draft.specs[table].name, self.ignored.iter().map(|(_, name)| &**name))?;
+        self.ignored.iter().find(|it| it.1 == name)
     }
 
     fn describe_missing(&self, table: usize) -> String {
@@ -188,8 +198,11 @@ impl<'a, 'schema> Reader<'a, 'schema> {
             text += &format!("; these belong to no table: {}", places.join("; "));
         }
 
-        let name = similar(spec.name, self.ignored.iter().map(|(_, name)| &**name));
-        match self.ignored.iter().find(|it| Some(&*it.1) == name && !spec.is_named(&it.1)) {
+        match self.misnamed(table).filter(|it| !spec.is_named(&it.1)) {
+            Some((place, _)) if spec.is_optional => format!(
+                "{text}; if {place} has its rows, rename that to {0}, or else add {0}.csv with only a header",
+                spec.name
+            ),
             Some((place, _)) => format!("{text}; if {place} has its rows, rename that to {}", spec.name),
             None => format!(
                 "{text}; add a sheet, a CSV file or a JSON file of that name, with the columns {}",

@@ -189,3 +189,107 @@ fn several_pairs_are_never_one_item() {
         assert!(read(text).unwrap_err().contains("has several items"), "{text}");
     }
 }
+
+fn read_text(read: Read, text: &str) -> String {
+    read("cells.csv", format!("id,value\na,\"{text}\"\n").as_bytes()).unwrap_or_else(|why| why)
+}
+
+#[test]
+fn duration_is_read_as_meant_or_refused() {
+    let (_, read) = typed!(Duration);
+    expect![[r#"
+        the unit M in "1h30M" can mean minutes or months; write m or months
+        "1h 30m"
+        "2months"
+        "99999999999999999999s" is too long or too precise for a duration"#]]
+    .assert_eq(
+        &["1h30M", "1H 30MIN", "2 months", "99999999999999999999s"].map(|it| read_text(read, it)).join("\n"),
+    );
+}
+
+#[test]
+fn end_of_the_year_9999_is_the_latest_time() {
+    let (_, read) = typed!(SystemTime);
+    let latest = r#""9999-12-30T22:00:00Z""#;
+    for text in ["9999-12-31 23:59:59Z", "9999-12-31T23:59:59-08:00", "9999/12/31"] {
+        assert_eq!(read_text(read, text), latest);
+    }
+    assert_eq!(read("cells.xlsx", &book(&number(2_958_465.0), "yyyy-mm-dd")).unwrap(), latest);
+    let json = br#"[{"id": "b", "value": 0}, {"id": "a", "value": 253402300799}]"#;
+    assert_eq!(read("cells.json", json).unwrap(), latest);
+}
+
+#[test]
+fn time_out_of_range_names_that_cause() {
+    let (_, read) = typed!(SystemTime);
+    for text in
+        ["2030-02-30 10:00Z", "2030-01-31 24:00", "10000-01-01", "1899-12-30", "2030-01-31 10:00+88:00"]
+    {
+        assert!(read_text(read, text).contains("that does not exist"), "{text}");
+    }
+    assert!(read_text(read, "31-01-2030").contains("the year first"));
+    assert!(
+        read("cells.xlsx", &book(&number(20_300_131.0), "yyyy-mm-dd"))
+            .unwrap_err()
+            .contains("after the year 9999")
+    );
+}
+
+#[test]
+fn built_in_formats_are_read_like_others() {
+    let (_, list) = typed!(Vec<u32>);
+    assert!(
+        list("cells.xlsx", &book(&number(100_200.0), "id 3")).unwrap_err().contains("one value or several")
+    );
+    let (_, time) = typed!(SystemTime);
+    let dragged = book(&number(47_514.0 + 17_999.995 / 86_400.0), "id 22");
+    assert_eq!(time("cells.xlsx", &dragged).unwrap(), r#""2030-01-31T05:00:00Z""#);
+}
+
+#[test]
+fn rounded_count_is_refused() {
+    let (_, read) = typed!(ItemCount);
+    let read = |count| read("cells.xlsx", &book(&number(count), "\"gem2:\"0"));
+    assert_eq!(read(10.0).unwrap(), r#"{"count":10,"item":"gem2"}"#);
+    assert!(read(12.5).unwrap_err().contains("hides digits"));
+}
+
+#[test]
+fn literal_keeps_the_stored_number() {
+    struct Literal;
+
+    impl game_data::Field for Literal {
+        const KIND: game_data::private::Kind = game_data::private::Kind::Literal;
+
+        fn from_value(_: &Value) -> Option<Self> {
+            Some(Self)
+        }
+    }
+
+    #[derive(Row)]
+    #[row(crate = "game_data", table = "cells")]
+    struct Cells {
+        #[row(key)]
+        id: String,
+        #[row(alias = "value")]
+        _value: Literal,
+    }
+
+    let read = |value, format| {
+        let bytes = book(&number(value), format);
+        let built = build_all(&Schema::new().table::<Cells>(), &[("cells.xlsx", &bytes)], &options());
+        built.map_or_else(|why| why, |built| stored_rows(&built))
+    };
+    for (value, format, expected) in [
+        (12.5, "0", "12.5"),
+        (1_500.0, "#,##0", "1500"),
+        (0.155, "0%", "0.155"),
+        (0.15, "0%", "15%"),
+        (42.0, "0000", "0042"),
+        (90.0, "0\"s\"", "90s"),
+        (3.0, ";;;", "3"),
+    ] {
+        assert_eq!(read(value, format), format!(r#"["a","{expected}"]"#));
+    }
+    assert!(read(1.5, "0\"s\"").contains("hides digits"));
+}

@@ -80,9 +80,13 @@ fn field_that_no_object_has_is_reported_once() {
         the data has 1 error:
           ./fight_tbskill.json: no object has the field desc; is it "descr"? Then rename it"#]]
     .assert_eq(&read(r#"[{"id": "a", "descr": ""}, {"id": "b"}]"#).unwrap_err());
-    let built = read(r#"[{"id": "a", "desc": "", "cost": []}]"#).unwrap();
-    expect![[r#"no object has the field costs; is it "cost"? Then rename it"#]]
-        .assert_eq(&built.warnings[0].text);
+    let misspelt = read(r#"[{"id": "a", "desc": "", "cost": []}]"#).unwrap_err();
+    assert!(
+        misspelt.ends_with(r#"no object has the field costs; is it "cost"? Then rename it"#),
+        "{misspelt}"
+    );
+    let built = read(r#"[{"id": "a", "desc": "", "price": []}]"#).unwrap();
+    assert!(built.warnings.iter().any(|it| it.text.contains(r#"field costs; is it "price"?"#)));
 }
 
 #[test]

@@ -106,7 +106,7 @@ fn missing_tables_and_columns_name_the_remedy() {
         read_file("shop (1).csv", b""),
         read_file("notes.txt", b""),
         read(&["id,card,limit", "a,Ember"], &[]),
-        read(&["id,cards", "a,Ember"], &[]),
+        read(&["cards,limit", "Ember"], &[]),
     ];
     expect![[r#"
         ./shop.xlsx, sheet Sheet1: the sheet is hidden, so its rows are left out; unhide it to use them
@@ -114,7 +114,7 @@ fn missing_tables_and_columns_name_the_remedy() {
         .: no sheet or file is named shop; these belong to no table: ./shop (1).csv; if ./shop (1).csv has its rows, rename that to shop
         .: no sheet or file is named shop; these belong to no table: ./notes.txt; add a sheet, a CSV file or a JSON file of that name, with the columns id, cards, limit
         ./shop.xlsx, sheet Sheet1, row 1: the header lacks the column cards; is it "card"? Then rename it
-        ./shop.xlsx, sheet Sheet1, row 1: the header lacks the column limit; add it, even if no row has a value there"#]].assert_eq(&errors.join("\n"));
+        ./shop.xlsx, sheet Sheet1, row 1: the header lacks the column id; add it"#]].assert_eq(&errors.join("\n"));
 }
 
 #[test]

@@ -8,7 +8,7 @@ const RELATIONS: &str = "http://schemas.openxmlformats.org/officeDocument/2006/r
 pub struct Book<'a> {
     /// The XML of each row's cells.
     pub rows: Vec<String>,
-    /// The number format of the style 1.
+    /// The number format of the style 1, or `id ` and the number of a built-in one.
     pub format: &'a str,
     pub merged: &'a [&'a str],
     /// The attributes of the sheet and of `calcPr`.
@@ -40,7 +40,8 @@ impl Book<'_> {
         };
         let sheets = format!(r#"<sheets><sheet name="Sheet1" sheetId="1" r:id="a" {state}/></sheets>"#);
         let formats = format!(r#"<numFmts><numFmt numFmtId="164" formatCode="{format}"/></numFmts>"#);
-        let styles = r#"<cellXfs><xf numFmtId="0"/><xf numFmtId="164"/></cellXfs>"#;
+        let id = self.format.strip_prefix("id ").unwrap_or("164");
+        let styles = format!(r#"<cellXfs><xf numFmtId="0"/><xf numFmtId="{id}"/></cellXfs>"#);
         let parts = [
             ("_rels/.rels", link("officeDocument", "xl/workbook.xml")),
             ("xl/_rels/workbook.xml.rels", link("worksheet", "worksheets/a.xml")),

@@ -71,6 +71,20 @@ impl Connection {
         }
     }
 
+    /// Prints the warnings about a request. A failure must not prevent the request, which has its own checks.
+    pub async fn print_warnings(&mut self, method: &str, request: Value) {
+        match self.call(method, request).await {
+            Ok(warnings) => {
+                let texts = super::print::items(&warnings).iter().filter_map(Value::as_str);
+                texts.for_each(|text| node::output::error_line(&format!("warning: {text}")));
+            }
+            Err(why) => node::output::error_line(&format!(
+                "warning: failed to compare with the current version: {why}"
+            )),
+        }
+        node::output::flush();
+    }
+
     pub async fn upload(&mut self, bundle: &Bundle) -> Result<(), String> {
         for (position, part) in bundle.bytes().chunks(PART_BYTES).enumerate() {
             let base64 = BASE64_STANDARD.encode(part);

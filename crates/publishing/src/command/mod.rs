@@ -131,15 +131,19 @@ impl DataArgs {
             }
             Action::Upload { files, cluster } => {
                 let bundle = files.build(declared, config).await?.bundle;
-                cluster.connect().await?.upload(&bundle).await.map(|()| bundle.hash().to_owned())
+                let mut provider = cluster.connect().await?;
+                provider.upload(&bundle).await?;
+                provider.print_warnings("publish_warnings", json!({ "hash": bundle.hash() })).await;
+                Ok(bundle.hash().to_owned())
             }
             Action::Publish { files, at, cluster } => {
                 let bundle = files.build(declared, config).await?.bundle;
                 let mut provider = cluster.connect().await?;
                 provider.upload(&bundle).await?;
-                Ok(print::outcome(
-                    &provider.call("publish", json!({ "hash": bundle.hash(), "at": at })).await?,
-                ))
+
+                let request = json!({ "hash": bundle.hash(), "at": at });
+                provider.print_warnings("publish_warnings", request.clone()).await;
+                Ok(print::outcome(&provider.call("publish", request).await?))
             }
             Action::Set { section, values, reset, at, cluster } => {
                 let mut provider = cluster.connect().await?;
@@ -150,7 +154,9 @@ impl DataArgs {
             }
             Action::Rollback { version, target } => {
                 let request = json!({ "subject": target.section, "version": version });
-                Ok(print::outcome(&target.cluster.connect().await?.call("rollback", request).await?))
+                let mut provider = target.cluster.connect().await?;
+                provider.print_warnings("rollback_warnings", request.clone()).await;
+                Ok(print::outcome(&provider.call("rollback", request).await?))
             }
             Action::Cancel { number, target } => {
                 let request = json!({ "subject": target.section, "number": number });
@@ -176,6 +182,9 @@ impl FileArgs {
         }
         for warning in &built.warnings {
             node::output::error_line(&format!("warning: {warning}"));
+        }
+        for note in &built.notes {
+            node::output::error_line(&format!("note: {note}"));
         }
         node::output::flush();
         Ok(built)

@@ -9,7 +9,11 @@ const VERSIONS_SHOWN: usize = 10;
 
 pub(super) fn built(built: &Built) -> String {
     let rows: Vec<_> = built.rows.iter().map(|(table, rows)| format!("{table} {rows}")).collect();
-    format!("the data is valid\nrows: {}\nhash: {}", rows.join(", "), built.bundle.hash())
+    let omitted = match &built.omitted[..] {
+        [] => String::new(),
+        tables => format!("\nwithout a file: {}", tables.join(", ")),
+    };
+    format!("the data is valid\nrows: {}{omitted}\nhash: {}", rows.join(", "), built.bundle.hash())
 }
 
 pub(super) fn outcome(outcome: &Value) -> String {

@@ -15,6 +15,8 @@ use crate::source::sheet::Sheet;
 
 /// A smaller number of days is a time such as `25:30`, not a date in 1900.
 const DATE_DAYS_MIN: f64 = 366.0;
+/// The first day of the year 10000.
+const DATE_DAYS_MAX: f64 = 2_958_466.0;
 
 pub(in crate::source) struct Xlsx {
     workbook: calamine::Xlsx<Cursor<Bytes>>,
@@ -82,6 +84,9 @@ fn cell(value: Data, format: Option<&NumberFormat>) -> Cell {
             Cell::Number(number).shown_as(format.show_number(number).as_deref())
         }
         (Data::Bool(value), _) => boolean_cell(value),
+        (Data::DateTime(date), _) if date.is_datetime() && date.as_f64() >= DATE_DAYS_MAX => Cell::Invalid(
+            "the cell is formatted as a date after the year 9999; correct its value or its format".to_owned(),
+        ),
         (Data::DateTime(date), _) => civil(date).map_or(Cell::Clock, |time| date_cell(time, pattern())),
         (Data::DateTimeIso(date), _) => iso_date_cell(date, pattern()),
         (Data::DurationIso(_), _) => Cell::Clock,
@@ -90,8 +95,7 @@ fn cell(value: Data, format: Option<&NumberFormat>) -> Cell {
 }
 
 fn civil(date: ExcelDateTime) -> Option<DateTime> {
-    const DAYS_MAX: f64 = 2_958_466.0;
-    if !date.is_datetime() || !(DATE_DAYS_MIN..DAYS_MAX).contains(&date.as_f64()) {
+    if !date.is_datetime() || !(DATE_DAYS_MIN..DATE_DAYS_MAX).contains(&date.as_f64()) {
         return None;
     }
     let (year, month, day, hour, minute, second, milli) = date.to_ymd_hms_milli();
