@@ -43,6 +43,12 @@ const STORED: &[&str] = &[
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=proto");
+    println!("cargo::rustc-check-cfg=cfg(all_parts)");
+    let mut features = PARTS.iter().chain(&["passwords", "segments", "analytics"]);
+    if features.all(|it| env::var_os(format!("CARGO_FEATURE_{}", it.to_uppercase())).is_some()) {
+        println!("cargo::rustc-cfg=all_parts");
+    }
+
     let mut compiler = protox::Compiler::new(["proto"])?;
     compiler.include_source_info(true).open_file("profiles.proto")?;
     for part in PARTS {

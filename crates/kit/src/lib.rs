@@ -6,48 +6,28 @@
 //! with `?`, or call them in `tx.nested`: a method that fails may have made some of its changes.
 //!
 //! ```
-//! use linkstead::prelude::*;
-//! use linkstead_kit::Kit;
-//! use linkstead_kit::mail::{Draft, Mail};
+//! use linkstead_kit::prelude::*;
 //!
 //! #[derive(Open)]
-//! struct Quests {
-//!     mail: Mail,
+//! struct Dungeons {
+//!     kit: Parts,
 //! }
 //!
 //! #[module(id = 1)]
-//! impl Quests {
+//! impl Dungeons {
 //!     #[handler]
 //!     async fn finish(&self, tx: &mut Tx, _request: ()) -> Result<u64> {
 //!         let player = tx.account().clone();
-//!         self.mail.send(tx, &[player], &Draft::new("Well done"))
+//!         self.kit.mail()?.send(tx, &[player], &Draft::new("Well done"))
 //!     }
 //! }
 //!
-//! linkstead::provider("game")
-//!     .module(Quests::open)
-//!     .with(Kit::new().accounts().friends().mail());
+//! linkstead::provider("game").module(Dungeons::open).with(Kit::all());
 //! ```
 
 #![warn(missing_docs)]
 // Without some parts, the code that they share with the others is unused.
-#![cfg_attr(
-    not(all(
-        feature = "passwords",
-        feature = "friends",
-        feature = "guilds",
-        feature = "parties",
-        feature = "chat",
-        feature = "mail",
-        feature = "seasons-core",
-        feature = "purchases",
-        feature = "quests",
-        feature = "loot",
-        feature = "energy",
-        feature = "segments"
-    )),
-    allow(unused)
-)]
+#![cfg_attr(not(all_parts), allow(unused))]
 
 #[cfg(feature = "accounts")]
 pub mod accounts;
@@ -69,7 +49,6 @@ pub mod friends;
 mod gate;
 #[cfg(feature = "guilds")]
 pub mod guilds;
-mod handles;
 pub mod hooks;
 #[cfg(feature = "leaderboards")]
 pub mod leaderboards;
@@ -80,6 +59,7 @@ pub mod mail;
 #[cfg(feature = "parties")]
 pub mod parties;
 mod plugin;
+pub mod prelude;
 pub mod privacy;
 pub mod profiles;
 #[cfg(feature = "purchases-core")]
@@ -108,5 +88,6 @@ pub mod messages {
 }
 
 pub use common::error::KitError;
+pub use common::part::Kit;
+pub use common::services::Parts;
 pub use hooks::{Action, Hooks};
-pub use plugin::Kit;

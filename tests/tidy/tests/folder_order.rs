@@ -1,5 +1,5 @@
-//! Imports between the top-level modules of a crate go one way. `tables`, `arena` and `control` follow a listed
-//! order, and `provider` has no cycle. An item that `lib.rs` re-exports counts as an import of the folder that
+//! Imports between the top-level modules of a crate go one way. `tables`, `arena`, `control` and `kit` follow a
+//! listed order, and `provider` has no cycle. An item that `lib.rs` re-exports counts as an import of the folder that
 //! defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +38,16 @@ const CONTROL: Layers = &[
     &["accounts", "secret", "url_path", "start_error", "config"],
     &["cluster", "audit", "api_error", "access"],
     &["console", "http", "instance"],
+];
+
+const KIT: Layers = &[
+    // The registry, and the parts of every game.
+    &["settings", "hooks", "common", "gate", "profiles", "support", "privacy"],
+    &["analytics", "accounts", "external", "push"],
+    &["friends", "guilds", "parties", "chat", "saves"],
+    &["economy", "mail", "purchases", "leaderboards", "seasons"],
+    &["rewards", "counters", "segments", "quests", "energy", "loot"],
+    &["plugin", "prelude"],
 ];
 
 /// Maps each (importer, imported) pair of folders to the path and line of one such import.
@@ -146,7 +156,7 @@ fn upward_imports(root: &str, layers: Layers, files: &[Rust]) -> Vec<Complaint> 
 }
 
 pub fn layered_crates_import_only_downwards(files: &[Rust]) {
-    for (name, layers) in [("tables", TABLES), ("arena", ARENA), ("control", CONTROL)] {
+    for (name, layers) in [("tables", TABLES), ("arena", ARENA), ("control", CONTROL), ("kit", KIT)] {
         let root = format!("crates/{name}/src/");
         assert!(!edges(&root, files).is_empty(), "the rule finds no imports in {root}");
         demand_none(upward_imports(&root, layers, files));

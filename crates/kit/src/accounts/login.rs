@@ -8,7 +8,7 @@ use linkstead::requests::Module;
 use super::passwords::Passwords;
 use super::records::StoredIdentity;
 use super::tokens::{Admitted, Attempt};
-use super::verifier::{Declared, Verifiers};
+use super::verifier::Verifiers;
 use super::{AccountError, AccountRequests, Accounts, GUEST, PASSWORD, secrets};
 use crate::common::error::ensure;
 
@@ -21,9 +21,9 @@ pub(crate) struct Logins {
 }
 
 impl Logins {
-    pub fn open(setup: &Setup, verifiers: &Declared) -> Result<Self> {
+    pub fn open(setup: &Setup) -> Result<Self> {
         let accounts = Accounts::open(setup)?;
-        let verifiers = verifiers.open(setup)?;
+        let verifiers = Verifiers::open(setup)?;
         accounts.verifier_names.get_or_init(|| verifiers.names());
         Ok(Self {
             #[cfg(feature = "passwords")]

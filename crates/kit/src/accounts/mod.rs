@@ -1,15 +1,10 @@
 //! Accounts: logins as a guest, with a password or through a [`Verifier`], their identities, and their devices.
 
 mod banned;
-#[cfg(feature = "passwords")]
-mod codes;
-#[cfg(feature = "passwords")]
-mod email;
 mod guests;
-#[cfg(feature = "passwords")]
-mod hasher;
 mod login;
 mod login_names;
+mod part;
 #[cfg(feature = "passwords")]
 mod passwords;
 pub(crate) mod records;
@@ -17,6 +12,7 @@ mod recovery;
 mod refresh;
 mod requests;
 mod secrets;
+mod support;
 mod tokens;
 pub(crate) mod verifier;
 
@@ -27,67 +23,27 @@ use linkstead::prelude::*;
 use serde_json::{Value, json};
 
 use self::banned::BannedIdentities;
-#[cfg(feature = "passwords")]
-pub use self::codes::{CodePurpose, EmailCode};
 pub(crate) use self::login::Logins;
+#[cfg(feature = "passwords")]
+pub use self::passwords::{CodePurpose, EmailCode, PasswordRequests};
 use self::records::{AccountRecord, Owner, StoredIdentity};
 pub use self::requests::AccountRequests;
-#[cfg(feature = "passwords")]
-pub use self::requests::PasswordRequests;
 pub use self::verifier::Verifier;
 use crate::common::error::ensure;
 use crate::common::names::Spellings;
 use crate::common::throttle::Throttle;
 use crate::common::{Common, PlayerData, account};
 use crate::hooks::Action;
+pub use crate::hooks::types::AccountError;
 use crate::messages::AccountDetails;
 use crate::profiles::Profiles;
 
 const GUEST: &str = "guest";
 const PASSWORD: &str = "password";
 
-/// The errors of logins and of the modules `Accounts` and `Passwords`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
-#[non_exhaustive]
-pub enum AccountError {
-    /// The name, password, device secret or token is wrong.
-    WrongCredential = 1_120_201,
-    /// The refresh token is revoked, replaced or expired; log in with another method.
-    RefreshRefused = 1_120_202,
-    /// The game does not offer this login method.
-    UnknownMethod = 1_120_203,
-    /// The service that validates the credential is unavailable; try again later.
-    VerifierUnavailable = 1_120_204,
-    /// The identity belongs to another account.
-    IdentityTaken = 1_120_205,
-    /// The account already has an identity of this method; unlink it first.
-    AlreadyLinked = 1_120_206,
-    /// The account has no identity of this method.
-    NotLinked = 1_120_207,
-    /// This is the account's only way to log in; link another first.
-    LastIdentity = 1_120_208,
-    /// The account has no such device.
-    NoSuchDevice = 1_120_209,
-    /// The password is too short.
-    PasswordTooShort = 1_120_210,
-    /// The password is too long.
-    PasswordTooLong = 1_120_211,
-    /// The login name is not an email address.
-    InvalidEmail = 1_120_212,
-    /// If the email address is known and verified, a reset code has been sent to it.
-    CodeSent = 1_120_213,
-    /// The code is wrong, used or expired.
-    WrongCode = 1_120_214,
-    /// The game has no `deliver_code` hook.
-    CodesUnsupported = 1_120_215,
-    /// The email address is already verified.
-    AlreadyVerified = 1_120_216,
-    /// This change needs a recent `Accounts.prove` on the same connection.
-    ProofRequired = 1_120_217,
-    /// The ID token or the credential has no nonce; if the sign-in SDK cannot set one, the game needs `Nonce::Unchecked`.
-    NonceMissing = 1_120_218,
-    /// The game has not set this method up to revoke authorizations.
-    RevocationUnsupported = 1_120_219,
+/// The tokens through which a player's devices get notifications.
+pub(crate) trait PushTokens: Send + Sync {
+    fn revoke(&self, tx: &mut DbTx, account: &Account) -> Result<()>;
 }
 
 /// Reads and changes the identities and devices of accounts. Cheap to clone.
@@ -111,8 +67,6 @@ pub struct Accounts {
     banned: BannedIdentities,
     signups: Arc<Throttle>,
     reuses: metrics::Counter,
-    #[cfg(feature = "push")]
-    push: Option<crate::push::Store>,
     /// Set late, because the game's verifiers may hold this handle.
     verifier_names: Arc<OnceLock<Vec<String>>>,
 }
@@ -131,8 +85,6 @@ impl Accounts {
                 spellings: login_names::open(setup)?,
                 banned: BannedIdentities::open(setup)?,
                 signups: Arc::new(signups.named("rates.signups_per_hour")),
-                #[cfg(feature = "push")]
-                push: Common::open_if(setup, "push", crate::push::Store::open)?,
                 reuses: metrics::counter!("linkstead_kit_token_reuses_total"),
                 verifier_names: Arc::default(),
             })
@@ -187,15 +139,13 @@ impl Accounts {
         if devices.remove(at).device.method == GUEST {
             self.unlink(tx, account, GUEST)?;
         }
-        #[cfg(feature = "push")]
         self.revoke_push_tokens(tx, account)?;
         self.common.action(tx, account, Action::RevokeDevice { id })
     }
 
     /// Removes all of them, since a push token does not show which login has registered it.
-    #[cfg(feature = "push")]
     fn revoke_push_tokens(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
-        self.push.as_ref().map_or(Ok(()), |push| push.remove_all_devices(tx, account))
+        self.common.service::<dyn PushTokens>()?.map_or(Ok(()), |tokens| tokens.revoke(tx, account))
     }
 
     fn add_identity(&self, tx: &mut DbTx, account: &Account, new: &StoredIdentity) -> Result<()> {
@@ -248,7 +198,6 @@ impl Accounts {
 
     /// Ends the sessions on other connections. A session resumes without a credential, so it would outlast a revoked one.
     fn end_sessions(&self, tx: &mut DbTx, account: &Account, except: Option<&LinkRef>) -> Result<()> {
-        #[cfg(feature = "push")]
         self.revoke_push_tokens(tx, account)?;
 
         let presence = &self.common.presence;

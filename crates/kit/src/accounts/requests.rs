@@ -5,15 +5,10 @@ use std::sync::Arc;
 use linkstead::authentication::Credential;
 use linkstead::prelude::*;
 
-#[cfg(feature = "passwords")]
-use super::passwords::Passwords;
 use super::{AccountError, GUEST, Logins};
 use crate::common::error::ensure;
 use crate::common::{after_ms, now_ms};
-use crate::messages::{
-    AccountDetails, ChangeEmail, ChangePassword, DeviceId, Empty, IdentityProof, LinkIdentity, LoginMethod,
-    VerificationCode,
-};
+use crate::messages::{AccountDetails, DeviceId, Empty, IdentityProof, LinkIdentity, LoginMethod};
 
 /// The module `Accounts`.
 pub struct AccountRequests(pub(crate) Logins);
@@ -102,44 +97,4 @@ impl AccountRequests {
 
 fn credential(proof: &IdentityProof) -> Credential {
     Credential::new(&proof.method).with_secret(&proof.secret).with_code(&proof.code)
-}
-
-/// The module `Passwords`.
-#[cfg(feature = "passwords")]
-pub struct PasswordRequests(Passwords);
-
-#[cfg(feature = "passwords")]
-impl PasswordRequests {
-    pub(crate) fn open(setup: &Setup) -> Result<Self> {
-        Passwords::open(setup).map(Self)
-    }
-}
-
-#[cfg(feature = "passwords")]
-#[module(id = 11203, name = "Passwords", choice = "hash_account", movable)]
-impl PasswordRequests {
-    #[handler]
-    async fn change(&self, cx: &Cx, request: ChangePassword) -> Result<()> {
-        self.0.change(cx, &request).await
-    }
-
-    #[handler]
-    async fn send_verification(&self, cx: &Cx, _request: Empty) -> Result<()> {
-        self.0.send_verification(cx).await
-    }
-
-    #[handler]
-    async fn verify_email(&self, cx: &Cx, request: VerificationCode) -> Result<()> {
-        self.0.verify_email(cx.account(), &request.code).await
-    }
-
-    #[handler]
-    async fn change_email(&self, cx: &Cx, request: ChangeEmail) -> Result<()> {
-        self.0.change_email(cx, &request).await
-    }
-
-    #[handler]
-    async fn confirm_email(&self, cx: &Cx, request: VerificationCode) -> Result<()> {
-        self.0.confirm_email(cx.account(), &request.code).await
-    }
 }

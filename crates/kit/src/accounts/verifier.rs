@@ -7,10 +7,11 @@ use std::sync::Arc;
 use linkstead::authentication::Credential;
 use linkstead::code;
 use linkstead::prelude::*;
-use parking_lot::Mutex;
 
 use super::AccountError;
+use crate::common::Common;
 use crate::common::error::misconfigured;
+use crate::common::part::MakeOnce;
 
 const BUILT_IN_METHODS: [&str; 6] = ["guest", "refresh", "password", "register", "forgot", "reset"];
 pub(super) const SUBJECT_BYTES_MAX: usize = 768;
@@ -54,39 +55,36 @@ impl<V: Verifier> Erased for V {
     }
 }
 
-type Make = Box<dyn FnOnce(&Setup) -> Result<Box<dyn Erased>> + Send>;
-
-/// The verifiers before they are built. The authenticator and the module `Accounts` each have a clone.
-#[derive(Clone, Default)]
-pub(crate) struct Declared(Arc<Mutex<Vec<(String, Make)>>>);
+/// A verifier with its name, before it is built.
+pub(super) struct Declared(String, MakeOnce<Box<dyn Erased>>);
 
 /// The verifiers by name.
 #[derive(Clone)]
 pub(super) struct Verifiers(Arc<BTreeMap<String, Box<dyn Erased>>>);
 
 impl Declared {
-    pub fn add<V: Verifier>(&self, name: &str, make: impl FnOnce(&Setup) -> Result<V> + Send + 'static) {
-        self.0.lock().push((name.to_owned(), Box::new(|setup| Ok(Box::new(make(setup)?)))));
+    pub fn new<V: Verifier>(name: &str, make: impl FnOnce(&Setup) -> Result<V> + Send + 'static) -> Self {
+        Self(name.to_owned(), MakeOnce::new(|setup| Ok(Box::new(make(setup)?) as _)))
     }
+}
 
-    pub(super) fn open(&self, setup: &Setup) -> Result<Verifiers> {
+impl Verifiers {
+    pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
             let mut verifiers = BTreeMap::new();
-            for (name, make) in self.0.lock().drain(..) {
-                let is_taken = BUILT_IN_METHODS.contains(&name.as_str()) || verifiers.contains_key(&name);
+            for Declared(name, make) in Common::open(setup)?.registry.declared() {
+                let is_taken = BUILT_IN_METHODS.contains(&name.as_str()) || verifiers.contains_key(name);
                 if is_taken || !(1..=32).contains(&name.len()) {
                     let why =
                         format!("a verifier cannot be named {name:?}; use an unused name of 1 to 32 bytes");
                     return Err(misconfigured("kit", why));
                 }
-                verifiers.insert(name, make(setup)?);
+                verifiers.insert(name.clone(), make.run(setup)?);
             }
-            Ok(Verifiers(Arc::new(verifiers)))
+            Ok(Self(Arc::new(verifiers)))
         })
     }
-}
 
-impl Verifiers {
     pub fn names(&self) -> Vec<String> {
         self.0.keys().cloned().collect()
     }

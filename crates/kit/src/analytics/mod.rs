@@ -4,6 +4,8 @@
 mod backlog;
 pub(crate) mod counts;
 mod destination;
+mod part;
+mod support;
 
 use std::sync::Arc;
 
@@ -14,10 +16,10 @@ use serde_json::{Value, json};
 use self::backlog::{Backlog, Event};
 use self::counts::{DailyCounts, Group, day_of};
 use self::destination::Destination;
+use crate::common::error::KitError;
 use crate::common::{Common, DAY_MS, PlayerData, now_ms};
 use crate::profiles::Profiles;
 use crate::profiles::records::is_active;
-use crate::{Kit, KitError};
 
 const NAME_BYTES_MAX: usize = 64;
 const PROPERTIES_BYTES_MAX: usize = 4_096;
@@ -60,19 +62,8 @@ pub struct Analytics {
     backlog: Option<Backlog>,
 }
 
-impl Kit {
-    /// Enables analytics: the console's daily counts, and events for the destination in `[game.kit.analytics]`.
-    pub fn analytics(mut self) -> Self {
-        if self.enabled.0.insert("analytics") {
-            let open = |setup: &Setup| Analytics::open(setup).map(Activity);
-            self.steps.push(Box::new(move |builder| builder.session_hooks(open)));
-        }
-        self
-    }
-}
-
 impl Analytics {
-    /// Returns the handle. Fails without [`Kit::analytics`].
+    /// Returns the handle. Fails without [`Kit::analytics`](crate::Kit::analytics).
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
             let common = Common::open_for(setup, "analytics")?;

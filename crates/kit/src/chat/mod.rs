@@ -3,10 +3,12 @@
 mod bookmarks;
 mod groups;
 mod moderation;
+mod part;
 mod personal;
 pub(crate) mod records;
 mod requests;
 mod retention;
+mod support;
 
 use std::sync::Arc;
 

@@ -1,11 +1,14 @@
 //! The export and the erasure of a player's chat.
 
+use std::sync::Arc;
+
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
 use super::Chat;
 use super::records::{Authorship, Log, LogKey};
 use crate::common::error::KitError;
+use crate::common::part::ReadPage;
 use crate::common::{PlayerData, account};
 use crate::messages::{ChatKind, Paging};
 
@@ -102,6 +105,14 @@ impl PlayerData for Chat {
         let rooms: Vec<_> =
             self.bookmarks_of(tx, account, ChatKind::Room)?.into_iter().map(|it| it.id).collect();
         Ok(json!({ "rooms": rooms, "mute": self.muted(tx, account)? }))
+    }
+
+    fn lists(self: Arc<Self>) -> Vec<(&'static str, ReadPage)> {
+        let same = self.clone();
+        vec![
+            ("lines", Box::new(move |tx, account, after| self.export_lines(tx, account, after))),
+            ("reports", Box::new(move |tx, account, after| same.export_reports(tx, account, after))),
+        ]
     }
 
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {

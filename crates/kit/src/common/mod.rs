@@ -1,62 +1,46 @@
 //! The state and helpers that all parts share. It knows no part's records.
 
-pub(crate) mod audiences;
 mod bans;
 pub(crate) mod error;
 pub(crate) mod invitations;
 pub(crate) mod names;
 pub(crate) mod paging;
+pub(crate) mod part;
 #[cfg(any(feature = "rewards", feature = "counters"))]
 pub(crate) mod rows;
+pub(crate) mod services;
 pub(crate) mod spelling;
 pub(crate) mod text;
 pub(crate) mod throttle;
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use linkstead::code;
 use linkstead::players::PersonalData;
 use linkstead::prelude::*;
-use serde_json::Value;
 
 use self::error::{KitError, ensure, misconfigured};
+pub(crate) use self::part::PlayerData;
+use self::part::Registry;
+use self::services::{ActionCounter, Audiences, Services};
 use crate::hooks::{Action, Hooks, TextKind};
 use crate::settings::Settings;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
-/// The name of [`Kit::check_goods`](crate::Kit::check_goods) in [`Enabled`].
+/// The name of [`Kit::check_goods`](crate::Kit::check_goods) in the [`Registry`].
 pub(crate) const CHECK_GOODS: &str = "check_goods";
 
-/// The names of the parts and options that the game has enabled.
-#[derive(Default)]
-pub(crate) struct Enabled(pub BTreeSet<&'static str>);
-
-/// The settings and hooks of one provider's kit.
+/// The settings, parts and hooks of one provider's kit.
 pub(crate) struct Common {
     pub settings: Arc<Settings>,
     pub db: Db,
     pub presence: Presence,
     pub framework: PersonalData,
-    #[cfg(feature = "counters")]
-    pub counters: Option<crate::counters::Counters>,
-    enabled: Arc<Enabled>,
-    /// Set late and weak, because the game's hooks may hold the kit's handles.
-    pub hooks: OnceLock<Weak<dyn Hooks>>,
-    /// For the check of its notifications. Weak, because it holds the part `push`.
-    #[cfg(feature = "energy")]
-    pub energy: OnceLock<Weak<crate::energy::Energy>>,
-}
-
-/// A part that stores data of players.
-pub(crate) trait PlayerData: Send + Sync {
-    /// Returns the player's data for an export.
-    fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value>;
-
-    /// Removes a bounded amount of the player's data, and returns whether all of it is gone.
-    fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool>;
+    pub registry: Arc<Registry>,
+    /// Set late and weak, because the parts and the game's hooks hold this struct.
+    services: OnceLock<Weak<Services>>,
 }
 
 impl Common {
@@ -64,7 +48,7 @@ impl Common {
         setup.shared(|| {
             let missing =
                 |_| misconfigured("kit", "it is not added; call `.with(Kit::new())` on the builder");
-            let enabled = setup.settings::<Enabled>().map_err(missing)?;
+            let registry = setup.settings::<Registry>().map_err(missing)?;
             let settings = setup.settings::<Settings>()?;
             // An embedded provider reads no configuration, so nothing has checked its settings yet.
             settings.check().map_err(linkstead::embedding::StartError::from)?;
@@ -74,16 +58,8 @@ impl Common {
                 db: setup.db()?,
                 presence,
                 framework: setup.personal_data()?,
-                #[cfg(feature = "counters")]
-                counters: enabled
-                    .0
-                    .contains("counters")
-                    .then(|| crate::counters::Counters::new(setup))
-                    .transpose()?,
-                enabled,
-                hooks: OnceLock::new(),
-                #[cfg(feature = "energy")]
-                energy: OnceLock::new(),
+                registry,
+                services: OnceLock::new(),
             }))
         })
     }
@@ -91,8 +67,7 @@ impl Common {
     /// Fails unless the game has enabled the part, since its data would be missing from exports and erasures.
     pub fn open_for(setup: &Setup, part: &str) -> Result<Arc<Self>> {
         let common = Self::open(setup)?;
-        let why = format!("the part `{part}` is not enabled; add `.{part}()` after `Kit::new()`");
-        if common.has(part) { Ok(common) } else { Err(misconfigured("kit", why)) }
+        if common.has(part) { Ok(common) } else { Err(misconfigured("kit", not_enabled(part))) }
     }
 
     /// Opens a part's handle if the game has enabled the part.
@@ -101,16 +76,34 @@ impl Common {
     }
 
     pub fn has(&self, part: &str) -> bool {
-        self.enabled.0.contains(part)
+        self.registry.names.contains(part)
     }
 
     pub fn checks_goods(&self) -> bool {
         self.has(CHECK_GOODS)
     }
 
+    pub fn services(&self) -> Result<Arc<Services>> {
+        let services = self.services.get().and_then(Weak::upgrade);
+        services.ok_or_else(|| Error::framework(&code::BUSY, "the provider is starting or stopping"))
+    }
+
+    /// Returns a handle or a trait object, if an enabled part has added one.
+    pub fn service<T: ?Sized + 'static>(&self) -> Result<Option<Arc<T>>> {
+        Ok(self.services()?.all().next().cloned())
+    }
+
     pub fn hooks(&self) -> Result<Arc<dyn Hooks>> {
-        let hooks = self.hooks.get().and_then(Weak::upgrade);
-        hooks.ok_or_else(|| Error::framework(&code::BUSY, "the provider is starting or stopping"))
+        Ok(self.services()?.hooks.clone())
+    }
+
+    /// An empty audience has every player, and an unknown one has none.
+    pub fn is_in_audience(&self, tx: &mut DbTx, player: &Account, audience: &str) -> Result<bool> {
+        if audience.is_empty() {
+            return Ok(true);
+        }
+        self.service::<dyn Audiences>()?
+            .map_or(Ok(false), |audiences| audiences.includes(tx, player, audience))
     }
 
     pub fn action(&self, tx: &mut DbTx, account: &Account, action: Action<'_>) -> Result<()> {
@@ -118,11 +111,11 @@ impl Common {
             self.require_not_banned(tx, account)?;
         }
 
-        #[cfg(feature = "counters")]
-        if let Some(counters) = &self.counters {
-            counters.count_action(tx, account, action)?;
-        }
-        self.hooks()?.action(tx, account, action)
+        let services = self.services()?;
+        services
+            .all::<dyn ActionCounter>()
+            .try_for_each(|counter| counter.count_action(tx, account, action))?;
+        services.hooks.action(tx, account, action)
     }
 
     /// Runs the hook of an action that the game cannot refuse.
@@ -146,6 +139,10 @@ impl Common {
     pub fn check_data(&self, data: &str) -> Result<()> {
         ensure(data.len() <= self.settings.data_bytes_max, KitError::DataTooLarge)
     }
+}
+
+fn not_enabled(part: &str) -> String {
+    format!("the part `{part}` is not enabled; add `.{part}()` after `Kit::new()`")
 }
 
 /// Parses an account ID from a request or a record.

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use linkstead::data::{Check, Row};
+use linkstead::data::{Check, Data, Row};
 use ring::digest::{Context, SHA256};
 
 use super::unix_ms;
@@ -63,6 +63,30 @@ pub(crate) fn check_id(check: &mut Check<'_>, column: &str, id: &str) {
     let is_valid = is_name(id) && id.len() <= ID_BYTES_MAX;
     check.require(is_valid, column, "an id has at most 64 bytes, and no space or any of < > = ! / | ; ,");
 }
+
+/// In the context of the rules unless they check a stored bundle.
+pub(crate) struct FromFiles;
+
+pub(crate) fn is_from_files(check: &Check<'_>) -> bool {
+    check.context::<FromFiles>().next().is_some()
+}
+
+/// The rule for a column and its audience, from the part that defines audiences.
+pub(crate) struct AudienceRule(pub fn(&mut Check<'_>, &str, &str));
+
+/// Checks the column `audience`.
+pub(crate) fn check_audience(check: &mut Check<'_>, audience: Option<&str>) {
+    let Some(audience) = audience else { return };
+    match check.context::<AudienceRule>().next() {
+        Some(rule) => rule.0(check, "audience", audience),
+        None => {
+            check.require(!is_from_files(check), "audience", "an audience needs the kit's part `segments`")
+        }
+    }
+}
+
+/// The prefix of the counters that end with an ID in a part's table, and whether the table has an ID.
+pub(crate) struct CounterSubjects(pub &'static str, pub fn(&Data, &str) -> bool);
 
 /// Reports the first row beyond a table's limit.
 pub(crate) fn check_row_count<R: Row>(check: &mut Check<'_>, row: &R, rows_max: usize) {

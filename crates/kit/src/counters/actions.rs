@@ -5,7 +5,9 @@ use linkstead::identifiers::AppVersion;
 use linkstead::players::{SessionHooks, SessionInfo};
 use linkstead::prelude::*;
 
-use super::{Counters, KIT_PREFIX, is_counter_name};
+use super::{Counters, KIT_PREFIX, NamesCounter, is_counter_name};
+use crate::common::rows::{CounterSubjects, is_from_files};
+use crate::common::services::{ActionCounter, Services};
 use crate::hooks::Action;
 
 pub(crate) const CHECK_INS: &str = "kit.check_ins";
@@ -35,7 +37,7 @@ pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
             check.require(false, column, format_args!("the kit has no counter {name:?}; use one of {known}"));
         }
         let text = format!("{name:?} ends with a loot table, kind of energy or group that does not exist");
-        return check.require(has_subject(check.data(), name), column, text);
+        return check.require(has_subject(check, name), column, text);
     }
 
     let declared: Vec<&str> = check.context::<CounterNames>().flat_map(|names| names.0).copied().collect();
@@ -49,23 +51,15 @@ pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
 }
 
 /// Accepts the subjects that are not in the kit's tables, such as offers.
-fn has_subject(data: &Data, name: &str) -> bool {
-    type Exists = fn(&Data, &str) -> bool;
-    let subjects: &[(&str, Exists)] = &[
-        #[cfg(feature = "quests")]
-        ("kit.claims.", crate::quests::has_group),
-        #[cfg(feature = "loot")]
-        ("kit.draws.", crate::loot::has_table),
-        #[cfg(feature = "energy")]
-        ("kit.energy.", crate::energy::has_kind),
-    ];
-    subjects
-        .iter()
-        .all(|(prefix, exists)| name.strip_prefix(prefix).is_none_or(|subject| exists(data, subject)))
+fn has_subject(check: &Check<'_>, name: &str) -> bool {
+    let exists = |it: &CounterSubjects| name.strip_prefix(it.0).is_some_and(|id| it.1(check.data(), id));
+    let is_in_table =
+        ["kit.claims.", "kit.draws.", "kit.energy."].iter().any(|prefix| name.starts_with(prefix));
+    !is_in_table || !is_from_files(check) || check.context().any(exists)
 }
 
-impl Counters {
-    pub(crate) fn count_action(&self, tx: &mut DbTx, player: &Account, action: Action<'_>) -> Result<()> {
+impl ActionCounter for Counters {
+    fn count_action(&self, tx: &mut DbTx, player: &Account, action: Action<'_>) -> Result<()> {
         let (name, subject, amount) = match action {
             Action::AddFriend { .. } => ("kit.friends", "", 1),
             Action::JoinGuild { .. } => ("kit.guilds", "", 1),
@@ -91,22 +85,22 @@ impl Counters {
         }
         self.count(tx, player, name, amount)
     }
+}
 
+impl Counters {
     /// Advances one of the kit's counters if a table names it, so that the others cost no write.
     pub(crate) fn count(&self, tx: &mut DbTx, player: &Account, name: &str, amount: u32) -> Result<()> {
         let data = self.data.current(tx)?;
-        if is_named(&data, name) { self.advance(tx, &data, player, name, amount.into()) } else { Ok(()) }
+        if is_named(&*self.common.services()?, &data, name) {
+            self.advance(tx, &data, player, name, amount.into())
+        } else {
+            Ok(())
+        }
     }
 }
 
-pub(super) fn is_named(data: &Data, name: &str) -> bool {
-    let tables: &[fn(&Data, &str) -> bool] = &[
-        #[cfg(feature = "quests")]
-        crate::quests::names_counter,
-        #[cfg(feature = "segments")]
-        crate::segments::names_counter,
-    ];
-    tables.iter().any(|names| names(data, name))
+pub(super) fn is_named(services: &Services, data: &Data, name: &str) -> bool {
+    services.all::<NamesCounter>().any(|names| names.0(data, name))
 }
 
 pub(super) struct CounterSessions(pub Counters);

@@ -1,43 +1,32 @@
 //! Named counters per player, which only grow. Quests and segments read them.
 
 pub(crate) mod actions;
+mod part;
 pub(crate) mod records;
 
 use std::sync::Arc;
 
-use linkstead::data::{Data, Live, Schema};
+use linkstead::data::{Data, Live};
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
-use self::actions::{CounterNames, CounterSessions, is_named};
-use self::records::{Counter, PlayerCounters};
-use crate::common::error::misconfigured;
+use self::actions::is_named;
+use self::records::{Counter, Period, PlayerCounters};
+use crate::common::error::KitError;
+use crate::common::services::Services;
 use crate::common::{Common, PlayerData, now_ms, rows};
 use crate::profiles::records::{ProfileRecord, is_active};
-use crate::{Kit, KitError};
 
 const KIT_PREFIX: &str = "kit.";
 /// The game's own counters per player. From as many of the kit's, a player keeps only those that a table names.
 const COUNTERS_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 128;
 
-impl Kit {
-    /// Lists the counters that the game's code advances, so that `data check` reports any other name in a table.
-    pub fn counter_names(mut self, names: &'static [&'static str]) -> Self {
-        self.steps
-            .push(Box::new(move |builder| builder.extend_data(Schema::new().context(CounterNames(names)))));
-        self
-    }
+/// Returns whether a part's tables name a counter.
+pub(crate) struct NamesCounter(pub fn(&Data, &str) -> bool);
 
-    /// Enables [`Counters`], as quests and segments do. The game must declare data tables.
-    pub fn counters(mut self) -> Self {
-        if self.enabled.0.insert("counters") {
-            let open = |setup: &Setup| Counters::open(setup).map(CounterSessions);
-            self.steps.push(Box::new(move |builder| builder.session_hooks(open)));
-        }
-        self
-    }
-}
+/// Returns the periods that need a tally of a counter at a time.
+pub(crate) struct CounterPeriods(pub fn(&Data, &str, u64) -> Vec<Period>);
 
 /// Advances and reads counters, in a handler, a hook of the kit or a hook of a match. Cheap to clone.
 ///
@@ -52,22 +41,17 @@ impl Kit {
 /// ```
 #[derive(Clone)]
 pub struct Counters {
+    common: Arc<Common>,
     table: Table<Account, PlayerCounters>,
     profiles: Table<Account, ProfileRecord>,
     data: Live<Data>,
 }
 
 impl Counters {
-    /// Returns the handle. Fails without [`Kit::counters`], or a part that enables it.
+    /// Returns the handle. Fails without [`Kit::counters`](crate::Kit::counters), or a part that enables it.
     pub fn open(setup: &Setup) -> Result<Self> {
-        let counters = Common::open(setup)?.counters.clone();
-        counters.ok_or_else(|| {
-            misconfigured("kit", "counters are not enabled; add `.counters()` after `Kit::new()`")
-        })
-    }
-
-    pub(crate) fn new(setup: &Setup) -> Result<Self> {
-        Ok(Self { table: setup.table()?, profiles: setup.table()?, data: setup.data()? })
+        let common = Common::open_for(setup, "counters")?;
+        Ok(Self { common, table: setup.table()?, profiles: setup.table()?, data: setup.data()? })
     }
 
     /// Returns a counter's total over the account's life.
@@ -105,21 +89,17 @@ impl Counters {
         }
 
         let now = now_ms(tx);
-        #[cfg(feature = "quests")]
-        let moment = crate::quests::Timetable::of(data).at(now);
-        #[cfg(feature = "quests")]
-        let periods = moment.periods_of(name);
-        #[cfg(not(feature = "quests"))]
-        let periods = &[];
+        let services = self.common.services()?;
+        let periods: Vec<_> = services.all::<CounterPeriods>().flat_map(|it| it.0(data, name, now)).collect();
 
         let record = self.table.get_or_default(tx, player)?;
-        let at = record.position(name).or_else(|_| insert(&mut record.counters, data, name))?;
-        record.counters[at].add(amount, periods, now);
+        let at = record.position(name).or_else(|_| insert(&mut record.counters, &services, data, name))?;
+        record.counters[at].add(amount, &periods, now);
         Ok(())
     }
 }
 
-fn insert(counters: &mut Vec<Counter>, data: &Data, name: &str) -> Result<usize> {
+fn insert(counters: &mut Vec<Counter>, services: &Services, data: &Data, name: &str) -> Result<usize> {
     let is_own = |name: &str| !name.starts_with(KIT_PREFIX);
     let own_count = counters.iter().filter(|counter| is_own(&counter.name)).count();
     if is_own(name) && own_count >= COUNTERS_MAX {
@@ -129,7 +109,7 @@ fn insert(counters: &mut Vec<Counter>, data: &Data, name: &str) -> Result<usize>
 
     // Until then they stay, since a rollback may restore their rows.
     if counters.len() - own_count >= COUNTERS_MAX {
-        counters.retain(|counter| is_own(&counter.name) || is_named(data, &counter.name));
+        counters.retain(|counter| is_own(&counter.name) || is_named(services, data, &counter.name));
     }
 
     let at = counters.partition_point(|counter| counter.name.as_str() < name);

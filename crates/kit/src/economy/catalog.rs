@@ -66,7 +66,6 @@ impl Price {
         Self { currency: currency.to_ascii_uppercase(), micros }
     }
 
-    #[cfg(any(feature = "rewards", all(feature = "purchases-core", feature = "analytics")))]
     pub(crate) fn has_currency_code(&self) -> bool {
         self.currency.len() == 3 && self.currency.bytes().all(|byte| byte.is_ascii_uppercase())
     }

@@ -36,8 +36,6 @@ pub(super) const ASSET_BYTES_MAX: usize = 64;
 pub struct Ledger {
     pub(super) common: Arc<Common>,
     pub(super) profiles: Profiles,
-    #[cfg(feature = "guilds")]
-    pub(super) guilds: Option<crate::guilds::Guilds>,
     pub(crate) catalog: Arc<dyn Catalog>,
     #[cfg(feature = "analytics")]
     pub(super) analytics: Option<crate::analytics::Analytics>,
@@ -60,13 +58,15 @@ impl Ledger {
     /// Returns the handle. Fails without [`Kit::economy`](crate::Kit::economy).
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
+            let common = Common::open_for(setup, "economy")?;
+            let make = common.registry.declared::<MakeCatalog>().next();
+            let catalog = make.expect("only `Kit::economy` enables the part")(setup)?;
+
             let books = setup.table()?;
             Ok(Self {
-                common: Common::open_for(setup, "economy")?,
+                common,
                 profiles: Profiles::open(setup)?,
-                #[cfg(feature = "guilds")]
-                guilds: Common::open_if(setup, "guilds", crate::guilds::Guilds::open)?,
-                catalog: setup.settings::<MakeCatalog>()?(setup)?,
+                catalog,
                 #[cfg(feature = "analytics")]
                 analytics: Common::open_if(setup, "analytics", crate::analytics::Analytics::open)?,
                 server: setup.server_id().0,

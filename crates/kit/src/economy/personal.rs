@@ -1,18 +1,21 @@
 //! The export and the erasure of a player's goods. Postings stay, so that the ledger still balances.
 
+use std::sync::Arc;
+
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
 use super::{Entry, Holder, Ledger, Shop, Trades};
 use crate::common::PlayerData;
 use crate::common::paging::all;
+use crate::common::part::ReadPage;
 use crate::messages::Paging;
 
 #[derive(Clone)]
 pub(crate) struct Economy {
-    ledger: Ledger,
-    shop: Shop,
-    trades: Trades,
+    pub ledger: Ledger,
+    pub shop: Shop,
+    pub trades: Trades,
 }
 
 impl Economy {
@@ -42,6 +45,10 @@ impl PlayerData for Economy {
             "items": all(|page| self.ledger.items(tx, &holder, page).map(|it| (it.goods, it.next)))?,
             "trades": all(|page| self.trades.list(tx, account, page).map(|it| (it.trades, it.next)))?,
         }))
+    }
+
+    fn lists(self: Arc<Self>) -> Vec<(&'static str, ReadPage)> {
+        vec![("history", Box::new(move |tx, account, after| self.export_history(tx, account, after)))]
     }
 
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {

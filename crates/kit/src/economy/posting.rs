@@ -11,6 +11,7 @@ use super::records::{
 };
 use super::{AssetKind, Entry, Holder, Ledger, LedgerError, Posted};
 use crate::common::error::ensure;
+use crate::common::services::GuildMembers;
 use crate::common::{DAY_MS, now_ms, text};
 use crate::messages::Goods;
 
@@ -131,10 +132,10 @@ impl Ledger {
 
     /// A guild that has ended can still pay, so that the game can empty its treasury.
     pub(super) fn check_recipient(&self, tx: &mut DbTx, holder: &Holder) -> Result<()> {
-        #[cfg(feature = "guilds")]
-        if let (Some(guilds), Some(Ok(id))) = (&self.guilds, holder.0.strip_prefix("guild:").map(str::parse))
+        if let Some(Ok(id)) = holder.0.strip_prefix("guild:").map(str::parse)
+            && let Some(guilds) = self.common.service::<dyn GuildMembers>()?
         {
-            ensure(guilds.table.contains(tx, &id)?, crate::guilds::GuildError::NoSuchGuild)?;
+            guilds.check_exists(tx, id)?;
         }
         self.check_holder(tx, holder)
     }

@@ -82,11 +82,12 @@ impl ShopRequests {
 pub struct TradeRequests(Trades);
 
 impl TradeRequests {
-    /// `is_switched_off` is set if the game's code has disabled a request without which no goods are traded.
-    pub(crate) fn open(setup: &Setup, is_switched_off: bool) -> Result<Self> {
+    pub(crate) fn open(setup: &Setup) -> Result<Self> {
         let common = Common::open(setup)?;
-        let has_chosen =
-            common.has(CHOSEN_TRADES) || is_switched_off || Self::are_disabled_by(&common.settings.disabled);
+        let mut disabled = common.registry.disabled.iter().chain(&common.settings.disabled);
+        let prevents_trades =
+            |name: &String| matches!(name.as_str(), "Trades.begin" | "Trades.put" | "Trades.confirm");
+        let has_chosen = common.has(CHOSEN_TRADES) || disabled.any(prevents_trades);
         if !has_chosen {
             tracing::warn!(
                 "players can trade every asset, including currencies that are sold for money; add \
@@ -94,11 +95,6 @@ impl TradeRequests {
             );
         }
         Trades::open(setup).map(Self)
-    }
-
-    /// Returns whether a list of disabled requests prevents all trades.
-    pub(crate) fn are_disabled_by(disabled: &[String]) -> bool {
-        disabled.iter().any(|name| matches!(name.as_str(), "Trades.begin" | "Trades.put" | "Trades.confirm"))
     }
 }
 

@@ -4,7 +4,6 @@ use linkstead::collections::OrderedMap;
 use linkstead::prelude::*;
 
 use super::{Entry, Holder, Ledger};
-use crate::common::audiences::Audiences;
 use crate::common::error::ensure;
 use crate::common::{now_ms, paging, refresh_at};
 use crate::hooks::Action;
@@ -46,6 +45,11 @@ impl Buy {
     }
 }
 
+/// Posts a sale in place of the shop, and returns the goods.
+pub(crate) trait ShopPayer: Send + Sync {
+    fn sell(&self, tx: &mut DbTx, player: &Account, offer: &Offer) -> Result<Vec<Goods>>;
+}
+
 /// Lists and sells offers. Cheap to clone.
 ///
 /// ```no_run
@@ -61,22 +65,13 @@ impl Buy {
 #[derive(Clone)]
 pub struct Shop {
     ledger: Ledger,
-    audiences: Audiences,
-    #[cfg(feature = "rewards")]
-    rewards: Option<crate::rewards::Rewards>,
     pub(super) purchases: OrderedMap<Account, String, Purchases>,
 }
 
 impl Shop {
     /// Returns the handle. Fails without [`Kit::economy`](crate::Kit::economy).
     pub fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self {
-            ledger: Ledger::open(setup)?,
-            audiences: Audiences::open(setup)?,
-            #[cfg(feature = "rewards")]
-            rewards: crate::common::Common::open_if(setup, "rewards", crate::rewards::Rewards::open)?,
-            purchases: setup.ordered_map()?,
-        })
+        Ok(Self { ledger: Ledger::open(setup)?, purchases: setup.ordered_map()? })
     }
 
     /// Returns a page of the offers that are on sale now.
@@ -120,11 +115,8 @@ impl Shop {
     }
 
     fn exchange(&self, tx: &mut DbTx, player: &Account, offer: Offer) -> Result<Vec<Goods>> {
-        #[cfg(feature = "rewards")]
-        if let Some(rewards) = &self.rewards {
-            let Offer { id, price, goods, .. } = &offer;
-            let payout = crate::rewards::Payout { origin: "shop", reference: id, price, goods };
-            return rewards.pay_out(tx, player, payout).map(|paid| [paid.goods, paid.mailed].concat());
+        if let Some(payer) = self.ledger.common.service::<dyn ShopPayer>()? {
+            return payer.sell(tx, player, &offer);
         }
 
         let price_moves = offer.price.len();
@@ -154,7 +146,10 @@ impl Shop {
             refresh_at(tx, offer.until_ms);
             let is_open = offer.from_ms <= now && (offer.until_ms == 0 || now < offer.until_ms);
             let audience = std::mem::take(&mut offer.audience);
-            if is_open && !targeted.contains(&offer.id) && self.audiences.includes(tx, player, &audience)? {
+            if is_open
+                && !targeted.contains(&offer.id)
+                && self.ledger.common.is_in_audience(tx, player, &audience)?
+            {
                 // An audience's offer replaces the later ones with its id.
                 targeted.extend((!audience.is_empty()).then(|| offer.id.clone()));
                 on_sale.push(offer);

@@ -14,7 +14,7 @@ use crate::common::{account, after_ms, now_ms, paging};
 use crate::hooks::Action;
 use crate::messages::{Goods, Paging, Trade, TradeEnded, TradePage, TradeSide};
 
-/// The option in `Enabled` of a game that has chosen whether it has trades. In any other, all assets are tradable.
+/// The option of a game that has chosen whether it has trades. In any other, all assets are tradable.
 pub(crate) const CHOSEN_TRADES: &str = "chosen_trades";
 
 /// The errors of the module `Trades`.

@@ -1,29 +1,28 @@
 //! Energy that regenerates up to a cap. It is computed on reading, so an absent player causes no work.
 
 mod meter;
+#[cfg(feature = "push")]
+mod notifications;
+mod part;
 mod requests;
 mod rows;
 
 use std::sync::Arc;
 
 use linkstead::collections::OrderedMap;
-use linkstead::data::{Data, Live, Schema};
+use linkstead::data::{Data, Live};
 use linkstead::prelude::*;
 use serde_json::Value;
 
 use self::meter::{Meter, Rule, Rules};
 pub use self::requests::EnergyRequests;
 use self::rows::EnergyRow;
-pub(crate) use self::rows::{goods_cells, has_kind};
 use crate::common::error::ensure;
 use crate::common::{Common, PlayerData, millis, now_ms, paging, refresh_at};
+use crate::hooks::Action;
 use crate::messages::{EnergyLevel, RefillEnergy};
 use crate::profiles::Profiles;
 use crate::rewards::{Payout, Rewards};
-use crate::{Action, Kit};
-
-#[cfg(feature = "push")]
-const NOTIFICATION_PREFIX: &str = "kit.energy.";
 
 /// The errors of the module `Energy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
@@ -37,15 +36,6 @@ pub enum EnergyError {
     EnergyFull = 1_126_703,
     /// No refill is sold at the price and size in the request; read the levels again.
     RefillChanged = 1_126_704,
-}
-
-impl Kit {
-    /// Enables [`Energy`] and [rewards](Self::rewards), and adds `energy` to the game's data tables.
-    pub fn energy(self) -> Self {
-        self.rewards().part("energy", EnergyRequests::open, |builder| {
-            builder.extend_data(Schema::new().optional_table::<EnergyRow>())
-        })
-    }
 }
 
 impl RefillEnergy {
@@ -74,12 +64,10 @@ pub struct Energy {
     data: Live<Data>,
     rules: Table<String, Rules>,
     meters: OrderedMap<Account, String, Meter>,
-    #[cfg(feature = "push")]
-    push: Option<crate::push::Push>,
 }
 
 impl Energy {
-    /// Returns the handle. Fails without [`Kit::energy`].
+    /// Returns the handle. Fails without [`Kit::energy`](crate::Kit::energy).
     pub fn open(setup: &Setup) -> Result<Self> {
         Ok(Self {
             common: Common::open_for(setup, "energy")?,
@@ -88,8 +76,6 @@ impl Energy {
             data: setup.data()?,
             rules: setup.table()?,
             meters: setup.ordered_map()?,
-            #[cfg(feature = "push")]
-            push: Common::open_if(setup, "push", crate::push::Push::open)?,
         })
     }
 
@@ -187,36 +173,6 @@ impl Energy {
             Ok(())
         })?;
         Ok(self.rules.get(tx, &row.id)?.unwrap_or_default())
-    }
-
-    /// Returns whether new data has made the notification with this key untrue.
-    #[cfg(feature = "push")]
-    pub(crate) fn is_outdated(&self, tx: &mut DbTx, player: &Account, key: &str) -> Result<bool> {
-        let Some(id) = key.strip_prefix(NOTIFICATION_PREFIX) else { return Ok(false) };
-        let data = self.data.current(tx)?;
-        let Some(row) = data.get::<EnergyRow, _>(id).filter(|row| row.full_text.is_some()) else {
-            return Ok(true);
-        };
-        Ok(self.meter(tx, player, row)?.amount < row.cap)
-    }
-
-    #[cfg(feature = "push")]
-    fn schedule_notification(
-        &self,
-        tx: &mut DbTx,
-        player: &Account,
-        row: &EnergyRow,
-        full_ms: u64,
-    ) -> Result<()> {
-        let (Some(push), Some(text)) = (&self.push, &row.full_text) else { return Ok(()) };
-        let key = format!("{NOTIFICATION_PREFIX}{}", row.id);
-        match full_ms {
-            0 => push.cancel(tx, player, &key),
-            _ => {
-                let notification = crate::push::Notification::new(text).within_limits()?;
-                push.enqueue(tx, player, &key, crate::common::time_of(full_ms), notification)
-            }
-        }
     }
 }
 

@@ -1,7 +1,5 @@
 //! The client requests of energy. Only the game spends it.
 
-use std::sync::Arc;
-
 use linkstead::prelude::*;
 
 use super::rows::EnergyRow;
@@ -9,15 +7,7 @@ use super::{Energy, EnergyError};
 use crate::messages::{Empty, EnergyLevel, EnergyLevels, RefillEnergy};
 
 /// The module `Energy`.
-pub struct EnergyRequests(Arc<Energy>);
-
-impl EnergyRequests {
-    pub(super) fn open(setup: &Setup) -> Result<Self> {
-        let energy = Arc::new(Energy::open(setup)?);
-        energy.common.energy.get_or_init(|| Arc::downgrade(&energy));
-        Ok(Self(energy))
-    }
-}
+pub struct EnergyRequests(pub(super) Energy);
 
 #[module(id = 11267, name = "Energy", choice = "hash_account", movable, errors(EnergyError))]
 impl EnergyRequests {

@@ -90,7 +90,6 @@ impl Endpoint {
     }
 
     /// Like [`send`](Self::send), and also returns the headers and the body of a failure.
-    #[cfg(feature = "push")]
     pub(crate) async fn request(
         &self,
         request: request::Builder,

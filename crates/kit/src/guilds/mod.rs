@@ -3,10 +3,12 @@
 mod admission;
 mod bars;
 mod departure;
+mod part;
 mod rank_edit;
 mod ranks;
 pub(crate) mod records;
 mod requests;
+mod support;
 
 use std::sync::Arc;
 

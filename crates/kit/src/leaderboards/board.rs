@@ -32,10 +32,6 @@ pub enum Scoring {
     Sum,
 }
 
-/// The boards of a game, not yet validated.
-#[derive(Default)]
-pub(crate) struct Declared(pub Vec<Board>);
-
 impl Board {
     /// Creates a board of each player's highest score. The name is stored, and has 1 to 48 ASCII letters, digits, `_`,
     /// `-` and `.`.
@@ -66,18 +62,17 @@ impl Board {
     }
 }
 
-impl Declared {
-    pub(super) fn by_name(&self) -> Result<BTreeMap<String, Board>> {
-        let mut boards = BTreeMap::new();
-        for board in &self.0 {
-            let name = &board.name;
-            let invalid = |why| misconfigured("kit", format!("the board {name:?} {why}"));
-            let is_plain = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it));
-            let is_valid = is_plain && (1..=NAME_BYTES_MAX).contains(&name.len());
-            ensure(is_valid, invalid("needs a name of 1 to 48 ASCII letters, digits, `_`, `-` and `.`"))?;
-            ensure(boards.insert(name.clone(), board.clone()).is_none(), invalid("is declared twice"))?;
-            ensure(boards.len() <= BOARDS_MAX, invalid("exceeds the limit of 1,000 boards"))?;
-        }
-        Ok(boards)
+/// Validates the boards of a game.
+pub(super) fn by_name<'a>(declared: impl Iterator<Item = &'a Board>) -> Result<BTreeMap<String, Board>> {
+    let mut boards = BTreeMap::new();
+    for board in declared {
+        let name = &board.name;
+        let invalid = |why| misconfigured("kit", format!("the board {name:?} {why}"));
+        let is_plain = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it));
+        let is_valid = is_plain && (1..=NAME_BYTES_MAX).contains(&name.len());
+        ensure(is_valid, invalid("needs a name of 1 to 48 ASCII letters, digits, `_`, `-` and `.`"))?;
+        ensure(boards.insert(name.clone(), board.clone()).is_none(), invalid("is declared twice"))?;
+        ensure(boards.len() <= BOARDS_MAX, invalid("exceeds the limit of 1,000 boards"))?;
     }
+    Ok(boards)
 }

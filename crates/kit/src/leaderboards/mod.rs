@@ -5,16 +5,20 @@
 pub(crate) mod bans;
 pub(crate) mod board;
 mod histogram;
+mod part;
 pub(crate) mod records;
 mod requests;
 mod standings;
 mod store;
+mod support;
 mod top;
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use linkstead::prelude::*;
+use serde_json::Value;
 
 pub use self::board::{Board, Scoring};
 use self::records::Entry;
@@ -61,6 +65,17 @@ pub enum Submitted {
     Banned,
 }
 
+/// The schedules of the boards that start over.
+pub(crate) trait BoardSeasons: Send + Sync {
+    fn has(&self, board: &str) -> bool;
+    fn latest_start(&self, tx: &DbTx, board: &str) -> Result<u64>;
+    fn has_brackets(&self, tx: &mut DbTx, board: &str, season: u64) -> Result<bool>;
+    /// Prepares the latest season for a score, or returns why the score is ignored.
+    fn admit_score(&self, tx: &mut DbTx, board: &str, has_joined: bool) -> Result<Option<Submitted>>;
+    /// Describes a board's stored seasons for operators, newest first.
+    fn list<'a>(&'a self, board: &'a str) -> Pin<Box<dyn Future<Output = Result<Vec<Value>>> + Send + 'a>>;
+}
+
 /// Submits scores and reads ranks. A `season` is a start time in Unix milliseconds, or 0 for the latest season and for a
 /// board without seasons. Cheap to clone.
 ///
@@ -79,8 +94,6 @@ pub struct Leaderboards {
     pub(crate) store: Store,
     pub(crate) boards: Arc<BTreeMap<String, Board>>,
     histograms: Arc<histogram::Cache>,
-    #[cfg(feature = "seasons-core")]
-    seasons: Option<crate::seasons::Seasons>,
 }
 
 impl Leaderboards {
@@ -89,14 +102,8 @@ impl Leaderboards {
         setup.shared(|| {
             let store = Store::open(setup)?;
             Ok(Self {
-                boards: Arc::new(setup.settings::<board::Declared>()?.by_name()?),
+                boards: Arc::new(board::by_name(store.common.registry.declared())?),
                 histograms: Arc::default(),
-                #[cfg(feature = "seasons-core")]
-                seasons: store
-                    .common
-                    .has("seasons")
-                    .then(|| crate::seasons::Seasons::open(setup))
-                    .transpose()?,
                 store,
             })
         })
@@ -115,8 +122,7 @@ impl Leaderboards {
 
         let season = self.resolve(tx, board, 0)?;
         let old = self.store.entry(tx, player, board, season)?;
-        #[cfg(feature = "seasons-core")]
-        if let Some(seasons) = self.seasons_of(board)
+        if let Some(seasons) = self.seasons_of(board)?
             && let Some(refusal) = seasons.admit_score(tx, board, old.is_some())?
         {
             return Ok(refusal);
@@ -184,16 +190,14 @@ impl Leaderboards {
         Ok(self.boards.get(name).ok_or(BoardError::NoSuchBoard)?)
     }
 
-    #[cfg(feature = "seasons-core")]
-    pub(crate) fn seasons_of(&self, board: &str) -> Option<&crate::seasons::Seasons> {
-        self.seasons.as_ref().filter(|seasons| seasons.has(board))
+    pub(crate) fn seasons_of(&self, board: &str) -> Result<Option<Arc<dyn BoardSeasons>>> {
+        Ok(self.store.common.service::<dyn BoardSeasons>()?.filter(|seasons| seasons.has(board)))
     }
 
     /// Validates a board's name, and replaces the season 0 with the latest.
     fn resolve(&self, tx: &DbTx, board: &str, season: u64) -> Result<u64> {
-        let _rules = self.board(board)?;
-        #[cfg(feature = "seasons-core")]
-        if let Some(seasons) = self.seasons_of(board) {
+        self.board(board)?;
+        if let Some(seasons) = self.seasons_of(board)? {
             return if season == 0 { seasons.latest_start(tx, board) } else { Ok(season) };
         }
         ensure(season == 0, BoardError::NoSeasons).map(|()| 0)
@@ -201,8 +205,7 @@ impl Leaderboards {
 
     /// Returns 1 for a season with brackets, and otherwise 0.
     fn first_bracket(&self, tx: &mut DbTx, board: &str, season: u64) -> Result<u32> {
-        #[cfg(feature = "seasons-core")]
-        if let Some(seasons) = self.seasons_of(board) {
+        if let Some(seasons) = self.seasons_of(board)? {
             return seasons.has_brackets(tx, board, season).map(u32::from);
         }
         Ok(0)

@@ -4,31 +4,17 @@ use linkstead::prelude::*;
 
 use super::{BoardError, Leaderboards};
 use crate::common::error::KitError;
-#[cfg(feature = "friends")]
-use crate::friends::Friends;
-#[cfg(feature = "guilds")]
-use crate::guilds::{GuildError, Guilds};
+use crate::common::services::{Friendships, GuildMembers};
 use crate::messages::{ReadAround, ReadBoard, Standings};
 
 /// The module `Leaderboards`.
 pub struct BoardRequests {
     boards: Leaderboards,
-    #[cfg(feature = "friends")]
-    friends: Option<Friends>,
-    #[cfg(feature = "guilds")]
-    guilds: Option<Guilds>,
 }
 
 impl BoardRequests {
     pub(crate) fn open(setup: &Setup) -> Result<Self> {
-        let boards = Leaderboards::open(setup)?;
-        Ok(Self {
-            #[cfg(feature = "friends")]
-            friends: boards.store.common.has("friends").then(|| Friends::open(setup)).transpose()?,
-            #[cfg(feature = "guilds")]
-            guilds: boards.store.common.has("guilds").then(|| Guilds::open(setup)).transpose()?,
-            boards,
-        })
+        Ok(Self { boards: Leaderboards::open(setup)? })
     }
 }
 
@@ -46,25 +32,18 @@ impl BoardRequests {
 
     #[handler]
     async fn friends(&self, tx: &mut Tx, request: ReadBoard) -> Result<Standings> {
-        #[cfg(feature = "friends")]
-        if let Some(friends) = &self.friends {
-            let player = tx.account().clone();
-            let mut players = friends.accounts(tx, &player)?;
-            players.push(player);
-            return self.boards.among(tx, &players, &request);
-        }
-        Err(KitError::Disabled.into())
+        let friends = self.boards.store.common.service::<dyn Friendships>()?.ok_or(KitError::Disabled)?;
+        let player = tx.account().clone();
+        let mut players = friends.accounts(tx, &player)?;
+        players.push(player);
+        self.boards.among(tx, &players, &request)
     }
 
     #[handler]
     async fn guild(&self, tx: &mut Tx, request: ReadBoard) -> Result<Standings> {
-        #[cfg(feature = "guilds")]
-        if let Some(guilds) = &self.guilds {
-            let player = tx.account().clone();
-            let guild = guilds.guild_of(tx, &player)?.ok_or(GuildError::NotInGuild)?;
-            let members = guilds.accounts(tx, guild)?;
-            return self.boards.among(tx, &members, &request);
-        }
-        Err(KitError::Disabled.into())
+        let guilds = self.boards.store.common.service::<dyn GuildMembers>()?.ok_or(KitError::Disabled)?;
+        let player = tx.account().clone();
+        let members = guilds.members_with(tx, &player)?;
+        self.boards.among(tx, &members, &request)
     }
 }

@@ -1,6 +1,7 @@
 //! Loot tables with nested weights, guaranteed drops, draws without repeats and pity. A draw follows from a secret seed
 //! and the number of the player's earlier draws, so one that does not commit has the same result next time.
 
+mod part;
 mod requests;
 mod rolls;
 mod rows;
@@ -17,15 +18,13 @@ use serde_json::Value;
 pub use self::requests::LootRequests;
 use self::rolls::{History, Roller};
 use self::rows::{EntryRow, Summary, TableRow, WORK_MAX};
-pub(crate) use self::rows::{goods_cells, has_table};
-use crate::common::audiences::Audiences;
 use crate::common::error::ensure;
 use crate::common::rows::Window;
 use crate::common::{Common, PlayerData, now_ms, paging, refresh_at};
+use crate::hooks::Action;
 use crate::messages::{BuyDraws, Drawn, Goods, LootOdds};
 use crate::profiles::Profiles;
 use crate::rewards::{Payout, Rewards};
-use crate::{Action, Kit};
 
 const DRAWS_MAX: u32 = 100;
 /// The key of the only [`Seed`].
@@ -57,14 +56,6 @@ fn schema() -> Schema {
     Schema::new().optional_table::<TableRow>().optional_table::<EntryRow>()
 }
 
-impl Kit {
-    /// Enables [`Loot`] and [rewards](Self::rewards), and adds `loot` and `loot_entries` to the game's data tables.
-    pub fn loot(self) -> Self {
-        let open = |setup: &Setup| Loot::open(setup).map(LootRequests);
-        self.rewards().part("loot", open, |builder| builder.extend_data(schema()))
-    }
-}
-
 impl BuyDraws {
     /// Creates the request for draws at the price and the odds that the player has seen.
     pub fn new(table: &str, seen: &LootOdds, count: u32) -> Self {
@@ -94,20 +85,18 @@ pub struct Loot {
     common: Arc<Common>,
     profiles: Profiles,
     rewards: Rewards,
-    audiences: Audiences,
     data: Live<Data>,
     seed: Table<u8, Seed>,
     histories: OrderedMap<Account, String, History>,
 }
 
 impl Loot {
-    /// Returns the handle. Fails without [`Kit::loot`].
+    /// Returns the handle. Fails without [`Kit::loot`](crate::Kit::loot).
     pub fn open(setup: &Setup) -> Result<Self> {
         Ok(Self {
             common: Common::open_for(setup, "loot")?,
             profiles: Profiles::open(setup)?,
             rewards: Rewards::open(setup)?,
-            audiences: Audiences::open(setup)?,
             data: setup.data()?,
             seed: setup.table()?,
             histories: setup.ordered_map()?,
@@ -196,7 +185,7 @@ impl Loot {
 
         let audience = table.audience.as_deref().unwrap_or_default();
         ensure(
-            window.contains(now) && self.audiences.includes(tx, player, audience)?,
+            window.contains(now) && self.common.is_in_audience(tx, player, audience)?,
             LootError::NoSuchTable,
         )?;
         Ok(window)

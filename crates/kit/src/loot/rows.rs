@@ -6,8 +6,7 @@ use std::time::SystemTime;
 use linkstead::data::{Check, Choice, Data, Row};
 use serde_json::json;
 
-use crate::common::audiences::Audiences;
-use crate::common::rows::{ID_BYTES_MAX, Window, check_id, check_row_count, hash};
+use crate::common::rows::{ID_BYTES_MAX, Window, check_audience, check_id, check_row_count, hash};
 use crate::rewards::{GoodsCell, Reward};
 
 const TABLES_MAX: usize = 10_000;
@@ -152,7 +151,7 @@ fn check_table(table: &TableRow, check: &mut Check<'_>) {
     check_row_count(check, table, TABLES_MAX);
     check_id(check, "id", &table.id);
     table.price.check(check, "price");
-    Audiences::check(check, table.audience.as_deref());
+    check_audience(check, table.audience.as_deref());
     Window::new(table.from, table.until).check(check);
 
     let entries = check.data().group::<EntryRow, _>(&table.id);

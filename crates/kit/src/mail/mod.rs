@@ -2,8 +2,10 @@
 
 mod attachments;
 mod inbox;
+mod part;
 mod records;
 mod requests;
+mod support;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,32 +19,9 @@ use self::records::{Broadcasts, Content, EVERYONE, Entry, Mailbox};
 pub use self::requests::MailRequests;
 use crate::common::error::ensure;
 use crate::common::{Common, after_ms, now_ms, text};
+pub use crate::hooks::types::MailError;
 use crate::messages::{Attachment, MailArrived};
 use crate::profiles::Profiles;
-
-/// The errors of the module `Mail`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
-#[non_exhaustive]
-pub enum MailError {
-    /// The inbox has no such letter; it may have expired.
-    NoSuchLetter = 1_125_001,
-    /// The attachments have already been granted.
-    AlreadyClaimed = 1_125_002,
-    /// The letter has unclaimed attachments; claim them first.
-    Unclaimed = 1_125_003,
-    /// The game no longer has the goods of this attachment, or cannot grant them.
-    UnknownAttachment = 1_125_004,
-    /// An inbox is full of letters with unclaimed attachments.
-    InboxFull = 1_125_005,
-    /// The list of recipients is empty or too long.
-    InvalidRecipientCount = 1_125_006,
-    /// The letter has too many attachments.
-    TooManyAttachments = 1_125_007,
-    /// Too many letters to everyone have not expired yet.
-    TooManyBroadcasts = 1_125_008,
-    /// The letter would expire at once, or later than the game allows.
-    InvalidExpiry = 1_125_009,
-}
 
 /// A letter to send: `Draft::new("Welcome").attach("coins", 100)`.
 #[derive(Debug, Clone)]

@@ -1,5 +1,6 @@
 //! Parties: temporary groups of logged-in players, with a leader and a ready check.
 
+mod part;
 pub(crate) mod queues;
 mod ready;
 mod records;
@@ -13,7 +14,7 @@ use linkstead::scheduling::Timer;
 use linkstead::transactions::AutoKey;
 use serde_json::{Value, json};
 
-use self::queues::{Declared, Queues};
+use self::queues::Queues;
 use self::records::{PartyRecord, Player};
 pub use self::requests::PartyRequests;
 use crate::common::error::{KitError, ensure};
@@ -78,7 +79,7 @@ impl Parties {
                 table: setup.table()?,
                 players: setup.table()?,
                 ids: setup.auto_key("kit_party")?,
-                queues: Arc::new(setup.settings::<Declared>()?.open(setup)?),
+                queues: Arc::new(queues::open(setup)?),
                 timeout: ready::open_timeout(setup)?,
             })
         })

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use linkstead::arena::{Arena, Match, Party};
 use linkstead::prelude::*;
 
+use crate::common::Common;
 use crate::common::error::misconfigured;
 
 pub(super) type Queues = BTreeMap<String, Box<dyn Matchmaker>>;
 type Open = fn(&Setup) -> Result<Box<dyn Matchmaker>>;
 
-/// The queues of [`Kit::party_queue`](crate::Kit::party_queue).
-#[derive(Default)]
-pub(crate) struct Declared(Vec<(String, Open)>);
+/// A queue of [`Kit::party_queue`](crate::Kit::party_queue).
+pub(super) struct Declared(String, Open);
 
 /// The queue operations of an [`Arena`].
 pub(super) trait Matchmaker: Send + Sync {
@@ -22,19 +22,19 @@ pub(super) trait Matchmaker: Send + Sync {
 }
 
 impl Declared {
-    pub fn add<M: Match>(&mut self, queue: &str) {
-        self.0.push((queue.to_owned(), |setup| Ok(Box::new(setup.arena::<M>()?))));
+    pub fn new<M: Match>(queue: &str) -> Self {
+        Self(queue.to_owned(), |setup| Ok(Box::new(setup.arena::<M>()?)))
     }
+}
 
-    pub(super) fn open(&self, setup: &Setup) -> Result<Queues> {
-        let mut queues = Queues::new();
-        for (name, open) in &self.0 {
-            if queues.insert(name.clone(), open(setup)?).is_some() {
-                return Err(misconfigured("kit", format!("two party queues are named {name:?}; rename one")));
-            }
+pub(super) fn open(setup: &Setup) -> Result<Queues> {
+    let mut queues = Queues::new();
+    for Declared(name, open) in Common::open(setup)?.registry.declared() {
+        if queues.insert(name.clone(), open(setup)?).is_some() {
+            return Err(misconfigured("kit", format!("two party queues are named {name:?}; rename one")));
         }
-        Ok(queues)
     }
+    Ok(queues)
 }
 
 impl<M: Match> Matchmaker for Arena<M> {

@@ -8,14 +8,11 @@ use linkstead::players::PersonalData;
 use linkstead::prelude::*;
 
 use super::{Erasure, LOG};
-use crate::common::{Common, PlayerData, account, now_ms};
+use crate::common::{Common, account, now_ms};
 use crate::profiles::Profiles;
 
 /// The key of the only job that reads the history.
 const HISTORY_JOB: &str = "pending";
-
-/// The enabled parts, each with its key in an export.
-type Parts = Vec<(&'static str, Box<dyn PlayerData>)>;
 
 /// The state of an account's job.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -33,7 +30,6 @@ struct Pending {}
 pub(super) struct Eraser {
     pub common: Arc<Common>,
     pub profiles: Profiles,
-    pub parts: Parts,
     pub log: Queue<u8, Erasure>,
     framework: PersonalData,
     pending: OrderedMap<u8, Account, Pending>,
@@ -41,41 +37,9 @@ pub(super) struct Eraser {
 
 impl Eraser {
     pub fn open(setup: &Setup) -> Result<Self> {
-        let common = Common::open(setup)?;
-        let mut parts: Parts = vec![("former_names", Box::new(Profiles::open(setup)?))];
-        macro_rules! add {
-            ($($feature:literal => $handle:ty,)*) => {$(
-                #[cfg(feature = $feature)]
-                if let Some(part) = Some($feature.trim_end_matches("-core")).filter(|part| common.has(part)) {
-                    parts.push((part, Box::new(<$handle>::open(setup)?)));
-                }
-            )*};
-        }
-        add! {
-            "accounts" => crate::accounts::Accounts,
-            "parties" => crate::parties::Parties,
-            "guilds" => crate::guilds::Guilds,
-            "friends" => crate::friends::Friends,
-            "chat" => crate::chat::Chat,
-            "saves" => crate::saves::Saves,
-            "leaderboards" => crate::leaderboards::Store,
-            "mail" => crate::mail::Mail,
-            "push" => crate::push::Push,
-            "counters" => crate::counters::Counters,
-            "quests" => crate::quests::Quests,
-            "loot" => crate::loot::Loot,
-            "energy" => crate::energy::Energy,
-            "segments" => crate::segments::Segments,
-            // Before the goods, so that a reversed refund cannot return any afterwards.
-            "purchases-core" => crate::purchases::Purchases,
-            "economy" => crate::economy::Economy,
-            // After the goods, whose removal emits events.
-            "analytics" => crate::analytics::Analytics,
-        }
         Ok(Self {
-            common,
+            common: Common::open(setup)?,
             profiles: Profiles::open(setup)?,
-            parts,
             log: setup.queue()?,
             framework: setup.personal_data()?,
             pending: setup.ordered_map()?,
@@ -97,15 +61,16 @@ impl Eraser {
             if !self.is_being_erased(tx, &account)? {
                 return Ok(Progress::done());
             }
-            if let Some((name, part)) =
-                self.parts.iter().find(|(name, _)| erased.parts.iter().all(|it| it != name))
+            let services = self.common.services()?;
+            let mut parts = services.player_data.iter();
+            if let Some((_, name, part)) = parts.find(|(_, name, _)| erased.parts.iter().all(|it| it != name))
             {
                 if part.erase(tx, &account)? {
                     erased.parts.push((*name).to_owned());
                 }
                 return Ok(Progress::more(1));
             }
-            if !self.common.hooks()?.erase(tx, &account)? {
+            if !services.hooks.erase(tx, &account)? {
                 return Ok(Progress::more(1));
             }
 

@@ -11,25 +11,22 @@ use serde_json::{Value, json};
 use super::ExportText;
 use super::eraser::Eraser;
 use crate::common::error::{KitError, ensure};
+use crate::common::part::{PlayerData, ReadPage};
 
 /// Escaping may double a piece, and the result of an operator's function has at most 512 KiB.
 const PIECE_BYTES_MAX: usize = 250 * 1024;
 
-/// Returns the entries after a cursor, and the next cursor. The cursor is empty before the first and after the last page.
-type ReadPage = Box<dyn Fn(&mut DbTx, &Account, &str) -> Result<(Vec<Value>, String)> + Send + Sync>;
-
 pub(super) struct Exporter {
-    eraser: Arc<Eraser>,
-    sections: Vec<Section>,
+    pub eraser: Arc<Eraser>,
 }
 
 enum Section {
     /// Opens the document, with the profile and the game's data.
     Head,
-    /// The value of the part with this index.
-    Part(usize),
+    /// The value of the part with this name.
+    Part(&'static str, Arc<dyn PlayerData>),
     /// The same for a part with lists, without its closing brace.
-    OpenPart(usize),
+    OpenPart(&'static str, Arc<dyn PlayerData>),
     /// A further field of the open part.
     List(&'static str, ReadPage),
     /// Closes the open part, or the document.
@@ -55,25 +52,27 @@ struct Token {
 }
 
 impl Exporter {
-    pub fn open(setup: &Setup, eraser: Arc<Eraser>) -> Result<Self> {
+    /// The result is not kept, since the parts would then keep each other alive.
+    fn sections(&self) -> Result<Vec<Section>> {
         let mut sections = vec![Section::Head];
-        for (index, (name, _)) in eraser.parts.iter().enumerate() {
-            let lists = open_lists(setup, name)?;
+        for (_, name, part) in &self.eraser.common.services()?.player_data {
+            let lists = part.clone().lists();
             if lists.is_empty() {
-                sections.push(Section::Part(index));
+                sections.push(Section::Part(name, part.clone()));
                 continue;
             }
-            sections.push(Section::OpenPart(index));
-            sections.extend(lists);
+            sections.push(Section::OpenPart(name, part.clone()));
+            sections.extend(lists.into_iter().map(|(name, read_page)| Section::List(name, read_page)));
             sections.push(Section::End);
         }
         sections.push(Section::End);
-        Ok(Self { eraser, sections })
+        Ok(sections)
     }
 
     /// Returns a chunk, and the start of the next unless it is the last.
     pub async fn chunk(&self, account: &Account, position: &Position) -> Result<(String, Option<Position>)> {
-        let section = self.sections.get(position.section).ok_or(KitError::InvalidCursor)?;
+        let sections = self.sections()?;
+        let section = sections.get(position.section).ok_or(KitError::InvalidCursor)?;
         let read = self.eraser.common.db.run_uncached(|tx| self.read(tx, account, section, position));
         let (mut text, within) = read.await?;
         if matches!(section, Section::Head) {
@@ -81,7 +80,7 @@ impl Exporter {
         }
 
         let following = Position { section: position.section + 1, ..Position::default() };
-        Ok((text, within.or(Some(following).filter(|next| next.section < self.sections.len()))))
+        Ok((text, within.or(Some(following).filter(|next| next.section < sections.len()))))
     }
 
     /// Returns the field with the player's places in zones, or nothing if there are none.
@@ -133,7 +132,7 @@ impl Exporter {
         section: &Section,
         position: &Position,
     ) -> Result<(String, Option<Position>)> {
-        let Eraser { common, profiles, parts, .. } = &*self.eraser;
+        let Eraser { common, profiles, .. } = &*self.eraser;
         let mut text = match section {
             Section::Head => json!({
                 "profile": profiles.own(tx, account)?,
@@ -142,8 +141,7 @@ impl Exporter {
                 "game": common.hooks()?.export(tx, account)?,
             })
             .to_string(),
-            Section::Part(index) | Section::OpenPart(index) => {
-                let (name, part) = &parts[*index];
+            Section::Part(name, part) | Section::OpenPart(name, part) => {
                 format!(",\"{name}\":{}", part.export(tx, account)?)
             }
             Section::List(name, read_page) => {
@@ -152,37 +150,11 @@ impl Exporter {
             }
             Section::End => "}".to_owned(),
         };
-        if matches!(section, Section::Head | Section::OpenPart(_)) {
+        if matches!(section, Section::Head | Section::OpenPart(..)) {
             text.pop();
         }
         Ok((text, None))
     }
-}
-
-/// Returns a part's lists. Its own value must be an object with at least one field.
-fn open_lists(setup: &Setup, part: &str) -> Result<Vec<Section>> {
-    #[cfg(feature = "chat")]
-    if part == "chat" {
-        let chat = crate::chat::Chat::open(setup)?;
-        let same = chat.clone();
-        let lines: ReadPage = Box::new(move |tx, account, after| chat.export_lines(tx, account, after));
-        let reports: ReadPage = Box::new(move |tx, account, after| same.export_reports(tx, account, after));
-        return Ok(vec![Section::List("lines", lines), Section::List("reports", reports)]);
-    }
-    #[cfg(feature = "economy")]
-    if part == "economy" {
-        let economy = crate::economy::Economy::open(setup)?;
-        let history: ReadPage =
-            Box::new(move |tx, account, after| economy.export_history(tx, account, after));
-        return Ok(vec![Section::List("history", history)]);
-    }
-    #[cfg(feature = "saves")]
-    if part == "saves" {
-        let saves = crate::saves::Saves::open(setup)?;
-        let slots: ReadPage = Box::new(move |tx, account, after| saves.export_next(tx, account, after));
-        return Ok(vec![Section::List("slots", slots)]);
-    }
-    Ok(Vec::new())
 }
 
 fn list_chunk(

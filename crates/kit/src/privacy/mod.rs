@@ -2,7 +2,9 @@
 
 mod eraser;
 mod export;
+mod part;
 mod requests;
+mod support;
 
 use std::sync::Arc;
 
@@ -80,7 +82,7 @@ impl Privacy {
                 let jobs = jobs.clone();
                 move |tx, fired: Fired<String>| begin(tx, &eraser, &jobs, &account(&fired.message)?)
             })?;
-            let exporter = Arc::new(Exporter::open(setup, eraser.clone())?);
+            let exporter = Arc::new(Exporter { eraser: eraser.clone() });
             Ok(Self { eraser, exporter, jobs, grace })
         })
     }

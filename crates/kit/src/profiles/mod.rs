@@ -1,6 +1,7 @@
 //! Profiles with unique display names. An account gets one at its first login, by any method of authentication.
 
 pub(crate) mod former_names;
+mod part;
 pub(crate) mod records;
 mod requests;
 

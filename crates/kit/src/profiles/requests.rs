@@ -7,21 +7,19 @@ use linkstead::prelude::*;
 use super::Profiles;
 use crate::common::account;
 use crate::common::error::KitError;
-use crate::hooks::Hooks;
+use crate::common::services::Services;
 use crate::messages::{DisplayName, Empty, NameSearch, OwnProfile, PlayerId, Profile, ProfilePage};
 
 /// The module `Profiles`.
 pub struct ProfileRequests {
     profiles: Profiles,
-    /// Keeps the game's hooks alive for as long as the provider's modules.
-    _hooks: Arc<dyn Hooks>,
+    /// Keeps the parts and the game's hooks alive for as long as the provider's modules.
+    _services: Arc<Services>,
 }
 
 impl ProfileRequests {
-    pub(crate) fn open(setup: &Setup, hooks: Arc<dyn Hooks>) -> Result<Self> {
-        let profiles = Profiles::open(setup)?;
-        profiles.common.hooks.get_or_init(|| Arc::downgrade(&hooks));
-        Ok(Self { profiles, _hooks: hooks })
+    pub(crate) fn open(setup: &Setup) -> Result<Self> {
+        Ok(Self { profiles: Profiles::open(setup)?, _services: Services::open(setup)? })
     }
 }
 

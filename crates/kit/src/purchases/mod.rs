@@ -7,6 +7,7 @@ mod google_api;
 #[cfg(feature = "purchases")]
 mod google_play;
 mod notifications;
+mod part;
 mod records;
 mod refunds;
 mod requests;
@@ -14,6 +15,7 @@ mod restores;
 #[cfg(feature = "analytics")]
 mod revenue;
 pub(crate) mod store;
+mod support;
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -35,11 +37,12 @@ pub(crate) use self::records::Listed;
 use self::records::{Acknowledgement, Buyer, Sale, SaleKey, WHOLE};
 pub use self::requests::PurchaseRequests;
 use self::store::Stores;
-pub use self::store::{ConsumptionRequest, Event, Payment, Status, Store};
+pub use self::store::{Event, Payment, Status, Store};
 use crate::common::error::{ensure, misconfigured};
 use crate::common::{Common, PlayerData, account, now_ms, paging};
 use crate::economy::{Entry, Holder, Ledger, Trades};
 use crate::hooks::Action;
+pub use crate::hooks::types::ConsumptionRequest;
 use crate::messages::{Goods, Paging, Purchase, PurchasePage, PurchasedGoods, Receipt, Redeemed};
 use crate::profiles::Profiles;
 

@@ -8,8 +8,10 @@ use linkstead::routes::http::HeaderMap;
 
 use super::PurchaseError;
 use super::records::{RefundState, WHOLE};
+use crate::common::Common;
 use crate::common::error::misconfigured;
 use crate::economy::Price;
+use crate::hooks::types::ConsumptionRequest;
 use crate::messages::Receipt;
 
 /// Verifies one store's receipts and notifications, outside transactions. Add it with
@@ -66,27 +68,6 @@ impl Event {
     pub(super) fn into_refund(self) -> Option<Status> {
         if let Self::Refund(status) = self { Some(status) } else { None }
     }
-}
-
-/// A store's request for the facts about a purchase, for the hook
-/// [`consumption_requested`](crate::Hooks::consumption_requested).
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ConsumptionRequest {
-    /// The name under which the game has added the store. The kit sets it.
-    pub store: String,
-    /// The notification's ID, which a repetition has too.
-    pub id: String,
-    /// The transaction ID of the kit's purchase.
-    pub transaction: String,
-    /// The transaction ID for the reply to the store.
-    pub store_transaction: String,
-    /// The buyer's reason, such as `UNINTENDED_PURCHASE`, or empty.
-    pub reason: String,
-    /// Whether it is a test purchase.
-    pub is_sandbox: bool,
-    /// The store's time of the request, in Unix milliseconds.
-    pub requested_ms: u64,
 }
 
 /// How much of a transaction is refunded. Of two statuses, the later one counts, and otherwise the larger refund.
@@ -179,22 +160,21 @@ impl<S: Store> DynStore for S {
 
 type Make = Box<dyn Fn(&Setup) -> Result<Box<dyn DynStore>> + Send + Sync>;
 
-/// Builds each provider's stores.
-#[derive(Default)]
-pub(crate) struct Declared(Vec<(String, Make)>);
+/// A store's name, and its constructor.
+pub(super) struct Declared(String, Make);
 
 pub(super) struct Stores(BTreeMap<String, Box<dyn DynStore>>);
 
 impl Declared {
-    pub fn add<S: Store>(&mut self, name: &str, make: impl Fn(&Setup) -> Result<S> + Send + Sync + 'static) {
-        self.0.push((name.to_owned(), Box::new(move |setup| Ok(Box::new(make(setup)?)))));
+    pub fn new<S: Store>(name: &str, make: impl Fn(&Setup) -> Result<S> + Send + Sync + 'static) -> Self {
+        Self(name.to_owned(), Box::new(move |setup| Ok(Box::new(make(setup)?))))
     }
 }
 
 impl Stores {
     pub fn open(setup: &Setup) -> Result<Self> {
         let mut stores = BTreeMap::new();
-        for (name, make) in &setup.settings::<Declared>()?.0 {
+        for Declared(name, make) in Common::open(setup)?.registry.declared() {
             let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
             if !is_plain || !(1..=32).contains(&name.len()) || stores.contains_key(name) {
                 let why = format!("{name:?} is not an unused name of 1 to 32 letters, digits, `-` and `_`");

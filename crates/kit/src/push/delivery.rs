@@ -109,11 +109,10 @@ impl Dispatcher {
     }
 
     fn run_hook(&self, tx: &mut DbTx, player: &Account, pending: &Pending) -> Result<Option<Notification>> {
-        #[cfg(feature = "energy")]
-        if let Some(energy) = self.store.common.energy.get().and_then(std::sync::Weak::upgrade)
-            && energy.is_outdated(tx, player, &pending.key)?
-        {
-            return Ok(None);
+        for scheduler in self.store.common.services()?.all::<dyn super::Scheduler>() {
+            if scheduler.is_outdated(tx, player, &pending.key)? {
+                return Ok(None);
+            }
         }
 
         let hooks = self.store.common.hooks()?;

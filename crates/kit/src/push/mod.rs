@@ -3,11 +3,11 @@
 
 mod delivery;
 mod fcm;
+mod part;
 mod requests;
 mod sender;
 mod store;
 
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use linkstead::prelude::*;
@@ -16,14 +16,14 @@ use linkstead::scheduling::{Fired, Timer};
 use self::delivery::{count, open_timer};
 pub use self::fcm::Fcm;
 pub use self::requests::PushRequests;
-use self::sender::MakeSender;
 pub use self::sender::{Delivery, SendError, Sender};
 use self::store::Pending;
-pub(crate) use self::store::Store;
-use crate::common::error::{KitError, ensure, misconfigured};
+use self::store::Store;
+use crate::common::error::{KitError, ensure};
 use crate::common::{account, text};
+use crate::hooks::Action;
+pub use crate::hooks::types::Notification;
 use crate::messages::{PushDevice, PushDevices, PushRegistration};
-use crate::{Action, Kit};
 
 const DEVICE_NAME_MAX: usize = 64;
 const TOKEN_BYTES_MAX: usize = 4_096;
@@ -43,21 +43,6 @@ pub enum PushError {
     InvalidPushToken = 1_127_401,
     /// The key of a notification has 1 to 80 bytes, and lacks the prefix `kit.`.
     InvalidNotificationKey = 1_127_402,
-}
-
-/// The content of a notification: `Notification::new("Your turn").body("Bob has moved")`.
-#[derive(Clone, PartialEq, Eq, prost::Message, Shape, serde::Serialize)]
-#[non_exhaustive]
-pub struct Notification {
-    /// The first line. It is cut after 256 bytes.
-    #[prost(string, tag = "1")]
-    pub title: String,
-    /// The text. It is cut after 1,024 bytes.
-    #[prost(string, tag = "2")]
-    pub body: String,
-    /// Up to 512 bytes for the game's client, such as the match to open.
-    #[prost(string, tag = "3")]
-    pub data: String,
 }
 
 impl Notification {
@@ -93,21 +78,9 @@ impl Notification {
     }
 }
 
-impl Kit {
-    /// Enables push notifications. `make` builds each provider's sender, and cannot open the kit's handles. A second
-    /// call fails the start.
-    pub fn push<S: Sender>(mut self, make: impl Fn(&Setup) -> Result<S> + Send + Sync + 'static) -> Self {
-        let is_first = !self.enabled.0.contains("push");
-        let make: MakeSender = Box::new(move |setup| {
-            ensure(
-                is_first,
-                misconfigured("Kit::push", "it was called twice; use one `Sender` for all services"),
-            )?;
-            Ok(Arc::new(make(setup)?))
-        });
-        self.steps.push(Box::new(|builder| builder.settings_value(make)));
-        self.part("push", |setup| Push::open(setup).map(PushRequests), |builder| builder)
-    }
+/// A part that schedules notifications, which new data can make untrue.
+pub(crate) trait Scheduler: Send + Sync {
+    fn is_outdated(&self, tx: &mut DbTx, player: &Account, key: &str) -> Result<bool>;
 }
 
 /// Registers devices, and sends notifications to them. Cheap to clone.
@@ -127,7 +100,7 @@ pub struct Push {
 }
 
 impl Push {
-    /// Returns the handle. Fails without [`Kit::push`].
+    /// Returns the handle. Fails without [`Kit::push`](crate::Kit::push).
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
             let store = Store::open(setup)?;

@@ -2,6 +2,7 @@
 //! computed on reading, and writes nothing.
 
 mod invariant;
+mod part;
 mod requests;
 mod rows;
 mod timetable;
@@ -9,25 +10,22 @@ mod timetable;
 use std::sync::Arc;
 
 use linkstead::collections::OrderedMap;
-use linkstead::data::{Data, Live, Schema};
+use linkstead::data::{Data, Live};
 use linkstead::prelude::*;
 use serde_json::Value;
 
 pub use self::requests::QuestRequests;
 use self::rows::{QuestRow, position};
-pub(crate) use self::rows::{goods_cells, has_group};
-use self::timetable::Moment;
-pub(crate) use self::timetable::{Timetable, names_counter};
-use crate::common::audiences::Audiences;
+use self::timetable::{Moment, Timetable};
 use crate::common::error::ensure;
 use crate::common::{Common, PlayerData, now_ms, paging, refresh_at};
 use crate::counters::Counters;
 use crate::counters::records::{Period, PlayerCounters};
 use crate::economy::Holder;
+use crate::hooks::Action;
 use crate::messages::{ListQuests, Paid, Quest, QuestPage};
 use crate::profiles::Profiles;
 use crate::rewards::{Payout, Rewards};
-use crate::{Action, Kit};
 
 /// The errors of the module `Quests`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
@@ -52,18 +50,6 @@ struct Claim {
     at_ms: u64,
 }
 
-impl Kit {
-    /// Enables [`Quests`], [rewards](Self::rewards) and [counters](Self::counters), and adds `quests` to the game's data
-    /// tables.
-    pub fn quests(self) -> Self {
-        self.rewards().counters().part(
-            "quests",
-            |setup| Quests::open(setup).inspect(|quests| quests.add_invariant(setup)).map(QuestRequests),
-            |builder| builder.extend_data(Schema::new().optional_table::<QuestRow>()),
-        )
-    }
-}
-
 /// Lists and claims quests. Cheap to clone.
 ///
 /// ```no_run
@@ -80,7 +66,6 @@ pub struct Quests {
     profiles: Profiles,
     counters: Counters,
     rewards: Rewards,
-    audiences: Audiences,
     data: Live<Data>,
     claims: OrderedMap<Account, String, Claim>,
 }
@@ -94,14 +79,13 @@ struct Snapshot<'a> {
 }
 
 impl Quests {
-    /// Returns the handle. Fails without [`Kit::quests`].
+    /// Returns the handle. Fails without [`Kit::quests`](crate::Kit::quests).
     pub fn open(setup: &Setup) -> Result<Self> {
         Ok(Self {
             common: Common::open_for(setup, "quests")?,
             profiles: Profiles::open(setup)?,
             counters: Counters::open(setup)?,
             rewards: Rewards::open(setup)?,
-            audiences: Audiences::open(setup)?,
             data: setup.data()?,
             claims: setup.ordered_map()?,
         })
@@ -171,7 +155,7 @@ impl Quests {
     fn quest(&self, tx: &mut DbTx, snapshot: &Snapshot<'_>, at: usize) -> Result<Option<Quest>> {
         let row = &snapshot.data.rows::<QuestRow>()[at];
         let Some(period) = &snapshot.moment.periods[at] else { return Ok(None) };
-        if !self.audiences.includes(tx, snapshot.player, row.audience.as_deref().unwrap_or_default())? {
+        if !self.common.is_in_audience(tx, snapshot.player, row.audience.as_deref().unwrap_or_default())? {
             return Ok(None);
         }
 

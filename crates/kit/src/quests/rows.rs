@@ -7,8 +7,7 @@ use linkstead::data::{Check, Data, Row};
 use linkstead::scheduling::Calendar;
 
 use super::Timetable;
-use crate::common::audiences::Audiences;
-use crate::common::rows::{Window, check_id, check_row_count};
+use crate::common::rows::{Window, check_audience, check_id, check_row_count};
 use crate::counters::actions::{CHECK_INS, LOGINS, check_name};
 use crate::counters::records::PERIODS_MAX;
 use crate::rewards::{GoodsCell, Reward};
@@ -92,7 +91,7 @@ fn check_quest(row: &QuestRow, check: &mut Check<'_>) {
     check.require(!is_forgeable, "step", "a client can repeat this at any time, so add a step such as daily");
     row.reward.check(check, "reward");
     row.owns.check(check, "owns");
-    Audiences::check(check, row.audience.as_deref());
+    check_audience(check, row.audience.as_deref());
 
     let is_short = row.requires.len() <= PREREQUISITES_MAX;
     check.require(is_short, "requires", format_args!("list at most {PREREQUISITES_MAX} quests"));

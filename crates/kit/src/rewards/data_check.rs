@@ -18,6 +18,9 @@ pub(crate) struct GoodsCell<'a> {
     pub copies_max: u64,
 }
 
+/// Lists the cells of a part's tables that name assets.
+pub(crate) struct GoodsCells(pub fn(&Data) -> Vec<GoodsCell<'_>>);
+
 pub(super) struct RewardCheck {
     rewards: Rewards,
     /// `None` in a game without data tables.
@@ -61,26 +64,16 @@ async fn problems(rewards: Rewards, data: Option<Live<Data>>) -> Result<Vec<Stri
     let db = &rewards.common.db;
     let data = db.transact(|tx| data.current(tx)).await?;
 
+    let services = rewards.common.services()?;
+    let cells: Vec<_> = services.all::<GoodsCells>().flat_map(|cells| cells.0(&data)).collect();
+
     let mut problems = Vec::new();
     // The catalog may read a record for each asset.
-    for cells in cells(&rewards, &data).chunks(50) {
+    for cells in cells.chunks(50) {
         let found = db.transact(|tx| tx.each(cells, |tx, cell| problem(&rewards, tx, cell))).await?;
         problems.extend(found.into_iter().flatten());
     }
     Ok(problems)
-}
-
-fn cells<'a>(rewards: &Rewards, data: &'a Data) -> Vec<GoodsCell<'a>> {
-    type Cells = fn(&Data) -> Vec<GoodsCell<'_>>;
-    let parts: &[(&str, Cells)] = &[
-        #[cfg(feature = "quests")]
-        ("quests", crate::quests::goods_cells),
-        #[cfg(feature = "loot")]
-        ("loot", crate::loot::goods_cells),
-        #[cfg(feature = "energy")]
-        ("energy", crate::energy::goods_cells),
-    ];
-    parts.iter().filter(|(part, _)| rewards.common.has(part)).flat_map(|(_, cells)| cells(data)).collect()
 }
 
 fn problem(rewards: &Rewards, tx: &mut DbTx, cell: &GoodsCell<'_>) -> Result<Option<String>> {

@@ -1,18 +1,17 @@
 //! One [`Reward`] type for quests, loot, mail, seasons and offers, and its payment through the ledger.
 
 mod data_check;
+mod part;
 mod reward;
 mod table_catalog;
 
 use std::sync::Arc;
 
-use linkstead::data::{Data, Schema};
 use linkstead::prelude::*;
 
-pub(crate) use self::data_check::GoodsCell;
+pub(crate) use self::data_check::{GoodsCell, GoodsCells};
 pub use self::reward::Reward;
 pub use self::table_catalog::AssetRow;
-use crate::Kit;
 use crate::common::Common;
 use crate::common::error::ensure;
 use crate::economy::{AssetKind, Entry, Holder, Ledger, LedgerError};
@@ -21,22 +20,6 @@ use crate::messages::{Attachment, Goods, Paid};
 
 /// The different assets and unique items of one payment.
 pub(crate) const UNITS_MAX: u64 = 1_000;
-
-impl Kit {
-    /// Enables mail and [`Rewards`]. The shop then also mails the goods that do not fit into an inventory. It needs the
-    /// [economy](Self::economy).
-    pub fn rewards(self) -> Self {
-        self.mail().part("rewards", data_check::RewardCheck::open, |builder| builder)
-    }
-
-    /// Lets `data check`, which has no catalog, report the unknown assets in rewards and prices. Without it, only a
-    /// publication does.
-    pub fn asset_names(mut self, is_asset: fn(&Data, &str) -> bool) -> Self {
-        let schema = Schema::new().context(reward::AssetNames(is_asset));
-        self.steps.push(Box::new(|builder| builder.extend_data(schema)));
-        self
-    }
-}
 
 /// Pays rewards. Cheap to clone.
 ///
@@ -66,7 +49,7 @@ pub(crate) struct Payout<'a> {
 }
 
 impl Rewards {
-    /// Returns the handle. Fails without [`Kit::rewards`], or a part that enables it.
+    /// Returns the handle. Fails without [`Kit::rewards`](crate::Kit::rewards), or a part that enables it.
     pub fn open(setup: &Setup) -> Result<Self> {
         let common = Common::open_for(setup, "rewards")?;
         Ok(Self { common, ledger: Arc::new(Ledger::open(setup)?), mail: Arc::new(Mail::open(setup)?) })

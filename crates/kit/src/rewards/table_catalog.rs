@@ -6,9 +6,8 @@ use linkstead::data::{Check, Data, Live, Row, Schema};
 use linkstead::prelude::*;
 
 use super::Reward;
-use crate::Kit;
-use crate::common::audiences::Audiences;
-use crate::common::rows::{Window, check_id, check_row_count};
+use crate::common::part::Kit;
+use crate::common::rows::{FromFiles, Window, check_audience, check_id, check_row_count};
 use crate::economy::{AssetKind, Catalog, Price, Product};
 use crate::messages::Offer;
 
@@ -66,22 +65,21 @@ impl Kit {
     /// Enables the [economy](Self::economy) on the data tables `assets`, `offers` and, with purchases, `products`. It
     /// includes [`check_goods`](Self::check_goods), [`asset_names`](Self::asset_names) and
     /// [`live_offers`](Self::live_offers). Players can trade only with [`trades`](Self::trades).
-    pub fn economy_from_tables(mut self) -> Self {
-        self.enabled.0.insert(TABLE_CATALOG);
+    pub fn economy_from_tables(self) -> Self {
         let kit = self.economy(TableCatalog::open).without_trades().check_goods().live_offers();
-        kit.asset_names(|data, name| kind(data, name).is_some())
+        let kit = kit.asset_names(|data, name| kind(data, name).is_some());
+        if kit.has(TABLE_CATALOG) {
+            kit
+        } else {
+            kit.option(TABLE_CATALOG).last_step(Self::with_catalog_tables)
+        }
     }
 
-    /// Runs when all parts are known.
-    pub(crate) fn add_catalog_tables(&self, builder: Builder) -> Builder {
-        if !self.enabled.0.contains(TABLE_CATALOG) {
-            return builder;
-        }
-
+    fn with_catalog_tables(self) -> Self {
         // Not optional, or players could not use their goods under a bundle that lacks them.
-        let schema = Schema::new().table::<AssetRow>().table::<OfferRow>();
-        let has_products = self.enabled.0.contains("purchases");
-        builder.extend_data(if has_products { schema.optional_table::<ProductRow>() } else { schema })
+        let schema = Schema::new().table::<AssetRow>().table::<OfferRow>().context(FromFiles);
+        let schema = if self.has("purchases") { schema.optional_table::<ProductRow>() } else { schema };
+        self.step(|builder| builder.extend_data(schema))
     }
 }
 
@@ -134,7 +132,7 @@ fn check_offer(row: &OfferRow, check: &mut Check<'_>) {
     check_row_count(check, row, OFFERS_MAX);
     check_id(check, "id", &row.id);
     check_goods(&row.goods, check);
-    Audiences::check(check, row.audience.as_deref());
+    check_audience(check, row.audience.as_deref());
     Window::new(row.from, row.until).check(check);
 
     row.price.check(check, "price");

@@ -1,8 +1,10 @@
 //! Cloud saves: named slots of bytes with a version check. The kit neither interprets nor merges their data.
 
+mod part;
 mod personal;
 mod records;
 mod requests;
+mod support;
 
 use std::sync::Arc;
 
@@ -10,8 +12,8 @@ use linkstead::prelude::*;
 
 use self::records::{Content, SlotList};
 pub use self::requests::SaveRequests;
-use crate::Kit;
 use crate::common::error::ensure;
+use crate::common::services::Friendships;
 use crate::common::{Common, known, now_ms, refresh_at};
 use crate::hooks::Action;
 use crate::messages::{Save, SaveSlot, SaveVisibility, WriteSave};
@@ -37,13 +39,6 @@ pub enum SaveError {
     NoSuchSave = 1_127_306,
 }
 
-impl Kit {
-    /// Enables cloud saves.
-    pub fn saves(self) -> Self {
-        self.part("saves", SaveRequests::open, |builder| builder)
-    }
-}
-
 /// Reads and changes players' slots. Cheap to clone.
 ///
 /// ```no_run
@@ -59,20 +54,15 @@ impl Kit {
 pub struct Saves {
     common: Arc<Common>,
     profiles: Profiles,
-    #[cfg(feature = "friends")]
-    friends: Option<crate::friends::Friends>,
     lists: Table<Account, SlotList>,
     contents: Table<(Account, String), Content>,
 }
 
 impl Saves {
-    /// Returns the handle. Fails without [`Kit::saves`].
+    /// Returns the handle. Fails without [`Kit::saves`](crate::Kit::saves).
     pub fn open(setup: &Setup) -> Result<Self> {
-        let common = Common::open_for(setup, "saves")?;
         Ok(Self {
-            #[cfg(feature = "friends")]
-            friends: Common::open_if(setup, "friends", crate::friends::Friends::open)?,
-            common,
+            common: Common::open_for(setup, "saves")?,
             profiles: Profiles::open(setup)?,
             lists: setup.table()?,
             contents: setup.table()?,
@@ -188,8 +178,7 @@ impl Saves {
             return Ok(&[]);
         }
 
-        #[cfg(feature = "friends")]
-        if let Some(friends) = &self.friends
+        if let Some(friends) = self.common.service::<dyn Friendships>()?
             && friends.are_friends(tx, reader, owner)?
         {
             return Ok(&[SaveVisibility::OwnerAndFriends, SaveVisibility::AllPlayers]);

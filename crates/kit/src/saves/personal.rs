@@ -1,5 +1,7 @@
 //! The export and the erasure of a player's slots, one slot per transaction.
 
+use std::sync::Arc;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use linkstead::prelude::*;
@@ -7,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::{SaveError, Saves};
 use crate::common::PlayerData;
+use crate::common::part::ReadPage;
 
 impl Saves {
     /// Returns a slot with its data as JSON.
@@ -34,6 +37,10 @@ impl Saves {
 impl PlayerData for Saves {
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
         Ok(json!({ "last_version": self.slots(tx, account)?.last_version }))
+    }
+
+    fn lists(self: Arc<Self>) -> Vec<(&'static str, ReadPage)> {
+        vec![("slots", Box::new(move |tx, account, after| self.export_next(tx, account, after)))]
     }
 
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {

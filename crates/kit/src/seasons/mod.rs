@@ -3,12 +3,14 @@
 
 mod closer;
 pub(crate) mod goods;
+mod part;
 mod records;
 mod retention;
 pub(crate) mod rules;
 mod schedule;
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -25,7 +27,7 @@ use crate::common::{Common, now_ms};
 use crate::economy::{self, Holder, Ledger};
 use crate::hooks::Action;
 use crate::leaderboards::records::Entry;
-use crate::leaderboards::{BoardError, Submitted};
+use crate::leaderboards::{BoardError, BoardSeasons, Submitted};
 use crate::mail::Mail;
 use crate::messages::{BoardName, JoinSeason, SeasonInfo};
 
@@ -67,7 +69,7 @@ impl Seasons {
             let common = Common::open_for(setup, "seasons")?;
             let mail = Mail::open(setup)?;
             let mut rules = BTreeMap::new();
-            for (board, season) in &setup.settings::<rules::Declared>()?.0 {
+            for rules::Declared(board, season) in common.registry.declared() {
                 let invalid =
                     |why| misconfigured("kit", format!("the seasons of {board:?} are invalid: {why}"));
                 rules.insert(board.clone(), Rules::new(season, &common, &mail).map_err(invalid)?);
@@ -132,46 +134,6 @@ impl Seasons {
         self.latest(tx, board, player)
     }
 
-    pub(crate) fn has(&self, board: &str) -> bool {
-        self.rules.contains_key(board)
-    }
-
-    pub(crate) fn latest_start(&self, tx: &DbTx, board: &str) -> Result<u64> {
-        Ok(self.rules(board)?.window(tx.now()).start)
-    }
-
-    pub(crate) fn has_brackets(&self, tx: &mut DbTx, board: &str, season: u64) -> Result<bool> {
-        Ok(self.closer.seasons.get(tx, &(board.to_owned(), season))?.is_some_and(|it| it.bracket_size > 0))
-    }
-
-    /// Prepares the latest season for a score, or returns why the score is ignored.
-    pub(crate) fn admit_score(
-        &self,
-        tx: &mut DbTx,
-        board: &str,
-        has_joined: bool,
-    ) -> Result<Option<Submitted>> {
-        let (key, record) = self.latest_record(tx, board)?;
-        if !record.is_open(now_ms(tx)) {
-            return Ok(Some(Submitted::Closed));
-        }
-        if !has_joined && (record.bracket_size > 0 || !record.fee.is_empty()) {
-            return Ok(Some(Submitted::NotJoined));
-        }
-        self.register_write(tx, &key, &record).map(|()| None)
-    }
-
-    /// Describes a board's stored seasons for operators, newest first.
-    pub(crate) async fn list(&self, board: &str) -> Result<Vec<Value>> {
-        let seasons = self.closer.seasons.scan_prefix_reverse(&(board.to_owned(),), None, LISTED_MAX).await?;
-        let keys: Vec<_> = seasons.iter().map(|(key, _)| key.clone()).collect();
-        let describe = self.closer.store.common.db.transact(|tx| {
-            self.closer.seats.prefetch(tx, &keys)?;
-            seasons.iter().map(|(key, record)| self.describe(tx, key, record)).collect()
-        });
-        describe.await
-    }
-
     fn describe(&self, tx: &mut DbTx, key: &SeasonKey, record: &SeasonRecord) -> Result<Value> {
         let state = match &record.payout {
             None if record.is_open(now_ms(tx)) => "running",
@@ -219,6 +181,44 @@ impl Seasons {
             self.closer.seasons.put(tx, key, record)?;
         }
         Ok(())
+    }
+}
+
+impl BoardSeasons for Seasons {
+    fn has(&self, board: &str) -> bool {
+        self.rules.contains_key(board)
+    }
+
+    fn latest_start(&self, tx: &DbTx, board: &str) -> Result<u64> {
+        Ok(self.rules(board)?.window(tx.now()).start)
+    }
+
+    fn has_brackets(&self, tx: &mut DbTx, board: &str, season: u64) -> Result<bool> {
+        Ok(self.closer.seasons.get(tx, &(board.to_owned(), season))?.is_some_and(|it| it.bracket_size > 0))
+    }
+
+    fn admit_score(&self, tx: &mut DbTx, board: &str, has_joined: bool) -> Result<Option<Submitted>> {
+        let (key, record) = self.latest_record(tx, board)?;
+        if !record.is_open(now_ms(tx)) {
+            return Ok(Some(Submitted::Closed));
+        }
+        if !has_joined && (record.bracket_size > 0 || !record.fee.is_empty()) {
+            return Ok(Some(Submitted::NotJoined));
+        }
+        self.register_write(tx, &key, &record).map(|()| None)
+    }
+
+    fn list<'a>(&'a self, board: &'a str) -> Pin<Box<dyn Future<Output = Result<Vec<Value>>> + Send + 'a>> {
+        Box::pin(async move {
+            let seasons =
+                self.closer.seasons.scan_prefix_reverse(&(board.to_owned(),), None, LISTED_MAX).await?;
+            let keys: Vec<_> = seasons.iter().map(|(key, _)| key.clone()).collect();
+            let describe = self.closer.store.common.db.transact(|tx| {
+                self.closer.seats.prefetch(tx, &keys)?;
+                seasons.iter().map(|(key, record)| self.describe(tx, key, record)).collect()
+            });
+            describe.await
+        })
     }
 }
 

@@ -30,9 +30,8 @@ pub struct Season {
     rewards: Vec<SeasonReward>,
 }
 
-/// The seasons of a game by board, not yet validated.
-#[derive(Default)]
-pub(crate) struct Declared(pub Vec<(String, Season)>);
+/// A board's name and its seasons, not yet validated.
+pub(super) struct Declared(pub String, pub Season);
 
 /// A validated [`Season`].
 pub(super) struct Rules {

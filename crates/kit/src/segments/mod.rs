@@ -4,37 +4,25 @@
 mod condition;
 mod experiments;
 mod operators;
+mod part;
 mod rows;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Once};
 
-use linkstead::data::{Data, DataError, Live, Schema};
+use linkstead::data::{Data, DataError, Live};
 use linkstead::prelude::*;
 use serde_json::{Value, json};
 
 use self::condition::{Comparison, Fact};
 use self::experiments::Exposures;
 pub use self::rows::check_audience;
-pub(crate) use self::rows::names_counter;
-use self::rows::{Conditions, ExperimentRow, FromFiles, OverrideRow, SegmentRow, split_audience};
-use crate::Kit;
+use self::rows::{Conditions, OverrideRow, split_audience};
 use crate::common::{Common, PlayerData, now_ms, refresh_at};
 use crate::counters::Counters;
 use crate::profiles::Profiles;
 use crate::profiles::records::{ProfileRecord, is_active};
-
-impl Kit {
-    /// Enables [`Segments`] and [counters](Self::counters), and adds `segments`, `experiments` and `overrides` to the
-    /// game's data tables.
-    pub fn segments(self) -> Self {
-        let schema = Schema::new().optional_table::<SegmentRow>().optional_table::<ExperimentRow>();
-        let schema = schema.optional_table::<OverrideRow>().context(FromFiles);
-        self.counters()
-            .part("segments", operators::SegmentSupport::open, |builder| builder.extend_data(schema))
-    }
-}
 
 /// Finds a player's segments, variants and settings. An account without a profile is in no audience. Cheap to clone.
 ///
@@ -64,7 +52,7 @@ pub struct Segments {
 struct Warning(Once);
 
 impl Segments {
-    /// Returns the handle. Fails without [`Kit::segments`].
+    /// Returns the handle. Fails without [`Kit::segments`](crate::Kit::segments).
     pub fn open(setup: &Setup) -> Result<Self> {
         Ok(Self {
             common: Common::open_for(setup, "segments")?,

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use linkstead::data::{Check, Data, ItemCount, Row, Section};
 
 use super::condition::Condition;
-use crate::common::rows::{Window, check_id, check_row_count};
+use crate::common::rows::{Window, check_id, check_row_count, is_from_files};
 use crate::counters::actions::check_name;
 
 const SEGMENTS_MAX: usize = 200;
@@ -146,7 +146,7 @@ fn check_override(row: &OverrideRow, check: &mut Check<'_>) {
     );
 
     // A stored bundle may name a setting that this build has removed.
-    if check.context::<FromFiles>().next().is_none() {
+    if !is_from_files(check) {
         return;
     }
     let parsed =
@@ -164,6 +164,3 @@ fn check_override(row: &OverrideRow, check: &mut Check<'_>) {
         Some(Ok(_)) => {}
     }
 }
-
-/// In the context of the rules unless they check a stored bundle.
-pub(super) struct FromFiles;

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Player, Search, paging};
+use super::{Identities, Player, PlayerDetails, Search, paging};
 use crate::common::paging::query_error;
 use crate::common::{Common, account, text};
 use crate::profiles::Profiles;
@@ -20,12 +20,6 @@ const FORMER: &str = "former:";
 pub(super) struct PlayerSupport {
     common: Arc<Common>,
     profiles: Profiles,
-    #[cfg(feature = "accounts")]
-    accounts: Option<crate::accounts::Accounts>,
-    #[cfg(feature = "guilds")]
-    guilds: Option<crate::guilds::Guilds>,
-    #[cfg(feature = "chat")]
-    chat: Option<crate::chat::Chat>,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -85,19 +79,10 @@ impl PlayerSupport {
             ban.map(|ban| json!({ "reason": ban.reason, "by": ban.by, "until_ms": ban.until_ms })).into();
         let matches = self.common.framework.matches(tx, &account)?;
         shown["matches"] = matches.iter().map(|it| json!({ "type": it.match_type, "id": it.id })).collect();
-        #[cfg(feature = "accounts")]
-        if let Some(accounts) = &self.accounts {
-            shown["access"] = json!(accounts.details(tx, &account)?);
-        }
-        #[cfg(feature = "guilds")]
-        if let Some(guilds) = &self.guilds {
-            let guild = guilds.own(tx, &account)?.guild;
-            shown["guild"] = guild.map(|guild| json!({ "id": guild.id, "name": guild.name })).into();
-        }
-        #[cfg(feature = "chat")]
-        if let Some(chat) = &self.chat {
-            shown["mute"] = json!(chat.muted(tx, &account)?);
-        }
+        self.common
+            .services()?
+            .all::<dyn PlayerDetails>()
+            .try_for_each(|it| it.describe(tx, &account, &mut shown))?;
         Ok(shown)
     }
 
@@ -120,17 +105,7 @@ impl PlayerSupport {
 
 impl PlayerSupport {
     pub fn open(setup: &Setup) -> Result<Self> {
-        let common = Common::open(setup)?;
-        Ok(Self {
-            profiles: Profiles::open(setup)?,
-            #[cfg(feature = "accounts")]
-            accounts: common.has("accounts").then(|| crate::accounts::Accounts::open(setup)).transpose()?,
-            #[cfg(feature = "guilds")]
-            guilds: common.has("guilds").then(|| crate::guilds::Guilds::open(setup)).transpose()?,
-            #[cfg(feature = "chat")]
-            chat: common.has("chat").then(|| crate::chat::Chat::open(setup)).transpose()?,
-            common,
-        })
+        Ok(Self { common: Common::open(setup)?, profiles: Profiles::open(setup)? })
     }
 
     /// Adds a page of the players with a former name, except those already listed, and returns the next cursor.
@@ -153,16 +128,8 @@ impl PlayerSupport {
 
     async fn find_exact(&self, typed: &str) -> Result<Vec<(Account, Arc<ProfileRecord>)>> {
         let mut candidates = std::collections::BTreeSet::from_iter(Account::new(typed).ok());
-        #[cfg(feature = "accounts")]
-        if let Some(accounts) = &self.accounts {
-            // The stored forms of a verifier's subject, an email address and a login name.
-            let forms =
-                std::collections::BTreeSet::from([typed.to_owned(), typed.to_lowercase(), text::fold(typed)]);
-            for subject in forms.into_iter().filter(|it| (1..=text::FOLDED_BYTES_MAX).contains(&it.len())) {
-                for (_, owner) in accounts.owners.scan_prefix(&(subject,), None, super::PAGE_ENTRIES).await? {
-                    candidates.insert(account(&owner.account)?);
-                }
-            }
+        if let Some(identities) = self.common.service::<dyn Identities>()? {
+            candidates.extend(identities.owners(typed).await?);
         }
         let read = self.common.db.transact(|tx| {
             let found = tx.each(&candidates, |tx, account| self.profiles.table.get(tx, account))?;

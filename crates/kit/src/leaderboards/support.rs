@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::paging;
+use super::Leaderboards;
 use crate::common::account;
 use crate::common::error::KitError;
-use crate::leaderboards::Leaderboards;
 use crate::messages::{Profile, ReadAround, ReadBoard};
+use crate::support::paging;
 
 const NEIGHBOURS: u32 = 5;
 
@@ -95,8 +95,7 @@ impl BoardSupport {
     #[gm_function(id = "support.board.seasons", risk = "read")]
     async fn seasons(&self, _cx: &Cx, name: Name) -> Result<Value> {
         let board = &self.0.board(&name.board)?.name;
-        #[cfg(feature = "seasons-core")]
-        if let Some(seasons) = self.0.seasons_of(board) {
+        if let Some(seasons) = self.0.seasons_of(board)? {
             return Ok(json!({ "seasons": seasons.list(board).await? }));
         }
         Ok(json!({ "seasons": [] }))

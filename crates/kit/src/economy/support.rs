@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Player;
+use super::{Auditor, Entry, Holder, Ledger, LedgerError, PostingId, Trades};
 use crate::common::error::ensure;
 use crate::common::{DAY_MS, account, now_ms, paging};
-use crate::economy::{Auditor, Entry, Holder, Ledger, LedgerError, PostingId, Trades};
 use crate::messages::{Change, Goods, Paging};
+use crate::support::Player;
 
 const CHART_DAYS: usize = 30;
 

@@ -5,11 +5,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Player;
+use super::{SaveError, Saves};
 use crate::common::account;
 use crate::common::error::ensure;
 use crate::messages::SaveVisibility;
-use crate::saves::{SaveError, Saves};
+use crate::support::Player;
 
 pub(super) struct SaveSupport(Saves);
 

@@ -1,11 +1,16 @@
 //! Gives players their accounts back. Each function can also give an account to a stranger, so all need an approval.
 
+use std::collections::BTreeSet;
+use std::pin::Pin;
+
 use linkstead::prelude::*;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::{Value, json};
 
-use crate::accounts::Accounts;
-use crate::common::account;
+use super::Accounts;
+use crate::common::{account, text};
+use crate::support::{Identities, PAGE_ENTRIES, PlayerDetails};
 
 pub(super) struct AccountSupport(Accounts);
 
@@ -64,5 +69,31 @@ impl AccountSupport {
     #[gm_function(id = "support.account.recover_guest", risk = "danger")]
     async fn recover_guest(&self, tx: &mut Tx, recover: RecoverGuest) -> Result<()> {
         self.0.recover_guest(tx, &account(&recover.account)?, &account(&recover.new_guest)?)
+    }
+}
+
+impl PlayerDetails for Accounts {
+    fn describe(&self, tx: &mut DbTx, player: &Account, shown: &mut Value) -> Result<()> {
+        shown["access"] = json!(self.details(tx, player)?);
+        Ok(())
+    }
+}
+
+impl Identities for Accounts {
+    fn owners<'a>(
+        &'a self,
+        typed: &'a str,
+    ) -> Pin<Box<dyn Future<Output = Result<Vec<Account>>> + Send + 'a>> {
+        // The stored forms of a verifier's subject, an email address and a login name.
+        let forms = BTreeSet::from([typed.to_owned(), typed.to_lowercase(), text::fold(typed)]);
+        Box::pin(async move {
+            let mut owners = Vec::new();
+            for subject in forms.into_iter().filter(|it| (1..=text::FOLDED_BYTES_MAX).contains(&it.len())) {
+                for (_, owner) in self.owners.scan_prefix(&(subject,), None, PAGE_ENTRIES).await? {
+                    owners.push(account(&owner.account)?);
+                }
+            }
+            Ok(owners)
+        })
     }
 }

@@ -7,11 +7,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Search, paging};
+use super::{GuildError, Guilds};
 use crate::common::error::{KitError, ensure};
 use crate::common::{Common, account, text};
-use crate::guilds::{GuildError, Guilds};
 use crate::hooks::Action;
+use crate::support::{PlayerDetails, Search, paging};
 
 pub(super) struct GuildSupport {
     common: Arc<Common>,
@@ -111,5 +111,13 @@ impl GuildSupport {
         let leader = account(&self.guilds.get(tx, guild.id)?.ok_or(GuildError::NoSuchGuild)?.leader)?;
         self.guilds.remove_guild(tx, guild.id)?;
         self.common.forced_action(tx, &leader, Action::DisbandGuild { guild: guild.id })
+    }
+}
+
+impl PlayerDetails for Guilds {
+    fn describe(&self, tx: &mut DbTx, player: &Account, shown: &mut Value) -> Result<()> {
+        let guild = self.own(tx, player)?.guild;
+        shown["guild"] = guild.map(|guild| json!({ "id": guild.id, "name": guild.name })).into();
+        Ok(())
     }
 }

@@ -8,10 +8,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::paging;
+use super::{Draft, Everyone, Mail};
 use crate::common::{Common, account};
-use crate::mail::{Draft, Everyone, Mail};
 use crate::messages::Attachment;
+use crate::support::paging;
 
 pub(super) struct MailSupport {
     common: Arc<Common>,

@@ -5,10 +5,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::{Purchases, Status};
 use crate::common::{account, now_ms};
 use crate::economy::LedgerError;
 use crate::messages::Paging;
-use crate::purchases::{Purchases, Status};
 
 pub(super) struct PurchaseSupport(Purchases);
 

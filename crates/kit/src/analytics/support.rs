@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::KitError;
-use crate::analytics::counts::{DailyCounts, day_of};
+use super::counts::{DailyCounts, day_of};
+use crate::common::error::KitError;
 use crate::common::error::ensure;
 use crate::common::{DAY_MS, now_ms};
 

@@ -8,12 +8,12 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Player, paging};
-use crate::chat::records::Log;
-use crate::chat::{Chat, ChatError, Report};
+use super::records::Log;
+use super::{Chat, ChatError, Report};
 use crate::common::{Common, account};
 use crate::messages::ReadHistory;
 use crate::profiles::Profiles;
+use crate::support::{Player, PlayerDetails, paging};
 
 /// The lines that a report shows before and after its own.
 const CONTEXT_LINES: u32 = 5;
@@ -121,5 +121,12 @@ impl ChatSupport {
         shown["reporter"] = json!({ "account": report.reporter, "name": profiles[0].name });
         shown["author"] = json!({ "account": report.author, "name": profiles[1].name });
         Ok(shown)
+    }
+}
+
+impl PlayerDetails for Chat {
+    fn describe(&self, tx: &mut DbTx, player: &Account, shown: &mut Value) -> Result<()> {
+        shown["mute"] = json!(self.muted(tx, player)?);
+        Ok(())
     }
 }

@@ -2,39 +2,13 @@
 
 use linkstead::prelude::*;
 
-use super::passwords::Passwords;
-use super::records::StoredCode;
-use super::tokens::{Admitted, Attempt};
-use super::{AccountError, PASSWORD, secrets};
+use super::{CodePurpose, EmailCode, Passwords};
+use crate::accounts::records::StoredCode;
+use crate::accounts::tokens::{Admitted, Attempt};
+use crate::accounts::{AccountError, PASSWORD, secrets};
 use crate::common::error::ensure;
 use crate::common::{after_ms, now_ms};
 use crate::hooks::Action;
-
-/// A code for [`Hooks::deliver_code`](crate::Hooks::deliver_code).
-#[derive(Clone)]
-#[non_exhaustive]
-pub struct EmailCode {
-    /// The account that has the address, or is changing to it.
-    pub account: Account,
-    /// One address, without spaces, line breaks or separators.
-    pub email: String,
-    /// Eight digits. Keep them out of logs.
-    pub code: String,
-    /// The use of the code.
-    pub purpose: CodePurpose,
-}
-
-/// The use of an [`EmailCode`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum CodePurpose {
-    /// For the request `Passwords.verify_email`.
-    VerifyEmail,
-    /// For a login with the method `reset`.
-    ResetPassword,
-    /// For the request `Passwords.confirm_email`. The code goes to the new address.
-    ChangeEmail,
-}
 
 impl Passwords {
     pub async fn send_verification(&self, cx: &Cx) -> Result<()> {

@@ -2,10 +2,11 @@
 
 use linkstead::prelude::*;
 
-use super::codes::{CodePurpose, redeem};
-use super::passwords::{Passwords, login_name};
-use super::records::StoredIdentity;
-use super::{AccountError, PASSWORD, secrets};
+use super::CodePurpose;
+use super::codes::redeem;
+use super::{Passwords, login_name};
+use crate::accounts::records::StoredIdentity;
+use crate::accounts::{AccountError, PASSWORD, secrets};
 use crate::common::error::ensure;
 use crate::common::now_ms;
 use crate::hooks::Action;

@@ -1,12 +1,19 @@
 //! Login with a name or an email address and a password. Hashing happens between transactions, so the second one
 //! checks that the password has not changed meanwhile.
 
+mod codes;
+mod email;
+mod hasher;
+mod part;
+mod requests;
+
 use std::sync::Arc;
 
 use linkstead::authentication::Credential;
 use linkstead::prelude::*;
 
-use super::hasher::Hasher;
+use self::hasher::Hasher;
+pub use self::requests::PasswordRequests;
 use super::records::StoredIdentity;
 use super::tokens::{Admitted, Attempt, ip, network};
 use super::{AccountError, Accounts, PASSWORD, secrets};
@@ -14,6 +21,7 @@ use crate::common::error::ensure;
 use crate::common::throttle::Throttle;
 use crate::common::{spelling, text};
 use crate::hooks::Action;
+pub use crate::hooks::types::{CodePurpose, EmailCode};
 use crate::messages::ChangePassword;
 
 /// The longest email address that SMTP allows.

@@ -6,11 +6,11 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Player;
+use super::Privacy;
 use crate::common::account;
 use crate::common::error::KitError;
-use crate::privacy::Privacy;
 use crate::profiles::Profiles;
+use crate::support::Player;
 
 pub(super) struct PrivacySupport {
     db: Db,

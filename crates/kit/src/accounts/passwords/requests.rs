@@ -1,0 +1,43 @@
+//! The client requests that change a password or an email address.
+
+use linkstead::prelude::*;
+
+use super::Passwords;
+use crate::messages::{ChangeEmail, ChangePassword, Empty, VerificationCode};
+
+/// The module `Passwords`.
+pub struct PasswordRequests(Passwords);
+
+impl PasswordRequests {
+    pub(crate) fn open(setup: &Setup) -> Result<Self> {
+        Passwords::open(setup).map(Self)
+    }
+}
+
+#[module(id = 11203, name = "Passwords", choice = "hash_account", movable)]
+impl PasswordRequests {
+    #[handler]
+    async fn change(&self, cx: &Cx, request: ChangePassword) -> Result<()> {
+        self.0.change(cx, &request).await
+    }
+
+    #[handler]
+    async fn send_verification(&self, cx: &Cx, _request: Empty) -> Result<()> {
+        self.0.send_verification(cx).await
+    }
+
+    #[handler]
+    async fn verify_email(&self, cx: &Cx, request: VerificationCode) -> Result<()> {
+        self.0.verify_email(cx.account(), &request.code).await
+    }
+
+    #[handler]
+    async fn change_email(&self, cx: &Cx, request: ChangeEmail) -> Result<()> {
+        self.0.change_email(cx, &request).await
+    }
+
+    #[handler]
+    async fn confirm_email(&self, cx: &Cx, request: VerificationCode) -> Result<()> {
+        self.0.confirm_email(cx.account(), &request.code).await
+    }
+}

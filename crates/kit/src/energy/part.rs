@@ -1,0 +1,39 @@
+//! Registers energy.
+
+use std::sync::Arc;
+
+use linkstead::data::Schema;
+
+use super::rows::{EnergyRow, goods_cells, has_kind};
+use super::{Energy, EnergyRequests};
+use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
+use crate::common::rows::CounterSubjects;
+use crate::common::services::{Services, handle};
+use crate::rewards::GoodsCells;
+
+impl Kit {
+    /// Enables [`Energy`] and [rewards](Self::rewards), and adds `energy` to the game's data tables.
+    pub fn energy(self) -> Self {
+        self.rewards().part::<Energy>()
+    }
+}
+
+handle!(Energy, energy of "energy");
+
+impl Part for Energy {
+    const NAME: &str = "energy";
+    const MODULES: fn(Kit) -> Kit = |kit| kit.module(|setup| Energy::open(setup).map(EnergyRequests));
+    const SUPPORT: Step = NOTHING;
+    const TABLES: Step = |builder| {
+        builder.extend_data(
+            Schema::new().optional_table::<EnergyRow>().context(CounterSubjects("kit.energy.", has_kind)),
+        )
+    };
+    const RATES: &[(&str, Rate)] = &[(EnergyRequests::REFILL.name, Rate::Postings)];
+    const PLAYER_DATA: Option<Erasure<Self>> = Some((130, "energy", |it| it));
+    const SERVICES: fn(Arc<Self>, &mut Services) = |it, services| {
+        services.add(Arc::new(GoodsCells(goods_cells)));
+        #[cfg(feature = "push")]
+        services.add::<dyn crate::push::Scheduler>(it);
+    };
+}

@@ -1,0 +1,32 @@
+//! Registers loot.
+
+use std::sync::Arc;
+
+use super::rows::{goods_cells, has_table};
+use super::{Loot, LootRequests, schema};
+use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
+use crate::common::rows::CounterSubjects;
+use crate::common::services::{Services, handle};
+use crate::rewards::GoodsCells;
+
+impl Kit {
+    /// Enables [`Loot`] and [rewards](Self::rewards), and adds `loot` and `loot_entries` to the game's data tables.
+    pub fn loot(self) -> Self {
+        self.rewards().part::<Loot>()
+    }
+}
+
+handle!(Loot, loot of "loot");
+
+impl Part for Loot {
+    const NAME: &str = "loot";
+    const MODULES: fn(Kit) -> Kit = |kit| kit.module(|setup| Loot::open(setup).map(LootRequests));
+    const SUPPORT: Step = NOTHING;
+    const TABLES: Step =
+        |builder| builder.extend_data(schema().context(CounterSubjects("kit.draws.", has_table)));
+    const RATES: &[(&str, Rate)] =
+        &[(LootRequests::ODDS.name, Rate::Searches), (LootRequests::BUY.name, Rate::Postings)];
+    const PLAYER_DATA: Option<Erasure<Self>> = Some((120, "loot", |it| it));
+    const SERVICES: fn(Arc<Self>, &mut Services) =
+        |_, services| services.add(Arc::new(GoodsCells(goods_cells)));
+}

@@ -1,0 +1,36 @@
+//! Registers seasons.
+
+use std::sync::Arc;
+
+use super::goods::SeasonGoods;
+use super::rules::Declared;
+use super::{Season, SeasonRequests, Seasons};
+use crate::common::CHECK_GOODS;
+use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
+use crate::common::services::{Services, handle};
+use crate::leaderboards::{Board, BoardSeasons};
+
+impl Kit {
+    /// Enables leaderboards, mail and seasons, and adds a board that starts empty in each season.
+    pub fn seasons(self, board: Board, season: Season) -> Self {
+        self.declare(Declared(board.name.clone(), season)).leaderboards([board]).mail().part::<Seasons>()
+    }
+
+    fn with_season_check(self) -> Self {
+        if self.has(CHECK_GOODS) { self.step(|builder| builder.module(SeasonGoods::open)) } else { self }
+    }
+}
+
+handle!(Seasons, seasons of "seasons");
+
+impl Part for Seasons {
+    const NAME: &str = "seasons";
+    const MODULES: fn(Kit) -> Kit =
+        |kit| kit.module(|setup| Seasons::open(setup).map(SeasonRequests)).last_step(Kit::with_season_check);
+    const SUPPORT: Step = NOTHING;
+    const TABLES: Step = NOTHING;
+    const RATES: &[(&str, Rate)] = &[];
+    /// The part `leaderboards` has the entries.
+    const PLAYER_DATA: Option<Erasure<Self>> = None;
+    const SERVICES: fn(Arc<Self>, &mut Services) = |it, services| services.add::<dyn BoardSeasons>(it);
+}
