@@ -79,6 +79,7 @@ pub use api::cx::Cx;
 /// The Rust client and bots, so that a game's tests and load tests need no second dependency.
 pub use client;
 pub use client::ErrorCode;
+pub use game_program::defaults::Defaults;
 pub use net::machine::random_number;
 pub use old_paths::*;
 pub use program::command_line::run;

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Args;
+use linkstead::dev::linkd_entries;
+use linkstead::program::defaults::{DefaultsKey, advise_key, node_entries};
 use net::hello::Role;
 use node::config::{self, BadSetting, Loaded, NodeConfig, Problem, RaftConfig, Sources};
 use node::startup::{self, Prepared, print_warnings};
@@ -24,7 +26,7 @@ const CONTROL_OPS_PORT: u16 = 7704;
 /// Every section that a file may have.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[schemars(transform = config::add_keys::<ControlSection>)]
+#[schemars(transform = config::add_keys::<ControlSection>, transform = config::add_keys::<DefaultsKey>)]
 pub struct Config {
     pub node: NodeConfig,
     pub service_manager: ServiceManagerConfig,
@@ -51,9 +53,10 @@ pub(crate) struct Extra {
 
 impl Extra {
     pub fn of(loaded: &Loaded<Config>) -> Result<Self, Failed> {
-        loaded.extra().map_err(|problems| {
-            Failed::Usage(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))
-        })
+        let mut extra: Self = loaded.extra().map_err(lines)?;
+        let selected = DefaultsKey::of(loaded).map_err(lines)?.selected();
+        linkd_entries().apply(selected, &|key| loaded.is_set(key), &mut extra.linkd);
+        Ok(extra)
     }
 
     /// Like [`of`](Self::of), with the values that `[control]` takes from other sections.
@@ -122,11 +125,12 @@ impl ConfigSources {
 
     /// Loads and validates the configuration, reporting all errors together.
     pub fn load(&self) -> Result<Loaded<Config>, Failed> {
-        let lines = |problems: Vec<Problem>| {
-            let lines: Vec<_> = problems.iter().map(Problem::to_string).collect();
-            Failed::Usage(lines.join("\n"))
-        };
-        let loaded = config::load::<Config>(&self.sources()).map_err(lines)?;
+        let mut loaded = config::load::<Config>(&self.sources()).map_err(lines)?;
+        let selected = DefaultsKey::of(&loaded).map_err(lines)?.selected();
+        let mut node = loaded.config.node.clone();
+        node_entries().apply(selected, &|key| loaded.is_set(key), &mut node);
+        loaded.config.node = node;
+
         let mut problems = Vec::new();
         let all = &loaded.config;
         let mut bad = all.service_manager.check().err().unwrap_or_default();
@@ -228,14 +232,32 @@ impl ConfigSources {
         }
     }
 
+    /// Recommends the dated defaults that a node of this role has neither selected nor set.
+    pub(crate) fn advise(&self, role: Role) -> Result<(), Failed> {
+        let loaded = self.load()?;
+        let selected = DefaultsKey::of(&loaded).map_err(lines)?.selected();
+
+        let mut missed = node_entries().missed(selected, &|key| loaded.is_set(key));
+        if role == Role::Linkd {
+            missed.extend(linkd_entries().missed(selected, &|key| loaded.is_set(key)));
+        }
+        advise_key(&missed);
+        Ok(())
+    }
+
     /// Prints the effective configuration, and its warnings to standard error.
     pub fn print(&self) -> Result<(), Failed> {
         let loaded = self.load()?;
         print_warnings(&startup::warnings(&loaded, &loaded.config.node));
         let extra = Extra::of(&loaded)?;
         let text = loaded.print().and_then(|text| config::print_extra(&text, &extra));
+        let key = DefaultsKey::of(&loaded).map_err(lines)?;
+        let text = text.and_then(|text| config::print_extra(&text, &key));
         let text = text.map_err(|error| Failed::Running(error.into()))?;
-        match std::io::stdout().write_all(text.as_bytes()) {
+
+        let node = node_entries().comments(key.selected(), &text);
+        let linkd = linkd_entries().comments(key.selected(), &text);
+        match std::io::stdout().write_all((node + &linkd + &text).as_bytes()) {
             Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => {
                 Err(Failed::Running(error.into()))
             }
@@ -344,6 +366,10 @@ fn check_store(config: &ServiceManagerConfig) -> Option<BadSetting> {
     let why = startup::refuse_data_dir(dir)
         .or_else(|| Some(store::data_dir::check(dir, kind).err()?.to_string()))?;
     Some(BadSetting::new("service_manager", "data_dir", why))
+}
+
+fn lines(problems: Vec<Problem>) -> Failed {
+    Failed::Usage(problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n"))
 }
 
 fn refusal(loaded: &Loaded<Config>, bad: &[BadSetting]) -> Failed {

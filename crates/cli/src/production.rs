@@ -15,6 +15,8 @@ pub async fn check(sources: &ConfigSources, role: Option<Role>, allowed: &[Strin
     let ports = listeners(&config, &extra, role).1.into_iter().map(|(_, addr)| addr);
     let ports: Vec<_> = ports.chain([Some(ops), probes]).collect();
 
+    sources.advise(role)?;
+
     let mut found = production::check(&config.node, &ports);
     if let Some((section, raft, _)) = raft(&config, role) {
         found.extend(production::check_raft(section, raft));

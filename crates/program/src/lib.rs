@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`sources`] | the flags that select the configuration |
 //! | [`settings`] | the values of the game's own settings |
+//! | [`defaults`] | dated defaults |
 //! | [`production`] | the flags of `check-config` for a live game |
 //! | [`bots`] | the game's scenarios, and the `bots` subcommand |
 //! | [`ops`] | how a subcommand reaches a running provider |
@@ -14,6 +15,7 @@
 //! | [`traces`] | the export of traces |
 
 pub mod bots;
+pub mod defaults;
 pub mod exit_watcher;
 pub mod http;
 pub mod ops;

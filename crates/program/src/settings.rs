@@ -1,7 +1,7 @@
 //! The values of a game's own settings, by type.
 
 use std::any::{Any, TypeId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use node::config::BadSetting;
@@ -12,6 +12,8 @@ pub type Check = Arc<dyn Fn(&GameSettings) -> Option<BadSetting> + Send + Sync>;
 #[derive(Clone, Default)]
 pub struct GameSettings {
     values: BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>,
+    /// The types whose whole value the program has given.
+    given: BTreeSet<TypeId>,
     /// The game's rules for the values.
     pub checks: Vec<Check>,
 }
@@ -19,6 +21,20 @@ pub struct GameSettings {
 impl GameSettings {
     pub fn insert<T: Send + Sync + 'static>(&mut self, value: T) {
         self.values.insert(TypeId::of::<T>(), Arc::new(value));
+        self.given.remove(&TypeId::of::<T>());
+    }
+
+    /// Inserts a value that dated defaults leave alone.
+    pub fn insert_given<T: Send + Sync + 'static>(&mut self, value: T) {
+        self.insert(value);
+        self.given.insert(TypeId::of::<T>());
+    }
+
+    /// Returns a value for dated defaults to change, unless it is given or already shared.
+    pub fn get_mut<T: Send + Sync + 'static>(&mut self) -> Option<&mut T> {
+        let kind = TypeId::of::<T>();
+        let value = self.values.get_mut(&kind).filter(|_| !self.given.contains(&kind))?;
+        Arc::get_mut(value)?.downcast_mut()
     }
 
     pub fn get<T: Send + Sync + 'static>(&self) -> Option<Arc<T>> {

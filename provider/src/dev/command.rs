@@ -204,7 +204,7 @@ fn open_storage(
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
     let mut options = config.local_options;
-    if !is_chosen && backend::is_new_local(&dir) {
+    if (!is_chosen || config.has_dated_defaults) && backend::is_new_local(&dir) {
         options.journal.get_or_insert(true);
     }
     plan.storage = Some(backend::open_with(kind, &dir, &options).map_err(failed)?);

@@ -20,6 +20,7 @@ pub(crate) struct ClusterConfig {
     pub providers: ProviderPlan,
     /// The options of a storage on disk.
     pub local_options: LocalOptions,
+    pub has_dated_defaults: bool,
 }
 
 impl ClusterConfig {
@@ -50,7 +51,7 @@ impl ClusterConfig {
         sources.set.push("provider.records.global_cache=service_manager".to_owned());
         let more = [("linkd", schema_of::<LinkdConfig>())];
         let lacks_dir = |problem: &Problem| matches!(problem, Problem::BadValue { key, .. } if key == "provider.records.data_dir");
-        let Configuration { loaded, http } = match game.load(&sources, &more) {
+        let Configuration { loaded, http, key } = match game.load(&sources, &more) {
             Err(StartError::Config(problems)) if problems.iter().any(lacks_dir) => {
                 sources.set.push(format!("provider.records.data_dir={DATA_DIR}"));
                 game.load(&sources, &more)?
@@ -75,10 +76,13 @@ impl ClusterConfig {
         services.ws_listen = is_set("linkd.ws_listen").then_some(linkd.ws_listen);
         services.linkd = linkd;
         services.linkd_extra = loaded.section("linkd").map_err(StartError::Config)?;
+        super::linkd_entries().apply(key.selected(), &|key| loaded.is_set(key), &mut services.linkd_extra);
 
         let http_listen = is_set("provider.http.listen").then_some(http.listen);
         let config = loaded.config.provider.clone();
         let providers = ProviderPlan { config, http, http_listen, storage: None };
-        Ok(Self { providers, services, loaded, local_options: game.game.records.local_options() })
+        let local_options = game.game.records.local_options();
+        let has_dated_defaults = game.game.storage.defaults.is_some();
+        Ok(Self { providers, services, loaded, local_options, has_dated_defaults })
     }
 }

@@ -198,6 +198,7 @@ impl Builder {
         print_warnings(&start.warnings);
 
         if args.production {
+            start.missed.advise();
             usable(node::production::verdict(&self.production_findings(&start).await, &args.allow));
         }
         print_line("the configuration is valid");

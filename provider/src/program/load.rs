@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use game_program::defaults::{self, DefaultsKey, node_entries};
 use game_program::sources::SourceArgs;
 use game_program::traces::check_tracing;
 use net::hello::Role;
@@ -24,6 +25,7 @@ pub(super) const OPS_PORT: u16 = 7703;
 pub(crate) struct Configuration {
     pub loaded: Loaded<Root>,
     pub http: HttpConfig,
+    pub key: DefaultsKey,
 }
 
 /// A configuration that has passed every check of a start.
@@ -36,6 +38,20 @@ pub(crate) struct Start {
     pub reload: Reload,
     pub tracing: config::Tracing,
     pub watchdog: config::Watchdog,
+    pub missed: MissedDefaults,
+}
+
+/// The entries of the newest dated defaults that a provider has neither selected nor set.
+pub(crate) struct MissedDefaults {
+    node: Vec<&'static str>,
+    game: Vec<&'static str>,
+}
+
+impl MissedDefaults {
+    pub fn advise(&self) {
+        defaults::advise_key(&self.node);
+        defaults::advise_call(&self.game);
+    }
 }
 
 impl Builder {
@@ -55,17 +71,11 @@ impl Builder {
             ProviderExtra::default()
         });
 
-        let mut bad = startup::check(&loaded.config.node);
-        let provider = &loaded.config.provider;
-        bad.extend(extra.records.check_backend(&provider.records).and_then(|()| provider.check()).err());
-        bad.extend(check_tracing(loaded.tracing()).err());
-        bad.extend(self.game.settings.violations());
-        bad.extend(extra.http.check().err());
-        bad.extend(extra.sessions.check().err());
-        bad.extend(extra.records.check().err());
-        bad.extend(extra.matches.check().err());
-        bad.extend(extra.exit_watcher.check().err());
-        bad.extend(extra.control.scope(&self.name, &loaded.config.node.cluster).err());
+        let key = DefaultsKey::of(&loaded).unwrap_or_else(|bad| {
+            problems.extend(bad);
+            DefaultsKey::default()
+        });
+        let scope = extra.control.scope(&self.name, &loaded.config.node.cluster);
 
         // A value from `Builder::control` stays unless the configuration has its own.
         if extra.control != ControlConfig::default() {
@@ -76,6 +86,24 @@ impl Builder {
         self.game.overload = extra.overload;
         self.game.records = extra.records;
         self.game.exit_watcher = extra.exit_watcher;
+
+        let mut root = std::mem::take(&mut loaded.config);
+        node_entries().apply(key.selected(), &|key| loaded.is_set(key), &mut root.node);
+        self.apply_defaults(&mut root.provider, &|key| loaded.is_set(key));
+        loaded.config = root;
+
+        let mut bad = startup::check(&loaded.config.node);
+        let game = &self.game;
+        let provider = &loaded.config.provider;
+        bad.extend(game.records.check_backend(&provider.records).and_then(|()| provider.check()).err());
+        bad.extend(check_tracing(loaded.tracing()).err());
+        bad.extend(game.settings.violations());
+        bad.extend(extra.http.check().err());
+        bad.extend(game.sessions.check().err());
+        bad.extend(game.records.check().err());
+        bad.extend(game.matches.check().err());
+        bad.extend(game.exit_watcher.check().err());
+        bad.extend(scope.err());
 
         problems.extend(bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)));
         if !problems.is_empty() {
@@ -92,7 +120,7 @@ impl Builder {
             }
         }
 
-        Ok(Configuration { loaded, http: extra.http })
+        Ok(Configuration { loaded, http: extra.http, key })
     }
 
     /// Reads the configuration without checking its values, for a command that needs only one section. Its user may
@@ -117,7 +145,12 @@ impl Builder {
             ProviderExtra::new(&configuration.http, &self.game),
         )]);
         let text = configuration.loaded.print().and_then(|text| config::print_extra(&text, &extra));
-        self.print_settings(text.map_err(|error| error.to_string())?)
+        let text = text.and_then(|text| config::print_extra(&text, &configuration.key));
+        let text = self.print_settings(text.map_err(|error| error.to_string())?)?;
+
+        let node = node_entries().comments(configuration.key.selected(), &text);
+        let game = self.program.dated.comments(self.game.storage.defaults, &text);
+        Ok(node + &game + &text)
     }
 
     /// Returns the settings that are valid but have no effect, or probably not the intended one.
@@ -165,7 +198,7 @@ impl Builder {
     /// Loads the configuration and runs every check that needs no other node. A start and `check-config` both
     /// use it.
     pub(crate) fn prepare(&mut self, args: &SourceArgs) -> Result<Start, StartError> {
-        let Configuration { mut loaded, http } = self.load(&args.sources(), &[])?;
+        let Configuration { mut loaded, http, key } = self.load(&args.sources(), &[])?;
         if self.modules.is_empty() {
             return Err(StartError::NoModules);
         }
@@ -188,10 +221,25 @@ impl Builder {
         match startup::prepare(node, Role::Provider, &node.id, &listeners) {
             Ok(prepared) if bad.is_empty() => {
                 let warnings = self.warnings(&loaded);
-                let reload = Reload { sources: args.sources(), sections: self.game_sections()? };
+                let defaults = self.game.storage.defaults;
+                let reload = Reload { sources: args.sources(), sections: self.game_sections()?, defaults };
+                let missed = MissedDefaults {
+                    node: node_entries().missed(key.selected(), &|key| loaded.is_set(key)),
+                    game: self.program.dated.missed(defaults, &|key| loaded.is_set(key)),
+                };
                 let tracing = loaded.tracing().clone();
                 let watchdog = loaded.watchdog().clone();
-                Ok(Start { root: loaded.config, http, prepared, probes, warnings, reload, tracing, watchdog })
+                Ok(Start {
+                    root: loaded.config,
+                    http,
+                    prepared,
+                    probes,
+                    warnings,
+                    reload,
+                    tracing,
+                    watchdog,
+                    missed,
+                })
             }
             prepared => {
                 // An ignored variable may be the cause.
@@ -221,6 +269,31 @@ mod tests {
                 builder.load(&SourceArgs { set, ..SourceArgs::default() }.sources(), &[]).unwrap().loaded;
             assert!(builder.warnings(&loaded).iter().any(|it| it.to_string().contains(words)), "{launcher}");
         }
+    }
+
+    fn printed(mut builder: Builder, set: &[&str]) -> String {
+        let set = set.iter().map(|setting| (*setting).to_owned()).collect();
+        let configuration =
+            builder.load(&SourceArgs { set, ..SourceArgs::default() }.sources(), &[]).unwrap();
+        builder.print_config(&configuration).unwrap()
+    }
+
+    /// An entry whose text differs from its change is printed as overridden.
+    #[test]
+    fn dated_entries_are_printed_and_documented() {
+        let dated = || Builder::new("game").defaults(crate::Defaults::V2027_01);
+        let text = printed(dated(), &["node.defaults=2027-01"]);
+        assert!(text.contains("\nthreshold = \"20ms\"\n") && !text.contains("overridden"), "{text}");
+
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/defaults.md");
+        let page = std::fs::read_to_string(page).unwrap().replace('`', "");
+        for entry in text.lines().filter_map(|line| line.strip_prefix("# dated defaults 2027-01: ")) {
+            assert!(page.contains(entry), "add this to docs/reference/defaults.md: {entry}");
+        }
+
+        let text = printed(dated(), &["provider.matches.state_gap_max=0s"]);
+        assert!(text.contains("state_gap_max = \"200ms\" (overridden)") && !text.contains("json"), "{text}");
+        assert!(!printed(Builder::new("game"), &[]).contains("defaults"));
     }
 
     /// The loader takes its keys from the schema, so the alias must be known there too.

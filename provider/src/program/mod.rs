@@ -28,6 +28,7 @@ mod settings;
 mod types;
 
 pub use game_program::bots::{BotArgs, plan, report};
+pub use game_program::defaults;
 pub use game_program::ops::Credentials;
 pub use game_program::production::ProductionArgs;
 pub use game_program::traces::{check_tracing, start_tracing};

@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
+use game_program::defaults::Defaults;
 use node::config::{self, BadSetting, Problem, Sources, Time};
 use node::signal::ReloadTrigger;
 use schemars::Schema;
 
+use crate::runtime::defaults::{self, Settings};
 use crate::runtime::handle::Running;
 use crate::runtime::program::Root;
+use crate::shared::common::GameInputs;
 use crate::shared::config::Overload;
 use crate::shared::http_config::ProviderExtra;
 
@@ -35,6 +38,7 @@ pub(crate) struct Reload {
     pub sources: Sources,
     /// The game's sections, which the files may contain.
     pub sections: Vec<(&'static str, Schema)>,
+    pub defaults: Option<Defaults>,
 }
 
 impl Reload {
@@ -77,8 +81,26 @@ impl Reload {
     fn read(&self) -> Result<(Overload, Time), Vec<Problem>> {
         let loaded = config::load_with::<Root>(&self.sources, &self.sections)?;
         let extra = loaded.section::<ProviderExtra>("provider")?;
-        let overload = &loaded.config.provider.overload;
+
+        let game = GameInputs { overload: extra.overload, ..GameInputs::default() };
+        let mut settings = Settings { config: loaded.config.provider.clone(), game };
+        defaults::entries().apply(self.defaults, &|key| loaded.is_set(key), &mut settings);
+
+        let overload = settings.config.overload;
         overload.check().map_err(|bad| vec![loaded.problem(&bad.key, &bad.why)])?;
-        Ok((overload.clone(), extra.overload.request_age_max))
+        Ok((overload, settings.game.overload.request_age_max))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reload_keeps_the_dated_thresholds() {
+        let defaults = Some(Defaults::V2027_01);
+        let (limits, _) =
+            Reload { sources: Sources::default(), sections: Vec::new(), defaults }.read().unwrap();
+        assert_eq!((limits.threshold, limits.overload), (Time::millis(20), Time::millis(40)));
     }
 }

@@ -90,7 +90,7 @@ impl Builder {
 
     /// Sets the value of [`Setup::settings`] for [`start`](Self::start), which reads no configuration.
     pub fn settings_value<T: Send + Sync + 'static>(mut self, value: T) -> Self {
-        self.game.settings.insert(value);
+        self.game.settings.insert_given(value);
         self
     }
 

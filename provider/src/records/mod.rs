@@ -17,10 +17,12 @@ use crate::shared::common::Common;
 use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
 
+mod defaults;
 mod discovery;
 mod metrics;
 mod open;
 
+pub(crate) use defaults::apply_defaults;
 pub(crate) use discovery::global_caches;
 pub(crate) use open::shared;
 

@@ -11,7 +11,7 @@ use crate::shared::records_config::{BackendKind, RecordsConfig, RecordsExtra};
 use crate::shared::start_error::StartError;
 
 /// Delay between attempts to connect to a database server.
-const RETRY_DELAY: Duration = Duration::from_millis(500);
+pub(super) const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 fn bad(key: &str, why: impl ToString) -> BadSetting {
     BadSetting::new("provider", &format!("records.{key}"), why.to_string())

@@ -15,7 +15,18 @@ impl Builder {
     /// linkstead::provider("game").dependent_records();
     /// ```
     pub fn dependent_records(mut self) -> Self {
-        self.game.storage.has_dependents = true;
+        self.game.storage.has_dependents = Some(true);
+        self
+    }
+
+    /// Keeps the [dated defaults](Self::defaults) from starting a new storage with dependent records, so that programs
+    /// without them can use it too.
+    ///
+    /// ```
+    /// linkstead::provider("game").defaults(linkstead::Defaults::V2027_01).without_dependent_records();
+    /// ```
+    pub fn without_dependent_records(mut self) -> Self {
+        self.game.storage.has_dependents.get_or_insert(false);
         self
     }
 

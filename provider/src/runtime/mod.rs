@@ -5,6 +5,7 @@ mod access;
 pub(crate) mod cluster;
 mod collections;
 mod commands;
+pub(crate) mod defaults;
 pub(crate) mod dependents;
 mod dial;
 pub(crate) mod discovery;

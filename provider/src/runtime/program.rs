@@ -4,10 +4,12 @@ use std::any::TypeId;
 use std::sync::{Arc, OnceLock};
 
 use game_program::bots::Scenarios;
-use node::config::{Loaded, NodeConfig, Problem};
+use game_program::defaults::{DefaultsKey, Entries};
+use node::config::{Loaded, NodeConfig, Problem, add_keys};
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
+use super::defaults::{Pending, Settings};
 use super::invariants::Invariant;
 use super::parts::Parts;
 use super::start::Builder;
@@ -17,6 +19,7 @@ use crate::shared::settings::{Check, GameSettings};
 /// All sections that a provider reads.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(transform = add_keys::<DefaultsKey>)]
 pub struct Root {
     /// Process identity and lifecycle.
     pub node: NodeConfig,
@@ -32,6 +35,8 @@ pub(crate) type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
 pub(crate) struct ProgramParts {
     pub sections: Vec<Section>,
     pub production_checks: Vec<Check>,
+    pub dated: Entries<Settings>,
+    pub pending_defaults: Vec<Pending>,
     pub bots: Scenarios,
     pub invariants: Vec<Invariant>,
     #[cfg(feature = "data")]

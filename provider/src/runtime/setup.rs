@@ -107,7 +107,7 @@ impl Setup {
         let begun = Arc::new(Records::begin(&self.parts.common, self.storage.clone())?);
         let db = begun.db().clone();
         let game = &self.parts.common.game;
-        if game.storage.has_dependents {
+        if game.storage.has_dependents == Some(true) {
             db.enable_dependents();
         }
         let once = crate::tx::once::open(&db, &game.records.write_back)

@@ -17,7 +17,6 @@ use tables::Backend;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::discovery;
 use super::handle::{Running, Status};
 use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
@@ -26,6 +25,7 @@ use super::program::ProgramParts;
 use super::setup::Setup;
 use super::supervisor::{self, Supervisor};
 use super::threads::{self, Io, Pool};
+use super::{defaults, discovery};
 use crate::dispatch::module::Module;
 use crate::gateway::dial_plan::Linkd;
 use crate::records;
@@ -132,7 +132,7 @@ impl Builder {
             name: name.to_owned(),
             makes: Vec::new(),
             game: GameInputs::default(),
-            program: ProgramParts::default(),
+            program: ProgramParts { dated: defaults::entries(), ..ProgramParts::default() },
             modules: Vec::new(),
             details: Vec::new(),
             movable: Vec::new(),
@@ -233,6 +233,7 @@ impl Builder {
         shutdown: Shutdown,
         cancel: CancellationToken,
     ) -> Result<Running, StartError> {
+        self.apply_defaults_once();
         config.check()?;
         if self.makes.is_empty() {
             return Err(StartError::NoModules);
@@ -249,6 +250,7 @@ impl Builder {
         }
         self.complete();
         let storage = records::shared(storage, &config.records).await?;
+        let storage = records::apply_defaults(storage, &config.records, &mut self.game).await?;
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;
         let common =

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use base::{Epoch, Generation, Generations, NodeId, ServerId};
+use game_program::defaults::Defaults;
 use net::{Security, hello};
 use node::lock::Mutex;
 use node::{Clock, Directory};
@@ -58,12 +59,15 @@ pub(crate) struct GameInputs {
     pub exit_watcher: super::exit_watcher_config::ExitWatcherConfig,
     pub codes: AllCodes,
     pub storage: StorageChoices,
+    pub are_defaults_applied: bool,
 }
 
-/// The game's choices of how records are stored. They belong to its version, not to its configuration.
+/// The game's choices of its defaults, and of how records are stored. They belong to its version, not to its configuration.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct StorageChoices {
-    pub has_dependents: bool,
+    pub defaults: Option<Defaults>,
+    /// `None` until the game or its dated defaults have decided.
+    pub has_dependents: Option<bool>,
     pub reply_age_max: Option<std::time::Duration>,
 }
 

@@ -57,8 +57,8 @@ pub(crate) struct RecordsExtra {
     backend: String,
     /// Whether `redb` has a write-ahead journal, which makes commits faster. Setting it converts the
     /// directory at the next start. If unset, a directory stays as it is, and a new one has a journal only
-    /// under `dev` without a `backend`. Other backends ignore it.
-    journal: Option<bool>,
+    /// with dated defaults, or under `dev` without a `backend`. Other backends ignore it.
+    pub journal: Option<bool>,
     /// Memory of the page cache of `sled` or `redb`, in addition to `cache_max`; at least 1 MiB. If unset, redb uses
     /// 64 MiB and sled up to 384 MiB.
     store_cache_max: Option<Size>,

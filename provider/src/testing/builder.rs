@@ -15,6 +15,7 @@ use super::{Cluster, Failure, Result};
 use crate::dev::config::ClusterConfig;
 use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
+use crate::shared::config::Overload;
 
 /// The most providers of one cluster.
 const PROVIDERS_MAX: usize = 256;
@@ -122,9 +123,15 @@ impl ClusterBuilder {
     }
 }
 
-/// Many clusters share the machine, and a busy node must not expire.
+/// Many clusters share the machine, and a busy node must neither expire nor shed requests.
 fn lengthen_leases(config: &mut ClusterConfig, game: &mut Builder) {
     config.services.node_ttl = Time::secs(30);
+
+    if !["threshold", "overload"].iter().any(|key| config.loaded.is_set(&format!("provider.overload.{key}")))
+    {
+        let limits = &mut config.providers.config.overload;
+        *limits = Overload { in_flight_max: limits.in_flight_max, ..Overload::default() };
+    }
 
     let matches = &mut game.game.matches;
     for (key, period) in [("lease", &mut matches.lease), ("tick_delay_max", &mut matches.tick_delay_max)] {

@@ -35,3 +35,18 @@ fn production_check_needs_a_role() {
     let (code, _, err) = output(&["check-config", "--production", "--set", "node.insecure=true"]);
     assert!(code == 2 && err.contains("add --role"), "{err}");
 }
+
+#[test]
+fn missed_dated_defaults_are_only_advice() {
+    let check = |setting| {
+        let flags = ["--allow=sysctl", "--allow=node", "--allow=linkd", "--set=node.insecure=true", setting];
+        output(&[&["check-config", "--production", "--role=linkd"], &flags[..]].concat())
+    };
+
+    let (code, _, err) = check("--set=node.log.format=text");
+    assert!(code == 0 && err.contains("advice: set node.defaults"), "{err}");
+    assert!(err.contains("resumes_per_second") && !err.contains("json"), "{err}");
+
+    let (code, _, err) = check("--set=node.defaults=2027-01");
+    assert!(code == 0 && !err.contains("advice"), "{err}");
+}

@@ -35,6 +35,22 @@ fn the_printed_configuration_is_one_that_can_be_read_again() {
 }
 
 #[test]
+fn dated_defaults_yield_to_explicit_settings() {
+    let (_, out, _) = output(&["print-config", "--set=node.defaults=2027-01", "--set=node.log.format=text"]);
+    for part in [
+        "# dated defaults 2027-01: node.log.format = \"json\" (overridden)\n",
+        "# dated defaults 2027-01: linkd.login_queue.resumes_per_second = 1000\n",
+        "\nresumes_per_second = 1000\n",
+        "\ndefaults = \"2027-01\"\n",
+    ] {
+        assert!(out.contains(part), "{part} is not in {out}");
+    }
+
+    let (code, _, err) = output(&["print-config", "--set=node.defaults=2026-01"]);
+    assert!(code == 2 && err.contains("node.defaults") && err.contains("2027-01"), "{err}");
+}
+
+#[test]
 fn a_cluster_that_is_not_there_is_exit_code_3() {
     for command in [
         &["status"][..],

@@ -60,6 +60,16 @@ pub(crate) fn name_of(declaration: &str) -> &str {
     declaration.split_once('=').map_or(declaration, |(name, _)| name)
 }
 
+impl TableShape {
+    /// Returns whether this registered table admits only providers with dependent records.
+    #[doc(hidden)]
+    pub fn has_dependents(&self) -> bool {
+        self.key
+            .split_once(REQUIRES)
+            .is_some_and(|(_, list)| list.split(SEPARATOR).any(|one| one == DEPENDENTS))
+    }
+}
+
 /// Returns a registered key type without the required indexes.
 pub(super) fn key_type(stored: &str) -> &str {
     stored.split_once(REQUIRES).map_or(stored, |(key, _)| key)

@@ -5,6 +5,7 @@
 mod api;
 mod cluster;
 mod credentials;
+mod defaults;
 mod dependents;
 mod faults;
 mod functions;

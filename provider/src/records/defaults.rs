@@ -1,0 +1,68 @@
+//! The dated defaults that depend on whether a storage is new. They never change the format of an existing one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tables::schema::{Schema, TableShape, stored};
+use tables::{Backend, Record, backend};
+
+use super::open;
+use crate::shared::common::GameInputs;
+use crate::shared::records_config::{BackendKind, RecordsConfig};
+use crate::shared::start_error::StartError;
+use crate::shared::stored_result::Done;
+
+const REPLY_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+
+/// Makes the storage choices that the game has left to its dated defaults. Returns the storage, which it may have opened
+/// for that.
+pub(crate) async fn apply_defaults(
+    mut storage: Option<Arc<dyn Backend>>,
+    config: &RecordsConfig,
+    game: &mut GameInputs,
+) -> Result<Option<Arc<dyn Backend>>, StartError> {
+    if game.storage.defaults.is_none() {
+        return Ok(storage);
+    }
+
+    if storage.is_none() && config.backend != BackendKind::Memory {
+        if backend::is_new_local(&config.data_dir) {
+            game.records.journal.get_or_insert(true);
+        }
+        storage = Some(open::own(config, &game.records)?);
+    }
+
+    let has_dependents = match (game.storage.has_dependents, &storage) {
+        (Some(chosen), _) => chosen,
+        (None, Some(storage)) => read_schema(&**storage).await.is_some_and(|schema| needs_no_switch(&schema)),
+        (None, None) => true,
+    };
+    game.storage.has_dependents = Some(has_dependents);
+    if has_dependents {
+        game.storage.reply_age_max.get_or_insert(REPLY_AGE_MAX);
+    }
+    Ok(storage)
+}
+
+/// Waits for the storage, as the registration of the tables does. That also reports a schema that is unreadable here.
+async fn read_schema(storage: &dyn Backend) -> Option<Schema> {
+    let mut warned = false;
+    loop {
+        match storage.schema().await {
+            Ok((_, bytes)) => return stored::read(&bytes).ok(),
+            Err(error) if !warned => tracing::warn!(%error, "failed to read the storage's schema; retrying"),
+            Err(_) => {}
+        }
+        warned = true;
+        tokio::time::sleep(open::RETRY_DELAY).await;
+    }
+}
+
+/// Returns whether the storage is new, or has dependent records already. Every provider registers the table of replies
+/// before the game's tables, but after some of the framework's.
+fn needs_no_switch(schema: &Schema) -> bool {
+    match schema.tables.iter().find(|table| table.id == Done::ID) {
+        Some(replies) => replies.has_dependents(),
+        None => schema.tables.iter().map(TableShape::name).all(|name| name.starts_with('_')),
+    }
+}
