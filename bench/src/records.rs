@@ -25,7 +25,7 @@ pub enum Storage {
     Memory,
     Sled,
     Redb,
-    /// redb with its write-ahead journal, the default of `dev`.
+    /// redb with its write-ahead journal, as with the dated defaults.
     Journal,
     /// A private server of Debian's package.
     Postgres,
@@ -52,6 +52,7 @@ impl Storage {
     pub fn settings(self) -> String {
         match self {
             Self::Journal => "provider.records.backend=redb provider.records.journal=true".to_owned(),
+            Self::Redb => "provider.records.backend=redb provider.records.journal=false".to_owned(),
             _ => format!("provider.records.backend={}", self.as_str()),
         }
     }

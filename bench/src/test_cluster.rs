@@ -48,7 +48,9 @@ impl Counter {
 }
 
 pub fn provider() -> Builder {
-    linkstead::provider("counter").module(|setup| Ok(Counter(setup.table()?)))
+    linkstead::provider("counter")
+        .defaults(linkstead::Defaults::V2027_01)
+        .module(|setup| Ok(Counter(setup.table()?)))
 }
 
 pub async fn run(options: &Options) -> Result<()> {

@@ -80,7 +80,7 @@ impl Trial {
             // One host may end up with all matches, and none of them may end early.
             provider_settings: &format!(
                 "provider.matches.commit={commit} provider.matches.capacity={} game.kills_max=0 \
-                 provider.matches.state_gap_max=200ms provider.exit_watcher.enabled={has_exit_watcher}",
+                 provider.exit_watcher.enabled={has_exit_watcher}",
                 2 * matches
             ),
             provider_environment: &[],

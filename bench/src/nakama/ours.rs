@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use cards::collection::{COINS, Cards as CardRequests};
 use cards::messages::OpenPack;
-use client::{Client, MemoryStorage, Options};
+use client::{Client, MemoryStorage, Options, Rpc};
 use linkstead_kit::chat::ChatRequests;
 use linkstead_kit::economy::ShopRequests;
 use linkstead_kit::friends::FriendRequests;
@@ -16,6 +16,7 @@ use linkstead_kit::messages::{
     ReadAround, ReadBoard, SendLine, Standings,
 };
 use linkstead_kit::profiles::ProfileRequests;
+use prost::Message;
 use servers::Server;
 
 use super::product::{BOARD, Deliveries, NEIGHBOURS, Product, TOP};
@@ -28,6 +29,10 @@ use crate::records::Storage;
 pub const PROVIDER: &str = "cards-provider";
 /// As in the game's table of offers.
 const EMBER_PRICE: u64 = 5;
+
+/// Those of the dated defaults, in place of the longer ones that a layout gives its providers.
+const DATED_THRESHOLDS: &str = "provider.overload.threshold=20ms provider.overload.overload=40ms";
+const RETRIES_MAX: u32 = 100;
 
 pub struct Cards {
     linkd: Node,
@@ -49,7 +54,8 @@ impl Cards {
             node_settings: "node.log.level=error",
             provider_settings: &(rates.collect::<String>()
                 + &format!("game.data.path={} ", design.path().display())
-                + "game.event.pack_price=1 game.kit.chat.unread_interval=500ms provider.sessions.sync_logins=false"),
+                + "game.event.pack_price=1 "
+                + DATED_THRESHOLDS),
             provider_environment: &[],
         };
 
@@ -58,6 +64,23 @@ impl Cards {
         let linkd = cluster.linkd("linkd", &addr, "linkd.auth=module").await?;
         Ok(Self { linkd, cluster, addr, _design: design })
     }
+}
+
+/// Sends a request, and repeats it if it was shed. The wait counts towards its latency.
+async fn send<Q: Message + Clone, A: Message + Default>(
+    player: &Client,
+    rpc: Rpc<Q, A>,
+    message: Q,
+) -> Result<A> {
+    for _ in 0..RETRIES_MAX {
+        match player.request(rpc, message.clone()).await {
+            Err(error) if error.code() == Some(&linkstead::code::BUSY) => {
+                tokio::time::sleep(player.retry_after(&error).unwrap_or_default()).await;
+            }
+            reply => return Ok(reply?),
+        }
+    }
+    Ok(player.request(rpc, message).await?)
 }
 
 /// Copies the game's tables, without the rows for which the game on Nakama has no counterpart.
@@ -116,9 +139,9 @@ impl Product for Cards {
     }
 
     async fn claim_coins(&self, player: &Client) -> Result<()> {
-        let letters = player.request(MailRequests::INBOX, Paging::default()).await?.letters;
+        let letters = send(player, MailRequests::INBOX, Paging::default()).await?.letters;
         let letter = letters.first().context("a new player has no letter")?;
-        player.request(MailRequests::CLAIM, LetterId::default().with_id(letter.id)).await?;
+        send(player, MailRequests::CLAIM, LetterId::default().with_id(letter.id)).await?;
 
         // A session reserves its request numbers once per module, which is not a cost of each request.
         player.number(ShopRequests::BUY, &Buy::default()).await?;
@@ -127,7 +150,7 @@ impl Product for Cards {
     }
 
     async fn add_friend(&self, player: &Client, other: &str) -> Result<()> {
-        player.request(FriendRequests::REQUEST, PlayerId::default().with_account(other)).await?;
+        send(player, FriendRequests::REQUEST, PlayerId::default().with_account(other)).await?;
         Ok(())
     }
 
@@ -140,7 +163,7 @@ impl Product for Cards {
                 }
             }
         });
-        Ok(player.request(ChatRequests::JOIN_ROOM, DisplayName::default().with_name(room)).await?.id)
+        Ok(send(player, ChatRequests::JOIN_ROOM, DisplayName::default().with_name(room)).await?.id)
     }
 
     async fn buy_card(&self, player: &Client) -> Result<Vec<String>> {
@@ -159,7 +182,7 @@ impl Product for Cards {
     }
 
     async fn rename(&self, player: &Client, name: &str) -> Result<()> {
-        player.request(ProfileRequests::RENAME, DisplayName::default().with_name(name)).await?;
+        send(player, ProfileRequests::RENAME, DisplayName::default().with_name(name)).await?;
         Ok(())
     }
 
@@ -170,22 +193,22 @@ impl Product for Cards {
     }
 
     async fn profile(&self, player: &Client) -> Result<String> {
-        Ok(player.request(ProfileRequests::MINE, Empty::default()).await?.account)
+        Ok(send(player, ProfileRequests::MINE, Empty::default()).await?.account)
     }
 
     async fn friends(&self, player: &Client) -> Result<Vec<String>> {
-        let page = player.request(FriendRequests::LIST, ListFriends::default()).await?;
+        let page = send(player, FriendRequests::LIST, ListFriends::default()).await?;
         Ok(page.friends.into_iter().map(|friend| friend.account).collect())
     }
 
     async fn ranks_around(&self, player: &Client) -> Result<Vec<String>> {
         let request = ReadAround::default().with_board(BOARD).with_neighbours(NEIGHBOURS);
-        Ok(accounts(player.request(BoardRequests::AROUND, request).await?))
+        Ok(accounts(send(player, BoardRequests::AROUND, request).await?))
     }
 
     async fn top_ranks(&self, player: &Client) -> Result<Vec<String>> {
         let request = ReadBoard::default().with_board(BOARD).with_page(Paging::default().with_count(TOP));
-        Ok(accounts(player.request(BoardRequests::TOP, request).await?))
+        Ok(accounts(send(player, BoardRequests::TOP, request).await?))
     }
 }
 

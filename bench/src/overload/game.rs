@@ -162,6 +162,7 @@ pub async fn serve(Plan { service_manager, threshold_ms, rounds }: Plan) -> anyh
     let config =
         Config { overload: Overload { threshold, overload, ..Overload::default() }, ..limits::provider() };
     let running = linkstead::provider("overload")
+        .defaults(linkstead::Defaults::V2027_01)
         .module(move |setup| Ok(Game { rounds, counts: setup.table()? }))
         .start(config, env, CancellationToken::new())
         .await?;

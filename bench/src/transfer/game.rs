@@ -97,5 +97,7 @@ impl Ledger {
 }
 
 pub fn provider() -> Builder {
-    linkstead::provider("ledger").dependent_records().module(|setup| Ok(Ledger(setup.table()?)))
+    linkstead::provider("ledger")
+        .defaults(linkstead::Defaults::V2027_01)
+        .module(|setup| Ok(Ledger(setup.table()?)))
 }

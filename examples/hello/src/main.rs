@@ -54,7 +54,10 @@ impl Scenario for Visitor {
 }
 
 fn provider() -> Builder {
-    linkstead::provider("hello").module(|_| Ok(Hello)).bots(|| Visitor)
+    linkstead::provider("hello")
+        .defaults(linkstead::Defaults::V2027_01)
+        .module(|_| Ok(Hello))
+        .bots(|| Visitor)
 }
 
 #[tokio::main(flavor = "current_thread")]

@@ -19,6 +19,7 @@ const BERRIES: &str = "berries";
 pub fn provider() -> Builder {
     let kit = Kit::new().accounts().economy(|_| Ok(FixedCatalog::default().countable(BERRIES)));
     linkstead::provider("village")
+        .defaults(linkstead::Defaults::V2027_01)
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/village.bin")))
         .settings::<web::Settings>("game.web")
         .with(kit.without_trades().hooks(World::open))

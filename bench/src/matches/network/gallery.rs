@@ -104,6 +104,7 @@ impl Fair {
 
 pub fn provider() -> Builder {
     linkstead::provider("gallery")
+        .defaults(linkstead::Defaults::V2027_01)
         .matches::<Gallery>(|_| Ok(Hooks::new()))
         .module(|setup| Ok(Fair(setup.arena()?)))
 }

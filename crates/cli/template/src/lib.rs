@@ -28,10 +28,10 @@ impl Default for Settings {
 /// Builds one provider of this game. The program and the tests both call it.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("my-game")
+        // The recommended settings of that date. `print-config` lists them.
+        .defaults(linkstead::Defaults::V2027_01)
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))
         .settings::<Settings>("game")
-        // A resend of a `once` request gets its stored reply for a week, and RESYNC_REQUIRED after that.
-        .keep_replies_for(std::time::Duration::from_secs(7 * 24 * 3_600))
         // One login per account in the cluster, pushes to any player, and resume.
         .sessions(|_| Ok(()))
         .module(mine::Mine::open)

@@ -36,7 +36,8 @@ env = {{ toJson . }}
 {{- end }}
 {{- end }}
 {{- $settings := include "linkstead.providerConfig" $ }}
-{{- $exitWatcher := dig "exitWatcher" $.Values.defaults.exitWatcher $set }}
+{{- $byDefault := dig "exitWatcher" (not (empty $.Values.datedDefaults)) $.Values.defaults }}
+{{- $exitWatcher := dig "exitWatcher" $byDefault $set }}
 {{- if $exitWatcher }}
 {{- $settings = print $settings "\n\n[provider.exit_watcher]\nsocket = \"/run/linkstead/exits\"" }}
 {{- end }}

@@ -93,9 +93,14 @@ impl Layout {
         self.node(Role::Linkd, name).with(listen).with(["linkd.ws_listen=off"])
     }
 
-    /// Describes the provider `game-NUMBER`.
+    /// Describes the provider `game-NUMBER`. It sheds requests only after seconds, also with dated defaults, because it
+    /// shares its machine with other nodes and with clients that do not retry.
     pub fn provider(&self, number: usize) -> Spec {
-        self.node(Role::Provider, &format!("game-{number}")).with([format!("provider.server_id={number}")])
+        self.node(Role::Provider, &format!("game-{number}")).with([
+            &format!("provider.server_id={number}"),
+            "provider.overload.threshold=2s",
+            "provider.overload.overload=4s",
+        ])
     }
 
     /// Describes the founders of a Raft group of service managers or global caches, with their data in `dir`.

@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use servers::cluster::Role;
+
 use super::deployment::Deployment;
 use super::world::game;
 
@@ -15,7 +17,7 @@ async fn sighup_reloads_thresholds_and_a_bad_file_keeps_them() {
     let _nodes = (deployment.service_manager(), deployment.linkd());
     let mut command = Command::new(game("bazaar"));
     command.arg("--config").arg(&file);
-    let mut provider = deployment.spawn(deployment.layout().provider(1), command).ready();
+    let mut provider = deployment.spawn(deployment.layout().node(Role::Provider, "game-1"), command).ready();
     let mut reload = |settings: &str| {
         write(settings);
         provider.process.signal("HUP");

@@ -11,7 +11,8 @@ use serde_json::Value;
 
 use crate::process::{Process, addr_after, free_addr, linkstead, output};
 
-const DEV: [&str; 3] = ["dev", "--base-port", "0"];
+/// The tests share their machine, and not all bots retry a request that was shed.
+const DEV: [&str; 4] = ["dev", "--base-port", "0", "--set=provider.overload.threshold=2s"];
 
 fn game(name: &str, dir: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(servers::ours::program(name).unwrap());
