@@ -12,7 +12,6 @@ VALUES = [
     'linkd.auth="module"',
     'providers.game.image.repository="my-game"',
     "providers.game.replicas=2",
-    'datedDefaults="2027-01"',
     "control.enabled=false",
     *[f"{role}.replicas=1" for role in ("serviceManager", "globalCache", "linkd")],
 ]

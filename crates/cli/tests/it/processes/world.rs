@@ -92,6 +92,8 @@ impl World {
             _ => Command::new(tavern()),
         };
         command.current_dir(self.dir.path()).arg("--config").arg(configs().join(format!("{node}.toml")));
+        // The tests read logs as text, and their clients do not retry a request that was shed.
+        command.args(["--set=node.log.format=text", "--set=provider.overload.threshold=2s"]);
         for set in &self.sets[node] {
             command.args(["--set", set]);
         }
