@@ -6,7 +6,7 @@ use linkstead::prelude::*;
 use linkstead::requests::Plugin;
 
 use crate::common::CHECK_GOODS;
-use crate::common::part::{Kit, MakeOnce, Registry};
+use crate::common::part::{Constructors, Kit, Make, Registry};
 use crate::gate::{self, Gate};
 use crate::hooks::Hooks;
 use crate::privacy::Privacy;
@@ -23,13 +23,16 @@ impl Kit {
     /// Creates a kit without optional parts.
     pub fn new() -> Self {
         let registry = Registry::default();
-        let kit = Self { registry, modules: Vec::new(), steps: Vec::new(), last_steps: Vec::new() };
+        let constructors = Constructors::default();
+        let kit =
+            Self { registry, constructors, modules: Vec::new(), steps: Vec::new(), last_steps: Vec::new() };
         kit.part::<Profiles>().step(crate::support::add_to).part::<Privacy>()
     }
 
     /// Sets the game's [`Hooks`]. `make` may open tables and the kit's handles. A second call fails the start.
     pub fn hooks<H: Hooks>(self, make: impl FnOnce(&Setup) -> Result<H> + Send + 'static) -> Self {
-        self.declare(MakeOnce::<Arc<dyn Hooks>>::new(|setup| Ok(Arc::new(make(setup)?))))
+        self.constructors.add::<Make<Arc<dyn Hooks>>>(Box::new(|setup| Ok(Arc::new(make(setup)?))));
+        self
     }
 
     /// Switches a client request off, such as `"Guilds.found"`. An unknown name fails the start.

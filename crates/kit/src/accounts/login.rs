@@ -11,6 +11,7 @@ use super::tokens::{Admitted, Attempt};
 use super::verifier::Verifiers;
 use super::{AccountError, AccountRequests, Accounts, GUEST, PASSWORD, secrets};
 use crate::common::error::ensure;
+use crate::common::part::Constructors;
 
 /// All login methods of the game.
 pub(crate) struct Logins {
@@ -21,9 +22,9 @@ pub(crate) struct Logins {
 }
 
 impl Logins {
-    pub fn open(setup: &Setup) -> Result<Self> {
+    pub fn open(setup: &Setup, constructors: &Constructors) -> Result<Self> {
         let accounts = Accounts::open(setup)?;
-        let verifiers = Verifiers::open(setup)?;
+        let verifiers = Verifiers::open(setup, constructors)?;
         accounts.verifier_names.get_or_init(|| verifiers.names());
         Ok(Self {
             #[cfg(feature = "passwords")]

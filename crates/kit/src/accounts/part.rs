@@ -24,7 +24,8 @@ impl Kit {
         name: &str,
         make: impl FnOnce(&Setup) -> Result<V> + Send + 'static,
     ) -> Self {
-        self.declare(Declared::new(name, make)).accounts()
+        self.constructors.add(Declared::new(name, make));
+        self.accounts()
     }
 }
 
@@ -33,8 +34,11 @@ handle!(Accounts, accounts of "accounts");
 impl Part for Accounts {
     const NAME: &str = "accounts";
     const MODULES: fn(Kit) -> Kit = |kit| {
-        kit.module(|setup| Logins::open(setup).map(AccountRequests))
-            .step(|builder| builder.issuer(Logins::open).guests())
+        let constructors = kit.constructors.clone();
+        let open = move |setup: &Setup| Logins::open(setup, &constructors);
+        let open_issuer = open.clone();
+        kit.module(move |setup| open(setup).map(AccountRequests))
+            .step(|builder| builder.issuer(open_issuer).guests())
     };
     const SUPPORT: Step = |builder| builder.module(AccountSupport::open);
     const TABLES: Step = NOTHING;

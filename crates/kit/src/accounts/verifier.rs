@@ -9,9 +9,8 @@ use linkstead::code;
 use linkstead::prelude::*;
 
 use super::AccountError;
-use crate::common::Common;
 use crate::common::error::misconfigured;
-use crate::common::part::MakeOnce;
+use crate::common::part::{Constructors, Make};
 
 const BUILT_IN_METHODS: [&str; 6] = ["guest", "refresh", "password", "register", "forgot", "reset"];
 pub(super) const SUBJECT_BYTES_MAX: usize = 768;
@@ -56,7 +55,7 @@ impl<V: Verifier> Erased for V {
 }
 
 /// A verifier with its name, before it is built.
-pub(super) struct Declared(String, MakeOnce<Box<dyn Erased>>);
+pub(super) struct Declared(String, Make<Box<dyn Erased>>);
 
 /// The verifiers by name.
 #[derive(Clone)]
@@ -64,22 +63,22 @@ pub(super) struct Verifiers(Arc<BTreeMap<String, Box<dyn Erased>>>);
 
 impl Declared {
     pub fn new<V: Verifier>(name: &str, make: impl FnOnce(&Setup) -> Result<V> + Send + 'static) -> Self {
-        Self(name.to_owned(), MakeOnce::new(|setup| Ok(Box::new(make(setup)?) as _)))
+        Self(name.to_owned(), Box::new(|setup| Ok(Box::new(make(setup)?))))
     }
 }
 
 impl Verifiers {
-    pub fn open(setup: &Setup) -> Result<Self> {
+    pub fn open(setup: &Setup, constructors: &Constructors) -> Result<Self> {
         setup.shared(|| {
             let mut verifiers = BTreeMap::new();
-            for Declared(name, make) in Common::open(setup)?.registry.declared() {
-                let is_taken = BUILT_IN_METHODS.contains(&name.as_str()) || verifiers.contains_key(name);
+            for Declared(name, make) in constructors.take() {
+                let is_taken = BUILT_IN_METHODS.contains(&name.as_str()) || verifiers.contains_key(&name);
                 if is_taken || !(1..=32).contains(&name.len()) {
                     let why =
                         format!("a verifier cannot be named {name:?}; use an unused name of 1 to 32 bytes");
                     return Err(misconfigured("kit", why));
                 }
-                verifiers.insert(name.clone(), make.run(setup)?);
+                verifiers.insert(name, make(setup)?);
             }
             Ok(Self(Arc::new(verifiers)))
         })

@@ -89,18 +89,24 @@ impl Registry {
     }
 }
 
-/// A game's constructor that runs at most once.
-pub(crate) struct MakeOnce<T>(Mutex<Option<Box<Make<T>>>>);
-type Make<T> = dyn FnOnce(&Setup) -> Result<T> + Send;
+/// The game's constructors that run only once. They are not in the [`Registry`], which providers may share.
+#[derive(Clone, Default)]
+pub(crate) struct Constructors(Arc<Mutex<Vec<Box<dyn Any + Send>>>>);
+pub(crate) type Make<T> = Box<dyn FnOnce(&Setup) -> Result<T> + Send>;
 
-impl<T> MakeOnce<T> {
-    pub fn new(make: impl FnOnce(&Setup) -> Result<T> + Send + 'static) -> Self {
-        Self(Mutex::new(Some(Box::new(make))))
+impl Constructors {
+    pub fn add<T: Any + Send>(&self, constructor: T) {
+        self.0.lock().push(Box::new(constructor));
     }
 
-    pub fn run(&self, setup: &Setup) -> Result<T> {
-        let make = self.0.lock().take();
-        make.ok_or_else(|| super::error::misconfigured("kit", "a hook or verifier opens itself"))?(setup)
+    /// Removes and returns those of one type, in their order.
+    pub fn take<T: Any>(&self) -> Vec<T> {
+        self.0
+            .lock()
+            .extract_if(.., |it| it.is::<T>())
+            .filter_map(|it| it.downcast().ok())
+            .map(|it| *it)
+            .collect()
     }
 }
 
@@ -115,6 +121,7 @@ impl<T> MakeOnce<T> {
 #[must_use]
 pub struct Kit {
     pub(crate) registry: Registry,
+    pub(crate) constructors: Constructors,
     /// The IDs of the modules that clients call.
     pub(crate) modules: Vec<i32>,
     pub(crate) steps: Vec<Box<dyn FnOnce(Builder) -> Builder>>,
@@ -135,7 +142,10 @@ impl Kit {
     }
 
     /// Adds a module whose requests have rate limits, and can be disabled.
-    pub(crate) fn module<M: Module>(mut self, open: fn(&Setup) -> Result<M>) -> Self {
+    pub(crate) fn module<M: Module>(
+        mut self,
+        open: impl FnOnce(&Setup) -> Result<M> + Send + 'static,
+    ) -> Self {
         self.modules.push(M::DESCRIPTOR.id);
         self.registry.requests.extend(M::DESCRIPTOR.protocols.iter().map(|protocol| protocol.name));
         self.step(move |builder| builder.module(open))

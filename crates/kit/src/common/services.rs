@@ -9,7 +9,7 @@ use linkstead::requests::FromSetup;
 
 use super::Common;
 use super::error::misconfigured;
-use super::part::{MakeOnce, Part, PlayerData};
+use super::part::{Constructors, Make, Part, PlayerData};
 use crate::hooks::{Action, Hooks};
 
 pub(crate) struct Services {
@@ -22,20 +22,20 @@ pub(crate) struct Services {
 
 impl Services {
     /// Opens the enabled parts and the game's hooks. The parts reach them until the result is dropped.
-    pub fn open(setup: &Setup) -> Result<Arc<Self>> {
+    pub fn open(setup: &Setup, constructors: &Constructors) -> Result<Arc<Self>> {
         let common = Common::open(setup)?;
         let mut services = Self { hooks: Arc::new(()), player_data: Vec::new(), values: Vec::new() };
         common.registry.opens.iter().try_for_each(|open| open(setup, &mut services))?;
         services.player_data.sort_by_key(|(position, ..)| *position);
 
-        for (at, make) in common.registry.declared::<MakeOnce<Arc<dyn Hooks>>>().enumerate() {
+        for (at, make) in constructors.take::<Make<Arc<dyn Hooks>>>().into_iter().enumerate() {
             if at > 0 {
                 return Err(misconfigured(
                     "Kit::hooks",
                     "it was called twice; put all hooks in one `impl Hooks`",
                 ));
             }
-            services.hooks = make.run(setup)?;
+            services.hooks = make(setup)?;
         }
 
         let services = Arc::new(services);

@@ -10,8 +10,11 @@ handle!(Profiles, profiles of "profiles");
 
 impl Part for Profiles {
     const NAME: &str = "profiles";
-    const MODULES: fn(Kit) -> Kit =
-        |kit| kit.module(ProfileRequests::open).step(|builder| builder.session_hooks(ProfileSessions::open));
+    const MODULES: fn(Kit) -> Kit = |kit| {
+        let constructors = kit.constructors.clone();
+        let kit = kit.module(move |setup| ProfileRequests::open(setup, &constructors));
+        kit.step(|builder| builder.session_hooks(ProfileSessions::open))
+    };
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = NOTHING;
     const RATES: &[(&str, Rate)] =

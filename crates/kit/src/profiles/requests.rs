@@ -7,6 +7,7 @@ use linkstead::prelude::*;
 use super::Profiles;
 use crate::common::account;
 use crate::common::error::KitError;
+use crate::common::part::Constructors;
 use crate::common::services::Services;
 use crate::messages::{DisplayName, Empty, NameSearch, OwnProfile, PlayerId, Profile, ProfilePage};
 
@@ -18,8 +19,8 @@ pub struct ProfileRequests {
 }
 
 impl ProfileRequests {
-    pub(crate) fn open(setup: &Setup) -> Result<Self> {
-        Ok(Self { profiles: Profiles::open(setup)?, _services: Services::open(setup)? })
+    pub(crate) fn open(setup: &Setup, constructors: &Constructors) -> Result<Self> {
+        Ok(Self { profiles: Profiles::open(setup)?, _services: Services::open(setup, constructors)? })
     }
 }
 
