@@ -1,12 +1,15 @@
 //! The rules and columns that the kit's data tables share.
 
+use std::collections::BTreeSet;
 use std::time::SystemTime;
 
-use linkstead::data::{Check, Data, Row};
+use linkstead::data::{Check, Data, Row, Schema};
 use ring::digest::{Context, SHA256};
 
+use super::part::Kit;
 use super::unix_ms;
 
+const PART_LIST: &str = "part_list";
 pub(crate) const ID_BYTES_MAX: usize = 64;
 /// The end of a window that has none.
 pub(crate) const NEVER: u64 = u64::MAX;
@@ -71,6 +74,29 @@ pub(crate) fn is_from_files(check: &Check<'_>) -> bool {
     check.context::<FromFiles>().next().is_some()
 }
 
+/// The names of the game's parts, in the context of the rules.
+struct Parts(BTreeSet<&'static str>);
+
+/// Lets the rules call [`lacks_part`].
+pub(crate) fn list_parts(kit: Kit) -> Kit {
+    if kit.has(PART_LIST) { kit } else { kit.option(PART_LIST).last_step(add_part_list) }
+}
+
+fn add_part_list(kit: Kit) -> Kit {
+    // Another last step may enable a part.
+    if !kit.last_steps.is_empty() {
+        return kit.last_step(add_part_list);
+    }
+
+    let parts = Parts(kit.registry.names.clone());
+    kit.step(|builder| builder.extend_data(Schema::new().context(parts)))
+}
+
+/// Returns false for a stored bundle.
+pub(crate) fn lacks_part(check: &Check<'_>, name: &str) -> bool {
+    check.context::<Parts>().next().is_some_and(|parts| !parts.0.contains(name))
+}
+
 /// The rule for a column and its audience, from the part that defines audiences.
 pub(crate) struct AudienceRule(pub fn(&mut Check<'_>, &str, &str));
 
@@ -87,6 +113,9 @@ pub(crate) fn check_audience(check: &mut Check<'_>, audience: Option<&str>) {
 
 /// The prefix of the counters that end with an ID in a part's table, and whether the table has an ID.
 pub(crate) struct CounterSubjects(pub &'static str, pub fn(&Data, &str) -> bool);
+
+/// Returns whether draws probably reach a loot table only through another one.
+pub(crate) struct NestedOnly(pub fn(&Data, &str) -> bool);
 
 /// Reports the first row beyond a table's limit.
 pub(crate) fn check_row_count<R: Row>(check: &mut Check<'_>, row: &R, rows_max: usize) {

@@ -6,7 +6,7 @@ use linkstead::players::{SessionHooks, SessionInfo};
 use linkstead::prelude::*;
 
 use super::{Counters, KIT_PREFIX, NamesCounter, is_counter_name};
-use crate::common::rows::{CounterSubjects, is_from_files};
+use crate::common::rows::{CounterSubjects, NestedOnly, is_from_files, lacks_part};
 use crate::common::services::{ActionCounter, Services};
 use crate::hooks::Action;
 
@@ -17,6 +17,19 @@ const PLAIN: [&str; 7] =
 /// These also have a counter for each subject, such as `kit.draws.pack`.
 const BY_SUBJECT: [&str; 6] =
     ["kit.buys", "kit.purchases", "kit.scores", "kit.claims", "kit.draws", "kit.energy"];
+
+/// The counters that only grow with a part, and that part.
+const PARTS: [(&str, &str); 9] = [
+    ("kit.friends", "friends"),
+    ("kit.guilds", "guilds"),
+    ("kit.parties", "parties"),
+    ("kit.lines", "chat"),
+    ("kit.trades", "trades"),
+    ("kit.purchases", "purchases"),
+    ("kit.scores", "leaderboards"),
+    ("kit.draws", "loot"),
+    ("kit.energy", "energy"),
+];
 
 /// The argument of [`Kit::counter_names`](crate::Kit::counter_names).
 pub(super) struct CounterNames(pub &'static [&'static str]);
@@ -36,6 +49,22 @@ pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
             let known = [&PLAIN[..], &BY_SUBJECT].concat().join(", ");
             check.require(false, column, format_args!("the kit has no counter {name:?}; use one of {known}"));
         }
+        if let Some((_, part)) = PARTS.iter().find(|(base, part)| is_of(base) && lacks_part(check, part)) {
+            check.warn_unless(
+                false,
+                column,
+                format_args!("{name:?} never grows without the kit's part `{part}`"),
+            );
+        }
+        if let Some(table) = name.strip_prefix("kit.draws.") {
+            let is_drawn = !check.context::<NestedOnly>().any(|it| it.0(check.data(), table));
+            check.warn_unless(
+                is_drawn,
+                column,
+                format_args!("{table:?} is nested and not sold, and nested draws do not count"),
+            );
+        }
+
         let text = format!("{name:?} ends with a loot table, kind of energy or group that does not exist");
         return check.require(has_subject(check, name), column, text);
     }

@@ -3,6 +3,7 @@
 pub(crate) mod actions;
 mod part;
 pub(crate) mod records;
+pub(crate) mod schedules;
 
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 
 use self::actions::is_named;
 use self::records::{Counter, Period, PlayerCounters};
+use self::schedules::Schedule;
 use crate::common::error::KitError;
 use crate::common::services::Services;
 use crate::common::{Common, PlayerData, now_ms, rows};
@@ -43,6 +45,7 @@ pub(crate) struct CounterPeriods(pub fn(&Data, &str, u64) -> Vec<Period>);
 pub struct Counters {
     common: Arc<Common>,
     table: Table<Account, PlayerCounters>,
+    schedules: Table<u64, Schedule>,
     profiles: Table<Account, ProfileRecord>,
     data: Live<Data>,
 }
@@ -51,7 +54,13 @@ impl Counters {
     /// Returns the handle. Fails without [`Kit::counters`](crate::Kit::counters), or a part that enables it.
     pub fn open(setup: &Setup) -> Result<Self> {
         let common = Common::open_for(setup, "counters")?;
-        Ok(Self { common, table: setup.table()?, profiles: setup.table()?, data: setup.data()? })
+        Ok(Self {
+            common,
+            table: setup.table()?,
+            schedules: setup.table()?,
+            profiles: setup.table()?,
+            data: setup.data()?,
+        })
     }
 
     /// Returns a counter's total over the account's life.
@@ -94,7 +103,17 @@ impl Counters {
 
         let record = self.table.get_or_default(tx, player)?;
         let at = record.position(name).or_else(|_| insert(&mut record.counters, &services, data, name))?;
-        record.counters[at].add(amount, &periods, now);
+        let before = record.counters[at].clone();
+
+        let tallies = tx.each(&periods, |tx, period| {
+            if let Some(step) =
+                period.step.as_ref().filter(|step| before.schedules().all(|it| it != step.key))
+            {
+                self.store_schedule(tx, &step.schedule)?;
+            }
+            self.tally(tx, data, &before, period, &periods)
+        })?;
+        self.table.get_or_default(tx, player)?.counters[at].add(amount, &periods, &tallies, now);
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use linkstead::data::Schema;
 use super::Counters;
 use super::actions::{CounterNames, CounterSessions};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
-use crate::common::rows::FromFiles;
+use crate::common::rows::{FromFiles, list_parts};
 use crate::common::services::{ActionCounter, Services, handle};
 
 impl Kit {
@@ -26,8 +26,11 @@ handle!(Counters, counters of "counters");
 
 impl Part for Counters {
     const NAME: &str = "counters";
-    const MODULES: fn(Kit) -> Kit =
-        |kit| kit.step(|builder| builder.session_hooks(|setup| Counters::open(setup).map(CounterSessions)));
+    const MODULES: fn(Kit) -> Kit = |kit| {
+        let kit =
+            kit.step(|builder| builder.session_hooks(|setup| Counters::open(setup).map(CounterSessions)));
+        list_parts(kit)
+    };
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = |builder| builder.extend_data(Schema::new().context(FromFiles));
     const RATES: &[(&str, Rate)] = &[];

@@ -1,9 +1,12 @@
 //! A player's counters, with their values in the periods of quests. Quests of equal timing share one tally, so the
 //! record does not grow with their number.
 
+use std::sync::Arc;
+
 use linkstead::prelude::*;
 use serde::Serialize;
 
+use super::schedules::Schedule;
 use crate::common::rows::Window;
 
 /// The different timings among the quests of one counter at one time.
@@ -38,7 +41,7 @@ pub(crate) struct Tally {
     start_ms: u64,
     #[prost(uint64, tag = "2")]
     kept_until_ms: u64,
-    /// The [`Step::schedule`], or 0.
+    /// The [`Step::key`], or 0.
     #[prost(fixed64, tag = "3")]
     schedule: u64,
     /// The sum of the amounts, or the number of steps.
@@ -55,7 +58,7 @@ pub(crate) struct Tally {
 }
 
 /// The current period of one or more quests.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Period {
     pub window: Window,
     pub step: Option<Step>,
@@ -63,10 +66,11 @@ pub(crate) struct Period {
 }
 
 /// The current step, such as today, of a quest that counts steps in place of amounts.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Step {
-    /// The hash of its cron expression and zone.
-    pub schedule: u64,
+    /// The schedule's [`key`](Schedule::key).
+    pub key: u64,
+    pub schedule: Arc<Schedule>,
     pub start_ms: u64,
     pub previous_ms: u64,
 }
@@ -74,7 +78,7 @@ pub(crate) struct Step {
 impl Period {
     /// Leaves out the end, so that extending an event keeps its progress.
     pub fn key(&self) -> (u64, u64) {
-        (self.window.start, self.step.map_or(0, |step| step.schedule))
+        (self.window.start, self.step.as_ref().map_or(0, |step| step.key))
     }
 
     /// Returns whether the counter's total is its value.
@@ -91,28 +95,49 @@ impl PlayerCounters {
     pub fn total(&self, name: &str) -> u64 {
         self.position(name).map_or(0, |at| self.counters[at].total)
     }
-
-    pub fn tally(&self, name: &str, period: &Period) -> Tally {
-        let Ok(at) = self.position(name) else { return Tally::default() };
-        let counter = &self.counters[at];
-        if period.is_lifetime() {
-            return Tally { value: counter.total, ..Tally::default() };
-        }
-        counter.tallies.iter().copied().find(|tally| tally.is_of(period)).unwrap_or_default()
-    }
 }
 
 impl Counter {
-    pub fn add(&mut self, amount: u64, periods: &[Period], now_ms: u64) {
+    /// Returns the keys of the steps of its tallies.
+    pub fn schedules(&self) -> impl Iterator<Item = u64> {
+        self.tallies.iter().map(|tally| tally.schedule).filter(|key| *key != 0)
+    }
+
+    /// Returns the tally of one of the current `periods`, whose step has the times of each of `schedules`. If the
+    /// period's start has moved to an earlier time, it continues the tally that the move has left without a quest.
+    pub fn tally(&self, period: &Period, schedules: &[u64], periods: &[Period], now_ms: u64) -> Tally {
+        if period.is_lifetime() {
+            return Tally { value: self.total, ..Tally::default() };
+        }
+
+        let (start_ms, schedule) = period.key();
+        let is_left = |tally: &Tally| {
+            let is_current = |it: &Period| it.key().0 == tally.start_ms && schedules.contains(&it.key().1);
+            (start_ms..=now_ms).contains(&tally.start_ms)
+                && now_ms < tally.kept_until_ms
+                && !periods.iter().any(is_current)
+        };
+        let alike = self.tallies.iter().filter(|tally| schedules.contains(&tally.schedule));
+        let starts = alike.clone().filter(|it| it.start_ms == start_ms || is_left(it)).map(|it| it.start_ms);
+        let first_ms = starts.min();
+
+        let own = self.tallies.iter().copied().find(|tally| tally.is_of(period));
+        let own = own.unwrap_or(Tally { start_ms, schedule, ..Tally::default() });
+        alike
+            .filter(|tally| Some(tally.start_ms) == first_ms)
+            .fold(own, |sum, other| sum.merged(other, period))
+    }
+
+    /// `tallies` has the result of [`tally`](Self::tally) for each period.
+    pub fn add(&mut self, amount: u64, periods: &[Period], tallies: &[Tally], now_ms: u64) {
         self.total = self.total.saturating_add(amount);
 
-        for period in periods {
-            let at = self.tallies.iter().position(|tally| tally.is_of(period)).unwrap_or_else(|| {
-                let (start_ms, schedule) = period.key();
-                self.tallies.push(Tally { start_ms, schedule, ..Tally::default() });
-                self.tallies.len() - 1
-            });
-            self.tallies[at].add(amount, period);
+        for (period, mut tally) in periods.iter().zip(tallies.iter().copied()) {
+            tally.add(amount, period);
+            match self.tallies.iter_mut().find(|it| it.is_of(period)) {
+                Some(stored) => *stored = tally,
+                None => self.tallies.push(tally),
+            }
         }
 
         // A tally without a quest stays for its time: a rollback may restore the quest, or this clock may be behind.
@@ -128,9 +153,22 @@ impl Tally {
         (self.start_ms, self.schedule) == period.key()
     }
 
+    /// Takes the better progress of two tallies that have counted the same actions, each for some time.
+    fn merged(self, other: &Self, period: &Period) -> Self {
+        let rank = |tally: &Self| (period.step.as_ref().map(|step| tally.streak_at(step)), tally.step_ms);
+        let Self { step_ms, streak, .. } = if rank(other) > rank(&self) { *other } else { self };
+        Self {
+            value: self.value.max(other.value),
+            streak_best: self.streak_best.max(other.streak_best),
+            step_ms,
+            streak,
+            ..self
+        }
+    }
+
     fn add(&mut self, amount: u64, period: &Period) {
         self.kept_until_ms = self.kept_until_ms.max(period.kept_until_ms);
-        let Some(step) = period.step else {
+        let Some(step) = &period.step else {
             self.value = self.value.saturating_add(amount);
             return;
         };
@@ -144,7 +182,7 @@ impl Tally {
     }
 
     /// Returns 0 once a whole step has been missed.
-    pub fn streak_at(&self, step: Step) -> u64 {
+    pub fn streak_at(&self, step: &Step) -> u64 {
         if self.step_ms >= step.previous_ms { self.streak } else { 0 }
     }
 }

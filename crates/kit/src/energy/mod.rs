@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use self::meter::{Meter, Rule, Rules};
 pub use self::requests::EnergyRequests;
-use self::rows::EnergyRow;
+pub use self::rows::EnergyRow;
 use crate::common::error::ensure;
 use crate::common::{Common, PlayerData, millis, now_ms, paging, refresh_at};
 use crate::hooks::Action;

@@ -29,12 +29,21 @@ impl Energy {
 }
 
 impl Scheduler for Energy {
-    fn is_outdated(&self, tx: &mut DbTx, player: &Account, key: &str) -> Result<bool> {
-        let Some(id) = key.strip_prefix(KEY_PREFIX) else { return Ok(false) };
+    fn revise(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        key: &str,
+        stored: Notification,
+    ) -> Result<Option<Notification>> {
+        let Some(id) = key.strip_prefix(KEY_PREFIX) else { return Ok(Some(stored)) };
         let data = self.data.current(tx)?;
-        let Some(row) = data.get::<EnergyRow, _>(id).filter(|row| row.full_text.is_some()) else {
-            return Ok(true);
-        };
-        Ok(self.meter(tx, player, row)?.amount < row.cap)
+        let Some(row) = data.get::<EnergyRow, _>(id) else { return Ok(None) };
+        let Some(text) = &row.full_text else { return Ok(None) };
+
+        match self.meter(tx, player, row)?.time_of(row.cap) {
+            0 => Ok(Some(Notification::new(text))),
+            full_ms => self.schedule_notification(tx, player, row, full_ms).map(|()| None),
+        }
     }
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use linkstead::data::Schema;
 
-use super::rows::{EnergyRow, goods_cells, has_kind};
+use super::rows::{EnergyRow, changes, goods_cells, has_kind};
 use super::{Energy, EnergyRequests};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
-use crate::common::rows::CounterSubjects;
+use crate::common::rows::{CounterSubjects, list_parts};
 use crate::common::services::{Services, handle};
 use crate::rewards::GoodsCells;
 
@@ -22,11 +22,15 @@ handle!(Energy, energy of "energy");
 
 impl Part for Energy {
     const NAME: &str = "energy";
-    const MODULES: fn(Kit) -> Kit = |kit| kit.module(|setup| Energy::open(setup).map(EnergyRequests));
+    const MODULES: fn(Kit) -> Kit =
+        |kit| list_parts(kit.module(|setup| Energy::open(setup).map(EnergyRequests)));
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = |builder| {
         builder.extend_data(
-            Schema::new().optional_table::<EnergyRow>().context(CounterSubjects("kit.energy.", has_kind)),
+            Schema::new()
+                .optional_table::<EnergyRow>()
+                .warn_of_changes(changes)
+                .context(CounterSubjects("kit.energy.", has_kind)),
         )
     };
     const RATES: &[(&str, Rate)] = &[(EnergyRequests::REFILL.name, Rate::Postings)];

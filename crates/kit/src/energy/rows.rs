@@ -1,10 +1,10 @@
 //! The table `energy` and its rules.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use linkstead::data::{Check, Data, Row};
 
-use crate::common::rows::{check_id, check_row_count};
+use crate::common::rows::{check_id, check_row_count, lacks_part};
 use crate::rewards::{GoodsCell, Reward};
 
 const KINDS_MAX: usize = 16;
@@ -13,24 +13,27 @@ const INTERVALS: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(31 * 86_400);
 const TEXT_CHARACTERS_MAX: usize = 100;
 
+/// A row of the table `energy`. The game's own tables can refer to it with `#[row(references = EnergyRow)]`.
 #[derive(Row)]
 #[row(table = "energy", check = check_energy)]
-pub(super) struct EnergyRow {
+#[non_exhaustive]
+pub struct EnergyRow {
+    /// The name of the kind of energy.
     #[row(key)]
     pub id: String,
-    pub cap: u32,
+    pub(super) cap: u32,
     /// The time for one point.
-    pub interval: Duration,
+    pub(super) interval: Duration,
     /// The points that grants and refills can add above the cap.
-    pub overfill: Option<u32>,
-    pub refill: Option<u32>,
-    pub refill_price: Reward,
+    pub(super) overfill: Option<u32>,
+    pub(super) refill: Option<u32>,
+    pub(super) refill_price: Reward,
     /// The title of a push notification at the cap.
-    pub full_text: Option<String>,
+    pub(super) full_text: Option<String>,
 }
 
 impl EnergyRow {
-    pub fn amount_max(&self) -> u32 {
+    pub(super) fn amount_max(&self) -> u32 {
         self.cap.saturating_add(self.overfill.unwrap_or(0))
     }
 }
@@ -48,6 +51,15 @@ pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
         copies_max: 0,
     })
     .collect()
+}
+
+/// Names the kinds whose stored amounts a new version leaves unused.
+pub(super) fn changes(before: &Data, after: &Data, _at: SystemTime) -> Vec<String> {
+    let removed = before.rows::<EnergyRow>().iter().filter(|row| !has_kind(after, &row.id));
+    let warning = |row: &EnergyRow| {
+        format!("all players lose their energy {:?}; under another id it starts full", row.id)
+    };
+    removed.map(warning).collect()
 }
 
 fn check_energy(row: &EnergyRow, check: &mut Check<'_>) {
@@ -68,6 +80,11 @@ fn check_energy(row: &EnergyRow, check: &mut Check<'_>) {
     }
 
     if let Some(text) = &row.full_text {
+        check.warn_unless(
+            !lacks_part(check, "push"),
+            "full_text",
+            "it has no effect without push notifications",
+        );
         let is_valid = crate::common::text::prose(text, &(1..=TEXT_CHARACTERS_MAX)).is_ok();
         check.require(
             is_valid,

@@ -5,6 +5,7 @@ mod part;
 mod requests;
 mod rolls;
 mod rows;
+mod warnings;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +18,8 @@ use serde_json::Value;
 
 pub use self::requests::LootRequests;
 use self::rolls::{History, Roller};
-use self::rows::{EntryRow, Summary, TableRow, WORK_MAX};
+pub use self::rows::LootRow;
+use self::rows::{EntryRow, Summary, WORK_MAX};
 use crate::common::error::ensure;
 use crate::common::rows::Window;
 use crate::common::{Common, PlayerData, now_ms, paging, refresh_at};
@@ -53,7 +55,7 @@ struct Seed {
 }
 
 fn schema() -> Schema {
-    Schema::new().optional_table::<TableRow>().optional_table::<EntryRow>()
+    Schema::new().optional_table::<LootRow>().optional_table::<EntryRow>().warn_of_changes(warnings::changes)
 }
 
 impl BuyDraws {
@@ -109,7 +111,7 @@ impl Loot {
         let (table, summary) = find(&data, table)?;
         let window = self.require_open(tx, player, table)?;
 
-        let roller = Roller { data: &data, histories: self.read_histories(tx, player, table, summary)? };
+        let roller = Roller { data: &data, histories: self.read_histories(tx, &data, player, table)? };
         Ok(LootOdds {
             chances: roller.chances(table),
             price: table.price.to_vec(),
@@ -158,7 +160,7 @@ impl Loot {
         let secret = self.secret(tx, player)?;
         fetched?;
 
-        let before = self.read_histories(tx, player, table, summary)?;
+        let before = self.read_histories(tx, &data, player, table)?;
         let mut roller = Roller { data: &data, histories: before.clone() };
         let mut drops = Vec::new();
         (0..count).for_each(|_| roller.draw(table, &secret, &mut drops));
@@ -178,8 +180,8 @@ impl Loot {
         })
     }
 
-    fn require_open(&self, tx: &mut DbTx, player: &Account, table: &TableRow) -> Result<Window> {
-        let window = Window::new(table.from, table.until);
+    fn require_open(&self, tx: &mut DbTx, player: &Account, table: &LootRow) -> Result<Window> {
+        let window = table.window();
         let now = now_ms(tx);
         refresh_at(tx, window.part_at(now).end);
 
@@ -194,13 +196,16 @@ impl Loot {
     fn read_histories<'a>(
         &self,
         tx: &mut DbTx,
+        data: &'a Data,
         player: &Account,
-        table: &'a TableRow,
-        summary: &'a Summary,
+        table: &'a LootRow,
     ) -> Result<BTreeMap<&'a str, History>> {
-        let ids = summary.remembering.iter().filter(|id| **id != table.id).chain([&table.id]);
-        let read = tx.each(ids, |tx, id| {
-            self.histories.get(tx, player, id).map(|history| (id.as_str(), history.unwrap_or_default()))
+        let mut tables = BTreeMap::from([(&table.id, table)]);
+        table.find_remembering(data, &mut tables);
+
+        let read = tx.each(tables, |tx, (id, table)| {
+            let history = self.histories.get(tx, player, id);
+            history.map(|history| (id.as_str(), history.unwrap_or_default().prepared(table)))
         });
         Ok(read?.into_iter().collect())
     }
@@ -224,8 +229,8 @@ impl Loot {
     }
 }
 
-fn find<'a>(data: &'a Data, id: &str) -> Result<(&'a TableRow, &'a Summary)> {
-    let found = data.get::<TableRow, _>(id).and_then(|table| Some((table, Summary::of(data, table)?)));
+fn find<'a>(data: &'a Data, id: &str) -> Result<(&'a LootRow, &'a Summary)> {
+    let found = data.get::<LootRow, _>(id).and_then(|table| Some((table, Summary::of(data, table)?)));
     found.ok_or_else(|| Error::detailed(&LootError::NoSuchTable, format_args!("{id:.64}")))
 }
 

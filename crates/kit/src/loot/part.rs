@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use super::rows::{goods_cells, has_table};
+use super::warnings::is_only_nested;
 use super::{Loot, LootRequests, schema};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
-use crate::common::rows::CounterSubjects;
+use crate::common::rows::{CounterSubjects, NestedOnly};
 use crate::common::services::{Services, handle};
 use crate::rewards::GoodsCells;
 
@@ -22,8 +23,11 @@ impl Part for Loot {
     const NAME: &str = "loot";
     const MODULES: fn(Kit) -> Kit = |kit| kit.module(|setup| Loot::open(setup).map(LootRequests));
     const SUPPORT: Step = NOTHING;
-    const TABLES: Step =
-        |builder| builder.extend_data(schema().context(CounterSubjects("kit.draws.", has_table)));
+    const TABLES: Step = |builder| {
+        builder.extend_data(
+            schema().context(CounterSubjects("kit.draws.", has_table)).context(NestedOnly(is_only_nested)),
+        )
+    };
     const RATES: &[(&str, Rate)] =
         &[(LootRequests::ODDS.name, Rate::Searches), (LootRequests::BUY.name, Rate::Postings)];
     const PLAYER_DATA: Option<Erasure<Self>> = Some((120, "loot", |it| it));

@@ -6,7 +6,7 @@ use linkstead::data::Data;
 use linkstead::prelude::*;
 use serde::Serialize;
 
-use super::rows::{EntryRow, NoRepeats, PATHS_MAX, TableRow};
+use super::rows::{EntryRow, LootRow, NoRepeats, PATHS_MAX};
 use crate::common::rows::{hash, pick};
 use crate::messages::{Goods, LootChance};
 
@@ -17,6 +17,7 @@ pub(super) struct History {
     /// The draws that began at this table. It selects the next one's numbers.
     #[prost(uint64, tag = "1")]
     pub draws: u64,
+    /// Sorted once it is [`prepared`](Self::prepared).
     #[prost(message, repeated, tag = "2")]
     misses: Vec<Misses>,
     /// The entries that must not repeat yet, sorted.
@@ -41,7 +42,7 @@ pub(super) struct Roller<'a> {
 
 impl<'a> Roller<'a> {
     /// Appends the goods of the next draw, which follow only from the player's secret and the histories.
-    pub fn draw(&mut self, table: &'a TableRow, secret: &[u8], drops: &mut Vec<Goods>) {
+    pub fn draw(&mut self, table: &'a LootRow, secret: &[u8], drops: &mut Vec<Goods>) {
         let history = self.histories.entry(&table.id).or_default();
         history.draws += 1;
         let draw = history.draws.to_be_bytes();
@@ -54,7 +55,7 @@ impl<'a> Roller<'a> {
         self.draw_from(table, &mut next_number, drops);
 
         for (id, history) in self.histories.iter_mut().filter(|(_, history)| !history.taken.is_empty()) {
-            if self.data.get::<TableRow, _>(*id).is_some_and(|it| it.no_repeats == Some(NoRepeats::InDraw)) {
+            if self.data.get::<LootRow, _>(*id).is_some_and(|it| it.no_repeats == Some(NoRepeats::InDraw)) {
                 history.taken.clear();
             }
         }
@@ -62,7 +63,7 @@ impl<'a> Roller<'a> {
 
     fn draw_from(
         &mut self,
-        table: &'a TableRow,
+        table: &'a LootRow,
         next_number: &mut dyn FnMut() -> u64,
         drops: &mut Vec<Goods>,
     ) {
@@ -79,11 +80,11 @@ impl<'a> Roller<'a> {
         }
     }
 
-    pub fn chances(&self, table: &TableRow) -> Vec<LootChance> {
+    pub fn chances(&self, table: &LootRow) -> Vec<LootChance> {
         self.chances_below(table, &LootChance { chance: 1.0, base_chance: 1.0, ..LootChance::default() })
     }
 
-    fn chances_below(&self, table: &TableRow, parent: &LootChance) -> Vec<LootChance> {
+    fn chances_below(&self, table: &LootRow, parent: &LootChance) -> Vec<LootChance> {
         let entries = self.data.group::<EntryRow, _>(&table.id);
         let history = self.histories.get(table.id.as_str()).cloned().unwrap_or_default();
         let weights = history.weights(table, entries);
@@ -111,8 +112,17 @@ impl<'a> Roller<'a> {
 }
 
 impl History {
+    /// Prepares a stored history for rolls, whichever release and table it was stored under.
+    pub fn prepared(mut self, table: &LootRow) -> Self {
+        self.misses.sort_by(|one, other| one.entry.cmp(&other.entry));
+        if table.no_repeats == Some(NoRepeats::InDraw) {
+            self.taken.clear();
+        }
+        self
+    }
+
     /// Returns each entry's weight in the next roll.
-    fn weights(&self, table: &TableRow, entries: &[EntryRow]) -> Vec<u32> {
+    fn weights(&self, table: &LootRow, entries: &[EntryRow]) -> Vec<u32> {
         let skips_taken = table.no_repeats.is_some() && !self.is_empty(entries);
         let weight = |entry: &EntryRow| entry.weight.filter(|_| !(skips_taken && self.has_taken(entry)));
         let mut weights: Vec<_> = entries.iter().map(|entry| weight(entry).unwrap_or(0)).collect();
@@ -126,7 +136,7 @@ impl History {
         weights
     }
 
-    fn roll<'e>(&mut self, table: &TableRow, entries: &'e [EntryRow], number: u64) -> Option<&'e EntryRow> {
+    fn roll<'e>(&mut self, table: &LootRow, entries: &'e [EntryRow], number: u64) -> Option<&'e EntryRow> {
         let given = &entries[pick(self.weights(table, entries).iter().copied(), number)?];
 
         if table.no_repeats.is_some() {
@@ -136,11 +146,11 @@ impl History {
             self.taken.insert(self.taken.partition_point(|id| *id < given.id), given.id.clone());
         }
 
-        for entry in entries.iter().filter(|entry| entry.pity.is_some() && entry.weight > Some(0)) {
+        for entry in entries.iter().filter(|entry| entry.has_pity()) {
             let count = if entry.id == given.id { 0 } else { self.misses(entry).saturating_add(1) };
-            match self.misses.iter_mut().find(|it| it.entry == entry.id) {
-                Some(misses) => misses.count = count,
-                None => self.misses.push(Misses { entry: entry.id.clone(), count }),
+            match self.find_misses(entry) {
+                Ok(at) => self.misses[at].count = count,
+                Err(at) => self.misses.insert(at, Misses { entry: entry.id.clone(), count }),
             }
         }
 
@@ -163,7 +173,11 @@ impl History {
     }
 
     fn misses(&self, entry: &EntryRow) -> u32 {
-        self.misses.iter().find(|it| it.entry == entry.id).map_or(0, |it| it.count)
+        self.find_misses(entry).map_or(0, |at| self.misses[at].count)
+    }
+
+    fn find_misses(&self, entry: &EntryRow) -> Result<usize, usize> {
+        self.misses.binary_search_by(|it| it.entry.cmp(&entry.id))
     }
 
     fn rolls_until_pity(&self, entry: &EntryRow) -> Option<u32> {
@@ -186,7 +200,7 @@ mod tests {
         std::fs::write(dir.path().join("loot.csv"), tables).unwrap();
         std::fs::write(dir.path().join("loot_entries.csv"), entries).unwrap();
         let data = crate::loot::schema().build(&dir, &Default::default()).unwrap().data;
-        let table = data.get::<TableRow, _>("pack").unwrap();
+        let table = data.get::<LootRow, _>("pack").unwrap();
 
         let mut roller =
             Roller { data: &data, histories: ["pack", "box"].map(|id| (id, History::default())).into() };

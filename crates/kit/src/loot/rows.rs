@@ -1,11 +1,12 @@
 //! The tables `loot` and `loot_entries`, and their rules.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::SystemTime;
 
 use linkstead::data::{Check, Choice, Data, Row};
 use serde_json::json;
 
+use super::warnings;
 use crate::common::rows::{ID_BYTES_MAX, Window, check_audience, check_id, check_row_count, hash};
 use crate::rewards::{GoodsCell, Reward};
 
@@ -16,17 +17,20 @@ pub(super) const PATHS_MAX: u64 = 1_000;
 pub(super) const WORK_MAX: u64 = crate::rewards::UNITS_MAX;
 const DEPTH_MAX: usize = 8;
 
+/// A row of the table `loot`. The game's own tables can refer to it with `#[row(references = LootRow)]`.
 #[derive(Row)]
 #[row(table = "loot", check = check_table)]
-pub(super) struct TableRow {
+#[non_exhaustive]
+pub struct LootRow {
+    /// The loot table's name.
     #[row(key)]
     pub id: String,
-    pub rolls: u32,
-    pub no_repeats: Option<NoRepeats>,
-    pub price: Reward,
-    pub audience: Option<String>,
-    pub from: Option<SystemTime>,
-    pub until: Option<SystemTime>,
+    pub(super) rolls: u32,
+    pub(super) no_repeats: Option<NoRepeats>,
+    pub(super) price: Reward,
+    pub(super) audience: Option<String>,
+    pub(super) from: Option<SystemTime>,
+    pub(super) until: Option<SystemTime>,
 }
 
 /// How long an entry stays out after a roll. A table that has run empty is filled again.
@@ -39,24 +43,51 @@ pub(super) enum NoRepeats {
 #[derive(Row)]
 #[row(table = "loot_entries", check = check_entry)]
 pub(super) struct EntryRow {
-    #[row(key, references = TableRow)]
+    #[row(key, references = LootRow)]
     pub table: String,
     #[row(key)]
     pub id: String,
     pub weight: Option<u32>,
     pub guaranteed: Option<bool>,
     pub reward: Reward,
-    #[row(references = TableRow)]
+    #[row(references = LootRow)]
     pub nested: Option<String>,
     pub pity: Option<u32>,
 }
 
+impl LootRow {
+    pub(super) fn window(&self) -> Window {
+        Window::new(self.from, self.until)
+    }
+
+    /// Adds this table and those inside it, if their odds depend on the player's earlier draws.
+    pub(super) fn find_remembering<'a>(&'a self, data: &'a Data, found: &mut BTreeMap<&'a String, &'a Self>) {
+        if !Summary::of(data, self).is_some_and(|summary| summary.remembers) {
+            return;
+        }
+
+        let entries = data.group::<EntryRow, _>(&self.id);
+        if self.remembers(entries) {
+            found.insert(&self.id, self);
+        }
+        entries.iter().filter_map(|entry| entry.nested(data)).for_each(|it| it.find_remembering(data, found));
+    }
+
+    fn remembers(&self, entries: &[EntryRow]) -> bool {
+        self.no_repeats == Some(NoRepeats::UntilEmpty) || entries.iter().any(|entry| entry.pity.is_some())
+    }
+}
+
 impl EntryRow {
+    pub fn has_pity(&self) -> bool {
+        self.pity.is_some() && self.weight > Some(0)
+    }
+
     pub fn is_guaranteed(&self) -> bool {
         self.guaranteed == Some(true)
     }
 
-    pub fn nested<'a>(&self, data: &'a Data) -> Option<&'a TableRow> {
+    pub fn nested<'a>(&self, data: &'a Data) -> Option<&'a LootRow> {
         data.get(self.nested.as_ref()?)
     }
 }
@@ -67,8 +98,8 @@ pub(super) struct Summary {
     pub revision: u32,
     /// The most rolls, guaranteed entries and goods in one draw.
     pub work: u64,
-    /// The tables whose odds depend on the player's earlier draws.
-    pub remembering: BTreeSet<String>,
+    /// The odds of some table depend on the player's earlier draws.
+    remembers: bool,
     paths: u64,
     depth: usize,
 }
@@ -77,18 +108,19 @@ pub(super) struct Summary {
 struct Summaries(BTreeMap<String, Summary>);
 
 impl Summary {
-    pub fn of<'a>(data: &'a Data, table: &TableRow) -> Option<&'a Self> {
+    pub fn of<'a>(data: &'a Data, table: &LootRow) -> Option<&'a Self> {
         data.derived(Summaries::new).0.get(&table.id)
     }
 
     /// Returns `None` until the tables inside it are in `known`.
-    fn new(data: &Data, table: &TableRow, known: &BTreeMap<String, Self>) -> Option<Self> {
+    fn new(data: &Data, table: &LootRow, known: &BTreeMap<String, Self>) -> Option<Self> {
         let none = Self::default();
-        let mut summary = Self::default();
+        let entries = data.group::<EntryRow, _>(&table.id);
+        let mut summary = Self { remembers: table.remembers(entries), ..Self::default() };
         let mut roll_work = 0;
         let mut rules = vec![json!([table.rolls, table.no_repeats.map(|it| it as u8)])];
 
-        for entry in data.group::<EntryRow, _>(&table.id) {
+        for entry in entries {
             let inner = entry.nested(data).map_or(Some(&none), |nested| known.get(&nested.id))?;
             let work = inner.work.min(WORK_MAX) + 1 + entry.reward.len() as u64;
             if entry.is_guaranteed() {
@@ -99,10 +131,7 @@ impl Summary {
 
             summary.paths += inner.paths.min(PATHS_MAX) + 1;
             summary.depth = summary.depth.max(inner.depth + 1);
-            summary.remembering.extend(inner.remembering.iter().cloned());
-            if entry.pity.is_some() || table.no_repeats == Some(NoRepeats::UntilEmpty) {
-                summary.remembering.insert(table.id.clone());
-            }
+            summary.remembers |= inner.remembers;
 
             let goods: Vec<_> = entry.reward.iter().map(|it| (&it.asset, it.amount)).collect();
             rules.push(json!([entry.id, entry.weight, entry.pity, goods, inner.revision]));
@@ -118,7 +147,7 @@ impl Summaries {
     /// Each pass adds at least the tables of one further level.
     fn new(data: &Data) -> Self {
         let mut known = BTreeMap::new();
-        for table in (0..DEPTH_MAX).flat_map(|_| data.rows::<TableRow>()) {
+        for table in (0..DEPTH_MAX).flat_map(|_| data.rows::<LootRow>()) {
             if !known.contains_key(&table.id)
                 && let Some(summary) = Summary::new(data, table, &known)
             {
@@ -130,14 +159,14 @@ impl Summaries {
 }
 
 pub(crate) fn has_table(data: &Data, id: &str) -> bool {
-    data.has::<TableRow>() && data.get::<TableRow, _>(id).is_some()
+    data.has::<LootRow>() && data.get::<LootRow, _>(id).is_some()
 }
 
 pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
-    let tables = data.rows::<TableRow>().iter();
+    let tables = data.rows::<LootRow>().iter();
     let entries = data.rows::<EntryRow>().iter();
     tables
-        .map(|row| GoodsCell { table: TableRow::TABLE, row: &row.id, goods: &row.price, copies_max: 0 })
+        .map(|row| GoodsCell { table: LootRow::TABLE, row: &row.id, goods: &row.price, copies_max: 0 })
         .chain(entries.map(|row| GoodsCell {
             table: EntryRow::TABLE,
             row: &row.id,
@@ -147,17 +176,19 @@ pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
         .collect()
 }
 
-fn check_table(table: &TableRow, check: &mut Check<'_>) {
+fn check_table(table: &LootRow, check: &mut Check<'_>) {
     check_row_count(check, table, TABLES_MAX);
     check_id(check, "id", &table.id);
     table.price.check(check, "price");
     check_audience(check, table.audience.as_deref());
-    Window::new(table.from, table.until).check(check);
+    table.window().check(check);
 
     let entries = check.data().group::<EntryRow, _>(&table.id);
     if entries.is_empty() {
         return check.require(false, "id", "the table has no valid row in loot_entries");
     }
+
+    warnings::check_table(table, entries, check);
 
     let weighted = entries.iter().filter(|entry| entry.weight > Some(0)).count();
     check.require(weighted > 0 || table.rolls == 0, "rolls", "a roll needs an entry with a weight above 0");
@@ -197,12 +228,13 @@ fn check_entry(entry: &EntryRow, check: &mut Check<'_>) {
         "use at most 64 bytes, and no /",
     );
     entry.reward.check(check, "reward");
+    warnings::check_entry(entry, check);
 
     let has_one = entry.weight.is_some() != entry.is_guaranteed();
     check.require(has_one, "weight", "give an entry either a weight, or yes under guaranteed");
 
     if let Some(pity) = entry.pity {
-        let repeats = check.data().get::<TableRow, _>(&entry.table).is_none_or(|it| it.no_repeats.is_none());
+        let repeats = check.data().get::<LootRow, _>(&entry.table).is_none_or(|it| it.no_repeats.is_none());
         check.require(
             repeats,
             "pity",

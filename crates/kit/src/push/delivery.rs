@@ -109,15 +109,15 @@ impl Dispatcher {
     }
 
     fn run_hook(&self, tx: &mut DbTx, player: &Account, pending: &Pending) -> Result<Option<Notification>> {
+        let mut current = pending.notification.clone();
         for scheduler in self.store.common.services()?.all::<dyn super::Scheduler>() {
-            if scheduler.is_outdated(tx, player, &pending.key)? {
-                return Ok(None);
-            }
+            let Some(revised) = scheduler.revise(tx, player, &pending.key, current)? else { return Ok(None) };
+            current = revised;
         }
 
         let hooks = self.store.common.hooks()?;
         let filtered = tx.nested(|tx| {
-            let notification = hooks.notification(tx, player, &pending.key, pending.notification.clone())?;
+            let notification = hooks.notification(tx, player, &pending.key, current.clone())?;
             notification.as_ref().map(Notification::within_limits).transpose()
         });
         match filtered {

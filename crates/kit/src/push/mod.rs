@@ -80,7 +80,14 @@ impl Notification {
 
 /// A part that schedules notifications, which new data can make untrue.
 pub(crate) trait Scheduler: Send + Sync {
-    fn is_outdated(&self, tx: &mut DbTx, player: &Account, key: &str) -> Result<bool>;
+    /// Returns a due notification as the current data has it, or `None` if it has become untrue.
+    fn revise(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        key: &str,
+        stored: Notification,
+    ) -> Result<Option<Notification>>;
 }
 
 /// Registers devices, and sends notifications to them. Cheap to clone.

@@ -33,7 +33,8 @@ impl Quests {
         let mut repeated = Vec::new();
         for change in changes.into_iter().filter(|change| change.reason == "quests") {
             let Some(at) = position(data.rows(), &change.reference) else { continue };
-            let period = Timetable::of(&data).at(change.at_ms).periods[at].map(|period| period.window.start);
+            let period =
+                Timetable::of(&data).at(change.at_ms).periods[at].as_ref().map(|period| period.window.start);
             let reward =
                 data.rows::<QuestRow>()[at].reward.iter().filter(|goods| goods.asset == change.asset);
             let due: u64 = reward.map(|goods| goods.amount).sum();

@@ -6,6 +6,7 @@ mod part;
 mod requests;
 mod rows;
 mod timetable;
+mod warnings;
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use linkstead::prelude::*;
 use serde_json::Value;
 
 pub use self::requests::QuestRequests;
-use self::rows::{QuestRow, position};
+pub use self::rows::QuestRow;
+use self::rows::position;
 use self::timetable::{Moment, Timetable};
 use crate::common::error::ensure;
 use crate::common::{Common, PlayerData, now_ms, paging, refresh_at};
@@ -26,6 +28,8 @@ use crate::hooks::Action;
 use crate::messages::{ListQuests, Paid, Quest, QuestPage};
 use crate::profiles::Profiles;
 use crate::rewards::{Payout, Rewards};
+
+const SCHEDULES_PER_TRANSACTION: usize = 100;
 
 /// The errors of the module `Quests`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
@@ -164,7 +168,7 @@ impl Quests {
             id: row.id.clone(),
             group: row.group().to_owned(),
             text: row.text.clone().unwrap_or_default(),
-            progress: if is_claimed { row.goal } else { progress(row, period, &snapshot.counters) },
+            progress: if is_claimed { row.goal } else { self.progress(tx, snapshot, row, period)? },
             goal: row.goal,
             reward: row.reward.to_vec(),
             is_claimed,
@@ -176,7 +180,7 @@ impl Quests {
     /// A quest that has ended counts as claimed if the player has claimed it in any period.
     fn is_claimed(&self, tx: &mut DbTx, snapshot: &Snapshot<'_>, at: usize) -> Result<bool> {
         let row = &snapshot.data.rows::<QuestRow>()[at];
-        let window = snapshot.moment.periods[at].map_or(row.window(), |period| period.window);
+        let window = snapshot.moment.periods[at].as_ref().map_or(row.window(), |period| period.window);
         Ok(self.claims.get(tx, snapshot.player, &row.id)?.is_some_and(|claim| claim.at_ms >= window.start))
     }
 
@@ -195,15 +199,35 @@ impl Quests {
         }
         Ok(false)
     }
-}
 
-fn progress(row: &QuestRow, period: &Period, counters: &PlayerCounters) -> u64 {
-    let tally = counters.tally(&row.counter, period);
-    match period.step.filter(|_| row.streak == Some(true)) {
-        // A streak that has reached the goal stays finished when it breaks.
-        Some(_) if tally.streak_best >= row.goal => row.goal,
-        Some(step) => tally.streak_at(step),
-        None => tally.value.min(row.goal),
+    fn progress(
+        &self,
+        tx: &mut DbTx,
+        snapshot: &Snapshot<'_>,
+        row: &QuestRow,
+        period: &Period,
+    ) -> Result<u64> {
+        let Ok(at) = snapshot.counters.position(&row.counter) else { return Ok(0) };
+        let periods = snapshot.moment.periods_of(&row.counter);
+        let tally =
+            self.counters.tally(tx, &snapshot.data, &snapshot.counters.counters[at], period, periods)?;
+
+        Ok(match period.step.as_ref().filter(|_| row.streak == Some(true)) {
+            // A streak that has reached the goal stays finished when it breaks.
+            Some(_) if tally.streak_best >= row.goal => row.goal,
+            Some(step) => tally.streak_at(step),
+            None => tally.value.min(row.goal),
+        })
+    }
+
+    /// Earlier releases stored tallies without their schedules, which a later spelling is compared with.
+    async fn store_schedules(&self) -> Result<()> {
+        let db = &self.common.db;
+        let data = db.transact(|tx| self.data.current(tx)).await?;
+        for schedules in Timetable::of(&data).steps().chunks(SCHEDULES_PER_TRANSACTION) {
+            db.transact(|tx| tx.each(schedules, |tx, it| self.counters.store_schedule(tx, it))).await?;
+        }
+        Ok(())
     }
 }
 

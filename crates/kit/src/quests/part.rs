@@ -33,7 +33,10 @@ impl Part for Quests {
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = |builder| {
         builder.extend_data(
-            Schema::new().optional_table::<QuestRow>().context(CounterSubjects("kit.claims.", has_group)),
+            Schema::new()
+                .optional_table::<QuestRow>()
+                .warn_of_changes(super::warnings::changes)
+                .context(CounterSubjects("kit.claims.", has_group)),
         )
     };
     const RATES: &[(&str, Rate)] = &[];

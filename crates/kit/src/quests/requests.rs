@@ -22,6 +22,11 @@ struct List {
 
 #[module(id = 11265, name = "Quests", choice = "hash_account", movable, errors(QuestError))]
 impl QuestRequests {
+    #[on_start]
+    async fn start(&self, _cx: &Cx) -> Result<()> {
+        self.0.store_schedules().await
+    }
+
     #[view]
     fn list(&self, tx: &mut DbTx, player: &Subscriber, request: ListQuests) -> Result<QuestPage> {
         self.0.list(tx, player.account(), &request)

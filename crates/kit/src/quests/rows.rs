@@ -7,9 +7,11 @@ use linkstead::data::{Check, Data, Row};
 use linkstead::scheduling::Calendar;
 
 use super::Timetable;
+use super::warnings::{self, Overview};
 use crate::common::rows::{Window, check_audience, check_id, check_row_count};
 use crate::counters::actions::{CHECK_INS, LOGINS, check_name};
 use crate::counters::records::PERIODS_MAX;
+use crate::counters::schedules::Schedule;
 use crate::rewards::{GoodsCell, Reward};
 
 const QUESTS_MAX: usize = 10_000;
@@ -17,41 +19,49 @@ const COPIES_MAX: u64 = 50;
 const TEXT_BYTES_MAX: usize = 1_024;
 const PREREQUISITES_MAX: usize = 16;
 
+/// A row of the table `quests`. The game's own tables can refer to it with `#[row(references = QuestRow)]`.
 #[derive(Row)]
 #[row(table = "quests", check = check_quest)]
-pub(super) struct QuestRow {
+#[non_exhaustive]
+pub struct QuestRow {
+    /// The quest's name.
     #[row(key)]
     pub id: String,
-    pub group: Option<String>,
-    pub text: Option<String>,
-    pub counter: String,
-    pub goal: u64,
-    pub reward: Reward,
+    pub(super) group: Option<String>,
+    pub(super) text: Option<String>,
+    pub(super) counter: String,
+    pub(super) goal: u64,
+    pub(super) reward: Reward,
     #[row(references = QuestRow)]
-    pub requires: Vec<String>,
+    pub(super) requires: Vec<String>,
     /// Goods that the player must have to claim, and keeps.
-    pub owns: Reward,
-    pub audience: Option<String>,
-    pub from: Option<SystemTime>,
-    pub until: Option<SystemTime>,
-    pub reset: Option<String>,
-    pub step: Option<String>,
-    pub streak: Option<bool>,
-    pub zone: Option<String>,
+    pub(super) owns: Reward,
+    pub(super) audience: Option<String>,
+    pub(super) from: Option<SystemTime>,
+    pub(super) until: Option<SystemTime>,
+    pub(super) reset: Option<String>,
+    pub(super) step: Option<String>,
+    pub(super) streak: Option<bool>,
+    pub(super) zone: Option<String>,
 }
 
 impl QuestRow {
-    pub fn window(&self) -> Window {
+    pub(super) fn window(&self) -> Window {
         Window::new(self.from, self.until)
     }
 
-    pub fn group(&self) -> &str {
+    /// Returns the schedule of its `reset` or its `step`.
+    pub(super) fn schedule(&self, cell: &Option<String>) -> Option<Schedule> {
+        Some(Schedule { cron: cron(cell.as_ref()?), zone: self.zone.clone()? })
+    }
+
+    pub(super) fn group(&self) -> &str {
         self.group.as_deref().unwrap_or_default()
     }
 }
 
 /// Returns the cron expression of the column `reset` or `step`, in one spelling.
-pub(super) fn cron(cell: &str) -> String {
+fn cron(cell: &str) -> String {
     match cell.to_lowercase().as_str() {
         "daily" => "0 0 * * *".to_owned(),
         "weekly" => "0 0 * * MON".to_owned(),
@@ -61,7 +71,7 @@ pub(super) fn cron(cell: &str) -> String {
 }
 
 pub(crate) fn has_group(data: &Data, id: &str) -> bool {
-    data.has::<QuestRow>() && data.rows::<QuestRow>().iter().any(|row| row.group() == id)
+    data.has::<QuestRow>() && Overview::of(data).groups.contains_key(id)
 }
 
 pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
@@ -91,6 +101,12 @@ fn check_quest(row: &QuestRow, check: &mut Check<'_>) {
     check.require(!is_forgeable, "step", "a client can repeat this at any time, so add a step such as daily");
     row.reward.check(check, "reward");
     row.owns.check(check, "owns");
+    let owned: BTreeSet<_> = row.owns.iter().map(|goods| &goods.asset).collect();
+    check.require_in_files(
+        owned.len() == row.owns.len(),
+        "owns",
+        "the counts of one asset do not add up; list it once",
+    );
     check_audience(check, row.audience.as_deref());
 
     let is_short = row.requires.len() <= PREREQUISITES_MAX;
@@ -103,6 +119,7 @@ fn check_quest(row: &QuestRow, check: &mut Check<'_>) {
     );
 
     check_timing(row, check);
+    warnings::check(row, check);
 }
 
 fn check_timing(row: &QuestRow, check: &mut Check<'_>) {

@@ -7,21 +7,24 @@ use linkstead::data::Data;
 use linkstead::scheduling::Calendar;
 use parking_lot::Mutex;
 
-use super::rows::{QuestRow, cron};
-use crate::common::rows::{Window, hash};
+use super::rows::QuestRow;
+use crate::common::rows::Window;
 use crate::common::{DAY_MS, time_of};
 use crate::counters::records::{Period, Step};
+use crate::counters::schedules::Schedule;
 
 /// Operators may extend an event after its end, for example because of an outage.
 const KEPT_AFTER_END_MS: u64 = 30 * DAY_MS;
 
 #[derive(Default)]
 pub(crate) struct Timetable {
-    /// By the hash of the expression and the zone.
-    calendars: BTreeMap<u64, Calendar>,
+    /// By the schedule's key.
+    calendars: BTreeMap<u64, (Arc<Schedule>, Calendar)>,
     /// In the order of the rows.
     timings: Vec<Timing>,
     by_counter: BTreeMap<String, BTreeSet<Timing>>,
+    /// The starts and the ends of each counter's different timings, each sorted.
+    bounds: BTreeMap<String, [Vec<u64>; 2]>,
     latest: Mutex<Option<Arc<Moment>>>,
 }
 
@@ -56,28 +59,46 @@ impl Timetable {
         }
 
         for row in data.rows::<QuestRow>() {
-            let reset = timetable.add_calendar(row, row.reset.as_deref());
-            let step = timetable.add_calendar(row, row.step.as_deref());
+            let reset = timetable.add_calendar(row.schedule(&row.reset));
+            let step = timetable.add_calendar(row.schedule(&row.step));
             let timing = Timing { window: row.window(), reset, step };
             timetable.timings.push(timing);
             timetable.by_counter.entry(row.counter.clone()).or_default().insert(timing);
+        }
+
+        for (counter, timings) in &timetable.by_counter {
+            let windows = timings.iter().map(|it| it.window).filter(|it| it.start < it.end);
+            let (starts, mut ends): (Vec<_>, Vec<_>) = windows.map(|it| (it.start, it.end)).unzip();
+            ends.sort_unstable();
+            timetable.bounds.insert(counter.clone(), [starts, ends]);
         }
         timetable
     }
 
     /// The table's rules report an invalid one.
-    fn add_calendar(&mut self, row: &QuestRow, cell: Option<&str>) -> Option<u64> {
-        let cron = cron(cell?);
-        let zone = row.zone.as_deref()?;
-        let key = hash(&[cron.to_lowercase().as_bytes(), zone.to_lowercase().as_bytes()]);
+    fn add_calendar(&mut self, schedule: Option<Schedule>) -> Option<u64> {
+        let schedule = schedule?;
+        let key = schedule.key();
         if let std::collections::btree_map::Entry::Vacant(entry) = self.calendars.entry(key) {
-            entry.insert(Calendar::new(&cron, zone).ok()?);
+            let calendar = schedule.calendar()?;
+            entry.insert((Arc::new(schedule), calendar));
         }
         Some(key)
     }
 
+    pub fn calendar(&self, key: u64) -> Option<&Calendar> {
+        self.calendars.get(&key).map(|(_, calendar)| calendar)
+    }
+
+    /// Returns the different schedules of the column `step`.
+    pub fn steps(&self) -> Vec<&Schedule> {
+        let keys: BTreeSet<_> = self.timings.iter().filter_map(|timing| timing.step).collect();
+        keys.iter().map(|key| &*self.calendars[key].0).collect()
+    }
+
     pub fn timings_at(&self, counter: &str, time: u64) -> usize {
-        self.by_counter.get(counter).into_iter().flatten().filter(|it| it.window.contains(time)).count()
+        let Some([starts, ends]) = self.bounds.get(counter) else { return 0 };
+        starts.partition_point(|start| *start <= time) - ends.partition_point(|end| *end <= time)
     }
 
     pub fn at(&self, now: u64) -> Arc<Moment> {
@@ -88,7 +109,7 @@ impl Timetable {
         }
     }
 
-    fn compute(&self, now: u64) -> Moment {
+    pub fn compute(&self, now: u64) -> Moment {
         let mut valid = Window::ALWAYS;
         let mut cycles = BTreeMap::new();
         let mut period = |timing: &Timing| {
@@ -98,7 +119,7 @@ impl Timetable {
             }
 
             let mut cycle = |key: u64| {
-                let (window, step) = *cycles.entry(key).or_insert_with(|| self.cycle(key, now));
+                let (window, step) = cycles.entry(key).or_insert_with(|| self.cycle(key, now)).clone();
                 valid = valid.intersection(window);
                 (window, step)
             };
@@ -121,12 +142,15 @@ impl Timetable {
     }
 
     /// Returns the time between a calendar's two occurrences around `now`.
-    fn cycle(&self, schedule: u64, now: u64) -> (Window, Step) {
-        let calendar = &self.calendars[&schedule];
+    fn cycle(&self, key: u64, now: u64) -> (Window, Step) {
+        let (schedule, calendar) = &self.calendars[&key];
         let around = |time| Window::new(calendar.latest(time_of(time)), calendar.after(time_of(time)));
         let window = around(now);
         let previous = around(window.start.saturating_sub(1));
-        (window, Step { schedule, start_ms: window.start, previous_ms: previous.start })
+        (
+            window,
+            Step { key, schedule: schedule.clone(), start_ms: window.start, previous_ms: previous.start },
+        )
     }
 }
 

@@ -77,13 +77,16 @@ async fn problems(rewards: Rewards, data: Option<Live<Data>>) -> Result<Vec<Stri
 }
 
 fn problem(rewards: &Rewards, tx: &mut DbTx, cell: &GoodsCell<'_>) -> Result<Option<String>> {
-    for Goods { asset, amount, .. } in cell.goods {
+    for Goods { asset, .. } in cell.goods {
+        let listed = cell.goods.iter().filter(|goods| goods.asset == *asset);
+        let amount = listed.map(|goods| goods.amount).fold(0, u64::saturating_add);
+
         let why = match rewards.ledger.kind_of(tx, asset)? {
             None => "which is no asset".to_owned(),
             Some(AssetKind::Unique) if cell.copies_max == 0 => {
                 "but a price has only countable assets".to_owned()
             }
-            Some(AssetKind::Unique) if *amount > cell.copies_max => {
+            Some(AssetKind::Unique) if amount > cell.copies_max => {
                 format!("which is unique, so its count is at most {}", cell.copies_max)
             }
             Some(_) => continue,

@@ -76,8 +76,8 @@ impl Kit {
     }
 
     fn with_catalog_tables(self) -> Self {
-        // Not optional, or players could not use their goods under a bundle that lacks them.
-        let schema = Schema::new().table::<AssetRow>().table::<OfferRow>().context(FromFiles);
+        // Assets are not optional, or players could not use their goods under a bundle that lacks them.
+        let schema = Schema::new().table::<AssetRow>().optional_table::<OfferRow>().context(FromFiles);
         let schema = if self.has("purchases") { schema.optional_table::<ProductRow>() } else { schema };
         self.step(|builder| builder.extend_data(schema))
     }

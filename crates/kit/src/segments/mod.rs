@@ -1,6 +1,7 @@
 //! Segments and experiments, which override live settings and select offers, quests and loot. A segment is evaluated in
 //! the transaction that needs it, and is never stored.
 
+mod changes;
 mod condition;
 mod experiments;
 mod operators;
@@ -17,8 +18,8 @@ use serde_json::{Value, json};
 
 use self::condition::{Comparison, Fact};
 use self::experiments::Exposures;
-pub use self::rows::check_audience;
 use self::rows::{Conditions, OverrideRow, split_audience};
+pub use self::rows::{ExperimentRow, SegmentRow, check_audience};
 use crate::common::{Common, PlayerData, now_ms, refresh_at};
 use crate::counters::Counters;
 use crate::profiles::Profiles;

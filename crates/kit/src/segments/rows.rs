@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::SystemTime;
 
-use linkstead::data::{Check, Data, ItemCount, Row, Section};
+use linkstead::data::private::{Kind, check_duration_unit};
+use linkstead::data::{Check, Data, Field, ItemCount, Row, Section};
 
-use super::condition::Condition;
-use crate::common::rows::{Window, check_id, check_row_count, is_from_files};
+use super::condition::{Condition, Fact};
+use crate::common::rows::{Window, check_id, check_row_count, is_from_files, lacks_part};
 use crate::counters::actions::check_name;
 
 const SEGMENTS_MAX: usize = 200;
@@ -15,29 +16,35 @@ const VARIANTS_MAX: usize = 8;
 const OVERRIDES_MAX: usize = 1_000;
 const VALUE_BYTES_MAX: usize = 4_096;
 
+/// A row of the table `segments`. The game's own tables can refer to it with `#[row(references = SegmentRow)]`.
 #[derive(Row)]
 #[row(table = "segments", check = check_segment)]
-pub(super) struct SegmentRow {
+#[non_exhaustive]
+pub struct SegmentRow {
+    /// The segment's name.
     #[row(key)]
-    id: String,
+    pub id: String,
     condition: String,
 }
 
+/// A row of the table `experiments`. The game's own tables can refer to it with `#[row(references = ExperimentRow)]`.
 #[derive(Row)]
 #[row(table = "experiments", check = check_experiment)]
-pub(super) struct ExperimentRow {
+#[non_exhaustive]
+pub struct ExperimentRow {
+    /// The experiment's name.
     #[row(key)]
     pub id: String,
-    pub version: u32,
-    pub salt: Option<String>,
+    pub(super) version: u32,
+    pub(super) salt: Option<String>,
     #[row(references = SegmentRow)]
-    pub segment: Option<String>,
+    pub(super) segment: Option<String>,
     /// The part of the segment that takes part.
-    pub share: f64,
+    pub(super) share: f64,
     /// Each with its weight.
-    pub variants: Vec<ItemCount>,
-    pub from: Option<SystemTime>,
-    pub until: Option<SystemTime>,
+    pub(super) variants: Vec<ItemCount>,
+    pub(super) from: Option<SystemTime>,
+    pub(super) until: Option<SystemTime>,
 }
 
 #[derive(Row)]
@@ -48,12 +55,31 @@ pub(super) struct OverrideRow {
     pub setting: String,
     #[row(key)]
     pub audience: String,
-    pub value: String,
+    pub value: Literal,
     pub priority: Option<i32>,
 }
 
+/// The text of a setting's value. A number has all its digits, whatever its cell displays.
+pub(super) struct Literal(String);
+
+impl Field for Literal {
+    const KIND: Kind = Kind::Literal;
+
+    fn from_value(value: &serde_json::Value) -> Option<Self> {
+        String::from_value(value).map(Self)
+    }
+}
+
+impl std::ops::Deref for Literal {
+    type Target = String;
+
+    fn deref(&self) -> &String {
+        &self.0
+    }
+}
+
 impl ExperimentRow {
-    pub fn has_variant(&self, name: &str) -> bool {
+    pub(super) fn has_variant(&self, name: &str) -> bool {
         self.variants.iter().any(|variant| variant.item == name)
     }
 }
@@ -115,9 +141,26 @@ pub fn check_audience(check: &mut Check<'_>, column: &str, audience: &str) {
 fn check_segment(row: &SegmentRow, check: &mut Check<'_>) {
     check_row_count(check, row, SEGMENTS_MAX);
     check_id(check, "id", &row.id);
-    match Condition::parse(&row.condition) {
-        Ok(condition) => condition.counters().for_each(|name| check_name(check, "condition", name)),
-        Err(why) => check.require(false, "condition", why),
+    let condition = match Condition::parse(&row.condition) {
+        Ok(condition) => condition,
+        Err(why) => return check.require(false, "condition", why),
+    };
+
+    for comparison in condition.alternatives.iter().flatten() {
+        match &comparison.fact {
+            Fact::Counter(name) => check_name(check, "condition", name),
+            Fact::Age => {
+                if let Err(why) = check_duration_unit(&comparison.text) {
+                    check.require_in_files(false, "condition", why);
+                }
+            }
+            Fact::Purchases => check.warn_unless(
+                !lacks_part(check, "purchases"),
+                "condition",
+                "purchases is always 0 without the kit's part `purchases`",
+            ),
+            Fact::Version => {}
+        }
     }
 }
 
@@ -162,5 +205,11 @@ fn check_override(row: &OverrideRow, check: &mut Check<'_>) {
         }
         Some(Err(why)) => check.require(false, "value", why),
         Some(Ok(_)) => {}
+    }
+
+    let unit =
+        check.context::<Section>().find_map(|it| it.check_unit(row.key_in(it.name)?, &row.value).err());
+    if let Some(why) = unit {
+        check.require_in_files(false, "value", why);
     }
 }

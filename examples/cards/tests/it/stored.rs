@@ -41,8 +41,11 @@ async fn stored_streak_continues_under_its_key_with_faketime() -> Result {
     let (_game, addr) = start_with_streak(dir.path(), "0 4 * * *")?;
     let player = saved_guest(dir.path(), &addr).await?;
 
-    let export: Value = serde_json::from_str(&player.request(PrivacyRequests::EXPORT_DATA, Empty::default()).await?.json)?;
-    let [tally] = &export["counters"]["counters"][0]["tallies"].as_array().unwrap()[..] else { panic!("{export}") };
+    let export: Value =
+        serde_json::from_str(&player.request(PrivacyRequests::EXPORT_DATA, Empty::default()).await?.json)?;
+    let [tally] = &export["counters"]["counters"][0]["tallies"].as_array().unwrap()[..] else {
+        panic!("{export}")
+    };
     assert_eq!(tally["schedule"], 15_476_457_888_865_403_368_u64);
     assert_eq!(tally["streak"], 2);
     Ok(())
@@ -95,7 +98,10 @@ fn unpack(name: &str) -> Result<TempDir> {
 fn start(dir: &Path, time: &str, options: &[&str]) -> (Process, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cards"));
     servers::fake_wall_clock(command.env("TZ", "UTC"), time);
-    command.args(options).args(["dev", "--base-port", "0", "--web", "off", "--data-dir", "data"]).current_dir(dir);
+    command
+        .args(options)
+        .args(["dev", "--base-port", "0", "--web", "off", "--data-dir", "data"])
+        .current_dir(dir);
 
     let mut game = Process::spawn(command);
     let banner = game.wait_for("clients connect to ");
@@ -106,7 +112,8 @@ fn start(dir: &Path, time: &str, options: &[&str]) -> (Process, String) {
 fn start_with_streak(dir: &Path, step: &str) -> Result<(Process, String)> {
     let design = concat!(env!("CARGO_MANIFEST_DIR"), "/design");
     assert!(Command::new("cp").args(["-r", design, "."]).current_dir(dir).status()?.success());
-    let quests = format!("id,counter,goal,step,streak,zone\nvisitor,kit.check_ins,3,{step},yes,Europe/Berlin");
+    let quests =
+        format!("id,counter,goal,step,streak,zone\nvisitor,kit.check_ins,3,{step},yes,Europe/Berlin");
     std::fs::write(dir.join("design/quests.csv"), quests)?;
     Ok(start(dir, "@2026-12-30 04:47:58", &["--set", "game.data.path=design"]))
 }

@@ -35,6 +35,8 @@ energy: id=a, cap=5, interval=1m, refill=6, refill_price=gems:1 => the cap plus 
 segments: id=a, condition=wins => no comparison
 segments: id=a, condition=wins > 1 and => no comparison
 segments: id=a, condition=age > 7 => such as 7d
+segments: id=a, condition=age < 30M => minutes or months
+quests: id=a, counter=wins, goal=1, owns=pass:1|pass:1 => list it once
 segments: id=a, condition=age = 7d => exact to the millisecond
 segments: id=a, condition=(wins > 1) => no parentheses
 experiments: id=a, version=1, share=50, variants=x:1 => percent sign
@@ -59,6 +61,7 @@ async fn publication_compares_goods_with_the_catalog() -> Result {
     for (rows, expected) in [
         ("quests: id=a, counter=wins, goal=1, reward=ghost:1", "which is no asset"),
         ("loot: id=a, rolls=1\nloot_entries: table=a, id=x, weight=1, reward=sword:2", "at most 1"),
+        ("quests: id=a, counter=wins, goal=1, reward=sword:50|sword:1", "at most 50"),
         ("energy: id=a, cap=1, interval=1m, refill_price=sword:1", "only countable"),
     ] {
         let error = game.publish(rows).await.unwrap_err();

@@ -117,19 +117,21 @@ async fn offline_player_is_notified_once_at_the_cap() -> Result {
         let titles = titles.clone();
         Kit::new().push(move |_| Ok(titles.clone()))
     };
-    let rows = format!("{STAMINA}, full_text=Rested\nenergy: id=mana, cap=3, interval=5m, full_text=Wrong");
+    let rows = format!("{STAMINA}, full_text=Rested\nenergy: id=mana, cap=3, interval=30m, full_text=Wrong");
     let game = Game::start_with(&rows, kit).await?;
     game.ann
         .request(PushRequests::REGISTER, PushRegistration::default().with_device("phone").with_token("t"))
         .await?;
     game.spend(1).await?;
     game.spend(2).await?;
-    // This one will not be full at its time.
+    // This one will not be full at its time, and gets another text.
     game.run(|it, tx, ann| it.energy.spend(tx, ann, "mana", 1)).await?;
-    game.publish(&rows.replace("cap=3", "cap=999")).await?;
+    game.publish(&rows.replace("cap=3", "cap=9").replace("Wrong", "Charged")).await?;
     game.cluster.drop_player(game.ann).await?;
 
-    for (minutes, expected) in [(25, ""), (5, "Rested"), (600, "Rested")] {
+    for (minutes, expected) in
+        [(25, ""), (5, "Rested"), (100, "Rested"), (100, "RestedCharged"), (600, "RestedCharged")]
+    {
         game.cluster.advance(minutes * MINUTE).await?;
         // Sleep: on the simulated clock, so that a wrong notification would have been sent too.
         tokio::time::sleep(Duration::from_secs(5)).await;

@@ -1,5 +1,6 @@
 //! A game with quests, loot, energy and segments on two providers, and tables that a test writes.
 
+mod changes;
 mod checks;
 mod energy;
 mod loot;
@@ -7,6 +8,7 @@ mod quests;
 mod rewards;
 mod segments;
 mod table_catalog;
+mod warnings;
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -111,6 +113,7 @@ struct Event {
     discount: u32,
     banner: String,
     has_ads: bool,
+    length: linkstead::settings::Time,
 }
 
 #[derive(Open)]

@@ -10,7 +10,7 @@ impl Game {
         self.ann.request_once(QuestRequests::CLAIM, ClaimQuest::default().with_quest(quest)).await
     }
 
-    async fn progress(&self) -> Result<Vec<u64>> {
+    pub(super) async fn progress(&self) -> Result<Vec<u64>> {
         Ok(self
             .ann
             .request(QuestRequests::LIST, empty())
