@@ -358,11 +358,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     }
 
     fn prefetch_all(&self, tx: &mut Tx, keys: &[K], mode: Mode) -> Result<(), Error> {
-        for key in keys {
-            let cell = self.cell(tx, key)?;
-            tx.want(cell, mode);
-        }
-        tx.all_cached()
+        tx.prefetch(|tx| keys.iter().try_for_each(|key| self.cell(tx, key).map(|cell| tx.want(cell, mode))))
     }
 
     /// Registers a listener for every change that this process commits from now on. It is called once per

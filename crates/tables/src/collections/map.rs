@@ -118,10 +118,7 @@ impl<O: Key, K: Key, V: Record<Key = (O, K)>> OrderedMap<O, K, V> {
     /// Prefetches the maps of owners that the transaction will modify, so that their cache misses are fetched in one
     /// batch. For a large map that covers only its first page.
     pub fn prefetch_owners_mut(&self, tx: &mut Tx, owners: &[O]) -> Result<(), Error> {
-        for owner in owners {
-            self.tree(owner).want_root(tx)?;
-        }
-        tx.all_cached()
+        tx.prefetch(|tx| owners.iter().try_for_each(|owner| self.tree(owner).want_root(tx)))
     }
 
     /// Returns the exact number of entries.

@@ -109,17 +109,19 @@ impl<K: Key, V: Record<Key = K>> Dependents<K, V> {
     /// Prefetches whatever the writes of these records need.
     pub fn prefetch_mut(&self, tx: &mut Tx, keys: &[K]) -> Result<(), Error> {
         let has_switched = self.has_switched(tx)?;
-        for key in keys {
-            let parent = self.parent(tx, key)?;
-            if !has_switched || parent.is_none() {
-                let cell = self.table.cell(tx, key)?;
-                tx.want(cell, Mode::Modify);
+        tx.prefetch(|tx| {
+            for key in keys {
+                let parent = self.parent(tx, key)?;
+                if !has_switched || parent.is_none() {
+                    let cell = self.table.cell(tx, key)?;
+                    tx.want(cell, Mode::Modify);
+                }
+                if let Some(parent) = parent {
+                    tx.want(parent, Mode::Modify);
+                }
             }
-            if let Some(parent) = parent {
-                tx.want(parent, Mode::Modify);
-            }
-        }
-        tx.all_cached()
+            Ok(())
+        })
     }
 
     pub(crate) fn parent_of(&self) -> Arc<ParentOf> {

@@ -378,6 +378,17 @@ impl Tx {
         }
     }
 
+    /// Fails only if `want` has missed a record. An earlier write may have missed one and continued, and to stop for
+    /// that would rerun a loop once for each such write.
+    pub(crate) fn prefetch(
+        &mut self,
+        want: impl FnOnce(&mut Self) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let before = self.wants.len();
+        want(self)?;
+        if self.wants.len() == before { Ok(()) } else { Err(Error::NotYet) }
+    }
+
     pub(crate) fn all_cached(&self) -> Result<(), Error> {
         if self.wants.is_empty() { Ok(()) } else { Err(Error::NotYet) }
     }

@@ -184,6 +184,27 @@ fn invalid_tables_and_transactions_are_rejected() {
     });
 }
 
+/// Each write misses its record and continues. A prefetch of a cached record must not stop for that.
+#[test]
+fn prefetch_stops_only_for_its_own_records() {
+    paused(async {
+        let db = alone(&backend(), 1);
+        let purses = db.table::<u64, Purse>().unwrap();
+        db.run(|tx| purses.get(tx, &0)).await.unwrap();
+
+        let mut runs = 0;
+        let writes = db.run(|tx| {
+            runs += 1;
+            (1..=50).try_for_each(|key| {
+                purses.put(tx, &key, Purse::default())?;
+                purses.prefetch(tx, &[0])
+            })
+        });
+        writes.await.unwrap();
+        assert_eq!(runs, 2);
+    });
+}
+
 /// A new key is a cache miss in the first attempt, so the retry must get the same ID.
 #[test]
 fn retry_reuses_its_auto_key() {
