@@ -95,6 +95,10 @@ mod pages {
     struct Rewards;
     #[doc = include_str!("../../docs/guides/quests.md")]
     struct Quests;
+    #[doc = include_str!("../../docs/reference/defaults.md")]
+    struct Defaults;
+    #[doc = include_str!("../../docs/guides/loot.md")]
+    struct Loot;
     #[doc = include_str!("../../docs/guides/energy.md")]
     struct Energy;
     #[doc = include_str!("../../docs/guides/experiments.md")]

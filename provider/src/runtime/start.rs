@@ -268,9 +268,8 @@ impl Builder {
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
         let io =
             Io { net, gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
-        let worker = |index| threads::io_worker(home, index, io.clone());
+        let worker = move |index| threads::io_worker(home, index, io.clone());
         let workers = (0..parts.common.config.io_workers).map(worker).collect::<std::io::Result<Vec<_>>>()?;
-        drop(io);
         // No shutdown has started yet, so this succeeds.
         let pass = shutdown.hold().map_err(|refused| StartError::Threads(refused.to_string()))?;
         let (wanted, wanted_receiver) = watch::channel(BTreeSet::new());
