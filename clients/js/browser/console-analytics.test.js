@@ -109,4 +109,21 @@ describe("the live operations of cards", { timeout: 300_000 }, () => {
     await control("Currency").selectOption("JPY");
     await charted("Revenue in JPY · cheap", "42,000.00");
   });
+
+  it("charts the selected event, and lists the totals of all", async () => {
+    const events = [{ name: "won", totals: { cheap: 180, control: 120 } }, { name: "lost", totals: { cheap: 60, control: 0 } }];
+    await page.route("**/analytics.daily/invoke", (route) => {
+      const event = route.request().postDataJSON().arguments.event ?? "won";
+      const totals = Object.entries(events.find((it) => it.name === event)?.totals ?? {});
+      const days = (/** @type {number} */ total) => history(1).map((day) => ({ ...day, events: { [event]: total / 60 } }));
+      const variants = Object.fromEntries(totals.map(([name, total]) => [name, days(total)]));
+      return route.fulfill({ json: { result: { first_day_ms: 0, experiments: ["short@1"], variants, event, events } } });
+    });
+    await open("analytics?experiment=short@1");
+    await charted("Event won · control", "120");
+    await listed("lost 60 0");
+    await control("Event").selectOption("lost");
+    await charted("Event lost · cheap", "60");
+    await pictures("analytics-events", "Events in 60 days");
+  });
 });

@@ -1,4 +1,4 @@
-/** The kit's daily counts: players, retention and revenue, of all players or of each variant of an experiment. */
+/** The kit's daily counts: players, retention, revenue and events, of all players or of each variant of an experiment. */
 
 import { dailyChart } from "./chart.js";
 import { visible } from "./code.js";
@@ -11,7 +11,8 @@ import { card, empty, hint, muted, table, text } from "./widgets.js";
 /** @import { Child } from "./dom.js" */
 /** @import { Page } from "./page.js" */
 /** @typedef {Record<string, number | bigint>} Sums */
-/** @typedef {Record<"active" | "new" | "unpriced" | "dropped", number> & Record<"retained" | "revenue" | "sandbox_revenue", Sums>} Day */
+/** @typedef {Record<"active" | "new" | "unpriced" | "dropped", number> & Record<"retained" | "revenue" | "sandbox_revenue", Sums> & { events?: Sums }} Day */
+/** @typedef {{ name: string, totals: Sums }} EventTotals */
 /** @typedef {{ id: string, label: string, read: (day: Day) => number }} Currency */
 /**
  * @typedef {object} Measure
@@ -73,7 +74,7 @@ const currenciesOf = (days) =>
     })),
   );
 
-/** @param {Page} page @param {"experiment" | "currency"} name @param {[string, string][]} options */
+/** @param {Page} page @param {"experiment" | "currency" | "event"} name @param {[string, string][]} options */
 function choice(page, name, options) {
   const control = select(options, page.parameter(name));
   control.onchange = () => page.go("analytics", { ...Object.fromEntries(page.parameters), [name]: control.value });
@@ -93,6 +94,14 @@ function comparison(variants, measures) {
   return card(null, null, table(Object.keys(variants), (name) => name, "", [[t("analytics.variant"), text], ...columns]));
 }
 
+/** @param {EventTotals[]} events @param {string[]} variants @param {number} days */
+function eventTable(events, variants, days) {
+  /** @type {[string, (event: EventTotals) => Child][]} */
+  const columns = variants.map((name) => [visible(name) || t("analytics.everyone"), (it) => number(it.totals[name])]);
+  const list = table(events, (it) => it.name, "", [[t("analytics.event"), (it) => text(it.name)], ...columns]);
+  return card(t("analytics.events", days), null, list);
+}
+
 /** Returns a chart for each variant, all on one scale. @param {Record<string, Day[]>} variants @param {Measure} measure @param {number} firstDayMs */
 function charts(variants, measure, firstDayMs) {
   const range = Object.values(variants).flatMap((days) => measure.of(days).values);
@@ -105,8 +114,10 @@ function charts(variants, measure, firstDayMs) {
 /** @param {Page} page */
 async function report(page) {
   const experiment = page.parameter("experiment");
-  /** @type {{ first_day_ms: number, experiments: string[], variants: Record<string, Day[]> }} */
-  const { first_day_ms, experiments, variants } = await page.read("analytics.daily", { experiment });
+  /** @type {{ first_day_ms: number, experiments: string[], variants: Record<string, Day[]>, event?: string, events?: EventTotals[] }} */
+  const result = await page.read("analytics.daily", { experiment, event: page.parameter("event") || undefined });
+  const { first_day_ms, experiments, variants, event = "", events = [] } = result;
+  const eventNames = [...new Set([event, ...events.map((it) => it.name)])];
   const days = Object.values(variants).flat();
   const currencies = currenciesOf(days);
   const names = [...new Set(["", ...experiments, experiment])];
@@ -115,6 +126,7 @@ async function report(page) {
     { class: "toolbar" },
     choice(page, "experiment", names.map((name) => [name, visible(name) || t("analytics.everyone")])),
     currencies.length > 1 && choice(page, "currency", currencies.map(({ id, label }) => [id, label])),
+    eventNames.length > 1 && choice(page, "event", eventNames.map((name) => [name, visible(name)])),
   );
   if (days.length === 0) return [toolbar, card(null, null, empty(t("nothing")))];
 
@@ -125,6 +137,9 @@ async function report(page) {
     total(currency ? t("analytics.revenueIn", currency.label) : t("analytics.revenue"), currency?.read ?? (() => 0), money),
     ...[1, 7, 30].map(retention),
   ];
+  // A day has the count of only the selected event.
+  const eventCount = (/** @type {Day} */ day) => sum(Object.values(day.events ?? {}).map(Number));
+  if (event) measures.push(total(t("analytics.eventNamed", visible(event)), eventCount, number));
   const rows = measures.map((measure) => charts(variants, measure, first_day_ms));
   const warnings = /** @type {const} */ (["dropped", "unpriced"]).map((name) => {
     const count = sum(days.map((day) => day[name]));
@@ -133,7 +148,8 @@ async function report(page) {
   const grids = experiment
     ? [comparison(variants, measures), ...rows.map((row) => el("div", { class: "charts variants" }, ...row))]
     : [el("div", { class: "charts" }, ...rows.flat())];
-  return [toolbar, ...warnings, ...grids];
+  const totals = events.length > 0 && eventTable(events, Object.keys(variants), Object.values(variants)[0].length);
+  return [toolbar, ...warnings, ...grids, totals];
 }
 
 /** @param {Page} page */
