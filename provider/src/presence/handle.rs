@@ -95,7 +95,8 @@ impl Presence {
         Ok(found.iter().map(|(account, session)| SessionInfo::new(account, session)).collect())
     }
 
-    /// Returns whether a selected session is connected.
+    /// Returns whether a selected session is connected. After a restart or the loss of a linkd, that stays true for
+    /// some seconds. Confirm it with [`Links::check`] before you discard anything.
     pub fn is_online(&self, tx: &mut Tx, who: impl Into<Recipient>) -> Result<bool> {
         Ok(!Service::of(&self.0)?.links(tx, &[who.into()])?.is_empty())
     }

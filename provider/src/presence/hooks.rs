@@ -24,6 +24,9 @@ pub struct SessionInfo {
     pub home: Option<NodeId>,
     /// The channels that the session has joined.
     pub channels: Vec<String>,
+    /// In the hooks of a lost connection: whether its provider had stopped or crashed. The connection then ended at an
+    /// unknown earlier time, possibly before a long downtime.
+    pub is_orphaned: bool,
 }
 
 impl SessionInfo {
@@ -36,6 +39,7 @@ impl SessionInfo {
             link: session.connection(),
             home: session.home().filter(|_| session.is_connected()).map(|home| home.node),
             channels: session.channels.clone(),
+            is_orphaned: false,
         }
     }
 }

@@ -128,6 +128,7 @@ impl Service {
                     return;
                 }
                 let settled = service.transition(|machine| {
+                    machine.store.is_orphaned = loss.is_some() && due.of.home != service.home;
                     let remaining = machine.settle(&due.of, loss)?;
                     if remaining == Remaining::Nothing && due.of.home != service.home {
                         service.remove_stale_listing(machine.store.tx, &due.of)?;

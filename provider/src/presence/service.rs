@@ -72,6 +72,8 @@ pub(super) struct TxStore<'a> {
     skips_hooks: bool,
     /// The version of a client that logs in.
     pub client_version: base::AppVersion,
+    /// The transition applies a loss that the session's home has not recorded.
+    pub is_orphaned: bool,
 }
 
 /// Separates a failure to commit from an error of the transaction's code.
@@ -166,7 +168,8 @@ impl Service {
 
     pub(super) fn machine<'a>(&'a self, tx: &'a mut Tx) -> Machine<TxStore<'a>> {
         let now = unix_millis(tx.now());
-        let store = TxStore { service: self, tx, skips_hooks: false, client_version: Default::default() };
+        let client_version = Default::default();
+        let store = TxStore { service: self, tx, skips_hooks: false, client_version, is_orphaned: false };
         Machine { store, rules: self.rules, now }
     }
 
@@ -260,7 +263,7 @@ impl Store for TxStore<'_> {
     }
 
     fn emit(&mut self, account: &Account, session: &Session, event: Event) -> Result<()> {
-        let info = &SessionInfo::new(account, session);
+        let info = &SessionInfo { is_orphaned: self.is_orphaned, ..SessionInfo::new(account, session) };
         match event {
             Event::Login => {
                 let version = self.client_version;
