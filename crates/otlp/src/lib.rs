@@ -114,7 +114,6 @@ fn resource(service: &str, instance: &str) -> Resource {
 
 /// Runs until the queue is dropped.
 fn export_batches(runtime: &Runtime, exporter: &SpanExporter, commands: &Receiver<Command>) {
-    let mut is_failing = false;
     while let Ok(first) = commands.recv() {
         let (deadline, mut batch, mut next) = (Instant::now() + BATCH_DELAY, Vec::new(), Some(first));
         let flushed = loop {
@@ -130,13 +129,6 @@ fn export_batches(runtime: &Runtime, exporter: &SpanExporter, commands: &Receive
             let spans = batch.len() as u64;
             let exported = runtime.block_on(exporter.export(batch));
             count(if exported.is_ok() { "exported" } else { "export_failed" }, spans);
-            match (&exported, std::mem::replace(&mut is_failing, exported.is_err())) {
-                (Err(error), false) => {
-                    tracing::warn!(%error, "failed to export spans; dropping them until node.tracing.endpoint responds");
-                }
-                (Ok(()), true) => tracing::info!("exporting spans again"),
-                _ => {}
-            }
         }
         // It ends the wait of `flush`.
         drop(flushed);

@@ -1,21 +1,25 @@
 //! The exporter's HTTP client: one connection per batch, dialled through `net`.
 
 use std::pin::Pin;
-use std::time::Duration;
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::{Request, Response, Uri, header};
+use hyper::{HeaderMap, Request, Response, Uri, header};
 use hyper_util::rt::TokioIo;
 use net::tls::ClientTls;
 use net::{NetIo, Secured, Tcp};
 use node::config::{BadSetting, Tracing};
 use opentelemetry_http::{HttpClient, HttpError};
+use tokio::sync::Mutex;
 
 /// Maximum size of a response, and of a CA file.
 const BYTES_MAX: usize = 1024 * 1024;
 /// Time for one request, from the name lookup to the last byte.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest `Retry-After` that is honoured. Spans are dropped meanwhile.
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+const REASON_CHARS_MAX: usize = 300;
 
 /// A validated endpoint.
 pub(crate) struct Collector {
@@ -26,6 +30,8 @@ pub(crate) struct Collector {
     address: String,
     /// `None` for `http`.
     tls: Option<ClientTls>,
+    /// `Some` while requests fail: the earliest time for the next one.
+    retry_at: Mutex<Option<Instant>>,
 }
 
 impl Collector {
@@ -54,11 +60,44 @@ impl Collector {
         let path =
             if uri.path() == "/" { "/v1/traces" } else { uri.path() }.parse().map_err(|_| invalid())?;
         let tls = client_tls(config, is_secure, host.trim_matches(['[', ']']))?;
-        Ok(Self { authority: authority.to_string(), path, address: format!("{host}:{port}"), tls })
+        Ok(Self {
+            authority: authority.to_string(),
+            path,
+            address: format!("{host}:{port}"),
+            tls,
+            retry_at: Mutex::default(),
+        })
     }
 
     pub fn url(&self) -> String {
         format!("{}://{}{}", if self.tls.is_some() { "https" } else { "http" }, self.authority, self.path)
+    }
+
+    /// Logs the first of a series of failures, because the exporter's own error omits the cause.
+    async fn export(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let mut retry_at = self.retry_at.lock().await;
+        if retry_at.is_some_and(|at| Instant::now() < at) {
+            return Err("the collector has asked for a pause".into());
+        }
+
+        let headers = request.headers().clone();
+        let sent = tokio::time::timeout(TIMEOUT, Box::pin(self.send(request))).await;
+        let sent = sent.unwrap_or_else(|_| Err(format!("the request timed out after {TIMEOUT:?}").into()));
+        let (error, pause) = match &sent {
+            Ok(response) if response.status().is_success() => {
+                if retry_at.take().is_some() {
+                    tracing::info!("exporting spans again");
+                }
+                return sent;
+            }
+            Ok(response) => (reason(response, &headers), retry_after(response).unwrap_or_default()),
+            Err(error) => (error.to_string(), Duration::ZERO),
+        };
+
+        if retry_at.replace(Instant::now() + pause).is_none() {
+            tracing::warn!(%error, "failed to export spans; dropping them until node.tracing.endpoint responds");
+        }
+        sent
     }
 
     async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
@@ -87,6 +126,26 @@ impl Collector {
     }
 }
 
+/// Returns the status, and the printable part of a body that may be text or protobuf. The body may quote the
+/// credentials in the request's headers.
+fn reason(response: &Response<Bytes>, sent: &HeaderMap) -> String {
+    let mut text = String::from_utf8_lossy(response.body()).into_owned();
+    for (_, value) in sent.iter().filter(|(name, _)| **name != header::CONTENT_TYPE) {
+        if let Some(secret) = value.to_str().ok().and_then(|it| it.split_whitespace().last()) {
+            text = text.replace(secret, "***");
+        }
+    }
+    text.retain(|it| it == ' ' || it.is_ascii_graphic());
+    format!("HTTP {}: {text:.REASON_CHARS_MAX$}", response.status())
+}
+
+fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
+    let text = response.headers().get(header::RETRY_AFTER)?.to_str().ok()?;
+    let now = UNIX_EPOCH + Duration::from_secs(node::clock::unix_seconds());
+    let until_date = || httpdate::parse_http_date(text).ok()?.duration_since(now).ok();
+    Some(text.parse().ok().map(Duration::from_secs).or_else(until_date)?.min(PAUSE_MAX))
+}
+
 fn client_tls(config: &Tracing, is_secure: bool, host: &str) -> Result<Option<ClientTls>, BadSetting> {
     let bad = |why: String| BadSetting::new("node.tracing", "ca", why);
     let roots = match (config.ca.as_os_str().is_empty(), is_secure) {
@@ -110,10 +169,7 @@ impl HttpClient for Collector {
         'a: 'b,
         Self: 'b,
     {
-        Box::pin(async move {
-            let sent = tokio::time::timeout(TIMEOUT, Box::pin(self.send(request))).await;
-            sent.unwrap_or_else(|_| Err(format!("the request timed out after {TIMEOUT:?}").into()))
-        })
+        Box::pin(self.export(request))
     }
 }
 
@@ -137,6 +193,21 @@ mod tests {
     fn default_path_is_added_only_without_one() {
         assert_eq!(collector("http://[::1]:4318").unwrap().url(), "http://[::1]:4318/v1/traces");
         assert_eq!(collector("http://localhost/otlp").unwrap().url(), "http://localhost/otlp");
+    }
+
+    #[test]
+    fn refusal_gives_its_reason_and_a_bounded_pause() {
+        let response = |retry_after| {
+            let head = Response::builder().status(429).header(header::RETRY_AFTER, retry_after);
+            head.body(Bytes::from("\x12\nthe key s3cret is over its quota")).unwrap()
+        };
+        let sent = HeaderMap::from_iter([(header::AUTHORIZATION, "Bearer s3cret".parse().unwrap())]);
+        assert_eq!(
+            reason(&response("7"), &sent),
+            "HTTP 429 Too Many Requests: the key *** is over its quota"
+        );
+        assert_eq!(retry_after(&response("7")), Some(Duration::from_secs(7)));
+        assert_eq!(retry_after(&response("Fri, 31 Dec 9999 23:59:59 GMT")), Some(PAUSE_MAX));
     }
 
     #[test]
