@@ -100,7 +100,7 @@ pub(super) struct Segment {
     pub postings: Vec<Posting>,
 }
 
-/// A book's balance of an asset, unless it is 0.
+/// A book's balance of an asset, unless it is 0. That of a source or sink wraps around.
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_balance", id = 0xF100_0072, key = (BookKey, String), durability = "sync")]
 pub(super) struct Balance {

@@ -17,7 +17,8 @@ const REPLAY_BOOKS: usize = 256;
 /// Books that are read at once. It leaves half of a provider's scans to its requests.
 const CHECKS_MAX: usize = 8;
 
-pub(super) type Amounts = BTreeMap<String, i128>;
+/// Sums wrap around, as the balances of sources and sinks do.
+pub(super) type Amounts = BTreeMap<String, i64>;
 
 /// The check of each book, up to the end of `period`.
 #[derive(Clone, Copy)]
@@ -142,11 +143,12 @@ impl Batch {
         self.is_overtaken |= checked.is_overtaken;
         self.problems.extend(checked.problem.map(|problem| (holder, problem)));
         for (asset, amount) in checked.closing {
-            *self.totals.entry(asset).or_default() += amount;
+            let total = self.totals.entry(asset).or_default();
+            *total = total.wrapping_add(amount);
         }
     }
 }
 
 pub(super) fn amounts(balances: Vec<(String, Balance)>) -> Amounts {
-    balances.into_iter().map(|(asset, balance)| (asset, balance.amount.into())).collect()
+    balances.into_iter().map(|(asset, balance)| (asset, balance.amount)).collect()
 }

@@ -177,8 +177,8 @@ impl Replay {
         self.last_number = *number;
 
         let sum = self.running.entry(asset.clone()).or_default();
-        *sum += i128::from(*amount);
-        if *sum != i128::from(*balance) {
+        *sum = sum.wrapping_add(*amount);
+        if sum != balance {
             let problem = format!("posting {number} states {balance} {asset}, but the postings sum to {sum}");
             self.checked.problem.get_or_insert(problem);
         }
@@ -207,7 +207,7 @@ impl Replay {
 }
 
 fn checkpoint_amounts(entries: Vec<(String, Checkpoint)>) -> Amounts {
-    entries.into_iter().map(|(asset, checkpoint)| (asset, checkpoint.amount.into())).collect()
+    entries.into_iter().map(|(asset, checkpoint)| (asset, checkpoint.amount)).collect()
 }
 
 fn all<O: Key, K: Key, V: Record<Key = (O, K)>>(

@@ -53,7 +53,7 @@ enum Stage {
 #[derive(Clone, PartialEq, prost::Message, Record)]
 #[record(table = "kit_ledger_audit_total", id = 0xF100_007F, key = (u8, String))]
 pub(super) struct Total {
-    /// A decimal number of up to 128 bits.
+    /// A decimal number. Earlier releases wrote up to 128 bits, of which the lower 64 count.
     #[prost(string, tag = "1")]
     sum: String,
 }
@@ -119,7 +119,7 @@ impl Checker {
 
         for (asset, amount) in batch.totals.iter().filter(|(_, amount)| **amount != 0) {
             let before = self.totals.get(tx, &ONLY, asset)?.and_then(|total| total.sum.parse::<i128>().ok());
-            match before.unwrap_or(0) + amount {
+            match amount.wrapping_add(before.unwrap_or(0) as i64) {
                 0 => self.totals.remove(tx, &ONLY, asset)?,
                 sum => self.totals.insert(tx, &ONLY, asset, Total { sum: sum.to_string() })?,
             };

@@ -119,7 +119,7 @@ impl Rewind {
 
     fn undo(&mut self, posting: &Posting) -> bool {
         let balance = self.balances.get(&posting.asset).copied().unwrap_or(0);
-        if posting.number != self.number || self.number == 0 || balance != i128::from(posting.balance) {
+        if posting.number != self.number || self.number == 0 || balance != posting.balance {
             self.checked.problem = Some(format!("posting {} does not lead to the balances", self.number));
             return false;
         }
@@ -135,7 +135,7 @@ impl Rewind {
         if posting.item != 0 {
             self.moved.entry(posting.item).or_insert(posting.amount > 0);
         }
-        self.balances.insert(posting.asset.clone(), balance - i128::from(posting.amount));
+        self.balances.insert(posting.asset.clone(), balance.wrapping_sub(posting.amount));
         self.number -= 1;
         true
     }

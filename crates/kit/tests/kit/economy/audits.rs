@@ -146,3 +146,20 @@ async fn failing_audit_delays_no_retention_and_survives_a_crash() -> Result {
     assert_eq!(bank.last_report().await?.mismatches, []);
     Ok(())
 }
+
+/// The source pays more than 2^64 in all, and the retention then stores its balance in a checkpoint.
+#[simulated]
+async fn rich_holders_do_not_exhaust_a_source() -> Result {
+    let bank = Bank::start().await?;
+    let (db, ledger, auditor) = bank.handles();
+    bank.give(1..=17, &[gems(i64::MAX as u64)]).await?;
+    let spent =
+        |id| Entry::new("test", "").transfer(&Holder::guild(id), &Holder::sink("x"), [gems(i64::MAX as u64)]);
+    db.transact(|tx| tx.each(1..=3, |tx, id| ledger.post(tx, &spent(id)))).await?;
+    assert_eq!(summary(&auditor.verify_new().await?), (true, 40, 40, 0));
+
+    bank.cluster.advance(41 * DAY).await?;
+    auditor.run().await?;
+    assert_eq!(summary(&auditor.verify_all().await?), (false, 24, 24, 0));
+    Ok(())
+}
