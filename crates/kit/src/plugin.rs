@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use linkstead::Defaults::V2027_01;
 use linkstead::prelude::*;
 use linkstead::requests::Plugin;
 
@@ -43,7 +44,7 @@ impl Kit {
 
     /// Refuses goods that no player could receive. Such an attachment fails the sending of its letter, and such a fee
     /// or reward of a season fails the start. A data version that offers them, or deletes an asset that is in use, is
-    /// not published. An attachment that is not in the catalog needs the hook `can_grant`.
+    /// not published. An attachment that is not in the catalog needs the hook `can_grant`. The dated defaults include it.
     pub fn check_goods(self) -> Self {
         self.option(CHECK_GOODS)
     }
@@ -58,6 +59,9 @@ impl Plugin for Kit {
         while !self.last_steps.is_empty() {
             let step = self.last_steps.remove(0);
             self = step(self);
+        }
+        if self.has("economy") || self.has("mail") {
+            self = self.dated_option(V2027_01, CHECK_GOODS, "goods that no player could receive are refused");
         }
 
         let requests = self.registry.requests.clone();

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use linkstead::Defaults::V2027_01;
 use linkstead::prelude::*;
 
 use super::support::AccountSupport;
@@ -39,6 +40,12 @@ impl Part for Accounts {
         let open_issuer = open.clone();
         kit.module(move |setup| open(setup).map(AccountRequests))
             .step(|builder| builder.issuer(open_issuer).guests())
+            .dated_setting(V2027_01, "game.kit.accounts.revoke_on_reuse = true", |it| {
+                it.accounts.revoke_on_reuse = true
+            })
+            .dated_setting(V2027_01, "game.kit.accounts.renew_lost_guests = true", |it| {
+                it.accounts.renew_lost_guests = true
+            })
     };
     const SUPPORT: Step = |builder| builder.module(AccountSupport::open);
     const TABLES: Step = NOTHING;

@@ -39,6 +39,8 @@ pub(crate) struct Common {
     pub presence: Presence,
     pub framework: PersonalData,
     pub registry: Arc<Registry>,
+    /// The options that the game's dated defaults have enabled.
+    dated: Vec<&'static str>,
     /// Set late and weak, because the parts and the game's hooks hold this struct.
     services: OnceLock<Weak<Services>>,
 }
@@ -53,11 +55,13 @@ impl Common {
             // An embedded provider reads no configuration, so nothing has checked its settings yet.
             settings.check().map_err(linkstead::embedding::StartError::from)?;
             let presence = setup.presence();
+            let dated = registry.dated.iter().filter(|(since, _)| setup.has_defaults(*since));
             Ok(Arc::new(Self {
                 settings,
                 db: setup.db()?,
                 presence,
                 framework: setup.personal_data()?,
+                dated: dated.map(|(_, name)| *name).collect(),
                 registry,
                 services: OnceLock::new(),
             }))
@@ -76,7 +80,7 @@ impl Common {
     }
 
     pub fn has(&self, part: &str) -> bool {
-        self.registry.names.contains(part)
+        self.registry.names.contains(part) || self.dated.contains(&part)
     }
 
     pub fn checks_goods(&self) -> bool {
@@ -91,6 +95,11 @@ impl Common {
     /// Returns a handle or a trait object, if an enabled part has added one.
     pub fn service<T: ?Sized + 'static>(&self) -> Result<Option<Arc<T>>> {
         Ok(self.services()?.all().next().cloned())
+    }
+
+    /// Returns the handle of a part that must be enabled.
+    pub fn handle<T: 'static>(&self, part: &str) -> Result<Arc<T>> {
+        self.service()?.ok_or_else(|| Error::framework(&code::EXCEPTION, not_enabled(part)))
     }
 
     pub fn hooks(&self) -> Result<Arc<dyn Hooks>> {

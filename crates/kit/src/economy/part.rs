@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use linkstead::Defaults::V2027_01;
 use linkstead::prelude::*;
 
 use super::catalog::MakeCatalog;
@@ -19,8 +20,8 @@ const LIVE_OFFERS: &str = "live_offers";
 impl Kit {
     /// Enables the ledger and the shop. `make` builds each provider's catalog, and cannot open the ledger or mail.
     ///
-    /// Also call [`trades`](Self::trades) or [`without_trades`](Self::without_trades). Otherwise players can trade every
-    /// asset, and the start logs a warning.
+    /// Without the dated defaults, also call [`trades`](Self::trades) or [`without_trades`](Self::without_trades).
+    /// Otherwise players can trade every asset, and the start logs a warning.
     pub fn economy<C: Catalog>(self, make: impl Fn(&Setup) -> Result<C> + Send + Sync + 'static) -> Self {
         self.declare::<MakeCatalog>(Box::new(move |setup| Ok(Arc::new(make(setup)?)))).part::<Economy>()
     }
@@ -47,10 +48,15 @@ impl Kit {
         if self.has("trades") { self } else { self.option("trades").module(TradeRequests::open) }
     }
 
-    /// Adds the trades of a game that has not chosen, and switches the view of the offers off unless it has enabled it.
+    /// Adds the trades of a game that has not chosen.
     fn with_economy_defaults(self) -> Self {
         let kit = if self.has(CHOSEN_TRADES) { self } else { self.with_trade_requests() };
-        if kit.has(LIVE_OFFERS) { kit } else { kit.disable(ShopRequests::LIVE_OFFERS.name) }
+        kit.dated_option(
+            V2027_01,
+            CHOSEN_TRADES,
+            "players trade only the assets that the catalog marks as tradable",
+        )
+        .dated_option(V2027_01, LIVE_OFFERS, "the view Shop.live_offers")
     }
 }
 
@@ -64,7 +70,11 @@ impl Part for Economy {
     const NAME: &str = "economy";
     const MODULES: fn(Kit) -> Kit = |kit| {
         let kit = kit.module(WalletRequests::open).module(|setup| Shop::open(setup).map(ShopRequests));
-        let view = ViewOf { request: ShopRequests::OFFERS.name, view: ShopRequests::LIVE_OFFERS.name };
+        let view = ViewOf {
+            option: LIVE_OFFERS,
+            request: ShopRequests::OFFERS.name,
+            view: ShopRequests::LIVE_OFFERS.name,
+        };
         kit.declare(view).last_step(Kit::with_economy_defaults)
     };
     const SUPPORT: Step = |builder| builder.module(EconomySupport::open);

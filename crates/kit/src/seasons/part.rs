@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use linkstead::Builder;
+use linkstead::Defaults::V2027_01;
+use linkstead::requests::Plugin;
+
 use super::goods::SeasonGoods;
 use super::rules::Declared;
 use super::{Season, SeasonRequests, Seasons};
@@ -17,7 +21,21 @@ impl Kit {
     }
 
     fn with_season_check(self) -> Self {
-        if self.has(CHECK_GOODS) { self.step(|builder| builder.module(SeasonGoods::open)) } else { self }
+        if self.has(CHECK_GOODS) {
+            return self.step(|builder| builder.module(SeasonGoods::open));
+        }
+        self.step(|builder| builder.when_defaults(V2027_01, |builder| builder.with(SeasonCheck)))
+    }
+}
+
+/// A plugin of its own, since a game may select its dated defaults after it has added the kit.
+struct SeasonCheck;
+
+impl Plugin for SeasonCheck {
+    const NAME: &str = "Kit";
+
+    fn add_to(self, builder: Builder) -> Builder {
+        builder.module(SeasonGoods::open)
     }
 }
 
