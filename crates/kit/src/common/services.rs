@@ -85,8 +85,7 @@ impl Parts {
     }
 
     pub(crate) fn get<T: 'static>(&self, part: &str) -> Result<Arc<T>> {
-        let disabled = || Error::framework(&linkstead::code::EXCEPTION, super::not_enabled(part));
-        self.0.service()?.ok_or_else(disabled)
+        self.0.handle(part)
     }
 }
 

@@ -6,6 +6,7 @@ use std::ops::Bound;
 use linkstead::prelude::*;
 
 use super::{AssetKind, Ledger};
+use crate::messages::Goods;
 
 /// The assets that one transaction checks.
 const PAGE_ASSETS: usize = 1_000;
@@ -32,10 +33,9 @@ impl Ledger {
             start = Bound::Excluded(last.clone());
 
             let check = self.common.db.transact(|tx| {
-                let found = accepted.iter().map(|(name, it)| self.asset_problem(tx, name, it.is_unique));
-                found.filter_map(Result::transpose).collect::<Result<Vec<_>>>()
+                tx.each(&accepted, |tx, (name, it)| self.asset_problem(tx, name, it.is_unique))
             });
-            problems.extend(check.await?);
+            problems.extend(check.await?.into_iter().flatten());
         }
     }
 
@@ -51,18 +51,18 @@ impl Ledger {
             offers => offers?,
         };
 
-        let mut problems = Vec::new();
-        for offer in offers {
-            for goods in offer.goods.iter().chain(&offer.price) {
-                if self.kind_of(tx, &goods.asset)?.is_none() {
-                    problems.push(format!(
-                        "the offer {:.64?} names {:.64?}, which is no asset",
-                        offer.id, goods.asset
-                    ));
+        let problems = tx.each(&offers, |tx, offer| -> Result<Vec<String>> {
+            let mut problems = Vec::new();
+            for (at, goods @ Goods { asset, .. }) in offer.goods.iter().chain(&offer.price).enumerate() {
+                let is_price = at >= offer.goods.len();
+                if self.kind_of(tx, asset)?.is_none() && (is_price || self.payer_of(tx, goods)?.is_none()) {
+                    problems
+                        .push(format!("the offer {:.64?} names {asset:.64?}, which is no asset", offer.id));
                 }
             }
-        }
-        Ok(problems)
+            Ok(problems)
+        });
+        Ok(problems?.concat())
     }
 
     fn asset_problem(&self, tx: &mut DbTx, name: &str, is_unique: bool) -> Result<Option<String>> {

@@ -48,13 +48,13 @@ impl Ledger {
     /// Returns the postings of the whole entry that a posting belongs to: for each move in order, the payer's and then
     /// the recipient's.
     pub fn entry(&self, tx: &mut DbTx, id: &PostingId) -> Result<Vec<(PostingId, Change)>> {
-        let mut postings = Vec::new();
-        for (payer, debit) in self.debits(tx, id)? {
+        let debits = self.debits(tx, id)?;
+        let moves = tx.each(debits, |tx, (payer, debit)| -> Result<_> {
             let recipient = debit.counterpart.clone();
             let credit = self.posting(tx, &recipient)?.ok_or(LedgerError::NotFound)?;
-            postings.extend([(payer, debit.into()), (recipient, credit.into())]);
-        }
-        Ok(postings)
+            Ok([(payer, debit.into()), (recipient, credit.into())])
+        });
+        Ok(moves?.concat())
     }
 
     /// Returns up to `count` postings by which holders have received a unique item, newest first. To continue, pass

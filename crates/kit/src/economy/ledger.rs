@@ -10,7 +10,7 @@ use super::catalog::{AssetKind, Catalog, MakeCatalog};
 use super::records::{
     Asset, Balance, Book, BookKey, Checkpoint, Flow, FlowKey, Item, Owned, Period, Reversal, Segment,
 };
-use super::{Holder, LedgerError};
+use super::{Holder, LedgerError, Payer};
 use crate::common::error::{KitError, ensure};
 use crate::common::{Common, paging};
 use crate::messages::{Goods, GoodsPage, Paging};
@@ -144,6 +144,12 @@ impl Ledger {
     /// Returns whether an entry or a check has ever accepted this asset.
     pub(crate) fn has_accepted(&self, tx: &mut DbTx, asset: &String) -> Result<bool> {
         Ok(asset.len() <= ASSET_BYTES_MAX && self.assets.contains(tx, asset)?)
+    }
+
+    /// Returns the payer of goods that are no asset, if they are a valid reward such as energy.
+    pub(crate) fn payer_of(&self, tx: &mut DbTx, goods: &Goods) -> Result<Option<Arc<dyn Payer>>> {
+        let Some(payer) = self.common.service::<dyn Payer>()? else { return Ok(None) };
+        Ok(payer.is_reward(tx, goods)?.then_some(payer))
     }
 
     pub(crate) fn kind_of(&self, tx: &mut DbTx, asset: &str) -> Result<Option<AssetKind>> {

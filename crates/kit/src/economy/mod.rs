@@ -25,7 +25,7 @@ pub use self::ledger::Ledger;
 pub(crate) use self::personal::Economy;
 pub use self::records::PostingId;
 pub use self::requests::{ShopRequests, TradeRequests, WalletRequests};
-pub(crate) use self::shop::ShopPayer;
+pub(crate) use self::shop::Payer;
 pub use self::shop::{Shop, ShopError};
 pub(crate) use self::trades::CHOSEN_TRADES;
 pub use self::trades::{TradeError, Trades};

@@ -1,6 +1,6 @@
 //! Validates an entry and writes its postings. It is the only code that changes balances.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use linkstead::prelude::*;
 use prost::Message;
@@ -33,7 +33,7 @@ impl Ledger {
         tx.nested(|tx| {
             let entry = self.validate(tx, entry)?;
             let posted = self.write(tx, &entry)?;
-            entry.moves.iter().try_for_each(|it| self.check_space(tx, it)).map(|()| posted)
+            tx.each(&entry.moves, |tx, it| self.check_space(tx, it)).map(|_| posted)
         })
     }
 
@@ -86,22 +86,29 @@ impl Ledger {
         ensure((1..=moves_max).contains(&entry.moves.len()), LedgerError::InvalidMoveCount)?;
         self.prefetch(tx, &entry.moves)?;
 
-        for Move { from, to, goods } in &entry.moves {
+        tx.each(&entry.moves, |tx, Move { from, to, goods }| {
             ensure(from != to && from.kind() != "sink" && to.kind() != "source", LedgerError::InvalidHolder)?;
             self.check_holder(tx, from)?;
             self.check_recipient(tx, to)?;
-            match (self.check_asset(tx, &goods.asset)?, goods.item, goods.amount) {
+
+            let room = moves_max.saturating_sub(valid.moves.len()) as u64;
+            let moved = match (self.check_asset(tx, &goods.asset)?, goods.item, goods.amount) {
                 (AssetKind::Countable, 0, 1..) | (AssetKind::Unique, 1.., 1) => {
-                    valid = valid.transfer(from, to, [goods.clone().with_data("")]);
+                    vec![goods.clone().with_data("")]
                 }
                 (AssetKind::Unique, 0, count @ 1..) if from.is_external() => {
-                    ensure(count <= moves_max as u64, LedgerError::InvalidMoveCount)?;
-                    valid = valid.transfer(from, to, self.create_items(tx, from, goods)?);
+                    ensure(count <= room, LedgerError::InvalidMoveCount)?;
+                    self.create_items(tx, from, goods)?
                 }
                 _ => return Err(Error::detailed(&LedgerError::InvalidGoods, &goods.asset)),
-            }
-            ensure(valid.moves.len() <= moves_max, LedgerError::InvalidMoveCount)?;
-        }
+            };
+            valid.moves.extend(moved.into_iter().map(|goods| Move {
+                from: from.clone(),
+                to: to.clone(),
+                goods,
+            }));
+            ensure(room > 0, LedgerError::InvalidMoveCount)
+        })?;
         Ok(valid)
     }
 
@@ -165,6 +172,39 @@ impl Ledger {
         if is_full { Err(Error::detailed(&LedgerError::InventoryFull, to)) } else { Ok(()) }
     }
 
+    /// Splits new goods, with each unique item by itself, into those that fit into a player's inventory and the rest.
+    pub(crate) fn split_by_space(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        units: Vec<Goods>,
+    ) -> Result<(Vec<Goods>, Vec<Goods>)> {
+        let limits = &self.common.settings.economy;
+        let holder = Holder::player(player);
+        let mut unique = BTreeSet::new();
+        let mut held = BTreeSet::new();
+        tx.each(&units, |tx, Goods { asset, amount, .. }| -> Result<()> {
+            let balance = self.balance(tx, &holder, asset);
+            self.check_new(tx, asset, *amount)?;
+            unique.extend((self.kind_of(tx, asset)? == Some(AssetKind::Unique)).then(|| asset.clone()));
+            held.extend((balance? > 0).then(|| asset.clone()));
+            Ok(())
+        })?;
+
+        let mut items = self.inventories.len(tx, &holder.0)?;
+        let mut assets = self.balances.len(tx, &self.book(&holder))?;
+        Ok(units.into_iter().partition(|Goods { asset, .. }| {
+            let is_unique = unique.contains(asset);
+            let fits = (!is_unique || items < limits.items_max)
+                && (held.contains(asset) || assets < limits.assets_max);
+            if fits {
+                items += u64::from(is_unique);
+                assets += u64::from(held.insert(asset.clone()));
+            }
+            fits
+        }))
+    }
+
     /// Writes an entry without the catalog and the limits, which must not prevent a refund or a reversal.
     pub(crate) fn write(&self, tx: &mut DbTx, entry: &Entry) -> Result<Posted> {
         let sides = self.number(tx, &entry.moves)?;
@@ -176,8 +216,8 @@ impl Ledger {
             at_ms: now_ms(tx),
             ..Posting::default()
         };
-        let mut posted = Posted { entry: shared.entry, goods: Vec::new() };
-        for (at, (one, Sides { payer, recipient })) in entry.moves.iter().zip(&sides).enumerate() {
+        let moves = entry.moves.iter().zip(&sides).enumerate();
+        let goods = tx.each(moves, |tx, (at, (one, Sides { payer, recipient }))| -> Result<Goods> {
             let Goods { asset, item, .. } = one.goods.clone();
             let amount = i64::try_from(one.goods.amount).map_err(|_| LedgerError::Overflow)?;
             let before = if item == 0 { Item::default() } else { self.move_item(tx, one, recipient)? };
@@ -188,11 +228,11 @@ impl Ledger {
             self.append(tx, &one.from, debit)?;
             let previous = Some(before.owner).filter(|owner| owner.number != 0);
             self.append(tx, &one.to, Posting { amount, counterpart: payer.clone(), previous, ..both })?;
-            posted.goods.push(Goods { data: before.data, ..one.goods.clone() });
-        }
+            Ok(Goods { data: before.data, ..one.goods.clone() })
+        })?;
         #[cfg(feature = "analytics")]
         self.emit_moves(tx, entry)?;
-        Ok(posted)
+        Ok(Posted { entry: shared.entry, goods })
     }
 
     /// Emits an event for each side of a move that is a player.
@@ -219,7 +259,9 @@ impl Ledger {
     /// Fetches the books and items, and returns the positions that the postings will get.
     fn number(&self, tx: &mut DbTx, moves: &[Move]) -> Result<Vec<Sides>> {
         let books: Vec<_> = moves.iter().flat_map(|it| [self.book(&it.from), self.book(&it.to)]).collect();
-        let items: Vec<_> = moves.iter().map(|it| it.goods.item).filter(|id| *id != 0).collect();
+        // A source's items are new, and the transaction need not stop for those.
+        let existing = moves.iter().filter(|it| it.goods.item != 0 && it.from.kind() != "source");
+        let items: Vec<_> = existing.map(|it| it.goods.item).collect();
         self.books.prefetch_mut(tx, &books).and(self.items.prefetch_mut(tx, &items))?;
 
         let mut added = BTreeMap::new();
@@ -258,11 +300,11 @@ impl Ledger {
     fn append(&self, tx: &mut DbTx, holder: &Holder, mut posting: Posting) -> Result<()> {
         let key = self.book(holder);
         let add = |balance: &mut Balance| {
-            let after = balance.amount.checked_add(posting.amount);
-            let error = match after {
-                None => LedgerError::Overflow,
-                Some(..0) if !holder.is_external() => LedgerError::InsufficientFunds,
-                Some(after) => {
+            let error = match balance.amount.overflowing_add(posting.amount) {
+                // All players share a source or sink, so its balance wraps around and is never exhausted.
+                (_, true) if !holder.is_external() => LedgerError::Overflow,
+                (..0, _) if !holder.is_external() => LedgerError::InsufficientFunds,
+                (after, _) => {
                     balance.amount = after;
                     return Ok(after);
                 }

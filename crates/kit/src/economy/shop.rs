@@ -45,9 +45,14 @@ impl Buy {
     }
 }
 
-/// Posts a sale in place of the shop, and returns the goods.
-pub(crate) trait ShopPayer: Send + Sync {
+/// The part `rewards`, for the shop and for mail.
+pub(crate) trait Payer: Send + Sync {
+    /// Posts a sale in place of the shop, and returns the goods.
     fn sell(&self, tx: &mut DbTx, player: &Account, offer: &Offer) -> Result<Vec<Goods>>;
+    /// Returns whether a name that is no asset, with this amount, is a valid reward of another kind.
+    fn is_reward(&self, tx: &mut DbTx, goods: &Goods) -> Result<bool>;
+    /// Gives such a reward, and returns the goods that follow from it.
+    fn give(&self, tx: &mut DbTx, player: &Account, goods: &Goods) -> Result<Vec<Goods>>;
 }
 
 /// Lists and sells offers. Cheap to clone.
@@ -115,7 +120,7 @@ impl Shop {
     }
 
     fn exchange(&self, tx: &mut DbTx, player: &Account, offer: Offer) -> Result<Vec<Goods>> {
-        if let Some(payer) = self.ledger.common.service::<dyn ShopPayer>()? {
+        if let Some(payer) = self.ledger.common.service::<dyn Payer>()? {
             return payer.sell(tx, player, &offer);
         }
 

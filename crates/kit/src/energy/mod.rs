@@ -5,6 +5,7 @@ mod meter;
 mod notifications;
 mod part;
 mod requests;
+mod reward;
 mod rows;
 
 use std::sync::Arc;

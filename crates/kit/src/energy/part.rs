@@ -5,7 +5,7 @@ use std::sync::Arc;
 use linkstead::data::Schema;
 
 use super::rows::{EnergyRow, changes, goods_cells, has_kind};
-use super::{Energy, EnergyRequests};
+use super::{Energy, EnergyRequests, reward};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::rows::{CounterSubjects, list_parts};
 use crate::common::services::{Services, handle};
@@ -30,6 +30,7 @@ impl Part for Energy {
             Schema::new()
                 .optional_table::<EnergyRow>()
                 .warn_of_changes(changes)
+                .context(reward::KIND)
                 .context(CounterSubjects("kit.energy.", has_kind)),
         )
     };
@@ -37,6 +38,7 @@ impl Part for Energy {
     const PLAYER_DATA: Option<Erasure<Self>> = Some((130, "energy", |it| it));
     const SERVICES: fn(Arc<Self>, &mut Services) = |it, services| {
         services.add(Arc::new(GoodsCells(goods_cells)));
+        services.add(Arc::new(reward::KIND));
         #[cfg(feature = "push")]
         services.add::<dyn crate::push::Scheduler>(it);
     };

@@ -8,7 +8,7 @@ use crate::common::rows::{check_id, check_row_count, lacks_part};
 use crate::rewards::{GoodsCell, Reward};
 
 const KINDS_MAX: usize = 16;
-const POINTS_MAX: u32 = 1_000_000;
+pub(super) const POINTS_MAX: u32 = 1_000_000;
 const INTERVALS: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(31 * 86_400);
 const TEXT_CHARACTERS_MAX: usize = 100;
@@ -44,13 +44,7 @@ pub(crate) fn has_kind(data: &Data, id: &str) -> bool {
 
 pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
     let rows = data.rows::<EnergyRow>().iter();
-    rows.map(|row| GoodsCell {
-        table: EnergyRow::TABLE,
-        row: &row.id,
-        goods: &row.refill_price,
-        copies_max: 0,
-    })
-    .collect()
+    rows.map(|row| GoodsCell::price(EnergyRow::TABLE, &row.id, &row.refill_price)).collect()
 }
 
 /// Names the kinds whose stored amounts a new version leaves unused.
@@ -68,7 +62,7 @@ fn check_energy(row: &EnergyRow, check: &mut Check<'_>) {
     check.require((1..=POINTS_MAX).contains(&row.cap), "cap", format_args!("use 1 to {POINTS_MAX}"));
     check.require(INTERVALS.contains(&row.interval), "interval", "use 1s to 31d");
 
-    row.refill_price.check(check, "refill_price");
+    row.refill_price.check_assets(check, "refill_price");
     if let Some(refill) = row.refill {
         let fits = (1..=row.amount_max()).contains(&refill);
         check.require(

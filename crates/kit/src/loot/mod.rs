@@ -3,6 +3,7 @@
 
 mod part;
 mod requests;
+mod reward;
 mod rolls;
 mod rows;
 mod warnings;
@@ -164,14 +165,13 @@ impl Loot {
         let mut roller = Roller { data: &data, histories: before.clone() };
         let mut drops = Vec::new();
         (0..count).for_each(|_| roller.draw(table, &secret, &mut drops));
+        self.check_drops(tx, &drops)?;
 
         // A game that handles the error must not commit the draw's number, which would skip a bad result.
         tx.nested(|tx| {
-            for (id, history) in roller.histories {
-                if before.get(id).is_some_and(|old| *old != history) {
-                    self.histories.insert(tx, player, &id.to_owned(), history)?;
-                }
-            }
+            let changed =
+                roller.histories.into_iter().filter(|(id, it)| before.get(id).is_some_and(|old| old != it));
+            tx.each(changed, |tx, (id, history)| self.histories.insert(tx, player, &id.to_owned(), history))?;
 
             let payout = Payout { origin: "loot", reference: &table.id, price, goods: &merged(&drops) };
             let paid = self.rewards.pay_out(tx, player, payout)?;

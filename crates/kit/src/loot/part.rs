@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::rows::{goods_cells, has_table};
 use super::warnings::is_only_nested;
-use super::{Loot, LootRequests, schema};
+use super::{Loot, LootRequests, reward, schema};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::rows::{CounterSubjects, NestedOnly};
 use crate::common::services::{Services, handle};
@@ -25,12 +25,17 @@ impl Part for Loot {
     const SUPPORT: Step = NOTHING;
     const TABLES: Step = |builder| {
         builder.extend_data(
-            schema().context(CounterSubjects("kit.draws.", has_table)).context(NestedOnly(is_only_nested)),
+            schema()
+                .context(reward::KIND)
+                .context(CounterSubjects("kit.draws.", has_table))
+                .context(NestedOnly(is_only_nested)),
         )
     };
     const RATES: &[(&str, Rate)] =
         &[(LootRequests::ODDS.name, Rate::Searches), (LootRequests::BUY.name, Rate::Postings)];
     const PLAYER_DATA: Option<Erasure<Self>> = Some((120, "loot", |it| it));
-    const SERVICES: fn(Arc<Self>, &mut Services) =
-        |_, services| services.add(Arc::new(GoodsCells(goods_cells)));
+    const SERVICES: fn(Arc<Self>, &mut Services) = |_, services| {
+        services.add(Arc::new(GoodsCells(goods_cells)));
+        services.add(Arc::new(reward::KIND));
+    };
 }

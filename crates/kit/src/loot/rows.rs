@@ -6,9 +6,9 @@ use std::time::SystemTime;
 use linkstead::data::{Check, Choice, Data, Row};
 use serde_json::json;
 
-use super::warnings;
+use super::{reward, warnings};
 use crate::common::rows::{ID_BYTES_MAX, Window, check_audience, check_id, check_row_count, hash};
-use crate::rewards::{GoodsCell, Reward};
+use crate::rewards::{Allowed, GoodsCell, Reward};
 
 const TABLES_MAX: usize = 10_000;
 /// The entries of a table and of those inside it, once for each path.
@@ -16,6 +16,7 @@ pub(super) const PATHS_MAX: u64 = 1_000;
 /// The rolls, guaranteed entries and goods of one request.
 pub(super) const WORK_MAX: u64 = crate::rewards::UNITS_MAX;
 const DEPTH_MAX: usize = 8;
+const DROPS: Allowed = Allowed::AllBut(reward::KIND.prefix);
 
 /// A row of the table `loot`. The game's own tables can refer to it with `#[row(references = LootRow)]`.
 #[derive(Row)]
@@ -166,12 +167,13 @@ pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
     let tables = data.rows::<LootRow>().iter();
     let entries = data.rows::<EntryRow>().iter();
     tables
-        .map(|row| GoodsCell { table: LootRow::TABLE, row: &row.id, goods: &row.price, copies_max: 0 })
+        .map(|row| GoodsCell::price(LootRow::TABLE, &row.id, &row.price))
         .chain(entries.map(|row| GoodsCell {
             table: EntryRow::TABLE,
             row: &row.id,
             goods: &row.reward,
             copies_max: 1,
+            allowed: DROPS,
         }))
         .collect()
 }
@@ -179,7 +181,7 @@ pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
 fn check_table(table: &LootRow, check: &mut Check<'_>) {
     check_row_count(check, table, TABLES_MAX);
     check_id(check, "id", &table.id);
-    table.price.check(check, "price");
+    table.price.check_assets(check, "price");
     check_audience(check, table.audience.as_deref());
     table.window().check(check);
 
@@ -227,7 +229,7 @@ fn check_entry(entry: &EntryRow, check: &mut Check<'_>) {
         "id",
         "use at most 64 bytes, and no /",
     );
-    entry.reward.check(check, "reward");
+    entry.reward.check_as(check, "reward", DROPS);
     warnings::check_entry(entry, check);
 
     let has_one = entry.weight.is_some() != entry.is_guaranteed();

@@ -5,8 +5,6 @@ use linkstead::prelude::*;
 use super::records::{Entry, positions};
 use super::{Draft, Mail, MailError};
 use crate::common::error::ensure;
-#[cfg(feature = "economy")]
-use crate::economy::{self, Holder, Ledger};
 use crate::messages::Attachment;
 
 /// The outcome for the attachments that a player has not received before.
@@ -28,24 +26,29 @@ impl Mail {
 
     pub(crate) fn check_attachment(&self, tx: &mut DbTx, attachment: &Attachment) -> Result<()> {
         #[cfg(feature = "economy")]
-        if let Some(ledger) = self.ledger_of(tx, attachment)? {
-            return ledger.check_new(tx, &attachment.kind, attachment.amount);
+        if let Some(ledger) = &self.ledger
+            && ledger.accepts_attachment(tx, attachment)?
+        {
+            return Ok(());
         }
         let can_grant = self.common.hooks()?.can_grant(tx, attachment)?;
-        ensure(can_grant, Error::detailed(&MailError::UnknownAttachment, &attachment.kind))
+        let details = format_args!(
+            "{} is no asset or reward, and the hook `can_grant` does not accept it",
+            attachment.kind
+        );
+        ensure(can_grant, Error::detailed(&MailError::UnknownAttachment, details))
     }
 
     /// Grants the open attachments of a letter, except those that the game cannot grant to any player.
     pub(super) fn grant_open(&self, tx: &mut DbTx, player: &Account, entry: &Entry) -> Result<Grants> {
         let content = self.contents.get(tx, &entry.id)?.ok_or(MailError::NoSuchLetter)?;
         let mut grants = Grants::default();
-        for (bit, attachment) in positions(&content.attachments, entry.open()) {
-            if self.grant(tx, player, entry.id, attachment)? {
-                grants.granted.push(attachment.clone());
-            } else {
-                grants.withheld |= bit;
-            }
-        }
+        tx.each(positions(&content.attachments, entry.open()), |tx, (bit, attachment)| -> Result<()> {
+            let granted = self.grant(tx, player, entry.id, attachment)?;
+            grants.withheld |= if granted.is_empty() { bit } else { 0 };
+            grants.granted.extend(granted);
+            Ok(())
+        })?;
         Ok(grants)
     }
 
@@ -64,30 +67,23 @@ impl Mail {
         }
     }
 
-    /// Returns `false` if the game cannot grant this kind or amount.
-    fn grant(&self, tx: &mut DbTx, player: &Account, letter: u64, attachment: &Attachment) -> Result<bool> {
+    /// Returns the attachment and the goods that follow from it, or nothing if the game cannot grant this kind or amount.
+    fn grant(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        letter: u64,
+        attachment: &Attachment,
+    ) -> Result<Vec<Attachment>> {
         #[cfg(feature = "economy")]
-        if let Some(ledger) = self.ledger_of(tx, attachment)? {
-            let Attachment { kind, amount, data } = attachment;
-            match ledger.check_new(tx, kind, *amount) {
-                Err(Error::Game { .. }) => return Ok(false),
-                checked => checked?,
-            }
-            let goods = crate::messages::Goods::new(kind, *amount).with_data(data);
-            let entry = economy::Entry::new("mail", letter);
-            ledger.post(tx, &entry.transfer(&Holder::source("mail"), &Holder::player(player), [goods]))?;
-            return Ok(true);
+        if let Some(ledger) = &self.ledger
+            && let Some(granted) = ledger.grant_attachment(tx, player, letter, attachment)?
+        {
+            return Ok(granted);
         }
         match tx.nested(|tx| self.common.hooks()?.grant(tx, player, attachment)) {
-            Err(error) if error.is(MailError::UnknownAttachment) => Ok(false),
-            result => result.map(|()| true),
+            Err(error) if error.is(MailError::UnknownAttachment) => Ok(Vec::new()),
+            result => result.map(|()| vec![attachment.clone()]),
         }
-    }
-
-    /// Returns the ledger if the attachment is one of its assets.
-    #[cfg(feature = "economy")]
-    fn ledger_of(&self, tx: &mut DbTx, attachment: &Attachment) -> Result<Option<&Ledger>> {
-        let Some(ledger) = &self.ledger else { return Ok(None) };
-        Ok(ledger.kind_of(tx, &attachment.kind)?.map(|_| ledger))
     }
 }

@@ -1,6 +1,8 @@
 //! Mail with attachments, from the game or an operator to one player, a list or everyone. Players send none.
 
 mod attachments;
+#[cfg(feature = "economy")]
+mod goods;
 mod inbox;
 mod part;
 mod records;

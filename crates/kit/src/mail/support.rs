@@ -34,7 +34,7 @@ struct Letter {
 
 #[derive(Deserialize, JsonSchema)]
 struct Goods {
-    /// A name that the game's `grant` hook accepts, such as "coins".
+    /// An asset such as "coins", a reward such as "energy/stamina", or a name that the game's `grant` hook accepts.
     kind: String,
     #[schemars(range(min = 1))]
     amount: u64,

@@ -103,14 +103,12 @@ impl Quests {
         let rows = snapshot.data.rows::<QuestRow>();
 
         let first = rows.partition_point(|row| row.id <= page.after);
+        let is_listed = |at: &usize| request.group.is_empty() || rows[*at].group() == request.group;
+        let mut rest = (first..rows.len()).filter(is_listed).peekable();
         let mut quests = Vec::new();
-        for at in
-            (first..rows.len()).filter(|at| request.group.is_empty() || rows[*at].group() == request.group)
-        {
-            quests.extend(self.quest(tx, &snapshot, at)?);
-            if quests.len() > count {
-                break;
-            }
+        while quests.len() <= count && rest.peek().is_some() {
+            let batch = rest.by_ref().take(count + 1 - quests.len());
+            quests.extend(tx.each(batch, |tx, at| self.quest(tx, &snapshot, at))?.into_iter().flatten());
         }
 
         let found = quests.len();

@@ -12,7 +12,7 @@ use crate::common::rows::{Window, check_audience, check_id, check_row_count};
 use crate::counters::actions::{CHECK_INS, LOGINS, check_name};
 use crate::counters::records::PERIODS_MAX;
 use crate::counters::schedules::Schedule;
-use crate::rewards::{GoodsCell, Reward};
+use crate::rewards::{Allowed, GoodsCell, Reward};
 
 const QUESTS_MAX: usize = 10_000;
 const COPIES_MAX: u64 = 50;
@@ -76,11 +76,12 @@ pub(crate) fn has_group(data: &Data, id: &str) -> bool {
 
 pub(crate) fn goods_cells(data: &Data) -> Vec<GoodsCell<'_>> {
     let cells = data.rows::<QuestRow>().iter().flat_map(|row| {
-        [&row.reward, &row.owns].map(|goods| GoodsCell {
+        [(&row.reward, Allowed::All), (&row.owns, Allowed::Assets)].map(|(goods, allowed)| GoodsCell {
             table: QuestRow::TABLE,
             row: &row.id,
             goods,
             copies_max: COPIES_MAX,
+            allowed,
         })
     });
     cells.collect()
@@ -100,7 +101,7 @@ fn check_quest(row: &QuestRow, check: &mut Check<'_>) {
         [CHECK_INS, LOGINS].contains(&row.counter.as_str()) && row.step.is_none() && row.goal > 1;
     check.require(!is_forgeable, "step", "a client can repeat this at any time, so add a step such as daily");
     row.reward.check(check, "reward");
-    row.owns.check(check, "owns");
+    row.owns.check_assets(check, "owns");
     let owned: BTreeSet<_> = row.owns.iter().map(|goods| &goods.asset).collect();
     check.require_in_files(
         owned.len() == row.owns.len(),

@@ -11,7 +11,7 @@ use super::{Payout, Rewards};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::rows::FromFiles;
 use crate::common::services::{Services, handle};
-use crate::economy::{Economy, ShopPayer};
+use crate::economy::{Economy, Payer};
 use crate::messages::{Goods, Offer};
 
 impl Kit {
@@ -42,13 +42,24 @@ impl Part for Rewards {
     const TABLES: Step = |builder| builder.extend_data(Schema::new().context(FromFiles));
     const RATES: &[(&str, Rate)] = &[];
     const PLAYER_DATA: Option<Erasure<Self>> = None;
-    const SERVICES: fn(Arc<Self>, &mut Services) = |it, services| services.add::<dyn ShopPayer>(it);
+    const SERVICES: fn(Arc<Self>, &mut Services) = |it, services| services.add::<dyn Payer>(it);
 }
 
-impl ShopPayer for Rewards {
+impl Payer for Rewards {
     fn sell(&self, tx: &mut DbTx, player: &Account, offer: &Offer) -> Result<Vec<Goods>> {
         let Offer { id, price, goods, .. } = offer;
         let paid = self.pay_out(tx, player, Payout { origin: "shop", reference: id, price, goods })?;
         Ok([paid.goods, paid.mailed].concat())
+    }
+
+    fn is_reward(&self, tx: &mut DbTx, goods: &Goods) -> Result<bool> {
+        let Some(((kind, id), data)) = self.other_kind(tx, &goods.asset)?.zip(self.data.as_ref()) else {
+            return Ok(false);
+        };
+        Ok((kind.check)(&*data.current(tx)?, id, goods.amount).is_ok())
+    }
+
+    fn give(&self, tx: &mut DbTx, player: &Account, goods: &Goods) -> Result<Vec<Goods>> {
+        self.sell(tx, player, &Offer::default().with_goods(goods.clone()))
     }
 }

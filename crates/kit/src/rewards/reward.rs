@@ -2,6 +2,7 @@
 
 use linkstead::data::{Check, Data, Field, ItemCount};
 
+use super::kinds::{self, Allowed, RewardKind};
 use crate::mail::Draft;
 use crate::messages::{Goods, Offer};
 
@@ -15,7 +16,7 @@ type Cell = Vec<ItemCount<String, u64>>;
 pub(super) struct AssetNames(pub fn(&Data, &str) -> bool);
 
 /// Goods to pay to a player, or a price. It is a column type, whose cell is such as `coins:100|sword:1` or empty. In
-/// code, write `Reward::default().with("coins", 100)`.
+/// code, write `Reward::default().with("coins", 100)`. A reward may also have `energy/ID:POINTS` and `loot/ID:DRAWS`.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Reward(Vec<Goods>);
 
@@ -29,12 +30,26 @@ impl Reward {
 
     /// Reports this cell's mistakes, in the rule of a table.
     pub fn check(&self, check: &mut Check<'_>, column: &str) {
+        self.check_as(check, column, Allowed::All);
+    }
+
+    /// Like [`check`](Self::check), for a price or another cell that has only assets.
+    pub fn check_assets(&self, check: &mut Check<'_>, column: &str) {
+        self.check_as(check, column, Allowed::Assets);
+    }
+
+    pub(crate) fn check_as(&self, check: &mut Check<'_>, column: &str, allowed: Allowed) {
         check.require(self.len() <= GOODS_MAX, column, format_args!("list at most {GOODS_MAX} assets"));
 
-        for Goods { asset, amount, .. } in self.iter() {
-            let is_known = check.context::<AssetNames>().all(|names| names.0(check.data(), asset));
-            check.require(is_known, column, format_args!("{asset:.64?} is no asset"));
+        let data = check.data();
+        let kinds: Vec<_> = check.context::<RewardKind>().copied().collect();
+        let others =
+            self.iter().filter(|it| check.context::<AssetNames>().any(|names| !names.0(data, &it.asset)));
+        for (name, why) in kinds::mistakes(&kinds, data, others, allowed) {
+            check.require(false, column, format_args!("{name:.64?} {why}"));
+        }
 
+        for Goods { asset, amount, .. } in self.iter() {
             let is_in_range = (1..=AMOUNT_MAX).contains(amount);
             check.require(
                 is_in_range,

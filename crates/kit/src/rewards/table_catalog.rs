@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use linkstead::data::{Check, Data, Live, Row, Schema};
 use linkstead::prelude::*;
 
-use super::Reward;
+use super::{Allowed, Reward};
 use crate::common::part::Kit;
 use crate::common::rows::{FromFiles, Window, check_audience, check_id, check_row_count};
 use crate::economy::{AssetKind, Catalog, Price, Product};
@@ -131,11 +131,11 @@ fn check_asset(row: &AssetRow, check: &mut Check<'_>) {
 fn check_offer(row: &OfferRow, check: &mut Check<'_>) {
     check_row_count(check, row, OFFERS_MAX);
     check_id(check, "id", &row.id);
-    check_goods(&row.goods, check);
+    check_goods(&row.goods, check, Allowed::All);
     check_audience(check, row.audience.as_deref());
     Window::new(row.from, row.until).check(check);
 
-    row.price.check(check, "price");
+    row.price.check_assets(check, "price");
     let is_countable = row.price.iter().all(|it| kind(check.data(), &it.asset) != Some(AssetKind::Unique));
     check.require(is_countable, "price", "a price has only countable assets");
 
@@ -149,7 +149,8 @@ fn check_offer(row: &OfferRow, check: &mut Check<'_>) {
 }
 
 fn check_product(row: &ProductRow, check: &mut Check<'_>) {
-    check_goods(&row.goods, check);
+    // A refund could not take energy or a draw back.
+    check_goods(&row.goods, check, Allowed::Assets);
 
     let is_in_range = row.price.is_none_or(|price| (0.0..=LIST_PRICE_MAX).contains(&price));
     check.require(is_in_range, "price", format_args!("use 0 to {LIST_PRICE_MAX}"));
@@ -161,9 +162,9 @@ fn check_product(row: &ProductRow, check: &mut Check<'_>) {
     check.require(has_code, "currency", "use the three letters of ISO 4217, such as USD");
 }
 
-fn check_goods(goods: &Reward, check: &mut Check<'_>) {
+fn check_goods(goods: &Reward, check: &mut Check<'_>, allowed: Allowed) {
     check.require(!goods.is_empty(), "goods", "list at least one asset, such as coins:100");
-    goods.check(check, "goods");
+    goods.check_as(check, "goods", allowed);
 
     let items = goods.iter().filter(|it| kind(check.data(), &it.asset) == Some(AssetKind::Unique));
     let fits = items.map(|it| it.amount).fold(0, u64::saturating_add) <= UNIQUE_ITEMS_MAX;

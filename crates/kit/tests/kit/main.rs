@@ -8,12 +8,15 @@ mod analytics;
 mod bans;
 mod cached_top;
 mod chat;
+mod defaults;
 mod economy;
 mod external;
 mod friends;
 mod guilds;
 mod jobs;
 mod leaderboards;
+#[cfg(all(feature = "quests", feature = "loot", feature = "energy"))]
+mod limits;
 mod mail;
 mod parties;
 mod passwords;

@@ -8,6 +8,14 @@ quests: id=a b, counter=wins, goal=1 => an id has
 quests: id=a, counter=wnis, goal=1 => the game has no counter
 quests: id=a, counter=kit.login, goal=1 => the kit has no counter
 quests: id=a, counter=wins, goal=1, reward=typo:1 => is no asset
+quests: id=a, counter=wins, goal=1, reward=loot/chset:1 => no valid row of the table loot
+quests: id=a, counter=wins, goal=1, reward=energy/stamnia:1 => no valid row of the table energy
+energy: id=a, cap=5, interval=1m & quests: id=a, counter=wins, goal=1, reward=energy/a:1000001 => 1 to 1000000 points
+energy: id=a, cap=5, interval=1m & quests: id=a, counter=wins, goal=1, owns=energy/a:1 => takes only assets
+energy: id=a, cap=5, interval=1m, refill_price=energy/a:1 => takes only assets
+loot: id=a, rolls=1 & loot_entries: table=a, id=x, weight=1, reward=loot/a:1 => use the column nested
+loot: id=a, rolls=20 & loot_entries: table=a, id=x, weight=1 & quests: id=a, counter=wins, goal=1, reward=loot/a:51 => 1 to 50 draws
+loot: id=a, rolls=20 & loot_entries: table=a, id=x, weight=1 & quests: id=a, counter=wins, goal=1, reward=loot/a:50|loot/a:1 => over 1000
 quests: id=a, counter=wins, goal=1, reward=coins:0 => must be 1 to
 quests: id=a, counter=wins, goal=1, reward=coins:-5 => -5
 quests: id=a, counter=wins, goal=1, requires=b & quests: id=b, counter=wins, goal=1, requires=a => a cycle

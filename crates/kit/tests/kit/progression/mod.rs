@@ -71,16 +71,14 @@ struct OfferRow {
     from_ms: Option<u64>,
 }
 
-/// Swords are unique, ghosts do not exist, and all else is countable. An offer's id lacks its row's number.
+/// Swords are unique, ghosts and most names with a slash do not exist, and all else is countable. An offer's id lacks its
+/// row's number.
 struct Wares(Live<Data>);
 
 impl Catalog for Wares {
     fn asset(&self, _: &mut DbTx, name: &str) -> linkstead::Result<Option<AssetKind>> {
-        Ok((name != "ghost").then_some(if name == "sword" {
-            AssetKind::Unique
-        } else {
-            AssetKind::Countable
-        }))
+        Ok((name != "ghost" && (!name.contains('/') || name == "energy/asset"))
+            .then_some(if name == "sword" { AssetKind::Unique } else { AssetKind::Countable }))
     }
 
     fn offers(&self, tx: &mut DbTx, _: &Account) -> linkstead::Result<Vec<Offer>> {
@@ -135,7 +133,7 @@ fn provider(path: &std::path::Path, kit: Kit) -> Builder {
         kit.economy(|setup| setup.data().map(Wares)).without_trades().purchases("any", |_| Ok(AnyReceipt));
     let kit = kit.friends().quests().loot().energy().segments();
     linkstead::provider("game")
-        .with(kit.asset_names(|_, name| name != "typo").counter_names(&["wins", "xp"]))
+        .with(kit.asset_names(|_, name| name != "typo" && !name.contains('/')).counter_names(&["wins", "xp"]))
         .data(path, Schema::new().table::<OfferRow>())
         .live_settings::<Event>("game.event")
         .check_settings(|event: &Event| match event.bonus + event.discount {

@@ -1,5 +1,6 @@
 //! Payments to an inventory of three items and an inbox of two letters.
 
+use linkstead_kit::economy::FixedCatalog;
 use linkstead_kit::mail::{MailError, MailRequests};
 
 use super::*;
@@ -84,5 +85,95 @@ async fn handled_error_leaves_no_claim_and_no_refill() -> Result {
         Ok((it.quests.get(tx, ann, "q")?.unwrap().is_claimed, it.energy.get(tx, ann, "stamina")?.amount))
     });
     assert_eq!(after.await?, (false, 0));
+    Ok(())
+}
+
+const OTHER_KINDS: &str = "energy: id=stamina, cap=5, interval=1h
+    energy: id=asset, cap=5, interval=1h
+    loot: id=pack, rolls=1
+    loot_entries: table=pack, id=both, weight=1, reward=sword:1|energy/stamina:1
+    quests: id=q, counter=wins, goal=0, reward=coins:5|energy/stamina:10|loot/pack:4
+    offers: id=box, goods=loot/pack:1, price=coins:5";
+
+impl Game {
+    async fn stamina(&self) -> Result<u32> {
+        Ok(self.run(|it, tx, ann| it.energy.get(tx, ann, "stamina")).await?.amount)
+    }
+}
+
+/// The energy goes above its cap, and the fourth sword into a letter.
+#[simulated]
+async fn quest_and_offer_give_energy_and_draws() -> Result {
+    let game = Game::start_with("", || Kit::new().check_goods()).await?;
+    game.publish(OTHER_KINDS).await?;
+    let paid = game.run(|it, tx, ann| it.quests.claim(tx, ann, "q")).await?;
+    let names: Vec<_> = paid.goods.iter().map(|it| format!("{}:{}", it.asset, it.amount)).collect();
+    assert_eq!(names.join(" "), "coins:5 energy/stamina:10 sword:1 sword:1 sword:1 energy/stamina:4");
+    assert_eq!((paid.mailed, game.stamina().await?), (vec![Goods::new("sword", 1)], 19));
+
+    let offer = game.ann.request(ShopRequests::OFFERS, empty()).await?.offers.remove(0);
+    assert_eq!(game.ann.request_once(ShopRequests::BUY, Buy::new(&offer)).await?.goods.len(), 2);
+    assert_eq!((game.balance("coins").await?, game.stamina().await?), (0, 20));
+    Ok(())
+}
+
+#[simulated]
+async fn letter_gives_energy_and_draws() -> Result {
+    let game = Game::start_with(OTHER_KINDS, || Kit::new().check_goods()).await?;
+    let send = async |kind: &str| {
+        let attachments = json!([{ "kind": "energy/stamina", "amount": 2 }, { "kind": kind, "amount": 1 }]);
+        let letter = json!({ "subject": "Sorry", "attachments": attachments });
+        game.call("support.mail.send", json!({ "to_accounts": ["ann"], "letter": letter })).await
+    };
+    assert!(send("loot/pcak").await.unwrap_err().to_string().contains("loot/pcak"));
+    send("loot/pack").await?;
+
+    let letter = game.ann.request(MailRequests::INBOX, empty()).await?.letters.remove(0);
+    let claimed = game.ann.request(MailRequests::CLAIM, LetterId::default().with_id(letter.id)).await?;
+    let kinds: Vec<_> = claimed.attachments.iter().map(|it| it.kind.as_str()).collect();
+    assert_eq!(kinds, ["energy/stamina", "loot/pack", "sword", "energy/stamina"]);
+    assert_eq!((game.balance("sword").await?, game.stamina().await?), (1, 8));
+    Ok(())
+}
+
+#[simulated]
+async fn failed_draw_undoes_the_rest_of_its_reward() -> Result {
+    let game = Game::start(OTHER_KINDS).await?;
+    let reward = Reward::default().with("coins", 1).with("energy/stamina", 1).with("loot/pack", 101);
+    let paid = game.run(|it, tx, ann| match it.rewards.pay(tx, "test", ann, &reward) {
+        Err(error) if error.is(LootError::InvalidCount) => Ok(None),
+        paid => paid.map(Some),
+    });
+    assert_eq!((paid.await?, game.balance("coins").await?, game.stamina().await?), (None, 0, 5));
+    Ok(())
+}
+
+#[simulated]
+async fn asset_keeps_a_name_that_looks_like_energy() -> Result {
+    let game = Game::start(OTHER_KINDS).await?;
+    game.give("energy/asset", 2).await?;
+    assert_eq!(game.balance("energy/asset").await?, 2);
+    Ok(())
+}
+
+/// Without `asset_names`, no check refuses a game's first version.
+#[simulated]
+async fn drop_cannot_draw_its_own_table() -> Result {
+    let dir = tempfile::tempdir()?;
+    let rows = "loot: id=a, rolls=1, price=coins:1\nloot_entries: table=a, id=x, weight=1, reward=loot/a:1";
+    files(rows).iter().take(3).try_for_each(|(name, text)| std::fs::write(dir.path().join(name), text))?;
+    let path = dir.path().to_owned();
+    let kit = || Kit::new().economy(|_| Ok(FixedCatalog::default().countable("coins"))).quests().loot();
+    let cluster =
+        Cluster::start(move || linkstead::provider("game").with(kit()).data(&path, Schema::new())).await?;
+
+    let ann = cluster.player("ann").await?;
+    let coins = json!({ "holder": "player:ann", "asset": "coins", "amount": 1 });
+    cluster.call_function("economy.grant", coins)?.await?;
+    let odds = ann.request(LootRequests::ODDS, LootTableId::default().with_table("a")).await?;
+    refused(
+        ann.request_once(LootRequests::BUY, BuyDraws::new("a", &odds, 1)).await,
+        LedgerError::UnknownAsset,
+    );
     Ok(())
 }
