@@ -1,8 +1,9 @@
 //! The events that wait for their destination. An event is appended to one of its provider's buffers, which are records
 //! that a group commit writes once for many transactions; an outbox would insert and delete a row for each. A full
-//! buffer becomes an immutable page, and a job delivers the pages. The job and its timer outlive their provider.
+//! buffer becomes a page, and a job delivers the pages. The job and its timer outlive their provider.
 
 use std::fmt::Write;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,6 +56,9 @@ struct Buffer {
 struct Page {
     #[prost(bytes = "vec", tag = "1")]
     events: Vec<u8>,
+    /// The first events that need no further attempt. They stay, because an event's ID has its position.
+    #[prost(uint64, tag = "2")]
+    done: u64,
 }
 
 /// Exists, together with one timer, while a server ID has events.
@@ -162,7 +166,7 @@ impl Store {
     fn add_page(&self, tx: &mut DbTx, server: u32, events: Vec<u8>) -> Result<u64> {
         let bytes = events.len() as u64;
         let key = (server, self.page_numbers.next(tx)?);
-        self.pages.put_new(tx, &key, Page { events })?;
+        self.pages.put_new(tx, &key, Page { events, done: 0 })?;
 
         let pending = self.pending.get_or_default(tx, &server)?;
         pending.page_bytes += bytes;
@@ -191,33 +195,53 @@ impl Store {
         let server = *step.state();
         let pages = self.pages.scan((server, 0)..=(server, u64::MAX), BATCH_PAGES_MAX).await?;
         let mut text = String::new();
-        let mut keys = Vec::new();
-        let mut events = 0;
-        for ((_, number), page) in &pages {
-            events += page.write_lines(*number, &mut text)?;
-            keys.push((server, *number));
+        let mut batch = Vec::new();
+        for (key, page) in &pages {
+            batch.push((*key, page.write_lines(key.1, &mut text)?));
             if text.len() >= BATCH_TEXT_BYTES {
                 break;
             }
         }
-        let is_last = keys.len() < BATCH_PAGES_MAX && text.len() < BATCH_TEXT_BYTES;
+        let is_last = batch.len() < BATCH_PAGES_MAX && text.len() < BATCH_TEXT_BYTES;
 
-        if let Some((_, first_page)) = keys.first() {
-            let too_large = self.destination.send(*first_page, text).await.map_err(|why| {
-                metrics::counter!("linkstead_kit_analytics_failures_total").increment(1);
-                Error::framework(&code::UNAVAILABLE, format!("failed to deliver analytics events to {why}"))
-            })?;
-            metrics::counter!("linkstead_kit_analytics_delivered_total")
-                .increment((events - too_large) as u64);
-            metrics::counter!("linkstead_kit_analytics_dropped_total", "cause" => "too_large")
-                .increment(too_large as u64);
+        let mut done = 0;
+        let sent = match pages.first() {
+            Some(((_, first_page), _)) => self.destination.send(*first_page, text, &mut done).await,
+            None => Ok(()),
+        };
+        let progress = if is_last && sent.is_ok() { Progress::done() } else { Progress::more(done) };
+        let commit = step.commit(|tx, _| self.remove_events(tx, server, &batch, done).map(|()| progress));
+        let Err(why) = sent else { return commit.await };
+
+        // A commit resets the job's backoff, so an attempt without progress has none.
+        if done > 0 {
+            drop(commit.await?);
         }
+        metrics::counter!("linkstead_kit_analytics_failures_total").increment(1);
+        Err(Error::framework(&code::UNAVAILABLE, format!("failed to deliver analytics events to {why}")))
+    }
 
-        let commit = step.commit(|tx, _| {
-            self.remove_pages(tx, server, &keys)?;
-            Ok(if is_last { Progress::done() } else { Progress::more(events) })
-        });
-        commit.await
+    /// Removes the first `done` events of a batch, which has the key of each page and the positions of its events.
+    fn remove_events(
+        &self,
+        tx: &mut DbTx,
+        server: u32,
+        batch: &[((u32, u64), Range<u64>)],
+        done: usize,
+    ) -> Result<()> {
+        let mut rest = done as u64;
+        let mut keys = Vec::new();
+        for (key, events) in batch {
+            if events.start + rest < events.end {
+                if let Some(page) = self.pages.get_mut(tx, key)? {
+                    page.done = events.start + rest;
+                }
+                break;
+            }
+            rest -= events.end - events.start;
+            keys.push(*key);
+        }
+        self.remove_pages(tx, server, &keys)
     }
 
     fn remove_pages(&self, tx: &mut DbTx, server: u32, keys: &[(u32, u64)]) -> Result<()> {
@@ -237,17 +261,22 @@ impl Store {
 }
 
 impl Page {
-    /// Returns the number of lines. An ID includes the time, because a restored backup uses page numbers again.
-    fn write_lines(&self, number: u64, text: &mut String) -> std::io::Result<usize> {
+    /// Returns the positions of the added events. An ID includes the time, because a restored backup uses page numbers again.
+    fn write_lines(&self, number: u64, text: &mut String) -> std::io::Result<Range<u64>> {
         let mut rest = self.events.as_slice();
         let mut index = 0;
         while !rest.is_empty() {
             let Event { player, at_ms, name, properties } = Event::decode_length_delimited(&mut rest)?;
-            write!(text, r#"{{"id":"{at_ms}-{number}-{index}","at_ms":{at_ms},"player":"{player:016x}","#)
+            if index >= self.done {
+                write!(
+                    text,
+                    r#"{{"id":"{at_ms}-{number}-{index}","at_ms":{at_ms},"player":"{player:016x}","#
+                )
                 .and_then(|()| writeln!(text, r#""name":"{name}","properties":{properties}}}"#))
                 .map_err(std::io::Error::other)?;
+            }
             index += 1;
         }
-        Ok(index)
+        Ok(self.done..index)
     }
 }

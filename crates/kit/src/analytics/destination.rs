@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use linkstead::Result;
@@ -12,9 +14,14 @@ use linkstead::crates::node::fetch::{Url, UrlError};
 use linkstead::crates::node::task::spawn_blocking;
 use linkstead::routes::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use linkstead::routes::http::{HeaderValue, Request, StatusCode, Uri};
+use tokio::time::{Instant, sleep};
 
 use crate::common::error::misconfigured;
+use crate::common::responses::{Pause, describe};
+use crate::common::throttle::LogLimit;
 use crate::settings::AnalyticsSettings;
+
+const KEY_BYTES_MIN: usize = 8;
 
 pub(super) enum Destination {
     Directory { path: PathBuf, server: u32 },
@@ -26,6 +33,10 @@ pub(super) struct Endpoint {
     /// The request without its body.
     head: Request<()>,
     timeout: Duration,
+    /// The lines of one request. It outlasts a failure, or a limit on the rate could end each attempt before a request fits.
+    lines_max: AtomicUsize,
+    pause: Pause,
+    log: LogLimit,
 }
 
 impl Destination {
@@ -41,21 +52,24 @@ impl Destination {
         Ok(Some(Self::Directory { path, server }))
     }
 
-    /// Returns the number of events that were too large, once the destination has the others. An error names the
-    /// destination and the cause.
-    pub async fn send(&self, first_page: u64, text: String) -> Result<usize, String> {
+    /// Counts in `done` the first lines that need no further attempt, also if it fails. An error names the destination
+    /// and the cause.
+    pub async fn send(&self, first_page: u64, text: String, done: &mut usize) -> Result<(), String> {
         match self {
             Self::Endpoint(endpoint) => {
-                endpoint.post(text).await.map_err(|why| format!("{}: {why}", endpoint.url))
+                endpoint.post(&text, done).await.map_err(|why| format!("{}: {why}", endpoint.url))
             }
             Self::Directory { path, server } => {
+                let lines = text.lines().count();
                 let directory = path.clone();
                 let prefix = format!("{first_page:012}-{server}");
                 let written = spawn_blocking(move || write_file(&directory, &prefix, &text)).await;
-                written
-                    .unwrap_or_else(|error| Err(error.into()))
-                    .map(|()| 0)
-                    .map_err(|why| format!("{}: {why}", path.display()))
+                let written = written.unwrap_or_else(|error| Err(error.into()));
+                written.map_err(|why| format!("{}: {why}", path.display()))?;
+
+                count_delivered(lines);
+                *done = lines;
+                Ok(())
             }
         }
     }
@@ -84,29 +98,97 @@ impl Endpoint {
             url,
             head: head.body(()).map_err(|error| invalid("url", error))?,
             timeout: settings.timeout.0,
+            lines_max: AtomicUsize::new(usize::MAX),
+            pause: Pause::default(),
+            log: LogLimit::default(),
         })
     }
 
-    /// Halves a batch that is too large for the endpoint, since its retries would hold back all later events.
-    async fn post(&self, text: String) -> Result<usize, String> {
+    /// Halves a request that the endpoint cannot take, since its retries would hold back all later events.
+    async fn post(&self, text: &str, done: &mut usize) -> Result<(), String> {
         let lines: Vec<_> = text.split_inclusive('\n').collect();
-        let mut unsent = vec![&lines[..]];
-        let mut too_large = 0;
-        while let Some(part) = unsent.pop() {
-            let (status, _) =
-                self.url.send(&Tcp, self.head.clone().map(|()| part.concat()), self.timeout).await?;
-            match status {
-                StatusCode::PAYLOAD_TOO_LARGE if part.len() > 1 => {
-                    let (first, second) = part.split_at(part.len() / 2);
-                    unsent.extend([second, first]);
-                }
-                StatusCode::PAYLOAD_TOO_LARGE => too_large += 1,
-                _ if status.is_success() => {}
-                _ => return Err(format!("HTTP {status}")),
+        let mut accepted = None;
+        while let Some(part) = lines[*done..].chunks(self.lines_max.load(Relaxed)).next() {
+            let halve = || self.lines_max.store(part.len().div_ceil(2), Relaxed);
+            // A body that is too large can also cause a timeout or a closed connection.
+            let (status, why) = self.request(part).await.inspect_err(|_| halve())?;
+            let is_invalid = matches!(status, StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY);
+
+            if status.is_success() {
+                self.lines_max.fetch_max(part.len() + part.len() / 4 + 1, Relaxed);
+                accepted = Some(part[0]);
+                count_delivered(part.len());
+            } else if !is_invalid && status != StatusCode::PAYLOAD_TOO_LARGE {
+                return Err(why);
+            } else if part.len() > 1 {
+                halve();
+                continue;
+            } else if is_invalid {
+                let Some(other) = self.probe(&lines, part[0], accepted).await else { return Err(why) };
+                accepted = Some(other);
+                self.report_drop("refused", &why);
+            } else {
+                self.report_drop("too_large", &why);
+            }
+            *done += part.len();
+        }
+        Ok(())
+    }
+
+    /// Returns the status, and its description.
+    async fn request(&self, lines: &[&str]) -> Result<(StatusCode, String), String> {
+        let paused = self.pause.remaining();
+        if !paused.is_zero() {
+            sleep(paused).await;
+        }
+
+        // After a 413, the endpoint may close the connection before its body is complete.
+        let has_reason = |it: &StatusCode| !it.is_success() && *it != StatusCode::PAYLOAD_TOO_LARGE;
+        let request = self.head.clone().map(|()| lines.concat());
+        let response = self.url.request(&Tcp, request, self.timeout, has_reason).await?;
+        self.pause.follow(&response);
+        Ok((response.status(), describe(&response, &self.secrets())))
+    }
+
+    /// Returns the credential without its scheme, and the values in the query that are long enough to be keys.
+    fn secrets(&self) -> Vec<&str> {
+        let authorization = self.head.headers().get(AUTHORIZATION).and_then(|it| it.to_str().ok());
+        let query = self.head.uri().query().unwrap_or_default();
+        let values = query.split('&').map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
+        let credential = authorization.and_then(|it| it.rsplit(' ').next());
+        values.filter(|it| it.len() >= KEY_BYTES_MIN).chain(credential).collect()
+    }
+
+    /// Returns another line that the endpoint accepts now. Without one, the endpoint may be at fault and not the event.
+    async fn probe<'a>(
+        &self,
+        lines: &[&'a str],
+        refused: &str,
+        accepted: Option<&'a str>,
+    ) -> Option<&'a str> {
+        let random = lines[linkstead::random_number() as usize % lines.len()];
+        for line in accepted.into_iter().chain([lines[lines.len() - 1], random]) {
+            if line != refused && self.request(&[line]).await.is_ok_and(|(status, _)| status.is_success()) {
+                return Some(line);
             }
         }
-        Ok(too_large)
+        None
     }
+
+    fn report_drop(&self, cause: &'static str, why: &str) {
+        metrics::counter!("linkstead_kit_analytics_dropped_total", "cause" => cause).increment(1);
+        if let Some(dropped) = self.log.count(Instant::now()) {
+            tracing::warn!(
+                dropped,
+                "failed to deliver an analytics event to {}: {why}; dropping it",
+                self.url
+            );
+        }
+    }
+}
+
+fn count_delivered(events: usize) {
+    metrics::counter!("linkstead_kit_analytics_delivered_total").increment(events as u64);
 }
 
 /// A reader sees a whole file or none. The name has a hash, so that a repeated batch replaces only the same lines.

@@ -276,10 +276,14 @@ impl SessionHooks for Activity {
     }
 
     fn disconnect(&self, tx: &mut DbTx, session: &SessionInfo) -> Result<()> {
+        // Its connection may have ended days ago, before a downtime.
+        if session.is_orphaned {
+            return Ok(());
+        }
         self.0.count_active(tx, &session.account).map(drop)
     }
 
-    fn logout(&self, tx: &mut DbTx, session: &SessionInfo, reason: LogoutReason) -> Result<()> {
-        if reason == LogoutReason::Expired { Ok(()) } else { self.disconnect(tx, session) }
+    fn logout(&self, tx: &mut DbTx, session: &SessionInfo, _: LogoutReason) -> Result<()> {
+        if session.link.is_none() { Ok(()) } else { self.disconnect(tx, session) }
     }
 }

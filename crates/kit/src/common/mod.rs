@@ -6,6 +6,7 @@ pub(crate) mod invitations;
 pub(crate) mod names;
 pub(crate) mod paging;
 pub(crate) mod part;
+pub(crate) mod responses;
 #[cfg(any(feature = "rewards", feature = "counters"))]
 pub(crate) mod rows;
 pub(crate) mod services;

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use super::endpoint::encode;
 use super::{Endpoint, invalid_setting, required, wrong_credential};
+use crate::common::responses::describe;
 use crate::common::throttle::LogLimit;
 
 const CODE_BYTES_MAX: usize = 512;
@@ -95,18 +96,24 @@ impl AppleRevocation {
         let request =
             Request::builder().method(Method::POST).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
 
-        match self.endpoint.send(request, path, form).await.map_err(|why| self.endpoint.unavailable(why))? {
-            (status, body) if status.is_success() => Ok(body),
-            (StatusCode::BAD_REQUEST, _) => {
-                let why =
-                    "the authorization code is used or expired, or the team ID, key or redirect URI is wrong";
-                if let Some(refused) = self.log.count(Instant::now()) {
-                    tracing::warn!(refused, path, "failed to revoke an authorization at Apple: {why}");
-                }
-                Err(wrong_credential(why))
-            }
-            (status, _) => Err(self.endpoint.unavailable(format_args!("HTTP {status}"))),
+        let response = self.endpoint.request(request, path, form).await;
+        let response = response.map_err(|why| self.endpoint.unavailable(why))?;
+        if response.status().is_success() {
+            return Ok(response.into_body());
         }
+
+        let secrets: Vec<_> =
+            [&*secret].into_iter().chain(parameters.iter().map(|(_, value)| *value)).collect();
+        let reason = describe(&response, &secrets);
+        if response.status() != StatusCode::BAD_REQUEST {
+            return Err(self.endpoint.unavailable(reason));
+        }
+
+        let why = "the authorization code is used or expired, or the team ID, key or redirect URI is wrong";
+        if let Some(refused) = self.log.count(Instant::now()) {
+            tracing::warn!(refused, path, reason, "failed to revoke an authorization at Apple: {why}");
+        }
+        Err(wrong_credential(why))
     }
 
     fn client_secret(&self, client_id: &str) -> jsonwebtoken::errors::Result<String> {

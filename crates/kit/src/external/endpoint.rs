@@ -7,7 +7,7 @@ use std::time::Duration;
 use linkstead::crates::net::Tcp;
 use linkstead::crates::node::fetch::Url;
 use linkstead::routes::http::header::CONTENT_LENGTH;
-use linkstead::routes::http::{Request, StatusCode, request};
+use linkstead::routes::http::{Response, request};
 use linkstead::{Error, Result};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -15,6 +15,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::invalid_setting;
 use crate::accounts::AccountError;
+use crate::common::responses::Pause;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// Requests in flight. Further ones fail at once, so that an outage leaves room for the other login methods.
@@ -27,6 +28,7 @@ pub struct Endpoint {
     url: Url,
     timeout: Duration,
     requests: Semaphore,
+    pub(crate) pause: Pause,
 }
 
 impl fmt::Debug for Endpoint {
@@ -65,7 +67,7 @@ impl Endpoint {
         if url.is_exposed() || ca_file.is_some() && !url.is_https() {
             return Err(invalid_setting(format_args!("{url} is not encrypted; use https")));
         }
-        Ok(Self { url, timeout: TIMEOUT, requests: Semaphore::new(REQUESTS_MAX) })
+        Ok(Self { url, timeout: TIMEOUT, requests: Semaphore::new(REQUESTS_MAX), pause: Pause::default() })
     }
 
     pub(super) async fn get_json(&self, parameters: &[(&str, &str)]) -> Result<Value> {
@@ -78,44 +80,33 @@ impl Endpoint {
         self.url.get(&Tcp, &encode(parameters), self.timeout).await.map_err(|why| self.unavailable(why))
     }
 
-    /// Sends a request to the URL's path followed by `suffix`. Returns the status, and the body of a success.
-    pub(crate) async fn send(
-        &self,
-        request: request::Builder,
-        suffix: &str,
-        body: String,
-    ) -> Result<(StatusCode, Vec<u8>), String> {
-        let _permit = self.permit()?;
-        self.url.send(&Tcp, self.complete(request, suffix, body)?, self.timeout).await
-    }
-
-    /// Like [`send`](Self::send), and also returns the headers and the body of a failure.
+    /// Sends a request to the URL's path followed by `suffix`. It fails at once while the service's `Retry-After` lasts.
     pub(crate) async fn request(
         &self,
         request: request::Builder,
         suffix: &str,
         body: String,
-    ) -> Result<linkstead::routes::http::Response<Vec<u8>>, String> {
-        let _permit = self.permit()?;
-        self.url.request(&Tcp, self.complete(request, suffix, body)?, self.timeout, |_| true).await
-    }
+    ) -> Result<Response<Vec<u8>>, String> {
+        let paused = self.pause.remaining();
+        if !paused.is_zero() {
+            return Err(format!("{} has asked for a pause, which ends in {paused:.0?}", self.url));
+        }
 
-    fn complete(
-        &self,
-        request: request::Builder,
-        suffix: &str,
-        body: String,
-    ) -> Result<Request<String>, String> {
+        let _permit = self.permit()?;
         let path = format!("{}{suffix}", self.url.path().trim_end_matches('/'));
         // Google refuses an empty POST without a length.
-        request.uri(path).header(CONTENT_LENGTH, body.len()).body(body).map_err(|error| error.to_string())
+        let request = request.uri(path).header(CONTENT_LENGTH, body.len()).body(body);
+        let request = request.map_err(|error| error.to_string())?;
+        let response = self.url.request(&Tcp, request, self.timeout, |_| true).await?;
+        self.pause.follow(&response);
+        Ok(response)
     }
 
     fn permit(&self) -> Result<SemaphorePermit<'_>, String> {
         self.requests.try_acquire().map_err(|_| format!("{REQUESTS_MAX} requests are in flight"))
     }
 
-    /// Logs a failure of the service. `why` must not quote the response, which may hold secrets.
+    /// Logs a failure of the service. A response may hold secrets, so `why` quotes it only through `describe`.
     pub(super) fn unavailable(&self, why: impl Display) -> Error {
         tracing::warn!(url = %self.url, "failed to query an identity provider: {why}; refusing the logins that need it");
         Error::detailed(&AccountError::VerifierUnavailable, format_args!("{}: {why}", self.url))

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::Endpoint;
 use crate::common::error::misconfigured;
+use crate::common::responses::describe;
 
 const GRANT_TYPE: &str = "urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer";
 const ASSERTION_SECONDS: u64 = 600;
@@ -60,16 +61,19 @@ impl AccessTokens {
             Request::builder().method(Method::POST).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         let assertion = self.account.assertion(self.scope).map_err(|error| error.to_string())?;
         let form = format!("grant_type={GRANT_TYPE}&assertion={assertion}");
-        let (status, body) = self.endpoint.send(request, "", form).await?;
+        let response = self.endpoint.request(request, "", form).await?;
 
-        let refused = |_| format!("HTTP {status} without an access token; check the key and the clock");
-        let grant: Grant = serde_json::from_slice(&body).map_err(refused)?;
+        let refused = |_| {
+            let why = describe(&response, &[&assertion]);
+            format!("{why} without an access token; check the key and the clock")
+        };
+        let grant: Grant = serde_json::from_slice(response.body()).map_err(refused)?;
         let until = Instant::now() + Duration::from_secs(grant.expires_in.into()) / 2;
         *self.token.lock() = Some((grant.access_token.clone(), until));
         Ok(grant.access_token)
     }
 
-    /// Drops a token that an API has refused.
+    /// Drops a token after the status 401. A new one would not help against a 403 or a 404.
     pub fn forget(&self) {
         *self.token.lock() = None;
     }

@@ -130,4 +130,16 @@ pub struct Notification {
     /// Up to 512 bytes for the game's client, such as the match to open.
     #[prost(string, tag = "3")]
     pub data: String,
+    /// `default`, or the name of a sound file in the app, in up to 64 bytes. Without one, iOS is silent.
+    #[prost(string, tag = "4")]
+    pub sound: String,
+    /// The URL that a click opens, in up to 512 bytes. A browser needs `https`, and an app opens it itself.
+    #[prost(string, tag = "5")]
+    pub link: String,
+    /// The ID of an Android notification channel, in up to 64 bytes.
+    #[prost(string, tag = "6")]
+    pub channel: String,
+    /// The number on the app's icon. On iOS, 0 removes it and `None` keeps it.
+    #[prost(uint32, optional, tag = "7")]
+    pub badge_count: Option<u32>,
 }

@@ -210,8 +210,11 @@ impl ProfileSessions {
         // The status is as durable as the session, so that `sync_logins` decides whether a login waits.
         tx.grouped(|tx| {
             if let Some(record) = self.0.table.get_mut(tx, &session.account)?.filter(|it| is_active(it)) {
+                // The connection of a protected or orphaned session has ended earlier, possibly before a downtime.
+                if is_connected || record.is_online && !session.is_orphaned {
+                    record.seen_ms = now;
+                }
                 record.is_online = is_connected || has_other;
-                record.seen_ms = now;
             }
             Ok(())
         })

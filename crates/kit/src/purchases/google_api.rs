@@ -8,6 +8,7 @@ use linkstead::routes::http::{Method, Request, StatusCode};
 use serde::de::DeserializeOwned;
 
 use super::{PurchaseError, invalid};
+use crate::common::responses::describe;
 use crate::external::Endpoint;
 use crate::external::service_account::AccessTokens;
 
@@ -30,23 +31,27 @@ impl Api {
     }
 
     pub async fn send(&self, method: Method, path: &str) -> Result<Vec<u8>> {
-        let request = Request::builder()
-            .method(method)
-            .header(AUTHORIZATION, format!("Bearer {}", self.tokens.get().await.map_err(unavailable)?));
-        let (status, body) = self.endpoint.send(request, path, String::new()).await.map_err(unavailable)?;
-        match status {
-            _ if status.is_success() => Ok(body),
+        let token = self.tokens.get().await.map_err(unavailable)?;
+        let request = Request::builder().method(method).header(AUTHORIZATION, format!("Bearer {token}"));
+        let response = self.endpoint.request(request, path, String::new()).await.map_err(unavailable)?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response.into_body());
+        }
+
+        if status == StatusCode::UNAUTHORIZED {
+            self.tokens.forget();
+        }
+        let why = describe(&response, &[&token]);
+        Err(match status {
             StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND | StatusCode::GONE => {
-                Err(invalid(format_args!("Google Play returned HTTP {status}")))
+                invalid(format_args!("Google Play returned {why}"))
             }
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                self.tokens.forget();
-                Err(unavailable(format_args!(
-                    "HTTP {status}; check the service account's permissions and quota"
-                )))
+                unavailable(format_args!("{why}; check the service account's permissions and quota"))
             }
-            _ => Err(unavailable(format_args!("HTTP {status}"))),
-        }
+            _ => unavailable(why),
+        })
     }
 }
 

@@ -36,6 +36,7 @@ struct Attempt {
 struct Dispatcher {
     store: Store,
     sender: Arc<dyn DynSender>,
+    links: Links,
     log: LogLimit,
 }
 
@@ -44,7 +45,7 @@ type Outcome = (Delivery, Result<(), SendError>);
 /// Returns the timer of pending notifications, whose message is the account.
 pub(super) fn open_timer(setup: &Setup, store: Store) -> Result<Timer<String>> {
     let sender = setup.settings::<MakeSender>()?(setup)?;
-    let dispatcher = Arc::new(Dispatcher { store, sender, log: LogLimit::default() });
+    let dispatcher = Arc::new(Dispatcher { store, sender, links: setup.links(), log: LogLimit::default() });
 
     let mut outboxes = Vec::new();
     for number in 0..OUTBOXES {
@@ -130,8 +131,22 @@ impl Dispatcher {
         let db = &self.store.common.db;
         let player = account(&attempt.account)?;
 
+        let read = |tx: &mut DbTx| -> Result<_> {
+            Ok((self.deliveries(tx, &player, attempt.id)?, self.store.connections(tx, &player)?))
+        };
+        let (mut deliveries, connections) = db.transact(read).await?;
+
+        // Only a gateway can confirm a connection. If it is unreachable, the next attempt checks again.
+        let checked = self.links.check(&connections).await;
+        if !deliveries.is_empty() && checked.gone.len() + checked.unknown.len() < connections.len() {
+            counter("online").increment(1);
+            deliveries.clear();
+        } else if !checked.unknown.is_empty() {
+            return db.transact(|tx| self.postpone(tx, &player, attempt.id)).await;
+        }
+
         let mut outcomes = Vec::new();
-        for delivery in db.transact(|tx| self.deliveries(tx, &player, attempt.id)).await? {
+        for delivery in deliveries {
             let sent = timeout(SEND_TIMEOUT, self.sender.send(&delivery)).await;
             let sent = sent.unwrap_or_else(|_| Err(SendError::unavailable("the sender has timed out")));
             self.report(&sent);
@@ -157,6 +172,13 @@ impl Dispatcher {
             life: self.remaining_life(tx, &pending),
         });
         Ok(deliveries.collect())
+    }
+
+    fn postpone(&self, tx: &mut DbTx, player: &Account, id: TimerId) -> Result<()> {
+        if let Some(pending) = self.store.pending_mut(tx, player, id)? {
+            pending.is_queued = false;
+        }
+        Ok(())
     }
 
     fn report(&self, sent: &Result<(), SendError>) {

@@ -4,18 +4,21 @@ use std::time::Duration;
 
 use linkstead::Result;
 use linkstead::crates::node::clock::unix_seconds;
-use linkstead::routes::http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
+use linkstead::routes::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use linkstead::routes::http::{Method, Request, Response, StatusCode};
 use serde_json::{Value, json};
 
 use super::store::hash;
-use super::{Delivery, SendError, Sender};
+use super::{Delivery, Notification, SendError, Sender};
 use crate::common::error::{ensure, misconfigured};
+use crate::common::responses::describe;
 use crate::external::Endpoint;
 use crate::external::service_account::AccessTokens;
 
 const SCOPE: &str = "https://www.googleapis.com/auth/firebase.messaging";
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// FCM asks for at least a minute after an exceeded quota, which the whole project shares.
+const QUOTA_PAUSE: Duration = Duration::from_secs(60);
 
 /// Sends through Firebase Cloud Messaging, which reaches Android, iOS and browsers.
 ///
@@ -58,36 +61,41 @@ impl Fcm {
     }
 
     /// Only the body shows that a token is dead: a wrong project or URL also gets the status 404.
-    fn failure(&self, response: &Response<Vec<u8>>) -> SendError {
+    fn failure(&self, response: &Response<Vec<u8>>, secrets: &[&str]) -> SendError {
         let status = response.status();
         let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
         let error = &body["error"];
         let code = items(&error["details"]).find_map(|it| it["errorCode"].as_str()).unwrap_or_default();
+        let why = format!("FCM returned {}", describe(response, secrets));
 
         match (code, status) {
             ("UNREGISTERED", _) => SendError::InvalidToken,
             (_, StatusCode::BAD_REQUEST) if concerns_token(error) => SendError::InvalidToken,
-            (_, StatusCode::BAD_REQUEST) => SendError::Refused(format!("FCM returned HTTP {status}")),
+            (_, StatusCode::BAD_REQUEST) => SendError::Refused(why),
             // The token stays, because a server with the wrong project would otherwise remove all tokens.
             ("SENDER_ID_MISMATCH", _) => {
-                SendError::Refused("the token is from another Firebase project".into())
+                SendError::Refused(format!("{why}; the token is from another Firebase project"))
             }
             ("THIRD_PARTY_AUTH_ERROR", _) => {
-                SendError::Refused("the Firebase project has no valid APNs or web push key".into())
+                SendError::Refused(format!("{why}; the Firebase project has no valid APNs or web push key"))
             }
-            (_, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND) => {
+            (_, StatusCode::UNAUTHORIZED) => {
                 self.tokens.forget();
-                SendError::unavailable(format!(
-                    "FCM returned HTTP {status}; check the project ID and the service account's permissions"
-                ))
+                self.unavailable(why)
             }
-            _ => {
-                let seconds =
-                    response.headers().get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok());
-                let retry_after = Duration::from_secs(seconds.unwrap_or(0));
-                SendError::Unavailable { why: format!("FCM returned HTTP {status}"), retry_after }
+            (_, StatusCode::FORBIDDEN | StatusCode::NOT_FOUND) => {
+                self.unavailable(format!("{why}; check the project ID and the service account's permissions"))
             }
+            (_, StatusCode::TOO_MANY_REQUESTS) => {
+                self.endpoint.pause.extend(QUOTA_PAUSE);
+                self.unavailable(why)
+            }
+            _ => self.unavailable(why),
         }
+    }
+
+    fn unavailable(&self, why: String) -> SendError {
+        SendError::Unavailable { why, retry_after: self.endpoint.pause.remaining() }
     }
 }
 
@@ -100,24 +108,50 @@ impl Sender for Fcm {
             .header(CONTENT_TYPE, "application/json");
 
         let response = self.endpoint.request(request, &self.path, message(delivery).to_string()).await;
-        let response = response.map_err(SendError::unavailable)?;
-        if response.status().is_success() { Ok(()) } else { Err(self.failure(&response)) }
+        let response = response.map_err(|why| self.unavailable(why))?;
+        if response.status().is_success() {
+            return Ok(());
+        }
+        Err(self.failure(&response, &[&token, &delivery.token]))
     }
 }
 
 fn message(Delivery { token, key, notification, life, .. }: &Delivery) -> Value {
+    let Notification { title, body, data, sound, link, channel, badge_count } = notification;
     let seconds = life.as_secs();
     // A collapse ID has at most 64 bytes.
     let apns =
         json!({ "apns-collapse-id": hash(key), "apns-expiration": (unix_seconds() + seconds).to_string() });
-    json!({ "message": {
+    let mut message = json!({
         "token": token,
-        "notification": { "title": notification.title, "body": notification.body },
-        "data": { "key": key, "data": notification.data },
+        "notification": { "title": title, "body": body },
+        "data": { "key": key, "data": data },
         "android": { "ttl": format!("{seconds}s"), "notification": { "tag": key } },
         "apns": { "headers": apns },
         "webpush": { "headers": { "TTL": seconds.to_string() }, "notification": { "tag": key } },
-    } })
+    });
+
+    if !sound.is_empty() {
+        message["android"]["notification"]["sound"] = json!(sound);
+        message["apns"]["payload"]["aps"]["sound"] = json!(sound);
+    }
+    if !channel.is_empty() {
+        message["android"]["notification"]["channel_id"] = json!(channel);
+    }
+    if let Some(badge) = badge_count {
+        // FCM's field is signed.
+        let badge = i32::try_from(*badge).unwrap_or(i32::MAX);
+        message["android"]["notification"]["notification_count"] = json!(badge);
+        message["apns"]["payload"]["aps"]["badge"] = json!(badge);
+    }
+    if !link.is_empty() {
+        message["data"]["link"] = json!(link);
+    }
+    // FCM requires HTTPS in this field.
+    if link.starts_with("https://") {
+        message["webpush"]["fcm_options"]["link"] = json!(link);
+    }
+    json!({ "message": message })
 }
 
 /// `INVALID_ARGUMENT` also reports a fault in the message. The field is not always named.

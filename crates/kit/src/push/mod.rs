@@ -28,10 +28,13 @@ use crate::messages::{PushDevice, PushDevices, PushRegistration};
 const DEVICE_NAME_MAX: usize = 64;
 const TOKEN_BYTES_MAX: usize = 4_096;
 const KEY_BYTES_MAX: usize = 80;
-/// With the next two, it keeps a message below the 4,096 bytes of FCM and APNs.
+/// With the next three, it keeps a message below the 4,096 bytes of FCM and APNs.
 const TITLE_BYTES_MAX: usize = 256;
 const BODY_BYTES_MAX: usize = 1_024;
+/// Of the data, and of the link.
 const DATA_BYTES_MAX: usize = 512;
+/// Of the sound, and of the channel.
+const NAME_BYTES_MAX: usize = 64;
 /// The recipients of a letter that share a transaction.
 const RECIPIENTS_PER_BATCH: usize = 32;
 
@@ -63,18 +66,45 @@ impl Notification {
         Self { data: data.into(), ..self }
     }
 
+    /// Sets the sound: `default`, or the name of a file in the app.
+    #[must_use]
+    pub fn sound(self, sound: impl Into<String>) -> Self {
+        Self { sound: sound.into(), ..self }
+    }
+
+    /// Sets the URL that a click opens.
+    #[must_use]
+    pub fn link(self, link: impl Into<String>) -> Self {
+        Self { link: link.into(), ..self }
+    }
+
+    /// Sets the Android notification channel.
+    #[must_use]
+    pub fn channel(self, channel: impl Into<String>) -> Self {
+        Self { channel: channel.into(), ..self }
+    }
+
+    /// Sets the number on the app's icon.
+    #[must_use]
+    pub fn badge(self, count: u32) -> Self {
+        Self { badge_count: Some(count), ..self }
+    }
+
     /// Long texts are cut and not refused, because they may quote a player.
     pub(crate) fn within_limits(&self) -> Result<Self> {
         ensure(
             !self.title.is_empty(),
             Error::detailed(&KitError::TextTooShort, "a notification needs a title"),
         )?;
-        ensure(self.data.len() <= DATA_BYTES_MAX, KitError::DataTooLarge)?;
+        ensure(self.data.len().max(self.link.len()) <= DATA_BYTES_MAX, KitError::DataTooLarge)?;
+        ensure(self.sound.len().max(self.channel.len()) <= NAME_BYTES_MAX, KitError::DataTooLarge)?;
 
         let cut = |text: &str, bytes_max| text[..text.floor_char_boundary(bytes_max)].to_owned();
-        Ok(Self::new(cut(&self.title, TITLE_BYTES_MAX))
-            .body(cut(&self.body, BODY_BYTES_MAX))
-            .data(&self.data))
+        Ok(Self {
+            title: cut(&self.title, TITLE_BYTES_MAX),
+            body: cut(&self.body, BODY_BYTES_MAX),
+            ..self.clone()
+        })
     }
 }
 
@@ -145,7 +175,7 @@ impl Push {
         Ok(PushDevices { devices: devices.collect() })
     }
 
-    /// Like [`schedule`](Self::schedule) for the present time. It stores nothing for a player who cannot receive it now.
+    /// Like [`schedule`](Self::schedule) for the present time. It stores nothing for a player without a device.
     pub fn send(
         &self,
         tx: &mut DbTx,
@@ -168,7 +198,7 @@ impl Push {
     ///
     /// # Errors
     ///
-    /// Fails for an invalid key, an empty title or too much data. An unknown player, a missing device and a full
+    /// Fails for an invalid key, an empty title or a field that is too long. An unknown player, a missing device and a full
     /// backlog are no errors.
     pub fn schedule(
         &self,

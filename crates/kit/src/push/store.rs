@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
+use linkstead::players::OnlineHandle;
 use linkstead::prelude::*;
 use linkstead::scheduling::TimerId;
 use ring::digest::{SHA256, digest};
@@ -72,6 +73,7 @@ pub(crate) struct Store {
     pub(super) profiles: Profiles,
     pub(super) players: Table<Account, PushRecord>,
     owners: Table<String, Owner>,
+    online: OnlineHandle,
 }
 
 impl Store {
@@ -81,6 +83,7 @@ impl Store {
             profiles: Profiles::open(setup)?,
             players: setup.table()?,
             owners: setup.table()?,
+            online: setup.online(),
         })
     }
 
@@ -150,10 +153,17 @@ impl Store {
         if self.get(tx, player)?.devices.is_empty() || self.profiles.get(tx, player)?.is_none() {
             return Ok(Some("no_device"));
         }
-        if self.common.presence.is_online(tx, player)? {
+        // A session's record outlives a restart, so it proves nothing unless its connection is open here.
+        let connections = self.connections(tx, player)?;
+        if self.online.account(player).is_some_and(|link| connections.contains(&link)) {
             return Ok(Some("online"));
         }
         Ok(self.common.is_banned(tx, player)?.then_some("banned"))
+    }
+
+    /// Returns the connections that the player's sessions have on record.
+    pub(super) fn connections(&self, tx: &mut DbTx, player: &Account) -> Result<Vec<LinkRef>> {
+        Ok(self.common.presence.sessions(tx, player)?.into_iter().filter_map(|it| it.link).collect())
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod collector;
 mod counts;
+mod restarts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,6 +1,7 @@
 //! Push notifications, through a sender that records them.
 
 mod fcm;
+mod presence;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,6 +49,7 @@ impl Recorder {
 
 #[derive(Clone)]
 struct Game {
+    db: Db,
     push: Push,
     mail: Mail,
     presence: Presence,
@@ -131,6 +133,7 @@ struct World {
 impl World {
     async fn start<S: Sender>(
         sender: impl Fn() -> linkstead::Result<S> + Clone + Send + Sync + 'static,
+        providers: usize,
         settings: &[(&str, &str)],
     ) -> Result<Self> {
         let game = Arc::new(Mutex::new(None));
@@ -139,8 +142,12 @@ impl World {
             let sender = sender.clone();
             let latest = latest.clone();
             let kit = Kit::new().passwords().mail().push(move |_| sender()).hooks(move |setup| {
-                let game =
-                    Game { push: Push::open(setup)?, mail: Mail::open(setup)?, presence: setup.presence() };
+                let game = Game {
+                    db: setup.db()?,
+                    push: Push::open(setup)?,
+                    mail: Mail::open(setup)?,
+                    presence: setup.presence(),
+                };
                 *latest.lock() = Some(game.clone());
                 Ok(game)
             });
@@ -149,13 +156,13 @@ impl World {
 
         let builder = Cluster::builder(provider).set("linkd.auth", "open").set("provider.control.bans", true);
         let builder = settings.iter().fold(builder, |builder, (key, value)| builder.set(key, value));
-        Ok(Self { cluster: builder.start().await?, game })
+        Ok(Self { cluster: builder.providers(providers).start().await?, game })
     }
 
     async fn recorded(settings: &[(&str, &str)]) -> Result<(Self, Recorder)> {
         let recorder = Recorder::default();
         let sender = recorder.clone();
-        Ok((Self::start(move || Ok(sender.clone()), settings).await?, recorder))
+        Ok((Self::start(move || Ok(sender.clone()), 1, settings).await?, recorder))
     }
 
     async fn transact<T: Send>(
@@ -163,7 +170,7 @@ impl World {
         code: impl Fn(&Game, &mut DbTx) -> linkstead::Result<T> + Send + Sync,
     ) -> linkstead::Result<T> {
         let game = self.game.lock().clone().unwrap();
-        self.cluster.db().unwrap().transact(|tx| code(&game, tx)).await
+        game.db.transact(|tx| code(&game, tx)).await
     }
 
     /// Creates an offline player whose devices are named after their tokens.
@@ -368,10 +375,14 @@ async fn bad_input_is_refused() -> Result {
     for key in [&"k".repeat(81), "kit.energy.mana"] {
         assert!(world.send("ann", key).await.unwrap_err().is(PushError::InvalidNotificationKey));
     }
-    let large = Notification::new("Hi").data("x".repeat(513));
-    for (notification, code) in
-        [(Notification::new(""), KitError::TextTooShort), (large, KitError::DataTooLarge)]
-    {
+    let hi = || Notification::new("Hi");
+    for (notification, code) in [
+        (Notification::new(""), KitError::TextTooShort),
+        (hi().data("x".repeat(513)), KitError::DataTooLarge),
+        (hi().link("x".repeat(513)), KitError::DataTooLarge),
+        (hi().sound("x".repeat(65)), KitError::DataTooLarge),
+        (hi().channel("x".repeat(65)), KitError::DataTooLarge),
+    ] {
         let sent = world.transact(|game, tx| game.push.send(tx, &id("ann"), "key", &notification)).await;
         assert!(sent.unwrap_err().is(code));
     }

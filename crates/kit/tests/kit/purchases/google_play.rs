@@ -40,6 +40,7 @@ struct Google {
     /// The methods that get the status 503.
     failing: Vec<Method>,
     failures: u32,
+    grants: u32,
 }
 
 #[derive(Clone)]
@@ -57,6 +58,14 @@ impl Mock {
             .route("/token", post(access_token))
             .route("/keys", get(Json(keys)))
             .route(&format!("{base}/products/{{product}}/tokens/{{token}}"), any(product))
+            .route(
+                &format!("{base}/products/gems/tokens/forbidden"),
+                get((StatusCode::FORBIDDEN, "no permission")),
+            )
+            .route(
+                &format!("{base}/products/gems/tokens/quota"),
+                get((StatusCode::TOO_MANY_REQUESTS, [("retry-after", "600")])),
+            )
             .route(&format!("{base}/productsv2/tokens/{{token}}"), get(product_v2));
         tokio::spawn(axum::serve(listener, router.with_state(mock.clone())).into_future());
         mock
@@ -92,7 +101,8 @@ fn modulus() -> String {
 }
 
 async fn access_token(State(mock): State<Mock>, form: String) -> Json<Value> {
-    let google = mock.0.lock();
+    let mut google = mock.0.lock();
+    google.grants += 1;
     let mut validation = Validation::new(Algorithm::RS256);
     validation.set_audience(&[format!("{}/token", google.url)]);
     let key = DecodingKey::from_rsa_components(&modulus(), "AQAB").unwrap();
@@ -179,6 +189,20 @@ async fn completed_payment_is_granted_without_a_client() -> Result {
         assert_eq!(redeem(&player, "gems", "a").await?.is_repeated, is_repeated);
     }
     assert_eq!(wallet(&player).await?, "100 gems");
+    Ok(())
+}
+
+#[tokio::test]
+async fn refusal_keeps_the_token_and_retry_after_pauses() -> Result {
+    let google = Mock::start();
+    google.sell("a", &json!({}));
+    let store = google.store()?;
+    for (proof, cause) in [("forbidden", "no permission"), ("quota", "429"), ("a", "asked for a pause")] {
+        let receipt = linkstead_kit::messages::Receipt::default().with_product("gems").with_proof(proof);
+        let error = linkstead_kit::purchases::Store::verify(&store, &receipt).await.err().unwrap();
+        assert!(error.is(PurchaseError::StoreUnavailable) && error.to_string().contains(cause), "{error}");
+    }
+    assert_eq!(google.0.lock().grants, 1);
     Ok(())
 }
 

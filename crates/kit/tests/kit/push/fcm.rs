@@ -14,6 +14,7 @@ use linkstead::testing::{PATIENCE, Result, eventually};
 use linkstead_kit::external::Endpoint;
 use linkstead_kit::push::{Delivery, Fcm, Notification, SendError, Sender};
 use parking_lot::Mutex;
+use prost::Message;
 use serde_json::{Value, json};
 
 use super::{World, id};
@@ -68,6 +69,7 @@ async fn receive(State(log): State<Shared>, headers: HeaderMap, Json(body): Json
         "bad-message" => (400, "", field("message.data[0].value")),
         "foreign" => (403, "", code("SENDER_ID_MISMATCH")),
         "no-apns" => (401, "", code("THIRD_PARTY_AUTH_ERROR")),
+        "forbidden" => (403, "The API is disabled, so forbidden gets nothing", json!({})),
         "quota" => (429, "", code("QUOTA_EXCEEDED")),
         _ => (401, "", json!({})),
     };
@@ -77,6 +79,10 @@ async fn receive(State(log): State<Shared>, headers: HeaderMap, Json(body): Json
 
 /// Sends one notification to these tokens.
 async fn notify(tokens: &[&str]) -> Result<(World, Log)> {
+    notify_with(tokens, Notification::new("\"Bob\" <b>").body("has moved").data("7")).await
+}
+
+async fn notify_with(tokens: &[&str], notification: Notification) -> Result<(World, Log)> {
     let log = Shared::default();
     let listener = Tcp::listen(([127, 0, 0, 1], 0).into())?;
     let url = format!("http://{}", listener.local_addr()?);
@@ -90,10 +96,9 @@ async fn notify(tokens: &[&str]) -> Result<(World, Log)> {
         let fcm = Fcm::new("game", &key.to_string())?.endpoint(Endpoint::new(&url)?.timeout(PATIENCE));
         Ok(Logged(fcm, shared.clone()))
     };
-    let world = World::start(sender, &[("game.kit.push.devices_max", "16")]).await?;
+    let world = World::start(sender, 1, &[("game.kit.push.devices_max", "16")]).await?;
     world.offline("ann", tokens).await?;
 
-    let notification = Notification::new("\"Bob\" <b>").body("has moved").data("7");
     world.transact(|game, tx| game.push.send(tx, &id("ann"), "turn", &notification)).await?;
     eventually("all devices were tried", async || Ok(log.lock().results.len() >= tokens.len())).await?;
     let log = std::mem::take(&mut *log.lock());
@@ -115,6 +120,39 @@ async fn message_has_its_text_key_and_life() -> Result {
 }
 
 #[tokio::test]
+async fn message_has_its_sound_link_channel_and_badge() -> Result {
+    let link = "https://game.example/duels/7";
+    let notification = Notification::new("Your turn").sound("default").link(link).channel("turns").badge(3);
+    let (_world, log) = notify_with(&["good"], notification).await?;
+    let message = &log.messages[0];
+    let android =
+        json!({ "tag": "turn", "sound": "default", "channel_id": "turns", "notification_count": 3 });
+    assert_eq!(message["android"]["notification"], android);
+    assert_eq!(message["apns"]["payload"], json!({ "aps": { "sound": "default", "badge": 3 } }));
+    assert_eq!([&message["webpush"]["fcm_options"]["link"], &message["data"]["link"]], [link, link]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn link_of_an_app_is_only_in_the_data() -> Result {
+    let (_world, log) = notify_with(&["good"], Notification::new("Hi").link("game://duels/7")).await?;
+    let message = &log.messages[0];
+    assert_eq!(message["data"]["link"], "game://duels/7");
+    assert!(message["webpush"]["fcm_options"].is_null() && message["apns"]["payload"].is_null());
+    Ok(())
+}
+
+/// The bytes are a title, a body and data under the tags 1 to 3.
+#[test]
+fn stored_notification_keeps_its_encoding() {
+    let stored = b"\x0a\x01t\x12\x01b\x1a\x01d";
+    let notification = Notification::new("t").body("b").data("d");
+    assert_eq!(Notification::decode(&stored[..]).unwrap(), notification);
+    assert_eq!(notification.encode_to_vec(), stored);
+    assert!(notification.sound("s").link("l").channel("c").badge(0).encode_to_vec().starts_with(stored));
+}
+
+#[tokio::test]
 async fn only_dead_tokens_are_removed() -> Result {
     let tokens = ["uninstalled", "garbled", "cut", "bad-message", "foreign", "no-apns", "wrong-url"];
     let (world, log) = notify(&tokens).await?;
@@ -124,12 +162,24 @@ async fn only_dead_tokens_are_removed() -> Result {
 }
 
 #[tokio::test]
-async fn quota_delays_and_a_refused_access_token_is_renewed() -> Result {
-    let (_world, log) = notify(&["quota", "unauthenticated", "good"]).await?;
-    let why = "FCM returned HTTP 429 Too Many Requests".to_owned();
-    assert_eq!(log.results[0], Err(SendError::Unavailable { why, retry_after: Duration::from_secs(120) }));
-    assert!(matches!(log.results[1..], [Err(SendError::Unavailable { .. }), Ok(())]), "{:?}", log.results);
+async fn quota_pauses_the_whole_sender() -> Result {
+    let (_world, log) = notify(&["quota", "good"]).await?;
+    assert_eq!(log.messages.len(), 1);
+    for result in log.results {
+        let Err(SendError::Unavailable { retry_after, .. }) = result else { panic!("{result:?}") };
+        assert!(retry_after > Duration::from_secs(60), "{retry_after:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_status_401_renews_the_access_token() -> Result {
+    let (_world, log) = notify(&["forbidden", "wrong-url", "unauthenticated", "good"]).await?;
     assert_eq!(log.grants, 2);
+    assert_eq!(log.results[3], Ok(()));
+
+    let Err(SendError::Unavailable { why, .. }) = &log.results[0] else { panic!("{:?}", log.results) };
+    assert!(why.contains("403 Forbidden (The API is disabled, so *** gets nothing)"), "{why}");
     Ok(())
 }
 
