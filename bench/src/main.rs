@@ -176,7 +176,7 @@ fn main() -> ExitCode {
         (Some(kit::PROVIDER), _) => provide(kit::provider()),
         (Some(kit::progression::PROVIDER), _) => provide(kit::progression::provider()),
         (Some(kit::data::PROVIDER), _) => provide(kit::data::provider()),
-        (Some(nakama::PROVIDER), _) => provide(cards::provider_on::<cards::duels::Duel>(Default::default())),
+        (Some(nakama::PROVIDER), _) => provide(nakama::provider()),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
         (Some(matches::PROVIDER), _) => provide(skirmish::provider()),

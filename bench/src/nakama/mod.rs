@@ -24,7 +24,7 @@ use serde_json::{Value, json};
 use servers::{Kind, Server};
 
 use self::meter::{Cost, Meter, Outcome};
-pub use self::ours::PROVIDER;
+pub use self::ours::{PROVIDER, provider};
 use self::product::Product;
 use self::workloads::{Population, Workload};
 use crate::report::{self, Row, Target};

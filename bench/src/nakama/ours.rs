@@ -6,6 +6,7 @@ use anyhow::{Context, Result};
 use cards::collection::{COINS, Cards as CardRequests};
 use cards::messages::OpenPack;
 use client::{Client, MemoryStorage, Options, Rpc};
+use linkstead_kit::Kit;
 use linkstead_kit::chat::ChatRequests;
 use linkstead_kit::economy::ShopRequests;
 use linkstead_kit::friends::FriendRequests;
@@ -33,6 +34,12 @@ const EMBER_PRICE: u64 = 5;
 /// Those of the dated defaults, in place of the longer ones that a layout gives its providers.
 const DATED_THRESHOLDS: &str = "provider.overload.threshold=20ms provider.overload.overload=40ms";
 const RETRIES_MAX: u32 = 100;
+
+/// Builds the game without analytics, cloud saves and push notifications.
+pub fn provider() -> linkstead::Builder {
+    let kit = Kit::new().passwords().friends().guilds().parties().chat();
+    cards::provider_on::<cards::duels::Duel>(kit.quests().loot().energy().segments())
+}
 
 pub struct Cards {
     linkd: Node,

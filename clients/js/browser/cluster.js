@@ -26,11 +26,15 @@ export const TEST_GAME = join(built, "debug", "test-game");
 /** Longer than anything here takes on a busy machine. */
 export const PATIENCE = 30_000;
 
+/** The browser takes the cores, and a game with the dated defaults must not refuse requests for that. */
+const NO_SHEDDING = { LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD: "2s", LINKSTEAD_PROVIDER__OVERLOAD__OVERLOAD: "4s" };
+
 /** A process that is awaited by its lines, and ends with its test. */
 export class Process {
   /** @param {string} program @param {string[]} args @param {{ cwd?: string, env?: NodeJS.ProcessEnv, argv0?: string }} [options] */
   constructor(program, args, options = {}) {
-    this.child = spawn(program, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
+    const env = { ...(program === CARDS && NO_SHEDDING), ...(options.env ?? process.env) };
+    this.child = spawn(program, args, { ...options, env, stdio: ["ignore", "pipe", "pipe"] });
     if (!keepLog(this.child, program)) this.child.stderr.on("data", (data) => process.stderr.write(data));
     /** @type {string[]} */
     this.seen = [];

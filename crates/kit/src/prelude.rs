@@ -1,6 +1,7 @@
 //! The prelude of `linkstead`, and the names that a handler needs for the compiled parts.
 
 pub use linkstead::prelude::*;
+pub use serde_json::{Value, json};
 
 pub use crate::common::error::KitError;
 pub use crate::common::part::Kit;
@@ -33,7 +34,7 @@ features! {
     "guilds": guilds::Guilds, Kit::guilds;
     "parties": parties::Parties, Kit::parties;
     "chat": chat::Chat, Kit::chat;
-    "mail": mail::{Draft, Mail}, Kit::mail;
+    "mail": mail::{Draft, Mail, MailError}, Kit::mail;
     "saves": saves::Saves, Kit::saves;
     "push": push::{Notification, Push}, ;
     "economy": economy::{Entry, Holder, Ledger, LedgerError, Shop} messages::Goods, Kit::without_trades;
@@ -44,6 +45,6 @@ features! {
     "counters": counters::Counters, Kit::counters;
     "quests": quests::Quests, Kit::quests;
     "loot": loot::Loot, Kit::loot;
-    "energy": energy::Energy, Kit::energy;
+    "energy": energy::{Energy, EnergyError}, Kit::energy;
     "segments": segments::Segments, Kit::segments;
 }

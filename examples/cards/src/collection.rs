@@ -1,12 +1,7 @@
 //! Module `Cards`: a player's coins and cards, which are assets of the kit's ledger.
 
 use linkstead::data::{Data, Live};
-use linkstead::prelude::*;
-use linkstead_kit::economy::{Holder, Ledger, LedgerError};
-use linkstead_kit::leaderboards::Leaderboards;
-use linkstead_kit::loot::Loot;
-use linkstead_kit::messages::Goods;
-use linkstead_kit::segments::Segments;
+use linkstead_kit::prelude::*;
 
 use crate::design::{CardRow, Event};
 use crate::messages::{Card, Collection, OpenPack, Pack};
@@ -29,8 +24,8 @@ pub enum CardError {
 }
 
 /// Takes coins out of the game. The page shows the text of the game's own error.
-pub fn pay(ledger: &Ledger, tx: &mut DbTx, player: &Account, sink: &str, price: u64) -> Result<()> {
-    match ledger.spend(tx, player, sink, Goods::new(COINS, price)) {
+pub fn pay(kit: &Parts, tx: &mut DbTx, player: &Account, sink: &str, price: u64) -> Result<()> {
+    match kit.ledger()?.spend(tx, player, sink, Goods::new(COINS, price)) {
         Err(error) if error.is(LedgerError::InsufficientFunds) => Err(CardError::NotEnoughCoins.into()),
         result => result.map(drop),
     }
@@ -38,10 +33,7 @@ pub fn pay(ledger: &Ledger, tx: &mut DbTx, player: &Account, sink: &str, price: 
 
 #[derive(Open)]
 pub struct Cards {
-    ledger: Ledger,
-    loot: Loot,
-    segments: Segments,
-    boards: Leaderboards,
+    kit: Parts,
     data: Live<Data>,
     event: Live<Event>,
 }
@@ -51,30 +43,30 @@ impl Cards {
     #[view]
     fn collection(&self, tx: &mut DbTx, player: &Subscriber, _arguments: ()) -> Result<Collection> {
         let holder = Holder::player(player.account());
-        let coins = self.ledger.balance(tx, &holder, COINS)?;
+        let coins = self.kit.ledger()?.balance(tx, &holder, COINS)?;
         let mut cards = Vec::new();
         for CardRow { name, rarity, strength, .. } in self.data.current(tx)?.rows() {
-            let count = self.ledger.balance(tx, &holder, name)?.try_into().unwrap_or(u32::MAX);
+            let count = self.kit.ledger()?.balance(tx, &holder, name)?.try_into().unwrap_or(u32::MAX);
             cards.push(Card { name: name.clone(), rarity: *rarity as _, count, strength: *strength });
         }
         cards.sort_by_key(|card| card.rarity);
-        let Event { pack_price, guild_price } = *self.segments.settings(tx, player.account(), &self.event)?;
-        Ok(Collection { coins, cards, pack_price, guild_price })
+        let event = self.kit.segments()?.settings(tx, player.account(), &self.event)?;
+        Ok(Collection { coins, cards, pack_price: event.pack_price, guild_price: event.guild_price })
     }
 
     /// With `once`, a repeated request gets the same cards and does not pay twice.
     #[handler(once = "request_id")]
     async fn open_pack(&self, tx: &mut Tx, request: OpenPack) -> Result<Pack> {
         let player = tx.account().clone();
-        let price = self.segments.settings(tx, &player, &self.event)?.pack_price;
+        let price = self.kit.segments()?.settings(tx, &player, &self.event)?.pack_price;
         // No pack is free, so 0 comes from a client that does not have the field.
         if request.price != 0 && request.price != price {
             return Err(CardError::PriceChanged.into());
         }
-        pay(&self.ledger, tx, &player, "packs", price)?;
+        pay(&self.kit, tx, &player, "packs", price)?;
 
-        let drops = self.loot.draw(tx, &player, "pack", 1)?.drops;
-        self.boards.submit(tx, PACKS, &player, 1)?;
+        let drops = self.kit.loot()?.draw(tx, &player, "pack", 1)?.drops;
+        self.kit.leaderboards()?.submit(tx, PACKS, &player, 1)?;
         Ok(Pack { names: drops.into_iter().map(|card| card.asset).collect() })
     }
 }

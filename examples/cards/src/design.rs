@@ -2,9 +2,9 @@
 
 use linkstead::data::{Check, Choice, Data, Live, Row, Schema};
 use linkstead::embedding::BadSetting;
-use linkstead::prelude::*;
 use linkstead_kit::economy::{AssetKind, Catalog, Product};
-use linkstead_kit::messages::{Goods, Offer};
+use linkstead_kit::messages::Offer;
+use linkstead_kit::prelude::*;
 
 use crate::collection::COINS;
 use crate::store::{MEDAL, chest};

@@ -2,12 +2,7 @@
 
 use linkstead::arena::Arena;
 use linkstead::data::Live;
-use linkstead::prelude::*;
-use linkstead::serde_json::{Value, json};
-use linkstead_kit::economy::Ledger;
-use linkstead_kit::mail::{Draft, Mail};
-use linkstead_kit::segments::Segments;
-use linkstead_kit::{Action, Hooks};
+use linkstead_kit::prelude::*;
 
 use crate::collection::{COINS, pay};
 use crate::design::Event;
@@ -19,9 +14,7 @@ const TRADE_BONUS_COINS: u64 = 10;
 
 #[derive(Open)]
 pub struct CardHooks {
-    ledger: Ledger,
-    mail: Mail,
-    segments: Segments,
+    kit: Parts,
     event: Live<Event>,
     arena: Arena<Duel>,
 }
@@ -31,19 +24,18 @@ impl Hooks for CardHooks {
         match action {
             Action::SignUp => {
                 let letter = Draft::new("Welcome").body("Here are some coins for your first packs.");
-                self.mail
-                    .send(tx, std::slice::from_ref(account), &letter.attach(COINS, WELCOME_COINS))
-                    .map(drop)
+                let letter = letter.attach(COINS, WELCOME_COINS);
+                self.kit.mail()?.send(tx, std::slice::from_ref(account), &letter).map(drop)
             }
             // It keeps the bots in funds. A real game would limit it, since two players can trade back and forth.
             Action::CompleteTrade { other, .. } => {
                 let letter = Draft::new("Trade bonus").attach(COINS, TRADE_BONUS_COINS);
-                self.mail.send(tx, &[account.clone(), other.clone()], &letter).map(drop)
+                self.kit.mail()?.send(tx, &[account.clone(), other.clone()], &letter).map(drop)
             }
             // The payment and the guild are one commit, so too few coins leave no guild.
             Action::FoundGuild { .. } => {
-                let price = self.segments.settings(tx, account, &self.event)?.guild_price;
-                pay(&self.ledger, tx, account, "guilds", price)
+                let price = self.kit.segments()?.settings(tx, account, &self.event)?.guild_price;
+                pay(&self.kit, tx, account, "guilds", price)
             }
             _ => Ok(()),
         }
@@ -51,8 +43,8 @@ impl Hooks for CardHooks {
 
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
         let mut duels = Vec::new();
-        for duel in self.arena.open_matches(tx, account.as_str())? {
-            for seat in duel.seats.iter().filter(|seat| seat.account.as_deref() == Some(account.as_str())) {
+        for duel in self.arena.open_matches(tx, account)? {
+            for seat in duel.seats.iter().filter(|seat| seat.account.as_deref() == Some(account)) {
                 let deck: Deck = seat.payload()?;
                 duels.push(json!({ "id": duel.id, "deck": deck.names }));
             }
@@ -62,7 +54,7 @@ impl Hooks for CardHooks {
 
     /// The player's open duels end by their timers. They store its account ID and no personal text.
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
-        self.arena.dequeue(tx, account.as_str())?;
+        self.arena.dequeue(tx, account)?;
         Ok(true)
     }
 }

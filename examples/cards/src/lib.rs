@@ -28,25 +28,24 @@ pub fn provider() -> linkstead::Builder {
 
 /// Builds a provider with these rules for duels, so that a test can run two builds.
 pub fn provider_with<M: Match<Setup = DuelSetup, Summary = DuelSummary>>() -> linkstead::Builder {
-    provider_on::<M>(Kit::new().analytics().saves().push(|_| Ok(notifications::Printer)))
+    provider_on::<M>(Kit::all().push(|_| Ok(notifications::Printer)))
 }
 
-/// Builds a provider on a kit with further parts, or with none for the comparison with Nakama.
+/// Builds a provider on this kit. The comparison with Nakama passes one with fewer parts.
 pub fn provider_on<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(kit: Kit) -> linkstead::Builder {
-    let kit = kit.accounts().passwords().friends().guilds().parties().chat().mail().check_goods();
-    let kit = kit.purchases("test", |_| Ok(store::TestStore));
-    let kit = kit.quests().loot().energy().segments().live_offers();
+    let kit = kit.economy(design::TableCatalog::open).trades().purchases("test", |_| Ok(store::TestStore));
     let kit = kit.counter_names(&[duels::WINS]).asset_names(|data, name| design::asset(data, name).is_some());
-    let kit = ranking::add_to(kit);
     linkstead::provider("cards")
+        .defaults(linkstead::Defaults::V2027_01)
+        // The defaults do not switch a storage of release 0.1.2.
+        .dependent_records()
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/cards.bin")))
-        .keep_replies_for(std::time::Duration::from_secs(7 * 24 * 3_600))
         .settings::<web::Settings>("game.web")
         .data(design::PATH, design::schema())
         .live_settings::<design::Event>("game.event")
         .check_settings(design::Event::check)
         .module(collection::Cards::open)
-        .with(kit.economy(design::TableCatalog::open).trades().hooks(hooks::CardHooks::open))
+        .with(ranking::add_to(kit).hooks(hooks::CardHooks::open))
         .matches(duels::hooks::<M>)
         .module(duels::Duels::open)
         .bots(bots::Collector::default)

@@ -1,10 +1,7 @@
 //! The ratings of duels, and the weekly leaderboard of opened packs. The kit ranks the players, mails the
 //! rewards, and exports and erases the entries.
 
-use linkstead_kit::Kit;
-use linkstead_kit::leaderboards::{Board, Scoring};
-use linkstead_kit::messages::SeasonReward;
-use linkstead_kit::seasons::Season;
+use linkstead_kit::prelude::*;
 
 use crate::collection::COINS;
 

@@ -1,8 +1,8 @@
 //! A store that takes no money. A real game adds `AppStore` and `GooglePlay` instead.
 
-use linkstead::prelude::*;
 use linkstead_kit::economy::{Price, Product};
-use linkstead_kit::messages::{Goods, Receipt};
+use linkstead_kit::messages::Receipt;
+use linkstead_kit::prelude::*;
 use linkstead_kit::purchases::{Payment, Status, Store};
 
 /// The game's only unique item.

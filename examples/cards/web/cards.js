@@ -1906,8 +1906,6 @@ export const modules = Object.freeze([
   { id: 1, name: "Cards", choice: "hash_account", dynamic: false },
   { id: 11200, name: "Profiles", choice: "hash_account", dynamic: false },
   { id: 11201, name: "Privacy", choice: "hash_account", dynamic: false },
-  { id: 11273, name: "Saves", choice: "hash_account", dynamic: false },
-  { id: 11274, name: "Notifications", choice: "hash_account", dynamic: false },
   { id: 11202, name: "Accounts", choice: "hash_account", dynamic: false },
   { id: 11203, name: "Passwords", choice: "hash_account", dynamic: false },
   { id: 11210, name: "Friends", choice: "hash_account", dynamic: false },
@@ -1915,15 +1913,17 @@ export const modules = Object.freeze([
   { id: 11230, name: "Parties", choice: "hash_account", dynamic: false },
   { id: 11240, name: "Chat", choice: "hash_account", dynamic: false },
   { id: 11250, name: "Mail", choice: "hash_account", dynamic: false },
-  { id: 11263, name: "Purchases", choice: "hash_account", dynamic: false },
+  { id: 11273, name: "Saves", choice: "hash_account", dynamic: false },
+  { id: 11270, name: "Leaderboards", choice: "hash_account", dynamic: false },
   { id: 11265, name: "Quests", choice: "hash_account", dynamic: false },
   { id: 11266, name: "Loot", choice: "hash_account", dynamic: false },
   { id: 11267, name: "Energy", choice: "hash_account", dynamic: false },
-  { id: 11270, name: "Leaderboards", choice: "hash_account", dynamic: false },
-  { id: 11271, name: "Seasons", choice: "hash_account", dynamic: false },
+  { id: 11274, name: "Notifications", choice: "hash_account", dynamic: false },
   { id: 11260, name: "Wallet", choice: "hash_account", dynamic: false },
   { id: 11261, name: "Shop", choice: "hash_account", dynamic: false },
   { id: 11262, name: "Trades", choice: "hash_account", dynamic: false },
+  { id: 11263, name: "Purchases", choice: "hash_account", dynamic: false },
+  { id: 11271, name: "Seasons", choice: "hash_account", dynamic: false },
   { id: 3, name: "Duel", choice: "request", dynamic: true },
   { id: 2, name: "Duels", choice: "hash_account", dynamic: false },
 ]);
@@ -1968,28 +1968,6 @@ export const Privacy = Object.freeze({
   request_erasure: { name: "Privacy.request_erasure", module: 11201, protocol: -406073712, request: messages.KitEmpty, reply: messages.KitOwnProfile },
   /** @type {Rpc<KitEmpty, void>} */
   cancel_erasure: { name: "Privacy.cancel_erasure", module: 11201, protocol: 1622218305, request: messages.KitEmpty, reply: null },
-});
-
-/** The protocols of module `Saves`. */
-export const Saves = Object.freeze({
-  /** @type {import("./view.js").View<KitListSaves, KitSaveSlots>} */
-  list: { name: "Saves.list", module: 11273, protocol: -454741703, request: messages.KitListSaves, reply: messages.KitSaveSlots, view: true },
-  /** @type {import("./view.js").View<KitReadSave, KitSave>} */
-  read: { name: "Saves.read", module: 11273, protocol: 266468011, request: messages.KitReadSave, reply: messages.KitSave, view: true },
-  /** @type {Rpc<KitWriteSave, KitSaveSlot>} */
-  write: { name: "Saves.write", module: 11273, protocol: 178523832, request: messages.KitWriteSave, reply: messages.KitSaveSlot },
-  /** @type {Rpc<KitRemoveSave, void>} */
-  remove: { name: "Saves.remove", module: 11273, protocol: 1904335875, request: messages.KitRemoveSave, reply: null },
-});
-
-/** The protocols of module `Notifications`. */
-export const Notifications = Object.freeze({
-  /** @type {import("./view.js").View<KitEmpty, KitPushDevices>} */
-  devices: { name: "Notifications.devices", module: 11274, protocol: 324112836, request: messages.KitEmpty, reply: messages.KitPushDevices, view: true },
-  /** @type {Rpc<KitPushRegistration, void>} */
-  register: { name: "Notifications.register", module: 11274, protocol: 1539209303, request: messages.KitPushRegistration, reply: null },
-  /** @type {Rpc<KitPushDeviceName, void>} */
-  unregister: { name: "Notifications.unregister", module: 11274, protocol: 1238974502, request: messages.KitPushDeviceName, reply: null },
 });
 
 /** The protocols of module `Accounts`. */
@@ -2158,14 +2136,28 @@ export const Mail = Object.freeze({
   MailArrived: { name: "Mail.MailArrived", module: 11250, protocol: -1454331343, push: messages.KitMailArrived },
 });
 
-/** The protocols of module `Purchases`. */
-export const Purchases = Object.freeze({
-  /** @type {Rpc<KitEmpty, KitAccountToken>} */
-  account_token: { name: "Purchases.account_token", module: 11263, protocol: 1728678528, request: messages.KitEmpty, reply: messages.KitAccountToken },
-  /** @type {Rpc<KitReceipt, KitRedeemed>} */
-  redeem: { name: "Purchases.redeem", module: 11263, protocol: 300846818, request: messages.KitReceipt, reply: messages.KitRedeemed },
-  /** @type {import("./view.js").View<KitPaging, KitPurchasePage>} */
-  list: { name: "Purchases.list", module: 11263, protocol: 97723048, request: messages.KitPaging, reply: messages.KitPurchasePage, view: true },
+/** The protocols of module `Saves`. */
+export const Saves = Object.freeze({
+  /** @type {import("./view.js").View<KitListSaves, KitSaveSlots>} */
+  list: { name: "Saves.list", module: 11273, protocol: -454741703, request: messages.KitListSaves, reply: messages.KitSaveSlots, view: true },
+  /** @type {import("./view.js").View<KitReadSave, KitSave>} */
+  read: { name: "Saves.read", module: 11273, protocol: 266468011, request: messages.KitReadSave, reply: messages.KitSave, view: true },
+  /** @type {Rpc<KitWriteSave, KitSaveSlot>} */
+  write: { name: "Saves.write", module: 11273, protocol: 178523832, request: messages.KitWriteSave, reply: messages.KitSaveSlot },
+  /** @type {Rpc<KitRemoveSave, void>} */
+  remove: { name: "Saves.remove", module: 11273, protocol: 1904335875, request: messages.KitRemoveSave, reply: null },
+});
+
+/** The protocols of module `Leaderboards`. */
+export const Leaderboards = Object.freeze({
+  /** @type {Rpc<KitReadBoard, KitStandings>} */
+  top: { name: "Leaderboards.top", module: 11270, protocol: 161843528, request: messages.KitReadBoard, reply: messages.KitStandings },
+  /** @type {Rpc<KitReadAround, KitStandings>} */
+  around: { name: "Leaderboards.around", module: 11270, protocol: -924557394, request: messages.KitReadAround, reply: messages.KitStandings },
+  /** @type {Rpc<KitReadBoard, KitStandings>} */
+  friends: { name: "Leaderboards.friends", module: 11270, protocol: 1707174804, request: messages.KitReadBoard, reply: messages.KitStandings },
+  /** @type {Rpc<KitReadBoard, KitStandings>} */
+  guild: { name: "Leaderboards.guild", module: 11270, protocol: 467171758, request: messages.KitReadBoard, reply: messages.KitStandings },
 });
 
 /** The protocols of module `Quests`. */
@@ -2194,24 +2186,14 @@ export const Energy = Object.freeze({
   refill: { name: "Energy.refill", module: 11267, protocol: 680443645, request: messages.KitRefillEnergy, reply: messages.KitEnergyLevel },
 });
 
-/** The protocols of module `Leaderboards`. */
-export const Leaderboards = Object.freeze({
-  /** @type {Rpc<KitReadBoard, KitStandings>} */
-  top: { name: "Leaderboards.top", module: 11270, protocol: 161843528, request: messages.KitReadBoard, reply: messages.KitStandings },
-  /** @type {Rpc<KitReadAround, KitStandings>} */
-  around: { name: "Leaderboards.around", module: 11270, protocol: -924557394, request: messages.KitReadAround, reply: messages.KitStandings },
-  /** @type {Rpc<KitReadBoard, KitStandings>} */
-  friends: { name: "Leaderboards.friends", module: 11270, protocol: 1707174804, request: messages.KitReadBoard, reply: messages.KitStandings },
-  /** @type {Rpc<KitReadBoard, KitStandings>} */
-  guild: { name: "Leaderboards.guild", module: 11270, protocol: 467171758, request: messages.KitReadBoard, reply: messages.KitStandings },
-});
-
-/** The protocols of module `Seasons`. */
-export const Seasons = Object.freeze({
-  /** @type {Rpc<KitBoardName, KitSeasonInfo>} */
-  latest: { name: "Seasons.latest", module: 11271, protocol: 1847034696, request: messages.KitBoardName, reply: messages.KitSeasonInfo },
-  /** @type {Rpc<KitJoinSeason, KitSeasonInfo>} */
-  join: { name: "Seasons.join", module: 11271, protocol: 1311484669, request: messages.KitJoinSeason, reply: messages.KitSeasonInfo },
+/** The protocols of module `Notifications`. */
+export const Notifications = Object.freeze({
+  /** @type {import("./view.js").View<KitEmpty, KitPushDevices>} */
+  devices: { name: "Notifications.devices", module: 11274, protocol: 324112836, request: messages.KitEmpty, reply: messages.KitPushDevices, view: true },
+  /** @type {Rpc<KitPushRegistration, void>} */
+  register: { name: "Notifications.register", module: 11274, protocol: 1539209303, request: messages.KitPushRegistration, reply: null },
+  /** @type {Rpc<KitPushDeviceName, void>} */
+  unregister: { name: "Notifications.unregister", module: 11274, protocol: 1238974502, request: messages.KitPushDeviceName, reply: null },
 });
 
 /** The protocols of module `Wallet`. */
@@ -2248,6 +2230,24 @@ export const Trades = Object.freeze({
   cancel: { name: "Trades.cancel", module: 11262, protocol: -109053417, request: messages.KitTradeId, reply: null },
   /** @type {Push<KitTradeEnded>} */
   TradeEnded: { name: "Trades.TradeEnded", module: 11262, protocol: -2033115951, push: messages.KitTradeEnded },
+});
+
+/** The protocols of module `Purchases`. */
+export const Purchases = Object.freeze({
+  /** @type {Rpc<KitEmpty, KitAccountToken>} */
+  account_token: { name: "Purchases.account_token", module: 11263, protocol: 1728678528, request: messages.KitEmpty, reply: messages.KitAccountToken },
+  /** @type {Rpc<KitReceipt, KitRedeemed>} */
+  redeem: { name: "Purchases.redeem", module: 11263, protocol: 300846818, request: messages.KitReceipt, reply: messages.KitRedeemed },
+  /** @type {import("./view.js").View<KitPaging, KitPurchasePage>} */
+  list: { name: "Purchases.list", module: 11263, protocol: 97723048, request: messages.KitPaging, reply: messages.KitPurchasePage, view: true },
+});
+
+/** The protocols of module `Seasons`. */
+export const Seasons = Object.freeze({
+  /** @type {Rpc<KitBoardName, KitSeasonInfo>} */
+  latest: { name: "Seasons.latest", module: 11271, protocol: 1847034696, request: messages.KitBoardName, reply: messages.KitSeasonInfo },
+  /** @type {Rpc<KitJoinSeason, KitSeasonInfo>} */
+  join: { name: "Seasons.join", module: 11271, protocol: 1311484669, request: messages.KitJoinSeason, reply: messages.KitSeasonInfo },
 });
 
 /** The protocols of module `Duels`. */
@@ -2328,18 +2328,6 @@ export const errors = Object.freeze({
     "MIXED_SCRIPTS": { module: 11200, code: 1120025, name: "MIXED_SCRIPTS", text: "A word of the name has letters of several scripts, or a letter has too many marks." },
     "INVALID_COUNTER": { module: 11200, code: 1120026, name: "INVALID_COUNTER", text: "The counter's name is malformed or reserved, or the player has too many counters." },
   }),
-  Saves: Object.freeze({
-    "SAVE_CONFLICT": { module: 11273, code: 1127301, name: "SAVE_CONFLICT", text: "The slot has another version; read it, and then merge or choose." },
-    "SAVE_READ_ONLY": { module: 11273, code: 1127302, name: "SAVE_READ_ONLY", text: "Only the server can change this slot." },
-    "SAVE_TOO_LARGE": { module: 11273, code: 1127303, name: "SAVE_TOO_LARGE", text: "The data is larger than the game allows." },
-    "TOO_MANY_SAVES": { module: 11273, code: 1127304, name: "TOO_MANY_SAVES", text: "The player has too many slots." },
-    "INVALID_SAVE_NAME": { module: 11273, code: 1127305, name: "INVALID_SAVE_NAME", text: "A slot's name has 1 to 64 ASCII letters, digits, underscores and hyphens." },
-    "NO_SUCH_SAVE": { module: 11273, code: 1127306, name: "NO_SUCH_SAVE", text: "The player has no slot of this name." },
-  }),
-  Notifications: Object.freeze({
-    "INVALID_PUSH_TOKEN": { module: 11274, code: 1127401, name: "INVALID_PUSH_TOKEN", text: "A push token has 1 to 4,096 visible ASCII characters." },
-    "INVALID_NOTIFICATION_KEY": { module: 11274, code: 1127402, name: "INVALID_NOTIFICATION_KEY", text: "The key of a notification has 1 to 80 bytes, and lacks the prefix `kit.`." },
-  }),
   Accounts: Object.freeze({
     "WRONG_CREDENTIAL": { module: 11202, code: 1120201, name: "WRONG_CREDENTIAL", text: "The name, password, device secret or token is wrong." },
     "REFRESH_REFUSED": { module: 11202, code: 1120202, name: "REFRESH_REFUSED", text: "The refresh token is revoked, replaced or expired; log in with another method." },
@@ -2410,17 +2398,21 @@ export const errors = Object.freeze({
     "TOO_MANY_BROADCASTS": { module: 11250, code: 1125008, name: "TOO_MANY_BROADCASTS", text: "Too many letters to everyone have not expired yet." },
     "INVALID_EXPIRY": { module: 11250, code: 1125009, name: "INVALID_EXPIRY", text: "The letter would expire at once, or later than the game allows." },
   }),
-  Purchases: Object.freeze({
-    "UNKNOWN_STORE": { module: 11263, code: 1126301, name: "UNKNOWN_STORE", text: "The game has no store of this name." },
-    "INVALID_RECEIPT": { module: 11263, code: 1126302, name: "INVALID_RECEIPT", text: "The receipt is malformed, not authentic, for another app or product, or from StoreKit 1 or Xcode's local testing." },
-    "STORE_UNAVAILABLE": { module: 11263, code: 1126303, name: "STORE_UNAVAILABLE", text: "The store cannot be reached; send the receipt again later." },
-    "PAYMENT_PENDING": { module: 11263, code: 1126304, name: "PAYMENT_PENDING", text: "The payment is not complete; send the receipt again later." },
-    "UNKNOWN_PRODUCT": { module: 11263, code: 1126305, name: "UNKNOWN_PRODUCT", text: "The game does not sell this product." },
-    "SANDBOX_REFUSED": { module: 11263, code: 1126306, name: "SANDBOX_REFUSED", text: "This account may not redeem test purchases." },
-    "OTHER_ACCOUNT": { module: 11263, code: 1126307, name: "OTHER_ACCOUNT", text: "The purchase belongs to another account." },
-    "REFUNDED": { module: 11263, code: 1126308, name: "REFUNDED", text: "The store has refunded or cancelled the purchase." },
-    "TOO_MANY_RESTORES": { module: 11263, code: 1126309, name: "TOO_MANY_RESTORES", text: "This purchase has been restored too often; try again tomorrow." },
-    "NOT_RESTORABLE": { module: 11263, code: 1126310, name: "NOT_RESTORABLE", text: "The catalog does not have this product as a non-consumable." },
+  Saves: Object.freeze({
+    "SAVE_CONFLICT": { module: 11273, code: 1127301, name: "SAVE_CONFLICT", text: "The slot has another version; read it, and then merge or choose." },
+    "SAVE_READ_ONLY": { module: 11273, code: 1127302, name: "SAVE_READ_ONLY", text: "Only the server can change this slot." },
+    "SAVE_TOO_LARGE": { module: 11273, code: 1127303, name: "SAVE_TOO_LARGE", text: "The data is larger than the game allows." },
+    "TOO_MANY_SAVES": { module: 11273, code: 1127304, name: "TOO_MANY_SAVES", text: "The player has too many slots." },
+    "INVALID_SAVE_NAME": { module: 11273, code: 1127305, name: "INVALID_SAVE_NAME", text: "A slot's name has 1 to 64 ASCII letters, digits, underscores and hyphens." },
+    "NO_SUCH_SAVE": { module: 11273, code: 1127306, name: "NO_SUCH_SAVE", text: "The player has no slot of this name." },
+  }),
+  Leaderboards: Object.freeze({
+    "NO_SUCH_BOARD": { module: 11270, code: 1127001, name: "NO_SUCH_BOARD", text: "The game has no board of this name." },
+    "NO_SEASONS": { module: 11270, code: 1127002, name: "NO_SEASONS", text: "This board has no seasons." },
+    "NO_ENTRY": { module: 11270, code: 1127003, name: "NO_ENTRY", text: "The player has no entry on this board or in this season." },
+    "TOO_MANY_ENTRIES": { module: 11270, code: 1127004, name: "TOO_MANY_ENTRIES", text: "The player has entries on too many boards and seasons." },
+    "POINTS_OVERFLOW": { module: 11270, code: 1127005, name: "POINTS_OVERFLOW", text: "The points would not fit a signed 64-bit number." },
+    "TOO_MANY_PLAYERS": { module: 11270, code: 1127006, name: "TOO_MANY_PLAYERS", text: "Too many players are to be ranked against each other." },
   }),
   Quests: Object.freeze({
     "NO_SUCH_QUEST": { module: 11265, code: 1126501, name: "NO_SUCH_QUEST", text: "The quest does not exist, or is not open to this player now." },
@@ -2440,17 +2432,9 @@ export const errors = Object.freeze({
     "ENERGY_FULL": { module: 11267, code: 1126703, name: "ENERGY_FULL", text: "The player has no room for this much energy." },
     "REFILL_CHANGED": { module: 11267, code: 1126704, name: "REFILL_CHANGED", text: "No refill is sold at the price and size in the request; read the levels again." },
   }),
-  Leaderboards: Object.freeze({
-    "NO_SUCH_BOARD": { module: 11270, code: 1127001, name: "NO_SUCH_BOARD", text: "The game has no board of this name." },
-    "NO_SEASONS": { module: 11270, code: 1127002, name: "NO_SEASONS", text: "This board has no seasons." },
-    "NO_ENTRY": { module: 11270, code: 1127003, name: "NO_ENTRY", text: "The player has no entry on this board or in this season." },
-    "TOO_MANY_ENTRIES": { module: 11270, code: 1127004, name: "TOO_MANY_ENTRIES", text: "The player has entries on too many boards and seasons." },
-    "POINTS_OVERFLOW": { module: 11270, code: 1127005, name: "POINTS_OVERFLOW", text: "The points would not fit a signed 64-bit number." },
-    "TOO_MANY_PLAYERS": { module: 11270, code: 1127006, name: "TOO_MANY_PLAYERS", text: "Too many players are to be ranked against each other." },
-  }),
-  Seasons: Object.freeze({
-    "NOT_OPEN": { module: 11271, code: 1127101, name: "NOT_OPEN", text: "This season has ended or has not begun." },
-    "FEE_CHANGED": { module: 11271, code: 1127102, name: "FEE_CHANGED", text: "The fee differs from the one in the request; read the season again." },
+  Notifications: Object.freeze({
+    "INVALID_PUSH_TOKEN": { module: 11274, code: 1127401, name: "INVALID_PUSH_TOKEN", text: "A push token has 1 to 4,096 visible ASCII characters." },
+    "INVALID_NOTIFICATION_KEY": { module: 11274, code: 1127402, name: "INVALID_NOTIFICATION_KEY", text: "The key of a notification has 1 to 80 bytes, and lacks the prefix `kit.`." },
   }),
   Wallet: Object.freeze({
     "INSUFFICIENT_FUNDS": { module: 11260, code: 1126001, name: "INSUFFICIENT_FUNDS", text: "The payer has too little of this asset." },
@@ -2480,6 +2464,22 @@ export const errors = Object.freeze({
     "TOO_MANY_GOODS": { module: 11262, code: 1126204, name: "TOO_MANY_GOODS", text: "One side has too many goods." },
     "EMPTY_TRADE": { module: 11262, code: 1126205, name: "EMPTY_TRADE", text: "Neither side has any goods." },
     "NOT_TRADABLE": { module: 11262, code: 1126206, name: "NOT_TRADABLE", text: "The game does not let players trade this asset." },
+  }),
+  Purchases: Object.freeze({
+    "UNKNOWN_STORE": { module: 11263, code: 1126301, name: "UNKNOWN_STORE", text: "The game has no store of this name." },
+    "INVALID_RECEIPT": { module: 11263, code: 1126302, name: "INVALID_RECEIPT", text: "The receipt is malformed, not authentic, for another app or product, or from StoreKit 1 or Xcode's local testing." },
+    "STORE_UNAVAILABLE": { module: 11263, code: 1126303, name: "STORE_UNAVAILABLE", text: "The store cannot be reached; send the receipt again later." },
+    "PAYMENT_PENDING": { module: 11263, code: 1126304, name: "PAYMENT_PENDING", text: "The payment is not complete; send the receipt again later." },
+    "UNKNOWN_PRODUCT": { module: 11263, code: 1126305, name: "UNKNOWN_PRODUCT", text: "The game does not sell this product." },
+    "SANDBOX_REFUSED": { module: 11263, code: 1126306, name: "SANDBOX_REFUSED", text: "This account may not redeem test purchases." },
+    "OTHER_ACCOUNT": { module: 11263, code: 1126307, name: "OTHER_ACCOUNT", text: "The purchase belongs to another account." },
+    "REFUNDED": { module: 11263, code: 1126308, name: "REFUNDED", text: "The store has refunded or cancelled the purchase." },
+    "TOO_MANY_RESTORES": { module: 11263, code: 1126309, name: "TOO_MANY_RESTORES", text: "This purchase has been restored too often; try again tomorrow." },
+    "NOT_RESTORABLE": { module: 11263, code: 1126310, name: "NOT_RESTORABLE", text: "The catalog does not have this product as a non-consumable." },
+  }),
+  Seasons: Object.freeze({
+    "NOT_OPEN": { module: 11271, code: 1127101, name: "NOT_OPEN", text: "This season has ended or has not begun." },
+    "FEE_CHANGED": { module: 11271, code: 1127102, name: "FEE_CHANGED", text: "The fee differs from the one in the request; read the season again." },
   }),
   Duels: Object.freeze({
     "NOT_ENOUGH_COINS": { module: 2, code: 1, name: "NOT_ENOUGH_COINS", text: "You have too few coins." },

@@ -7,15 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use linkstead::arena::{Entrant, Hooks, Match, Outcome, Queue, Removal, RemovalCause, Turn};
-use linkstead::prelude::*;
-use linkstead_kit::KitError;
-use linkstead_kit::economy::{Entry, Holder};
-use linkstead_kit::mail::{Draft, MailError};
-use linkstead_kit::messages::Goods;
+use linkstead_kit::prelude::*;
 
 use super::{
     Duels, EARLIER_DUEL, ENERGY, FEE, FRIEND, LIVE, REMATCH, REMATCH_WAIT_MAX, SLOW, UNRATED_ENERGY,
-    UNRATED_SETUP, WINS, account, ignore_missing_energy, is_rated,
+    UNRATED_SETUP, WINS, ignore_missing_energy, is_rated,
 };
 use crate::collection::{COINS, pay};
 use crate::messages::{DuelSetup, DuelSummary};
@@ -36,12 +32,12 @@ pub fn hooks<M: Match<Setup = DuelSetup, Summary = DuelSummary>>(setup: &Setup) 
         .queue(Queue::new(REMATCH, 2..=2, &UNRATED_SETUP).require(EARLIER_DUEL).wait_max(REMATCH_WAIT_MAX))
         .on_entry(move |tx, entrant| entry.charge(tx, entrant))
         .on_refund(move |tx, entrant| match is_rated(&entrant.queue) {
-            true => refund.refund(tx, entrant.match_id, &entrant.account, entrant.fee),
+            true => refund.refund(tx, entrant.match_id, &entrant.account()?, entrant.fee),
             false => Ok(()),
         })
         .on_removal(move |tx, party| removal.report_removal(tx, party))
-        .on_turn(move |tx, Turn { match_id, queue, account, .. }| match queue.as_str() {
-            SLOW => turn.notify(tx, account, &Draft::new(format!("Your turn in duel {match_id}"))),
+        .on_turn(move |tx, Turn { match_id: id, queue, account, .. }| match queue.as_str() {
+            SLOW => turn.notify(tx, &Account::new(account)?, &Draft::new(format!("Your turn in duel {id}"))),
             _ => Ok(()),
         })
         .on_result(move |tx, outcome| result.settle(tx, outcome)))
@@ -53,17 +49,17 @@ impl Duels {
         let player = entrant.account()?;
         self.check_entry(tx, &player, &entrant.queue, &entrant.payload()?)?;
         if !is_rated(&entrant.queue) {
-            return ignore_missing_energy(self.energy.spend(tx, &player, UNRATED_ENERGY, 1));
+            return ignore_missing_energy(self.kit.energy()?.spend(tx, &player, UNRATED_ENERGY, 1));
         }
 
-        self.energy.spend(tx, &player, ENERGY, 1)?;
+        self.kit.energy()?.spend(tx, &player, ENERGY, 1)?;
         entrant.fee = FEE;
-        pay(&self.ledger, tx, &player, "duels", FEE)
+        pay(&self.kit, tx, &player, "duels", FEE)
     }
 
-    fn refund(&self, tx: &mut DbTx, match_id: u64, player: &str, fee: u64) -> Result<()> {
+    fn refund(&self, tx: &mut DbTx, match_id: u64, player: &Account, fee: u64) -> Result<()> {
         self.pay_out(tx, match_id, player, fee)?;
-        match self.energy.grant(tx, &account(player)?, ENERGY, 1) {
+        match self.kit.energy()?.grant(tx, player, ENERGY, 1) {
             // The player is erased, or has no room for it.
             Ok(_) | Err(Error::Game { .. }) => {}
             Err(error) => return Err(error),
@@ -83,7 +79,7 @@ impl Duels {
             RemovalCause::Absent => "Your connection was lost.",
             _ => "No opponent was found.",
         };
-        self.notify(tx, &party.accounts[0], &Draft::new("You have left the queue").body(body))
+        self.notify(tx, &Account::new(&party.accounts[0])?, &Draft::new("You have left the queue").body(body))
     }
 
     /// The winner gets both fees. After a draw or an abort, each player gets its own.
@@ -97,12 +93,12 @@ impl Duels {
         let seats = duel.seats;
         let Ok(DuelSummary { winner }) = *summary else {
             let mut paid = players.iter().zip(&seats);
-            return paid.try_for_each(|(player, seat)| self.refund(tx, *match_id, &player.account, seat.fee));
+            return paid.try_for_each(|(it, seat)| self.refund(tx, *match_id, &it.account()?, seat.fee));
         };
         let accounts = [players[0].account()?, players[1].account()?];
         let ratings = [self.rating(tx, &accounts[0])?, self.rating(tx, &accounts[1])?];
         for (seat, player) in accounts.iter().enumerate() {
-            if self.profiles.get(tx, player)?.is_none() {
+            if self.is_erased(tx, player)? {
                 continue;
             }
             let (verb, score, coins) = match winner {
@@ -111,28 +107,28 @@ impl Duels {
                 None => ("drew", 0.5, seats[seat].fee),
             };
             let rating = next_rating(ratings[seat], ratings[1 - seat], score);
-            self.counters.add(tx, player, WINS, u64::from(winner == Some(seat as u32)))?;
-            self.boards.submit(tx, RATING, player, rating.into())?;
-            self.pay_out(tx, *match_id, player.as_str(), coins)?;
+            self.kit.counters()?.add(tx, player, WINS, u64::from(winner == Some(seat as u32)))?;
+            self.kit.leaderboards()?.submit(tx, RATING, player, rating.into())?;
+            self.pay_out(tx, *match_id, player, coins)?;
             let body = format!("You got {coins} coins, and your rating is {rating}.");
-            self.notify(tx, player.as_str(), &Draft::new(format!("You {verb} duel {match_id}")).body(body))?;
+            self.notify(tx, player, &Draft::new(format!("You {verb} duel {match_id}")).body(body))?;
         }
         Ok(())
     }
 
-    fn pay_out(&self, tx: &mut DbTx, match_id: u64, player: &str, coins: u64) -> Result<()> {
-        if coins == 0 || self.profile(tx, player)?.is_none() {
+    fn pay_out(&self, tx: &mut DbTx, match_id: u64, player: &Account, coins: u64) -> Result<()> {
+        if coins == 0 || self.is_erased(tx, player)? {
             return Ok(());
         }
-        let holder = Holder::player(&account(player)?);
+        let holder = Holder::player(player);
         let goods = [Goods::new(COINS, coins)];
         let entry = Entry::new("duels", match_id).transfer(&Holder::source("duels"), &holder, goods);
-        self.ledger.post(tx, &entry).map(drop)
+        self.kit.ledger()?.post(tx, &entry).map(drop)
     }
 
-    fn notify(&self, tx: &mut DbTx, player: &str, letter: &Draft) -> Result<()> {
+    fn notify(&self, tx: &mut DbTx, player: &Account, letter: &Draft) -> Result<()> {
         // `nested` undoes the part of the letter that was stored before the error.
-        match tx.nested(|tx| self.mail.send(tx, &[account(player)?], letter)) {
+        match tx.nested(|tx| self.kit.mail()?.send(tx, std::slice::from_ref(player), letter)) {
             Err(error) if error.is(KitError::NoSuchPlayer) || error.is(MailError::InboxFull) => Ok(()),
             result => result.map(drop),
         }

@@ -8,14 +8,7 @@ use std::time::Duration;
 
 use linkstead::arena::{Arena, MatchRequest, Party, Refusal};
 use linkstead::data::{Data, Live};
-use linkstead::prelude::*;
-use linkstead_kit::counters::Counters;
-use linkstead_kit::economy::{Holder, Ledger};
-use linkstead_kit::energy::{Energy, EnergyError};
-use linkstead_kit::leaderboards::Leaderboards;
-use linkstead_kit::mail::Mail;
-use linkstead_kit::messages::{EnergyLevel, Profile};
-use linkstead_kit::profiles::Profiles;
+use linkstead_kit::prelude::*;
 
 pub(crate) use self::hooks::hooks;
 pub use self::rules::{Duel, Foul};
@@ -58,18 +51,14 @@ struct Rematch {
 pub struct Duels {
     arena: Arena<Duel>,
     rematches: Table<u64, Rematch>,
-    ledger: Ledger,
-    energy: Energy,
-    counters: Counters,
-    boards: Leaderboards,
-    profiles: Profiles,
-    mail: Mail,
+    kit: Parts,
     data: Live<Data>,
 }
 
 impl Duels {
     /// Checks that a player owns the deck, and has the fee and the energy for this mode.
     fn check_entry(&self, tx: &mut DbTx, player: &Account, mode: &str, deck: &Deck) -> Result<()> {
+        let ledger = self.kit.ledger()?;
         let holder = Holder::player(player);
         let data = self.data.current(tx)?;
         if deck.names.len() != DECK_SIZE {
@@ -77,21 +66,21 @@ impl Duels {
         }
         for name in &deck.names {
             let copies = deck.names.iter().filter(|other| *other == name).count() as u64;
-            if data.get::<CardRow, _>(name).is_none() || self.ledger.balance(tx, &holder, name)? < copies {
+            if data.get::<CardRow, _>(name).is_none() || ledger.balance(tx, &holder, name)? < copies {
                 return Err(CardError::InvalidDeck.into());
             }
         }
 
         if !is_rated(mode) {
-            return match self.energy.get(tx, player, UNRATED_ENERGY) {
+            return match self.kit.energy()?.get(tx, player, UNRATED_ENERGY) {
                 Ok(level) if level.amount == 0 => Err(CardError::TooManyUnratedDuels.into()),
                 level => ignore_missing_energy(level),
             };
         }
-        if self.ledger.balance(tx, &holder, COINS)? < FEE {
+        if ledger.balance(tx, &holder, COINS)? < FEE {
             return Err(CardError::NotEnoughCoins.into());
         }
-        if self.energy.get(tx, player, ENERGY)?.amount == 0 {
+        if self.kit.energy()?.get(tx, player, ENERGY)?.amount == 0 {
             return Err(EnergyError::NotEnoughEnergy.into());
         }
         Ok(())
@@ -108,21 +97,21 @@ impl Duels {
     fn opponent(&self, tx: &mut DbTx, player: &Account, match_id: u64) -> Result<Account> {
         let players = self.arena.allocation(tx, match_id)?.map(|duel| duel.players).unwrap_or_default();
         let seat = players.iter().position(|it| it == player.as_str()).ok_or(Refusal::NoMatch)?;
-        account(players.get(1 - seat).ok_or(CardError::OpponentUnavailable)?)
+        Ok(Account::new(players.get(1 - seat).ok_or(CardError::OpponentUnavailable)?)?)
     }
 
     fn wants_rematch(&self, tx: &mut DbTx, player: &Account, match_id: u64) -> Result<bool> {
-        let Some(entry) = self.arena.queued(tx, player.as_str())? else { return Ok(false) };
+        let Some(entry) = self.arena.queued(tx, player)? else { return Ok(false) };
         Ok(self.rematches.get(tx, &entry)?.is_some_and(|rematch| rematch.match_id == match_id))
     }
 
-    fn rating(&self, tx: &mut DbTx, player: &Account) -> Result<i32> {
-        Ok(self.boards.points(tx, RATING, 0, player)?.map_or(FIRST_RATING, |points| points as i32))
+    fn is_erased(&self, tx: &mut DbTx, player: &Account) -> Result<bool> {
+        Ok(self.kit.profiles()?.get(tx, player)?.is_none())
     }
 
-    /// Returns `None` for an erased player.
-    fn profile(&self, tx: &mut DbTx, player: &str) -> Result<Option<Profile>> {
-        self.profiles.get(tx, &account(player)?)
+    fn rating(&self, tx: &mut DbTx, player: &Account) -> Result<i32> {
+        let points = self.kit.leaderboards()?.points(tx, RATING, 0, player)?;
+        Ok(points.map_or(FIRST_RATING, |points| points as i32))
     }
 }
 
@@ -132,10 +121,11 @@ impl Duels {
     #[view]
     fn list(&self, tx: &mut DbTx, player: &Subscriber, _arguments: ()) -> Result<DuelList> {
         let own = player.account().to_string();
+        let profiles = self.kit.profiles()?;
         let mut duels = Vec::new();
         for duel in self.arena.open_matches(tx, &own)? {
             let (opponent, mode) = match duel.players.iter().find(|other| **other != own) {
-                Some(other) => (self.profile(tx, other)?.unwrap_or_default().name, duel.queue),
+                Some(it) => (profiles.get(tx, &Account::new(it)?)?.unwrap_or_default().name, duel.queue),
                 None => (String::new(), COMPUTER.to_owned()),
             };
             duels.push(OpenDuel { match_id: duel.id, opponent, is_own_turn: duel.turn.contains(&own), mode });
@@ -169,7 +159,7 @@ impl Duels {
 
     #[handler]
     async fn dequeue(&self, tx: &mut Tx, _request: LeaveQueue) -> Result<()> {
-        let player = tx.account().to_string();
+        let player = tx.account().clone();
         self.arena.dequeue(tx, &player)?;
         Ok(())
     }
@@ -199,13 +189,13 @@ impl Duels {
     #[handler(once = "request_id")]
     async fn join_lobby(&self, tx: &mut Tx, request: JoinLobby) -> Result<()> {
         let player = tx.account().clone();
-        if self.arena.queued(tx, player.as_str())?.is_some() {
+        if self.arena.queued(tx, &player)?.is_some() {
             return Err(Refusal::PlayerBusy.into());
         }
 
         let party = self.party(tx, &player, FRIEND, request.deck)?;
         self.arena.join_lobby(tx, &request.code, &party)?;
-        let lobby = self.arena.queue_status(tx, player.as_str())?.ok_or(Refusal::NoLobby)?;
+        let lobby = self.arena.queue_status(tx, &player)?.ok_or(Refusal::NoLobby)?;
         self.arena.start_lobby(tx, &lobby.players[0])?;
         Ok(())
     }
@@ -216,7 +206,7 @@ impl Duels {
         let RequestRematch { match_id, deck, .. } = request;
         let player = tx.account().clone();
         let opponent = self.opponent(tx, &player, match_id)?;
-        if self.profiles.get(tx, &opponent)?.is_none() || self.profiles.ban(tx, &opponent)?.is_some() {
+        if self.is_erased(tx, &opponent)? || self.kit.profiles()?.ban(tx, &opponent)?.is_some() {
             return Err(CardError::OpponentUnavailable.into());
         }
 
@@ -224,7 +214,7 @@ impl Duels {
         let party = party.while_connected(&player, tx.link());
         self.arena.enqueue(tx, REMATCH, &party)?;
 
-        let entry = self.arena.queued(tx, player.as_str())?.ok_or(Refusal::NoMatch)?;
+        let entry = self.arena.queued(tx, &player)?.ok_or(Refusal::NoMatch)?;
         self.rematches.put(tx, &entry, Rematch { match_id })?;
         Ok(self.rematches.remove_later(tx, &entry, REMATCH_WAIT_MAX)?)
     }
@@ -246,13 +236,9 @@ fn is_rated(queue: &str) -> bool {
 }
 
 /// Data that an earlier build has published lacks [`UNRATED_ENERGY`], and so sets no rate.
-fn ignore_missing_energy(level: Result<EnergyLevel>) -> Result<()> {
+fn ignore_missing_energy<T>(level: Result<T>) -> Result<()> {
     match level {
         Err(error) if error.is(EnergyError::NoSuchEnergy) => Ok(()),
         level => level.map(drop),
     }
-}
-
-fn account(id: &str) -> Result<Account> {
-    Ok(Account::new(id)?)
 }

@@ -57,7 +57,7 @@ async fn stored_streak_survives_another_spelling_with_faketime() -> Result {
     let dir = unpack("kit-progression-v1")?;
     let (mut upgraded, _) = start_with_streak(dir.path(), "0 4 * * *")?;
     upgraded.signal("TERM");
-    upgraded.wait()?;
+    upgraded.end();
 
     let (_game, addr) = start_with_streak(dir.path(), "00 04 * * *")?;
     let page = saved_guest(dir.path(), &addr).await?.request(QuestRequests::LIST, Default::default()).await?;
