@@ -195,6 +195,14 @@ chapter("a duel survives a reload, and counts for the quest", async () => {
   await reader.follow("Play");
   await both(reload);
   await both((page) => page.locator("#challenge:enabled").waitFor());
+  await Promise.all([chromium.context.waitForEvent("weberror"), press(bob, "Find an opponent")]);
+  await sees(bob, "A duel costs a nugget. Dig to find one.");
+  faults.pop();
+  for (const coins of [10, 20]) {
+    await press(bob, "Dig");
+    await sees(bob, `You have ${coins} coins`);
+  }
+
   await both((page) => page.dispatchEvent("#challenge", "click"));
   await both((page) => sees(page, "Pull!"));
 

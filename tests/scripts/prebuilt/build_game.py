@@ -4,32 +4,39 @@
 `build_game.py run ARGS…` runs the game, `test` runs its tests, and `build` prints the path of its program.
 `messages` builds it and prints that path as a JSON message of cargo, for `dev --watch`.
 
-A warning of rustc or Clippy is an error. The features and versions in the game's manifest are ignored; the
-release lane checks those with the real cargo.
+A warning of rustc or Clippy is an error. The versions and features in the game's manifest are ignored, except
+the kit's features; the release lane checks the others with the real cargo.
 """
 
 import json
 import os
 import subprocess
 import sys
+import tempfile
 import time
 import tomllib
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Any
 
 ROOT = Path(__file__).resolve().parents[3]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+KIT = ROOT / "crates/kit"
+KIT_BUILDS = TARGET / "prebuilt"
 OUT = Path("target/debug").resolve()
+
+
+def build_messages() -> list[dict[str, Any]]:
+    messages = Path(os.environ.get("LINKSTEAD_TEST_BUILD", TARGET / "test-build.json"))
+    if not messages.exists():
+        sys.exit(f"failed to build the game: {messages} is missing; run ./test.sh system build first")
+    return [json.loads(line) for line in messages.read_text().splitlines()]
 
 
 def built_libraries() -> dict[str, list[Path]]:
     """Returns the libraries by name. One that build scripts also use can exist twice."""
     libraries: dict[str, list[Path]] = {}
-    messages = Path(os.environ.get("LINKSTEAD_TEST_BUILD", TARGET / "test-build.json"))
-    if not messages.exists():
-        sys.exit(f"failed to build the game: {messages} is missing; run ./test.sh system build first")
-    for line in messages.read_text().splitlines():
-        message = json.loads(line)
+    for message in build_messages():
         for file in message.get("filenames", []):
             if file.endswith(".rlib"):
                 libraries.setdefault(message["target"]["name"], []).append(Path(file))
@@ -69,7 +76,36 @@ def is_newer(program: Path, sources: list[Path]) -> bool:
     return program.exists() and all(file.stat().st_mtime < program.stat().st_mtime for file in sources)
 
 
-def build_library(name: str, manifest: dict[str, dict[str, object]]) -> list[str]:
+def build_kit(libraries: dict[str, list[Path]], features: list[str]) -> Path:
+    """Compiles the kit with only these features, because `Kit::all` enables every compiled part."""
+    library = KIT_BUILDS / f"liblinkstead_kit-{'-'.join(features)}.rlib"
+    if is_newer(library, libraries["linkstead_kit"]):
+        return library
+
+    manifest = tomllib.loads((KIT / "Cargo.toml").read_text())
+    enabled = list(features)
+    for feature in enabled:
+        enabled += [it for it in manifest["features"][feature] if it in manifest["features"]]
+    targets = [manifest, *manifest["target"].values()]
+    packages = [package for target in targets for package in target["dependencies"]]
+
+    # The generated messages of all parts also serve fewer parts.
+    scripts = [it for it in build_messages() if "out_dir" in it and "#linkstead-kit@" in it["package_id"]]
+    env = os.environ | {"CARGO_PKG_NAME": "linkstead-kit", "OUT_DIR": scripts[0]["out_dir"]}
+    command = ["rustc", "--edition=2024", "--cap-lints=allow", "--crate-name=linkstead_kit"]
+    command += ["--crate-type=lib", f"-Ldependency={TARGET / 'debug/deps'}", str(KIT / "src/lib.rs")]
+    command += [f'--cfg=feature="{feature}"' for feature in sorted(set(enabled))]
+    command += externs(libraries, packages, "linkstead_kit")
+
+    # Games share the library, and may be built at the same time.
+    KIT_BUILDS.mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=KIT_BUILDS) as directory:
+        subprocess.run([*command, "--out-dir", directory], check=True, env=env)
+        Path(directory, "liblinkstead_kit.rlib").replace(library)
+    return library
+
+
+def build_library(name: str, manifest: dict[str, dict[str, Any]]) -> list[str]:
     """Runs the build script and compiles the library, if there are any. Returns the flags for its users."""
     libraries = built_libraries()
     OUT.mkdir(parents=True, exist_ok=True)
@@ -79,8 +115,11 @@ def build_library(name: str, manifest: dict[str, dict[str, object]]) -> list[str
             flags = externs(libraries, manifest["build-dependencies"], "protox")
             compile_crate("build.rs", "build_script", script.name, flags)
         subprocess.run([script], check=True, stdout=subprocess.DEVNULL)
+    if kit := manifest["dependencies"].get("linkstead-kit"):
+        libraries["linkstead_kit"] = [build_kit(libraries, kit["features"])]
     flags = [
         f"-Cincremental={OUT / 'incremental'}",
+        f"-Ldependency={KIT_BUILDS}",
         *externs(libraries, manifest["dependencies"], "linkstead"),
     ]
     if Path("src/lib.rs").exists():

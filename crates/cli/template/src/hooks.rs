@@ -1,8 +1,6 @@
 //! The game's part in the kit's transactions. Add each table of player data to `export` and `erase`.
 
-use linkstead::prelude::*;
-use linkstead::serde_json::{Value, json};
-use linkstead_kit::Hooks;
+use linkstead_kit::prelude::*;
 
 use crate::messages::Purse;
 

@@ -32,12 +32,9 @@ pub fn provider() -> linkstead::Builder {
         .defaults(linkstead::Defaults::V2027_01)
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))
         .settings::<Settings>("game")
-        // One login per account in the cluster, pushes to any player, and resume.
-        .sessions(|_| Ok(()))
         .module(mine::Mine::open)
-        // Guest login and profiles. Each further part, such as `.friends()`, needs its cargo feature.
-        // For wallets and a shop, add `.economy(catalog).without_trades()`.
-        .with(Kit::new().accounts().hooks(hooks::GameHooks::open))
+        // Sessions, profiles, and the kit's parts in Cargo.toml. So far, that is guest login.
+        .with(Kit::all().hooks(hooks::GameHooks::open))
         .bots(|| bot::Miner)
         .invariant("every coin was dug", mine::every_coin_was_dug)
 }

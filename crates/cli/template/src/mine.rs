@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use linkstead::prelude::*;
 use linkstead::transactions::Records;
+use linkstead_kit::prelude::*;
 
 use crate::Settings;
 use crate::messages::{Balance, Dig, Gift, Give, Purse};
