@@ -19,8 +19,12 @@ async fn session_of_an_earlier_run_is_no_activity() -> testing::Result {
     for provider in 0..2 {
         world.cluster.restart_provider(provider).await?;
     }
-    // Sleep: in virtual time, until the protection period has ended too.
-    tokio::time::sleep(Duration::from_secs(120)).await;
+    // The first round disconnects the sessions, and the second ends the protection period.
+    for seconds in [15, 2] {
+        // Sleep: in virtual time, since the outcome is that no count changes.
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        world.cluster.advance(Duration::from_secs(120)).await?;
+    }
 
     let days = world.daily("", 4).await?;
     assert_eq!([&days[""][0]["active"], &days[""][3]["active"]], [3, 0]);

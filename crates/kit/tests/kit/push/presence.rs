@@ -4,11 +4,11 @@ use super::*;
 
 const NAMES: [&str; 6] = ["ann", "bob", "cat", "dan", "eve", "fay"];
 
-/// Starts providers that keep a doubtful session for 30 s, and connects players who have a device each.
+/// Starts providers that wait 15 s for an unreachable gateway, and connects players who have a device each.
 async fn connected(providers: usize) -> Result<(World, Recorder, Vec<Player>)> {
     let recorder = Recorder::default();
     let sender = recorder.clone();
-    let settings = [("provider.sessions.link_grace", "30s")];
+    let settings = [("provider.sessions.link_grace", "15s")];
     let world = World::start(move || Ok(sender.clone()), providers, &settings).await?;
 
     let mut players = Vec::new();
@@ -20,10 +20,15 @@ async fn connected(providers: usize) -> Result<(World, Recorder, Vec<Player>)> {
     Ok((world, recorder, players))
 }
 
-async fn assert_all_get(recorder: &Recorder, key: &str) {
-    // Sleep: in virtual time, until the attempt that follows a postponed one.
-    tokio::time::sleep(2 * MINUTE).await;
+/// Waits until the sessions are disconnected, and for the attempt that follows a postponed one.
+async fn assert_all_get(world: &World, recorder: &Recorder, key: &str) -> Result {
+    for account in NAMES.map(id) {
+        let is_online = || world.transact(|game, tx| game.presence.is_online(tx, &account));
+        eventually("the player is offline", async || Ok(!is_online().await?)).await?;
+    }
+    world.cluster.advance(2 * MINUTE).await?;
     assert_eq!(recorder.take().await, NAMES.map(|name| format!("{name}: {key}")).join(", "));
+    Ok(())
 }
 
 #[simulated]
@@ -49,8 +54,7 @@ async fn downtime(is_crash: bool) -> Result {
 
     world.cluster.advance(30 * MINUTE).await?;
     world.cluster.restart_provider(0).await?;
-    assert_all_get(&recorder, "energy").await;
-    Ok(())
+    assert_all_get(&world, &recorder, "energy").await
 }
 
 #[simulated]
@@ -68,6 +72,5 @@ async fn only_a_confirmed_connection_drops_a_notification() -> Result {
         world.send(name, "raid").await?;
     }
     assert_eq!(recorder.take().await, "");
-    assert_all_get(&recorder, "raid").await;
-    Ok(())
+    assert_all_get(&world, &recorder, "raid").await
 }
