@@ -1,4 +1,5 @@
-//! Bots that wander through doors, visit each other and gather. Each checks every reply against its own count.
+//! Bots that wander through doors, visit each other and gather. Each checks every reply against its own count and
+//! position.
 
 use linkstead::arena::{Match, Zone};
 use linkstead::client::Error;
@@ -61,13 +62,13 @@ async fn wander(bot: &mut Bot, visit: &Visit, berries: &mut Option<u32>) -> Resu
         goals.truncate(5);
         let Some(&goal) = bot.random.pick(&goals) else { continue };
 
+        let walks = map.walks(goal);
         while tile != goal && !bot.is_over() {
-            // A random step now and then gets the bot around obstacles.
-            let mut steps = map.steps(tile);
-            steps.sort_by_key(|step| distance_squared(*step, goal));
-            let choice = if bot.random.below(5) == 0 { bot.random.pick(&steps) } else { steps.first() };
-            let step = Action::Step(*choice.unwrap_or(&tile));
-            let Some(reached) = act(bot, visit, berries, step).await? else { return Ok(()) };
+            let walled_in =
+                || Failure::Check(format!("no walk leads from tile {tile} to {goal} in {}", visit.zone()));
+            let step = walks.iter().find(|walk| walk.tile == tile).ok_or_else(walled_in)?.back;
+            let Some(reached) = act(bot, visit, berries, Action::Step(step)).await? else { return Ok(()) };
+            bot.check(reached == step, format!("a step to tile {step} ended on {reached}"))?;
             tile = reached;
         }
     }

@@ -14,6 +14,6 @@ pub mod messages {
 }
 
 /// Change it with the rules or the maps.
-const BUILD: &str = "1";
+const BUILD: &str = "2";
 /// All earlier builds, because a house may sleep through any number of releases.
-const CONTINUES: &[&str] = &[];
+const CONTINUES: &[&str] = &["1"];

@@ -3,6 +3,8 @@
 //! Players walk on grass `.`, flowers `,`, paths `:`, floors `_` and bushes `*`. The doors `S`, `F` and `H` lead to
 //! the square, the field and the own house. Everything else is in the way.
 
+use std::collections::BTreeSet;
+
 /// A tile's number is `STRIDE * row + column`.
 const STRIDE: u32 = 64;
 pub const DOORS: &str = "SFH";
@@ -83,6 +85,32 @@ impl Map {
         tiles.retain(|tile| GROUND.contains(self.at(*tile)) || DOORS.contains(self.at(*tile)));
         tiles
     }
+
+    /// Returns the tiles that a player reaches without passing a door, the nearest first, each with the step back.
+    pub fn walks(self, from: u32) -> Vec<Walk> {
+        let mut walks = vec![Walk { tile: from, back: from }];
+        let mut seen = BTreeSet::from([from]);
+        let mut next = 0;
+        while let Some(&Walk { tile: back, .. }) = walks.get(next) {
+            next += 1;
+            if back == from || !DOORS.contains(self.at(back)) {
+                walks.extend(
+                    self.steps(back)
+                        .into_iter()
+                        .filter(|tile| seen.insert(*tile))
+                        .map(|tile| Walk { tile, back }),
+                );
+            }
+        }
+        walks
+    }
+}
+
+/// The last step of a shortest walk.
+#[derive(Clone, Copy)]
+pub struct Walk {
+    pub tile: u32,
+    pub back: u32,
 }
 
 pub fn position(tile: u32) -> [i32; 2] {

@@ -64,7 +64,9 @@ impl Zone for Area {
         let map = Map::of(&self.name);
         let door = map.find(Map::of(&player.from).door).chain(map.find("wS")).next().unwrap_or_default();
         let is_taken = |tile| self.villagers.values().any(|other| other.tile == tile);
-        let nearest = map.find(".:_").min_by_key(|tile| (is_taken(*tile), distance_squared(*tile, door)));
+        let ground =
+            map.walks(door).into_iter().map(|walk| walk.tile).filter(|tile| ".:_".contains(map.at(*tile)));
+        let nearest = ground.min_by_key(|tile| (is_taken(*tile), distance_squared(*tile, door)));
         let tile = nearest.ok_or("the map has no ground")?;
 
         let traveller = Some(Traveller { visits: player.payload.visits + 1, ..player.payload });

@@ -9,6 +9,7 @@ use linkstead::testing::{Cluster, Failure, Player, Result, Simulation, StorageFa
 use linkstead_kit::messages::DisplayName;
 use linkstead_kit::profiles::ProfileRequests;
 use tokio::time::{Instant, sleep_until, timeout_at};
+use village::map::Map;
 use village::messages::input::Action;
 use village::messages::{Area, Furniture, Input, Reply, Sprite, Traveller, VisitHouse};
 use village::rules::Foul;
@@ -50,6 +51,22 @@ fn invalid_inputs_are_rejected() -> Result {
         ("house:ann", place("villager", tile(1, 1)), Foul::BadInput),
     ] {
         assert_eq!(act(&mut zone(name)?, [action])?, Some(foul as i32));
+    }
+    Ok(())
+}
+
+#[test]
+fn every_arrival_can_walk_to_a_door() -> Result {
+    for from in ["", "field", "house:ann"] {
+        let mut square = MatchTester::<Area>::zone("square")?;
+        (0..40).for_each(|seat| square.enter_from(from, seat, &format!("p{seat}"), &Traveller::default()));
+        square.tick()?;
+
+        let map = Map::of("square");
+        for seat in 0..40 {
+            let walks = map.walks(square.view(Viewer::Seat(seat))[&seat].tile);
+            assert!(walks.iter().any(|walk| map.at(walk.tile) == 'F'), "seat {seat} from {from:?}");
+        }
     }
     Ok(())
 }
