@@ -65,7 +65,8 @@ impl<Z: Zone> Zones<Z> {
     ///
     /// # Errors
     ///
-    /// `REQUEST_INVALID`, `MATCH_FULL`, `ENTRY_REFUSED`, or `RECOVERING` while too many players are entering.
+    /// `REQUEST_INVALID`, `MATCH_FULL`, `ENTRY_REFUSED`, or `RECOVERING` while too many players are entering or one has
+    /// too many moves ahead of it.
     pub fn send(&self, tx: &mut Tx, accounts: &[impl ToString], zone: &str) -> Result<(), Error> {
         let accounts: Vec<_> = accounts.iter().map(ToString::to_string).collect();
         self.host.0.zones()?.send(tx, &accounts, zone)

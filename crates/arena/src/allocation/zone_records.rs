@@ -99,9 +99,9 @@ pub(crate) struct Location {
     /// The zones that it would return to, the latest last.
     #[prost(string, repeated, tag = "5")]
     pub previous: Vec<String>,
-    /// Where a handler has sent it; empty for a logout. It overrides the rules' choice.
+    /// With the fields 14 and 17, the stored form of its [`moves`](Self::moves). An empty name is a logout.
     #[prost(string, optional, tag = "6")]
-    pub destination: Option<String>,
+    destination: Option<String>,
     /// Why it is not where it was sent, or empty.
     #[prost(string, tag = "7")]
     pub reason: String,
@@ -121,15 +121,39 @@ pub(crate) struct Location {
     pub secret: Vec<u8>,
     #[prost(bool, tag = "13")]
     pub was_awake: bool,
-    /// The copy of the destination is chosen again at the departure.
     #[prost(bool, tag = "14")]
-    pub accepts_any_copy: bool,
+    accepts_any_copy: bool,
     /// The clients that later logins have replaced, the latest last.
     #[prost(fixed64, repeated, tag = "15")]
     pub replaced_clients: Vec<u64>,
     /// The zone that its client has named, if this visit was resumed in another one; otherwise empty.
     #[prost(string, tag = "16")]
     pub entrance: String,
+    #[prost(message, repeated, tag = "17")]
+    later_moves: Vec<StoredMove>,
+    /// Its next move was committed before this visit began.
+    #[prost(bool, tag = "18")]
+    pub is_passing_through: bool,
+}
+
+/// A committed order that takes a player out of its zone.
+#[derive(Clone, PartialEq)]
+pub(crate) enum Move {
+    Logout,
+    To {
+        zone: String,
+        /// The copy is chosen again at the departure.
+        accepts_any_copy: bool,
+    },
+}
+
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+struct StoredMove {
+    #[prost(string, tag = "1")]
+    zone: String,
+    #[prost(bool, tag = "2")]
+    accepts_any_copy: bool,
 }
 
 impl ZoneTables {
@@ -158,5 +182,35 @@ impl ZoneRecord {
 impl Location {
     pub fn is_inside(&self) -> bool {
         self.match_id != 0
+    }
+
+    /// Returns the moves that have not begun, in the order of their commits.
+    pub fn moves(&self) -> Vec<Move> {
+        // A provider of an earlier release ends the first move without clearing the others.
+        let Some(zone) = self.destination.clone() else { return Vec::new() };
+        let first = StoredMove { zone, accepts_any_copy: self.accepts_any_copy };
+
+        let typed = |StoredMove { zone, accepts_any_copy }| match zone.is_empty() {
+            true => Move::Logout,
+            false => Move::To { zone, accepts_any_copy },
+        };
+        [first].into_iter().chain(self.later_moves.iter().cloned()).map(typed).collect()
+    }
+
+    pub fn set_moves(&mut self, moves: Vec<Move>) {
+        let mut stored = moves.into_iter().map(|it| match it {
+            Move::Logout => StoredMove::default(),
+            Move::To { zone, accepts_any_copy } => StoredMove { zone, accepts_any_copy },
+        });
+        let first = stored.next();
+        self.accepts_any_copy = first.as_ref().is_some_and(|first| first.accepts_any_copy);
+        self.destination = first.map(|first| first.zone);
+        self.later_moves = stored.collect();
+    }
+
+    /// Returns it without its visit, its moves and its earlier zones.
+    pub fn outside(self, zone: String, payload: Vec<u8>) -> Self {
+        let Self { client, replaced_clients, session, result, .. } = self;
+        Self { zone, payload, client, replaced_clients, session, result, ..Self::default() }
     }
 }

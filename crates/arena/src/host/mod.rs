@@ -87,7 +87,7 @@ impl Host {
         }
         shared.spawn_restarting("the removal of ended matches", upkeep::clean_up);
         shared.spawn_restarting("the matchmaker", matchmaker::run);
-        if shared.game.is_event_driven {
+        if shared.game.is_event_driven || shared.game.is_zone() {
             shared.spawn_restarting("the loading of due matches", waking::watch);
         }
     }

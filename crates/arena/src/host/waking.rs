@@ -19,6 +19,8 @@ use crate::storage::journal::Journal;
 use crate::storage::{StoredHead, WAKEUPS, last_number};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// A zone has a deadline only to repeat a snapshot.
+const ZONE_POLL_INTERVAL: Duration = Duration::from_secs(10);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Concurrent loads for deadlines.
 const CONCURRENT_MAX: usize = 64;
@@ -29,7 +31,7 @@ pub(super) async fn watch(shared: Arc<Shared>) {
     let mut cursor = None;
     let mut warned_at: Option<Instant> = None;
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(if shared.game.is_zone() { ZONE_POLL_INTERVAL } else { POLL_INTERVAL }).await;
         if shared.is_leader()
             && let Err(error) = Box::pin(wake_due(&shared, &mut cursor))
                 .await

@@ -244,7 +244,7 @@ impl Runner {
     /// A closing zone runs only `left`.
     fn needs_view(&self) -> bool {
         !self.selector.viewers.is_empty()
-            && self.journal.head.zone.as_ref().is_none_or(|zone| !zone.is_closing)
+            && self.journal.head.zone.as_ref().is_none_or(|zone| !zone.phase().is_closing_or_closed())
     }
 
     fn is_zone_urgent(&self) -> bool {

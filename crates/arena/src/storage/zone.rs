@@ -9,7 +9,7 @@ use super::records::{Head, Spec};
 use super::{DATA, EXPIRIES, MatchStore, Part, StoredHead, UNLOADED, seal};
 use crate::game::zone::shorten;
 
-/// The wake time of a sleeping zone, which only its mail wakes.
+/// The wake time of a sleeping zone that only its mail wakes.
 pub(crate) const NEVER: u64 = u64::MAX;
 
 /// The progress of a zone, and the work that its next tick must do.
@@ -45,21 +45,19 @@ pub(crate) struct ZoneHead {
     pub failures: u32,
     #[prost(uint64, tag = "11")]
     pub failed_at_ms: u64,
-    /// The next tick closes all input sessions.
+    /// With the fields 15 and 16, the stored form of its [`Phase`].
     #[prost(bool, tag = "12")]
-    pub must_restart: bool,
+    must_restart: bool,
     /// Each mail up to this number gets a tick of its own.
     #[prost(uint64, tag = "13")]
     pub suspect_mail: u64,
     /// The mail that has failed in such a tick, and that the rules do not get again.
     #[prost(uint64, tag = "14")]
     pub failed_mail: u64,
-    /// The next tick removes all players.
     #[prost(bool, tag = "15")]
-    pub must_evict: bool,
-    /// It takes no mail until it has been unloaded.
+    must_evict: bool,
     #[prost(bool, tag = "16")]
-    pub is_closing: bool,
+    is_closing: bool,
     /// The failure for which it closes, or empty.
     #[prost(string, tag = "17")]
     pub failure: String,
@@ -74,10 +72,49 @@ pub(crate) struct ZoneHead {
     pub next_evicted: Option<u32>,
 }
 
+/// The work of a zone's next tick.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    Running,
+    /// It closes all input sessions, after a failure.
+    Restarting,
+    /// It removes all players, and the zone is then `Closed`.
+    Closing,
+    /// No tick runs until the zone has been unloaded.
+    Closed,
+    /// It removes the players that a closure has returned without the rules, and the zone is then `Running`.
+    Reopening,
+}
+
+impl Phase {
+    pub fn is_closing_or_closed(self) -> bool {
+        matches!(self, Self::Closing | Self::Closed)
+    }
+
+    pub fn evicts(self) -> bool {
+        matches!(self, Self::Closing | Self::Reopening)
+    }
+}
+
 impl ZoneHead {
+    pub fn phase(&self) -> Phase {
+        match (self.is_closing, self.must_evict) {
+            (true, true) => Phase::Closing,
+            (true, false) => Phase::Closed,
+            (false, true) => Phase::Reopening,
+            (false, false) if self.must_restart => Phase::Restarting,
+            (false, false) => Phase::Running,
+        }
+    }
+
+    pub fn set_phase(&mut self, phase: Phase) {
+        self.must_restart = phase == Phase::Restarting;
+        self.must_evict = phase.evicts();
+        self.is_closing = phase.is_closing_or_closed();
+    }
+
     pub fn start_closing(&mut self, failure: &str) {
-        self.is_closing = true;
-        self.must_evict = true;
+        self.set_phase(Phase::Closing);
         self.failure = shorten(failure);
     }
 }
@@ -97,6 +134,12 @@ impl Head {
     /// Its restore runs no tick, and so works with any version of the data tables.
     pub fn is_zone_without_log(&self) -> bool {
         self.zone.is_some() && self.snapshot.map_or(0, |snapshot| snapshot.tick) == self.tick
+    }
+
+    /// Only its own build can wake such a zone, since no other can replay its log.
+    pub fn is_zone_bound_to_build(&self) -> bool {
+        let is_intact = self.zone.as_ref().is_some_and(|zone| !zone.is_damaged);
+        is_intact && !self.is_new_zone() && self.final_snapshot().is_none()
     }
 
     pub fn zone_mut(&mut self) -> &mut ZoneHead {

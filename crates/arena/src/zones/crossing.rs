@@ -9,7 +9,7 @@ use wire::arena::zone::{DEPARTED, RESTARTED};
 
 use super::players::arrival;
 use super::{Address, Directory};
-use crate::allocation::zone_records::{Location, Mail, ZoneRecord};
+use crate::allocation::zone_records::{Location, Mail, Move, ZoneRecord};
 use crate::config::unix_millis;
 use crate::error::Error;
 use crate::game::zone::{CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, ZoneEvent, ZoneEventKind, shorten};
@@ -138,13 +138,13 @@ impl Directory<'_> {
         })?;
         let Some(mut location) = self.visitor(tx, id, &event)? else { return Ok(()) };
 
-        let is_expelled = matches!(event.cause(), CrossingCause::Refused | CrossingCause::Closed);
-        let (to, cause) = next_place(&location, &event, is_expelled);
+        let mut moves = location.moves();
+        let next = next_place(&location, &mut moves, &event);
         let mut crossing = RawCrossing {
             account: event.account.clone(),
             from: self.base(name),
-            to: self.base(&to),
-            cause: if is_expelled { event.cause } else { cause.into() },
+            to: next.zone(&location).map(|zone| self.base(zone)).unwrap_or_default(),
+            cause: if is_expelled(&event) { event.cause } else { next.cause(&event).into() },
             payload: self.payload_of(tx, &event, &location),
         };
         if let Some(hook) = &self.shared.hooks()?.leave {
@@ -152,49 +152,81 @@ impl Directory<'_> {
         }
 
         // A player does not return to a zone that has expelled it, not even with its next login.
-        let mut previous = location.previous;
-        previous.extend((!is_expelled).then(|| name.to_owned()));
+        let mut previous = std::mem::take(&mut location.previous);
+        previous.extend((!is_expelled(&event)).then(|| name.to_owned()));
         previous.drain(..previous.len().saturating_sub(PREVIOUS_MAX));
-        let entrance = location.entrance;
-        location = Location {
-            zone: previous.last().cloned().unwrap_or_default(),
-            payload: std::mem::take(&mut crossing.payload),
-            has_timed_out: cause == CrossingCause::Timeout,
-            client: location.client,
-            replaced_clients: location.replaced_clients,
-            session: location.session,
-            result: location.result,
-            accepts_any_copy: location.accepts_any_copy,
-            ..Location::default()
-        };
+        let entrance = std::mem::take(&mut location.entrance);
+        let last = previous.last().cloned().unwrap_or_default();
+        let mut location = location.outside(last, std::mem::take(&mut crossing.payload));
+        location.has_timed_out = next.cause(&event) == CrossingCause::Timeout;
 
-        crossing.cause = cause.into();
-        let sent = match cause {
-            CrossingCause::Returned if event.cause() == CrossingCause::Closed => {
-                Err(closure(name, &*self.zone(tx, name)?))
-            }
-            CrossingCause::Returned => Err(event.reason.clone()),
-            _ if to.is_empty() => Ok(()),
-            _ => {
-                let target = self.address(&to).and_then(|address| match cause {
-                    CrossingCause::Moved if location.accepts_any_copy => {
-                        Ok(Address { copy: None, ..address })
-                    }
-                    CrossingCause::Moved => Ok(address.exact()),
-                    _ if to == crossing.from => self.same_or_any(tx, self.address(name)?),
-                    _ => self.copy_for_party(tx, address, &event),
-                });
+        crossing.cause = next.cause(&event).into();
+        let sent = match self.target(tx, name, &next, &event) {
+            Some(target) => {
                 let admitted = target.and_then(|address| self.admit(tx, &mut location, address, &crossing));
-                crossing.from = self.base(&to);
+                crossing.from.clone_from(&crossing.to);
                 refusable(admitted)?
             }
+            None if !matches!(next, Next::Back) => Ok(()),
+            None if event.cause() == CrossingCause::Closed => Err(closure(name, &*self.zone(tx, name)?)),
+            None => Err(event.reason.clone()),
         };
 
         if let Err(reason) = sent {
             self.send_back(tx, &mut location, &mut previous, &entrance, crossing)?;
             location.reason = reason;
         }
-        self.put_location(tx, &event.account, Location { previous, ..location })
+        location.previous = previous;
+        self.continue_moves(tx, &event.account, &mut location, moves)?;
+        self.put_location(tx, &event.account, location)
+    }
+
+    /// Returns the copy that a player who leaves the zone `name` is sent to, if any.
+    fn target<'n>(
+        &self,
+        tx: &mut Tx,
+        name: &'n str,
+        next: &'n Next,
+        event: &ZoneEvent,
+    ) -> Option<Result<Address<'n>, Error>> {
+        Some(match next {
+            Next::Nowhere | Next::Back | Next::Ordered(Move::Logout) => return None,
+            Next::Ordered(Move::To { zone, accepts_any_copy }) => self.ordered_copy(zone, *accepts_any_copy),
+            Next::Chosen(zone) => self.address(zone).and_then(|address| match *zone == self.base(name) {
+                true => self.same_or_any(tx, self.address(name)?),
+                false => self.copy_for_party(tx, address, event),
+            }),
+        })
+    }
+
+    fn ordered_copy<'n>(&self, zone: &'n str, accepts_any_copy: bool) -> Result<Address<'n>, Error> {
+        let address = self.address(zone)?;
+        Ok(if accepts_any_copy { Address { copy: None, ..address } } else { address.exact() })
+    }
+
+    /// Begins the moves that were committed behind the one that has just ended.
+    fn continue_moves(
+        &self,
+        tx: &mut Tx,
+        account: &str,
+        location: &mut Location,
+        mut moves: Vec<Move>,
+    ) -> Result<(), Error> {
+        while !location.is_inside() && !moves.is_empty() {
+            let Move::To { zone, accepts_any_copy } = moves.remove(0) else { continue };
+            let crossing = arrival(account, CrossingCause::Moved);
+            let address = self.ordered_copy(&zone, accepts_any_copy);
+            if let Err(reason) = refusable(address.and_then(|it| self.admit(tx, location, it, &crossing)))? {
+                location.reason = reason;
+            }
+        }
+
+        if !moves.is_empty() {
+            location.set_moves(moves);
+            location.is_passing_through = true;
+            self.order_departure(tx, location)?;
+        }
+        Ok(())
     }
 
     /// Returns a player to the latest of its previous zones that takes it, or else logs it in at `entrance`.
@@ -299,16 +331,51 @@ impl Directory<'_> {
     }
 }
 
-/// Returns the zone that a departing player tries first, or an empty name, and the cause.
-fn next_place(location: &Location, event: &ZoneEvent, is_expelled: bool) -> (String, CrossingCause) {
-    match location.destination.clone() {
-        Some(to) if to.is_empty() => (to, CrossingCause::Logout),
-        Some(to) => (to, CrossingCause::Moved),
-        None if is_expelled => {
-            (location.previous.last().unwrap_or(&location.entrance).clone(), CrossingCause::Returned)
+/// The place that a departing player tries first.
+enum Next {
+    /// The rules or the grace period have logged it out.
+    Nowhere,
+    /// The rules have sent it to this zone.
+    Chosen(String),
+    Ordered(Move),
+    /// Its previous zone, since this one has expelled it.
+    Back,
+}
+
+impl Next {
+    fn zone<'a>(&'a self, location: &'a Location) -> Option<&'a str> {
+        match self {
+            Self::Nowhere | Self::Ordered(Move::Logout) => None,
+            Self::Chosen(zone) | Self::Ordered(Move::To { zone, .. }) => Some(zone),
+            Self::Back => Some(location.previous.last().unwrap_or(&location.entrance)),
         }
-        None => (event.to.clone(), event.cause()),
     }
+
+    fn cause(&self, event: &ZoneEvent) -> CrossingCause {
+        match self {
+            Self::Nowhere | Self::Chosen(_) => event.cause(),
+            Self::Ordered(Move::Logout) => CrossingCause::Logout,
+            Self::Ordered(Move::To { .. }) => CrossingCause::Moved,
+            Self::Back => CrossingCause::Returned,
+        }
+    }
+}
+
+/// Takes the move that it returns out of `moves`. A handler's move overrides the rules. A logout waits for their crossing,
+/// but only for one, since each zone might send the player on.
+fn next_place(location: &Location, moves: &mut Vec<Move>, event: &ZoneEvent) -> Next {
+    let is_chosen = !event.to.is_empty();
+    match moves.first() {
+        Some(Move::Logout) if is_chosen && !location.is_passing_through => Next::Chosen(event.to.clone()),
+        Some(_) => Next::Ordered(moves.remove(0)),
+        None if is_expelled(event) => Next::Back,
+        None if is_chosen => Next::Chosen(event.to.clone()),
+        None => Next::Nowhere,
+    }
+}
+
+fn is_expelled(event: &ZoneEvent) -> bool {
+    matches!(event.cause(), CrossingCause::Refused | CrossingCause::Closed)
 }
 
 /// Returns the result that ends the input session of an event's player.

@@ -42,9 +42,9 @@ impl ZoneTables {
         let key = (module, account.to_owned());
         let Some(location) = self.locations.get(tx, &key)? else { return Ok(()) };
 
-        // A zone with a visit is already awake or due, and a destination has already posted this order.
+        // A zone with a visit is already awake or due, and a move has already posted this order.
         if location.is_inside()
-            && location.destination.is_none()
+            && location.moves().is_empty()
             && let Some(zone) = self.zones.get_mut(tx, &(module, location.zone.clone()))?
         {
             zone.post(Mail { evicted_visit: location.visit, ..Mail::default() });

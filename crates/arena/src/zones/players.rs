@@ -1,5 +1,5 @@
 //! The transactions by which clients, handlers and operators move a player. A player in a zone only gets a
-//! destination here, because its zone has its payload.
+//! [`Move`] here, because its zone has its payload. Its moves then happen in order.
 
 use tables::Tx;
 use wire::arena::Refusal;
@@ -7,12 +7,14 @@ use wire::arena::zone::Enter;
 
 use super::{Address, Directory};
 use crate::allocation::request::check_names;
-use crate::allocation::zone_records::{Location, Mail};
+use crate::allocation::zone_records::{Location, Mail, Move};
 use crate::error::Error;
 use crate::game::zone::{CrossingCause, RawCrossing};
 
 /// The replaced clients that a location remembers.
 const REPLACED_MAX: usize = 8;
+/// The moves of one player that have not begun, apart from a last logout.
+const MOVES_MAX: usize = 8;
 
 impl Directory<'_> {
     /// Gives the player to a new client, or brings it back for its old one after the grace period.
@@ -26,7 +28,7 @@ impl Directory<'_> {
         if !is_new && !location.has_timed_out {
             return Ok(());
         }
-        if location.destination.as_deref() == Some("") {
+        if location.moves().contains(&Move::Logout) {
             return Err(Error::Refused(Refusal::Recovering, "the player is logging out".to_owned()));
         }
 
@@ -66,9 +68,10 @@ impl Directory<'_> {
 
     pub fn log_out(&self, tx: &mut Tx, account: &str) -> Result<(), Error> {
         match self.location(tx, account)? {
-            location if location.is_inside() => self.redirect(tx, account, location, String::new()),
-            location if location.has_timed_out => {
-                self.put_location(tx, account, Location { has_timed_out: false, ..location })
+            location if location.is_inside() => self.add_move(tx, account, location, Move::Logout),
+            mut location if location.has_timed_out => {
+                location.has_timed_out = false;
+                self.put_location(tx, account, location)
             }
             _ => Ok(()),
         }
@@ -98,11 +101,12 @@ impl Directory<'_> {
     pub fn follow(&self, tx: &mut Tx, account: &str, leader: &str) -> Result<(), Error> {
         check_names("", [account.to_owned(), leader.to_owned()].iter())?;
         let followed = self.location(tx, leader)?;
-        let zone = followed.destination.as_ref().unwrap_or(&followed.zone);
-        if !followed.is_inside() || zone.is_empty() {
-            return Err(Error::Refused(Refusal::NoMatch, format!("account {leader:?} is in no zone")));
-        }
-        self.send_to_copy(tx, account, self.address(zone)?.exact(), false)
+        let zone = match followed.moves().pop() {
+            Some(Move::To { zone, .. }) => zone,
+            None if followed.is_inside() => followed.zone,
+            _ => return Err(Error::Refused(Refusal::NoMatch, format!("account {leader:?} is in no zone"))),
+        };
+        self.send_to_copy(tx, account, self.address(&zone)?.exact(), false)
     }
 
     fn send_to_copy(&self, tx: &mut Tx, account: &str, copy: Address<'_>, or_any: bool) -> Result<(), Error> {
@@ -114,23 +118,33 @@ impl Directory<'_> {
 
         if location.zone != copy.name() {
             self.choose_copy(tx, copy, 1)?;
-        } else if location.destination.is_none() {
+        } else if location.moves().is_empty() {
             return Ok(());
         }
-        location.accepts_any_copy = or_any;
-        self.redirect(tx, account, location, copy.name())
+        self.add_move(tx, account, location, Move::To { zone: copy.name(), accepts_any_copy: or_any })
     }
 
-    fn redirect(&self, tx: &mut Tx, account: &str, mut location: Location, to: String) -> Result<(), Error> {
-        match location.destination.replace(to) {
-            earlier if earlier == location.destination => return Ok(()),
-            Some(_) => {}
-            None => {
-                let order = Mail { evicted_visit: location.visit, ..Mail::default() };
-                self.update(tx, &location.zone, |zone| zone.post(order))?;
+    fn add_move(&self, tx: &mut Tx, account: &str, mut location: Location, next: Move) -> Result<(), Error> {
+        let mut moves = location.moves();
+        match moves.last() {
+            None => self.order_departure(tx, &location)?,
+            Some(last) if *last == next => return Ok(()),
+            Some(_) if moves.len() >= MOVES_MAX && next != Move::Logout => {
+                let details = format!("account {account:?} has {MOVES_MAX} moves that have not begun; retry");
+                return Err(Error::Refused(Refusal::Recovering, details));
             }
+            Some(_) => {}
         }
+
+        moves.push(next);
+        location.set_moves(moves);
         self.put_location(tx, account, location)
+    }
+
+    /// Makes the player's zone send it away in its next tick.
+    pub(super) fn order_departure(&self, tx: &mut Tx, location: &Location) -> Result<(), Error> {
+        let order = Mail { evicted_visit: location.visit, ..Mail::default() };
+        self.update(tx, &location.zone, |zone| zone.post(order)).map(drop)
     }
 }
 

@@ -128,7 +128,7 @@ impl Host {
         let session = self.0.db().run(send).await?;
         let moved = self
             .0
-            .until(|tx| Ok(Some(zones.location(tx, account)?).filter(|it| it.destination.is_none())))
+            .until(|tx| Ok(Some(zones.location(tx, account)?).filter(|it| it.moves().is_empty())))
             .await?;
 
         let mut player = self.zone_player(account).await?;

@@ -16,6 +16,7 @@ use crate::running::admission::{Held, Selection};
 use crate::simulation::Output;
 use crate::state::ledger::Ledger;
 use crate::storage::records::{Entry, EntryKind, Head};
+use crate::storage::zone::Phase;
 use crate::view::Viewer;
 use crate::zones::result_of;
 
@@ -87,18 +88,18 @@ impl Runner {
         let is_stuck = record.is_awake && self.journal.head.events > record.delivered + UNDELIVERED_MAX;
         let zone = self.journal.head.zone_mut();
         zone.tick_us = took.as_micros() as u64;
-        if !zone.is_closing && is_stuck {
+        let is_open = !zone.phase().is_closing_or_closed();
+        if is_open && is_stuck {
             zone.start_closing(&format!("more than {UNDELIVERED_MAX} of its events wait behind a failing hook or a full mailbox, which a reset does not cure"));
-        } else if !zone.is_closing && record.is_closed(self.shared.now_ms()) {
+        } else if is_open && record.is_closed(self.shared.now_ms()) {
             zone.start_closing("");
         }
 
-        if zone.must_evict {
+        match zone.phase() {
             // If `left` fails, a corrected build needs this snapshot.
-            return self.save().await.map(drop);
-        }
-        if zone.is_closing {
-            return Err(Stop::Idle);
+            Phase::Closing | Phase::Reopening => return self.save().await.map(drop),
+            Phase::Closed => return Err(Stop::Idle),
+            Phase::Running | Phase::Restarting => {}
         }
 
         let ledger = &self.state.ledger;
@@ -191,20 +192,25 @@ impl Runner {
     fn select_from_head(&mut self, selection: &mut Selection) -> bool {
         let ledger = &mut self.state.ledger;
         let Head { zone: Some(zone), data, .. } = &mut self.journal.head else { return false };
-        let restarts = std::mem::take(&mut zone.must_restart);
-        let evicts = zone.must_evict;
+        let phase = zone.phase();
+        let restarts = phase == Phase::Restarting;
 
         let mut entries = Vec::new();
-        if evicts {
+        if phase.evicts() {
             let seats = || ledger.visitors().map(|(seat, _)| seat);
             let single = zone.next_evicted.and_then(|first| seats().find(|seat| *seat >= first));
             self.zone.iter_mut().for_each(|state| state.suspect = single.map(Suspect::Seat));
 
             let seats = seats().filter(|seat| single.is_none_or(|single| *seat == single));
             entries.extend(seats.take(MAIL_PER_TICK).map(|seat| evict(seat, CrossingCause::Closed)));
-            zone.must_evict = entries.len() < ledger.visitors().count();
+            if entries.len() == ledger.visitors().count() {
+                zone.set_phase(if phase == Phase::Closing { Phase::Closed } else { Phase::Running });
+            }
             entries.push(Entry::new(EntryKind::Close, 0));
         } else {
+            if restarts {
+                zone.set_phase(Phase::Running);
+            }
             if zone.data_seen != *data {
                 zone.data_seen.clone_from(data);
                 entries.push(Entry { body: data.clone().into(), ..Entry::new(EntryKind::Data, 0) });
@@ -219,7 +225,7 @@ impl Runner {
         }
 
         entries.into_iter().for_each(|entry| selection.record(ledger, entry));
-        restarts || evicts || self.zone.as_ref().is_some_and(|state| state.suspect.is_some())
+        restarts || phase.evicts() || self.zone.as_ref().is_some_and(|state| state.suspect.is_some())
     }
 
     /// Returns whether the tick must have no other entries.

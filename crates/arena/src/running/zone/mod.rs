@@ -11,13 +11,14 @@ use wire::arena::Refusal;
 
 use super::runner::zone::{Progress, Suspect};
 use super::runner::{Runner, Stop};
-use crate::abort::Abort;
+use crate::abort::{Abort, AbortCause};
 use crate::environment::Condition;
 use crate::error::Error;
 use crate::shared::Shared;
 use crate::shared::inbox::Inbox;
 use crate::storage::journal::Journal;
-use crate::storage::zone::{NEVER, ZoneHead};
+use crate::storage::records::Head;
+use crate::storage::zone::{NEVER, Phase, ZoneHead};
 use exchange::Owner;
 
 /// Failures that close a zone, if each follows the last within [`FAILURE_WINDOW_MS`].
@@ -49,14 +50,16 @@ pub(super) async fn run(shared: &Shared, inbox: &Inbox, runner: &mut Runner) -> 
         if let Err(stop) = Box::pin(runner.save()).await {
             return stop;
         }
-        if runner.journal.head.zone_mut().is_closing {
-            Box::pin(close(shared, inbox, &mut runner.journal)).await;
+        if runner.journal.head.zone_mut().phase().is_closing_or_closed() {
+            if Box::pin(close(shared, inbox, &mut runner.journal)).await {
+                Box::pin(unload(shared, &mut runner.journal, None)).await;
+            }
             return Stop::Unloaded;
         }
 
         let sleeping = Box::pin(fall_asleep(&owner, Progress::of(&runner.journal.head)));
         if let Ok(Ok(true)) = tokio::time::timeout(SLEEP_TIMEOUT, sleeping).await {
-            Box::pin(unload(shared, &mut runner.journal)).await;
+            Box::pin(unload(shared, &mut runner.journal, None)).await;
             return Stop::Unloaded;
         }
         runner.stay_awake();
@@ -77,24 +80,34 @@ async fn fall_asleep(owner: &Owner<'_>, progress: Progress) -> Result<bool, Erro
 }
 
 /// Unloads a zone whose events are delivered, and leaves only the data that its next load needs.
-async fn unload(shared: &Shared, journal: &mut Journal) {
+async fn unload(shared: &Shared, journal: &mut Journal, failure: Option<AbortCause>) {
     while journal.remove_events(u64::MAX) || journal.has_many_obsolete() {
         if journal.commit().await.is_err() {
             return;
         }
     }
 
-    let head = &mut journal.head;
+    prepare_next_load(shared, &mut journal.head);
+
+    // It must not sleep past the last host of its build. If no host can repeat the snapshot, it becomes an orphan.
+    let needs_snapshot = journal.head.is_zone_bound_to_build() && failure != Some(AbortCause::Damaged);
+    journal.unload(if needs_snapshot { shared.now_ms() + FAILURE_WINDOW_MS } else { NEVER }).await;
+}
+
+fn prepare_next_load(shared: &Shared, head: &mut Head) {
     head.crashes = 0;
     let has_ticked = head.tick > 0;
     let zone = head.zone_mut();
     if has_ticked && zone.slept_at_ms == 0 {
         zone.slept_at_ms = shared.now_ms();
     }
-    zone.is_closing = false;
+    match zone.phase() {
+        Phase::Closing => zone.set_phase(Phase::Reopening),
+        Phase::Closed => zone.set_phase(Phase::Running),
+        _ => {}
+    }
     zone.failures = 0;
     zone.next_evicted = None;
-    journal.unload(NEVER).await;
 }
 
 /// Stores in the head how the next epoch continues after a failure. Returns false if the zone has left this host.
@@ -108,14 +121,16 @@ pub(super) async fn fail(shared: &Shared, inbox: &Inbox, mut runner: Box<Runner>
     let Some(mut journal) = stored.and_then(|stored| failed.rewind(stored)) else { return false };
     journal.head.crashes = 0;
     let zone = journal.head.zone_mut();
-    match suspect {
-        Some(Suspect::Seat(seat)) => zone.next_evicted = Some(seat + 1),
-        _ if zone.is_closing && zone.next_evicted.is_none() => zone.next_evicted = Some(0),
-        _ if zone.must_evict || zone.is_closing => {
+    match (suspect, zone.phase()) {
+        (Some(Suspect::Seat(seat)), _) => zone.next_evicted = Some(seat + 1),
+        (suspect, Phase::Running | Phase::Restarting) => {
+            record_failure(zone, suspect, abort, shared.now_ms())
+        }
+        (_, Phase::Closing | Phase::Closed) if zone.next_evicted.is_none() => zone.next_evicted = Some(0),
+        _ => {
             give_up(shared, inbox, journal, abort).await;
             return false;
         }
-        _ => record_failure(zone, suspect, abort, shared.now_ms()),
     }
 
     shared.stats.zone_restarts().increment(1);
@@ -127,7 +142,7 @@ pub(super) async fn fail(shared: &Shared, inbox: &Inbox, mut runner: Box<Runner>
 }
 
 fn record_failure(zone: &mut ZoneHead, suspect: Option<Suspect>, abort: &Abort, now_ms: u64) {
-    zone.must_restart = true;
+    zone.set_phase(Phase::Restarting);
     if now_ms.saturating_sub(std::mem::replace(&mut zone.failed_at_ms, now_ms)) > FAILURE_WINDOW_MS {
         zone.failures = 0;
     }
@@ -154,13 +169,16 @@ fn record_failure(zone: &mut ZoneHead, suspect: Option<Suspect>, abort: &Abort, 
 /// Closes a zone whose rules cannot run. If they run again, their first tick removes the players that they still have.
 pub(super) async fn give_up(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
     journal.head.zone_mut().start_closing(&abort.to_string());
-    Box::pin(close(shared, inbox, &mut journal)).await;
+    if Box::pin(close(shared, inbox, &mut journal)).await {
+        unload(shared, &mut journal, Some(abort.cause)).await;
+    }
 }
 
-/// Returns the remaining players, and unloads the zone. After a crash, a successor repeats all steps.
-async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
+/// Returns the remaining players, and then whether this host still has the zone. After a crash, a successor repeats all
+/// steps.
+async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) -> bool {
     if journal.commit().await.is_err() {
-        return;
+        return false;
     }
     inbox.close(Refusal::Recovering);
     let owner = Owner::new(shared, journal);
@@ -204,8 +222,8 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) {
         if matches!(shared.condition(), Condition::Draining | Condition::Leaving) || shared.must_pass_on() {
             journal.head.released = true;
             let _ = journal.commit().await;
-            return;
+            return false;
         }
     }
-    unload(shared, journal).await;
+    true
 }

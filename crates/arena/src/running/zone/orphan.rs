@@ -1,12 +1,12 @@
 //! A zone that no host can run. Only its state has the payloads of its seated players, so they wait for a host or for
-//! an operator's closure. All other players move on.
+//! an operator's closure. All other players move on. It stays listed until a host of its build has taken a snapshot.
 
 use std::time::Duration;
 
 use tables::Tx;
 
 use super::exchange::Owner;
-use super::{SLEEP_TIMEOUT, give_up};
+use super::{SLEEP_TIMEOUT, close, give_up, prepare_next_load};
 use crate::abort::Abort;
 use crate::allocation::zone_records::ZoneRecord;
 use crate::error::Error;
@@ -27,11 +27,11 @@ pub(crate) async fn has_work(shared: &Shared, head: &Head) -> bool {
 
     found.is_none_or(|record| {
         let has_arrivals = record.visits.keys().any(|visit| *visit > zone.received);
-        has_arrivals || record.delivered < head.events || may_close(&record)
+        has_arrivals || record.delivered < head.events || next_step(&record, head) != Step::Wait
     })
 }
 
-/// Completes the crossings from and to an orphan. It then closes the zone if it may, or else releases it again.
+/// Completes the crossings from and to an orphan, and then takes its [`Step`].
 pub(in crate::running) async fn settle(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
     let owner = Owner::new(shared, &journal);
     let progress = Progress::of(&journal.head);
@@ -44,10 +44,19 @@ pub(in crate::running) async fn settle(shared: &Shared, inbox: &Inbox, mut journ
         owner.deliver(progress).await?;
         while shared.db().run(return_arrivals).await? {}
         let record = shared.db().run(|tx| owner.record(tx)).await?;
-        Ok::<_, Error>(record.is_none_or(|record| may_close(&record)))
+        Ok::<_, Error>(record.map_or(Step::Unload, |record| next_step(&record, &journal.head)))
     };
-    if let Ok(Ok(true)) = tokio::time::timeout(SLEEP_TIMEOUT, Box::pin(settling)).await {
-        return give_up(shared, inbox, journal, abort).await;
+    let settled = tokio::time::timeout(SLEEP_TIMEOUT, Box::pin(settling)).await;
+    match settled {
+        Ok(Ok(Step::Unload)) => return give_up(shared, inbox, journal, abort).await,
+        Ok(Ok(Step::ReturnPlayers)) => {
+            journal.head.zone_mut().start_closing(&abort.to_string());
+            if !Box::pin(close(shared, inbox, &mut journal)).await {
+                return;
+            }
+            prepare_next_load(shared, &mut journal.head);
+        }
+        _ => {}
     }
 
     journal.head.released = true;
@@ -55,6 +64,22 @@ pub(in crate::running) async fn settle(shared: &Shared, inbox: &Inbox, mut journ
     let _ = journal.commit().await;
 }
 
-fn may_close(record: &ZoneRecord) -> bool {
-    record.visits.is_empty() || record.closed_until_ms == NEVER
+#[derive(PartialEq)]
+enum Step {
+    Wait,
+    /// It is closed, and then waits again.
+    ReturnPlayers,
+    /// It is closed, and sleeps.
+    Unload,
+}
+
+fn next_step(record: &ZoneRecord, head: &Head) -> Step {
+    let is_closed = record.closed_until_ms == NEVER;
+    if record.is_resetting || !head.is_zone_bound_to_build() && (is_closed || record.visits.is_empty()) {
+        Step::Unload
+    } else if is_closed && (record.is_awake || !record.visits.is_empty()) {
+        Step::ReturnPlayers
+    } else {
+        Step::Wait
+    }
 }

@@ -298,3 +298,64 @@ fn handlers_destination_overrides_a_concurrent_crossing() {
         assert_eq!(ann.follow().await, ["jail", ""]);
     });
 }
+
+/// All moves commit before the first begins. An empty name is a logout.
+#[test]
+fn committed_moves_happen_in_order() {
+    for (zones, hooks, resumed) in [
+        (&["field", ""][..], "-hall Moved 0, +field Moved 0, -field Logout 0", "field"),
+        (&["field", "jail", ""], "+field Moved 0, -field Moved 0, +jail Moved 0, -jail Logout 0", "jail"),
+        (&["", "field", ""], "-hall Logout 0, +field Moved 0, -field Logout 0", "field"),
+        (&["vault", ""], "-hall Moved 0, +hall Returned 0, -hall Logout 0", "hall"),
+    ] {
+        paused(async {
+            let land = Land::new();
+            let ann = land.enter("ann", "hall").await;
+            land.world.run(|tx| tx.each(zones, |tx, it| land.zones.send(tx, &["ann"], it))).await.unwrap();
+            ann.leave().await;
+
+            let runs = land.hook_runs("ann").await;
+            assert!(runs.ends_with(hooks), "{runs}");
+            assert_eq!(land.log_in("ann", "hall", true).await.unwrap().ticket.zone, resumed);
+            land.check().await;
+        });
+    }
+}
+
+#[test]
+fn logout_waits_for_a_concurrent_crossing() {
+    paused(async {
+        let land = Land::new();
+        let ann = land.enter("ann", "hall").await;
+        let host = ann.join().await.unwrap();
+
+        // The tick has run and waits for its commit.
+        let frozen = land.world.pause("a").await;
+        let mut sent = Box::pin(host.input(&ann.connection, ann.input(1, "go field")));
+        assert!(tokio::time::timeout(super::ATTEMPT_TIMEOUT, &mut sent).await.is_err());
+        land.world.run(|tx| land.zones.send(tx, &["ann"], "")).await.unwrap();
+        drop(frozen);
+
+        ann.leave().await;
+        assert_eq!(land.log_in("ann", "hall", true).await.unwrap().ticket.zone, "field");
+    });
+}
+
+#[test]
+fn ninth_move_is_refused_but_not_a_logout() {
+    paused(async {
+        let land = Land::new();
+        let ann = land.enter("ann", "hall").await;
+        let frozen = land.world.pause("a").await;
+        let send = async |zone: &str| land.world.run(|tx| land.zones.send(tx, &["ann"], zone)).await;
+        for number in 1..=8 {
+            send(&format!("room {number}")).await.unwrap();
+        }
+        assert_eq!(send("room 9").await.unwrap_err().refusal(), Some(crate::Refusal::Recovering));
+        send("").await.unwrap();
+        drop(frozen);
+
+        ann.leave().await;
+        assert_eq!(land.log_in("ann", "hall", true).await.unwrap().ticket.zone, "room 8");
+    });
+}

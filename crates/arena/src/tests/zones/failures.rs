@@ -156,6 +156,57 @@ fn orphan_keeps_its_players_and_returns_its_arrivals() {
     }
 }
 
+/// The zone is empty at the crash, or an operator closes it. The old build then runs only until no zone waits for it.
+#[test]
+fn orphan_stays_listed_until_its_build_has_saved_it() {
+    for is_closed in [false, true] {
+        paused(async {
+            let land = Land::new();
+            let mut ann = in_field(&land).await;
+            land.until("hall", "state", "sleeping").await;
+            ann.send("note kept").await;
+            if !is_closed {
+                ann.leave().await;
+            }
+            land.world.kill("a").await;
+            land.start::<2>("b");
+            if is_closed {
+                land.router.close_zone("field", "").await.unwrap();
+                land.router.open_zone("field").await.unwrap();
+            }
+
+            // Sleep: on the paused clock, until the orphan is overdue.
+            tokio::time::sleep(Duration::from_secs(20)).await;
+            assert_ne!(land.router.zone("field").await.unwrap()["state"], "sleeping");
+            let old = land.start::<1>("c");
+            land.until("field", "state", "sleeping").await;
+            old.suspend().await;
+
+            let mut bob = land.enter("bob", "hall").await;
+            assert_eq!(bob.go("field").await, ["field", ""]);
+            assert_eq!(bob.send("notes").await, "kept");
+        });
+    }
+}
+
+#[test]
+fn zone_that_sleeps_without_a_snapshot_becomes_an_orphan() {
+    paused(async {
+        let land = Land::new();
+        land.message("field", "break restore").await.unwrap();
+        land.until("field", "waiting", 0).await;
+        land.until("field", "state", "sleeping").await;
+        land.world.kill("a").await;
+        land.start::<2>("b");
+
+        land.world.clock.advance(Duration::from_secs(60));
+        // Sleep: on the paused clock, until the deadlines have been read.
+        tokio::time::sleep(Duration::from_secs(20)).await;
+        land.until("field", "state", "released").await;
+        land.router.reset_zone("field").await.unwrap();
+    });
+}
+
 #[test]
 fn sleeping_zone_without_a_host_returns_its_arrivals() {
     paused(async {

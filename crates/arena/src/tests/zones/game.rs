@@ -105,7 +105,12 @@ impl<const BUILD: u8> Match for Room<BUILD> {
     }
 
     fn restore(snapshot: &[u8]) -> Result<Self, String> {
-        Self::decode(snapshot).map_err(|error| error.to_string())
+        let room = Self::decode(snapshot).map_err(|error| error.to_string())?;
+        if room.broken.iter().any(|it| it == "restore") {
+            Err("a bug in restore".to_owned())
+        } else {
+            Ok(room)
+        }
     }
 }
 
