@@ -42,11 +42,11 @@ pub struct Cards {
 impl Cards {
     #[view]
     fn collection(&self, tx: &mut DbTx, player: &Subscriber, _arguments: ()) -> Result<Collection> {
-        let holder = Holder::player(player.account());
-        let coins = self.kit.ledger()?.balance(tx, &holder, COINS)?;
+        let coins = self.kit.ledger()?.balance_of(tx, player.account(), COINS)?;
         let mut cards = Vec::new();
         for CardRow { name, rarity, strength, .. } in self.data.current(tx)?.rows() {
-            let count = self.kit.ledger()?.balance(tx, &holder, name)?.try_into().unwrap_or(u32::MAX);
+            let count =
+                self.kit.ledger()?.balance_of(tx, player.account(), name)?.try_into().unwrap_or(u32::MAX);
             cards.push(Card { name: name.clone(), rarity: *rarity as _, count, strength: *strength });
         }
         cards.sort_by_key(|card| card.rarity);

@@ -95,6 +95,11 @@ impl Ledger {
             .map_or(0, |it| it.amount.max(0) as u64))
     }
 
+    /// Returns the amount of an asset that a player has.
+    pub fn balance_of(&self, tx: &mut DbTx, player: &Account, asset: &str) -> Result<u64> {
+        self.balance(tx, &Holder::player(player), asset)
+    }
+
     /// Returns a page of the balances other than 0, ordered by asset. That of a unique asset counts its items.
     pub fn balances(&self, tx: &mut DbTx, holder: &Holder, page: &Paging) -> Result<GoodsPage> {
         ensure(page.after.len() <= ASSET_BYTES_MAX, KitError::InvalidCursor)?;

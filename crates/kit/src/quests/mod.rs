@@ -23,7 +23,6 @@ use crate::common::error::ensure;
 use crate::common::{Common, PlayerData, now_ms, paging, refresh_at};
 use crate::counters::Counters;
 use crate::counters::records::{Period, PlayerCounters};
-use crate::economy::Holder;
 use crate::hooks::Action;
 use crate::messages::{ListQuests, Paid, Quest, QuestPage};
 use crate::profiles::Profiles;
@@ -190,8 +189,7 @@ impl Quests {
         }
 
         for goods in row.owns.iter() {
-            if self.rewards.ledger.balance(tx, &Holder::player(snapshot.player), &goods.asset)? < goods.amount
-            {
+            if self.rewards.ledger.balance_of(tx, snapshot.player, &goods.asset)? < goods.amount {
                 return Ok(true);
             }
         }

@@ -59,14 +59,13 @@ impl Duels {
     /// Checks that a player owns the deck, and has the fee and the energy for this mode.
     fn check_entry(&self, tx: &mut DbTx, player: &Account, mode: &str, deck: &Deck) -> Result<()> {
         let ledger = self.kit.ledger()?;
-        let holder = Holder::player(player);
         let data = self.data.current(tx)?;
         if deck.names.len() != DECK_SIZE {
             return Err(CardError::InvalidDeck.into());
         }
         for name in &deck.names {
             let copies = deck.names.iter().filter(|other| *other == name).count() as u64;
-            if data.get::<CardRow, _>(name).is_none() || ledger.balance(tx, &holder, name)? < copies {
+            if data.get::<CardRow, _>(name).is_none() || ledger.balance_of(tx, player, name)? < copies {
                 return Err(CardError::InvalidDeck.into());
             }
         }
@@ -77,7 +76,7 @@ impl Duels {
                 level => ignore_missing_energy(level),
             };
         }
-        if ledger.balance(tx, &holder, COINS)? < FEE {
+        if ledger.balance_of(tx, player, COINS)? < FEE {
             return Err(CardError::NotEnoughCoins.into());
         }
         if self.kit.energy()?.get(tx, player, ENERGY)?.amount == 0 {
