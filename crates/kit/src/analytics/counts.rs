@@ -15,6 +15,10 @@ const NAME_BYTES_MAX: usize = 128;
 /// The limit of one scan.
 const SCAN_RECORDS: usize = 10_000;
 const LISTED_EXPERIMENTS_MAX: usize = 200;
+/// The names in one record, and in a report. A game may build names from data, such as `level_17`.
+pub(super) const EVENT_NAMES_MAX: usize = 100;
+/// Stands for the names beyond the limit. No event can have it.
+const OTHER_EVENTS: &str = "(other)";
 
 /// A player's membership of a variant. With empty names, it is the group of all players.
 #[derive(Clone, PartialEq, prost::Message, Shape, Serialize)]
@@ -53,6 +57,9 @@ pub(crate) struct Counts {
     /// Events that a full backlog has refused.
     #[prost(uint64, tag = "7")]
     pub dropped: u64,
+    /// The game's own events per name.
+    #[prost(btree_map = "string, uint64", tag = "8")]
+    pub events: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Record)]
@@ -154,6 +161,9 @@ impl Counts {
         for (age, players) in &other.retained {
             *self.retained.entry(*age).or_default() += players;
         }
+        for (name, count) in &other.events {
+            *self.events.entry(name.clone()).or_default() += count;
+        }
         for (currency, micros) in &other.revenue {
             add_money(&mut self.revenue, currency, *micros);
         }
@@ -166,6 +176,12 @@ impl Counts {
 pub(crate) fn add_money(sums: &mut BTreeMap<String, i64>, currency: &str, micros: i64) {
     let sum = sums.entry(currency.to_owned()).or_default();
     *sum = sum.saturating_add(micros);
+}
+
+pub(super) fn add_events(sums: &mut BTreeMap<String, u64>, name: &str, count: u64) {
+    let named = sums.len() - usize::from(sums.contains_key(OTHER_EVENTS));
+    let has_room = named < EVENT_NAMES_MAX || sums.contains_key(name);
+    *sums.entry(if has_room { name } else { OTHER_EVENTS }.to_owned()).or_default() += count;
 }
 
 /// Returns the days since 1970 in UTC.

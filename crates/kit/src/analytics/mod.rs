@@ -1,9 +1,10 @@
-//! Events that commit with their action and leave in batches, and daily counts of players and revenue. It computes no
-//! statistics; query the exported events for those.
+//! Events that commit with their action and leave in batches, and daily counts of players, revenue and events. It
+//! computes no statistics; query the exported events for those.
 
 mod backlog;
 pub(crate) mod counts;
 mod destination;
+mod event_counts;
 mod part;
 mod support;
 
@@ -16,6 +17,7 @@ use serde_json::{Value, json};
 use self::backlog::{Backlog, Event};
 use self::counts::{DailyCounts, Group, day_of};
 use self::destination::Destination;
+use self::event_counts::EventCounts;
 use crate::common::error::KitError;
 use crate::common::{Common, DAY_MS, PlayerData, now_ms};
 use crate::profiles::Profiles;
@@ -58,6 +60,7 @@ pub struct Analytics {
     profiles: Profiles,
     players: Table<Account, Tracked>,
     counts: DailyCounts,
+    event_counts: Arc<EventCounts>,
     /// `None` without a destination.
     backlog: Option<Backlog>,
 }
@@ -73,7 +76,14 @@ impl Analytics {
                 None => None,
             };
             let counts = DailyCounts::open(setup)?;
-            Ok(Self { profiles: Profiles::open(setup)?, players: setup.table()?, counts, backlog })
+            let event_counts = EventCounts::open(setup)?;
+            Ok(Self {
+                profiles: Profiles::open(setup)?,
+                players: setup.table()?,
+                counts,
+                event_counts,
+                backlog,
+            })
         })
     }
 
@@ -104,6 +114,10 @@ impl Analytics {
         if properties.len() > PROPERTIES_BYTES_MAX {
             let why = format!("the properties of the event {name} exceed {PROPERTIES_BYTES_MAX} bytes");
             return Err(Error::detailed(&KitError::DataTooLarge, why));
+        }
+
+        if let Some(tracked) = self.track(tx, player)? {
+            self.event_counts.add(tx, tracked, name);
         }
         self.record(tx, player, name, properties)
     }

@@ -1,4 +1,4 @@
-//! The daily counts of players and revenue.
+//! The daily counts of players, revenue and events.
 
 use linkstead::testing::Result;
 
@@ -18,6 +18,23 @@ impl Game {
 
     async fn expose(&self, name: &str, variant: &str) -> Result {
         Ok(self.db.transact(|tx| self.analytics.exposed(tx, &account(name), "price@1", variant)).await?)
+    }
+
+    async fn emit(&self, name: &str, events: &[&str]) -> Result {
+        let emit = |tx: &mut DbTx| {
+            events.iter().try_for_each(|event| self.analytics.emit(tx, &account(name), event, Value::Null))
+        };
+        Ok(self.db.transact(emit).await?)
+    }
+}
+
+impl World {
+    /// Returns a report that has the events of all providers.
+    async fn report(&self, arguments: Value) -> Result<Value> {
+        // Sleep: a provider stores its counts of events every 5 s.
+        tokio::time::sleep(Duration::from_secs(6)).await;
+        self.daily("", 1).await?;
+        Ok(self.cluster.call_function("analytics.daily", arguments)?.await?)
     }
 }
 
@@ -139,5 +156,66 @@ async fn each_refund_is_subtracted_once() -> Result {
     game.erase("ann").await?;
     game.refund("sale", 100, 4).await?;
     assert_eq!(world.daily("", 1).await?[""][0]["revenue"]["USD"], 0);
+    Ok(())
+}
+
+/// The game has no destination.
+#[simulated]
+async fn committed_events_count_per_day_and_variant() -> Result {
+    let world = World::start(&[("interval", "1s")]).await?;
+    let game = world.game(0);
+    world.visit("bob").await?;
+    game.emit("ann", &["won"]).await?;
+    game.expose("ann", "cheap").await?;
+    game.expose("bob", "control").await?;
+    game.emit("ann", &["won", "lost"]).await?;
+    game.emit("ann", &["won", "not a name"]).await.unwrap_err();
+    game.emit("nobody", &["won"]).await?;
+
+    world.cluster.advance(DAY).await?;
+    game.emit("ann", &["won"]).await?;
+    world.game(1).emit("ann", &["won"]).await?;
+    world.game(1).emit("bob", &["won"]).await?;
+
+    let report = world.report(json!({ "experiment": "price@1", "days": 2 })).await?;
+    assert_eq!(column(&report["variants"]["cheap"], "events"), json!([{ "won": 1 }, { "won": 2 }]));
+    assert_eq!(
+        report["events"],
+        json!([
+            { "name": "won", "totals": { "cheap": 3, "control": 1 } },
+            { "name": "lost", "totals": { "cheap": 1, "control": 0 } },
+        ])
+    );
+
+    let report = world.report(json!({ "days": 2, "event": "lost" })).await?;
+    assert_eq!(column(&report["variants"][""], "events"), json!([{ "lost": 1 }, {}]));
+    assert_eq!(report["events"][0]["totals"][""], 5);
+    Ok(())
+}
+
+#[simulated]
+async fn event_names_beyond_the_limit_share_one_count() -> Result {
+    let world = World::start(&[("interval", "1s")]).await?;
+    let names: Vec<_> = (0..130).map(|number| format!("level_{number}")).collect();
+    let names: Vec<_> = names.iter().map(String::as_str).collect();
+    world.game(0).emit("ann", &names[..110]).await?;
+    world.report(json!({})).await?;
+    world.game(0).emit("ann", &[&names[110..], &["level_7"]].concat()).await?;
+
+    let events = world.report(json!({})).await?["events"].take();
+    assert_eq!(events.as_array().unwrap().len(), 100);
+    assert_eq!(events[0], json!({ "name": "(other)", "totals": { "": 30 } }));
+    assert_eq!(events[1], json!({ "name": "level_7", "totals": { "": 2 } }));
+    Ok(())
+}
+
+#[simulated]
+async fn stopping_provider_stores_its_counts_of_events() -> Result {
+    let mut world = World::start(&[("interval", "1s")]).await?;
+    world.game(1).emit("ann", &["won"]).await?;
+    world.cluster.stop_provider(1).await?;
+
+    let report = world.cluster.call_function("analytics.daily", json!({}))?.await?;
+    assert_eq!(report["events"], json!([{ "name": "won", "totals": { "": 1 } }]));
     Ok(())
 }
