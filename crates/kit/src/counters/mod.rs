@@ -1,9 +1,10 @@
-//! Named counters per player, which only grow. Quests and segments read them.
+//! Named counters per player, which only support can lower. Quests and segments read them.
 
 pub(crate) mod actions;
 mod part;
 pub(crate) mod records;
 pub(crate) mod schedules;
+mod support;
 
 use std::sync::Arc;
 

@@ -6,14 +6,17 @@ use linkstead::data::Schema;
 
 use super::Counters;
 use super::actions::{CounterNames, CounterSessions};
-use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
+use super::support::CounterSupport;
+use crate::common::part::{Erasure, Kit, Part, Rate, Step};
 use crate::common::rows::{FromFiles, list_parts};
 use crate::common::services::{ActionCounter, Services, handle};
 
 impl Kit {
-    /// Lists the counters that the game's code advances, so that `data check` reports any other name in a table.
+    /// Lists the counters that the game's code advances, so that `data check` reports any other name in a table, and
+    /// support cannot set a misspelt one.
     pub fn counter_names(self, names: &'static [&'static str]) -> Self {
-        self.step(move |builder| builder.extend_data(Schema::new().context(CounterNames(names))))
+        self.declare(CounterNames(names))
+            .step(move |builder| builder.extend_data(Schema::new().context(CounterNames(names))))
     }
 
     /// Enables [`Counters`], as quests and segments do. The game must declare data tables.
@@ -31,7 +34,7 @@ impl Part for Counters {
             kit.step(|builder| builder.session_hooks(|setup| Counters::open(setup).map(CounterSessions)));
         list_parts(kit)
     };
-    const SUPPORT: Step = NOTHING;
+    const SUPPORT: Step = |builder| builder.module(CounterSupport::open);
     const TABLES: Step = |builder| builder.extend_data(Schema::new().context(FromFiles));
     const RATES: &[(&str, Rate)] = &[];
     const PLAYER_DATA: Option<Erasure<Self>> = Some((100, "counters", |it| it));

@@ -57,6 +57,16 @@ pub(crate) struct Tally {
     pub streak_best: u64,
 }
 
+/// The progress of a quest that counts steps.
+#[derive(Clone, Copy, Serialize)]
+pub(crate) struct Streak {
+    pub streak: u64,
+    pub best: u64,
+    /// All steps of the period, consecutive or not.
+    pub steps: u64,
+    pub has_current_step: bool,
+}
+
 /// The current period of one or more quests.
 #[derive(Clone)]
 pub(crate) struct Period {
@@ -95,6 +105,21 @@ impl PlayerCounters {
     pub fn total(&self, name: &str) -> u64 {
         self.position(name).map_or(0, |at| self.counters[at].total)
     }
+
+    /// Subtracts from a counter's total and from its tallies of amounts.
+    pub fn lower(&mut self, name: &str, amount: u64) {
+        let Ok(at) = self.position(name) else { return };
+        let counter = &mut self.counters[at];
+        counter.total = counter.total.saturating_sub(amount);
+        for tally in counter.tallies.iter_mut().filter(|tally| tally.schedule == 0) {
+            tally.value = tally.value.saturating_sub(amount);
+        }
+
+        // One that was set by mistake must not count towards the player's limit.
+        if counter.total == 0 && counter.tallies.is_empty() {
+            self.counters.remove(at);
+        }
+    }
 }
 
 impl Counter {
@@ -126,6 +151,23 @@ impl Counter {
         alike
             .filter(|tally| Some(tally.start_ms) == first_ms)
             .fold(own, |sum, other| sum.merged(other, period))
+    }
+
+    /// Overwrites a period's tally under each of `schedules`, since [`tally`](Self::tally) takes the best of them.
+    pub fn set_streak(&mut self, period: &Period, step: &Step, schedules: &[u64], new: Streak) {
+        let (start_ms, schedule) = period.key();
+        if !self.tallies.iter().any(|tally| tally.is_of(period)) {
+            self.tallies.push(Tally { start_ms, schedule, ..Tally::default() });
+        }
+
+        let is_alike = |tally: &&mut Tally| tally.start_ms == start_ms && schedules.contains(&tally.schedule);
+        for tally in self.tallies.iter_mut().filter(is_alike) {
+            tally.kept_until_ms = tally.kept_until_ms.max(period.kept_until_ms);
+            tally.value = new.steps;
+            tally.step_ms = if new.has_current_step { step.start_ms } else { step.previous_ms };
+            tally.streak = new.streak;
+            tally.streak_best = new.best;
+        }
     }
 
     /// `tallies` has the result of [`tally`](Self::tally) for each period.
@@ -178,6 +220,15 @@ impl Tally {
             self.streak = self.streak_at(step) + 1;
             self.streak_best = self.streak_best.max(self.streak);
             self.step_ms = step.start_ms;
+        }
+    }
+
+    pub fn as_streak(&self, step: &Step) -> Streak {
+        Streak {
+            streak: self.streak_at(step),
+            best: self.streak_best,
+            steps: self.value,
+            has_current_step: self.step_ms >= step.start_ms,
         }
     }
 

@@ -9,8 +9,8 @@ use linkstead::prelude::*;
 use linkstead::scheduling::Calendar;
 use parking_lot::Mutex;
 
-use super::Counters;
-use super::records::{Counter, Period, Step, Tally};
+use super::records::{Counter, Period, Step, Streak, Tally};
+use super::{Counters, insert};
 use crate::common::rows::hash;
 
 /// The start of 2027 in Unix seconds. Fixed, so that all providers reach one result.
@@ -64,6 +64,35 @@ impl Counters {
         period: &Period,
         periods: &[Period],
     ) -> Result<Tally> {
+        let schedules = self.spellings(tx, data, counter, period)?;
+        Ok(counter.tally(period, &schedules, periods, crate::common::now_ms(tx)))
+    }
+
+    /// Sets a counter's progress in a period with steps, under every spelling. The total stays.
+    pub(crate) fn set_streak(
+        &self,
+        tx: &mut DbTx,
+        player: &Account,
+        name: &str,
+        period: &Period,
+        new: Streak,
+    ) -> Result<()> {
+        let Some(step) = &period.step else { return Ok(()) };
+        self.store_schedule(tx, &step.schedule)?;
+
+        let data = self.data.current(tx)?;
+        let services = self.common.services()?;
+        let record = self.table.get_or_default(tx, player)?;
+        let at = record.position(name).or_else(|_| insert(&mut record.counters, &services, &data, name))?;
+        let before = record.counters[at].clone();
+
+        let schedules = self.spellings(tx, &data, &before, period)?;
+        self.table.get_or_default(tx, player)?.counters[at].set_streak(period, step, &schedules, new);
+        Ok(())
+    }
+
+    /// Returns the key of a period's step, and those of the counter's tallies that have the same times.
+    fn spellings(&self, tx: &mut DbTx, data: &Data, counter: &Counter, period: &Period) -> Result<Vec<u64>> {
         let mut schedules = vec![period.key().1];
         if let Some(step) = &period.step {
             for other in counter.schedules() {
@@ -72,7 +101,7 @@ impl Counters {
                 }
             }
         }
-        Ok(counter.tally(period, &schedules, periods, crate::common::now_ms(tx)))
+        Ok(schedules)
     }
 
     pub(crate) fn store_schedule(&self, tx: &mut DbTx, schedule: &Schedule) -> Result<()> {

@@ -7,6 +7,7 @@ mod part;
 mod requests;
 mod reward;
 mod rows;
+mod support;
 
 use std::sync::Arc;
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use linkstead::data::Schema;
 
 use super::rows::{EnergyRow, changes, goods_cells, has_kind};
+use super::support::EnergySupport;
 use super::{Energy, EnergyRequests, reward};
-use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
+use crate::common::part::{Erasure, Kit, Part, Rate, Step};
 use crate::common::rows::{CounterSubjects, list_parts};
 use crate::common::services::{Services, handle};
 use crate::rewards::GoodsCells;
@@ -24,7 +25,7 @@ impl Part for Energy {
     const NAME: &str = "energy";
     const MODULES: fn(Kit) -> Kit =
         |kit| list_parts(kit.module(|setup| Energy::open(setup).map(EnergyRequests)));
-    const SUPPORT: Step = NOTHING;
+    const SUPPORT: Step = |builder| builder.module(|setup| Energy::open(setup).map(EnergySupport));
     const TABLES: Step = |builder| {
         builder.extend_data(
             Schema::new()

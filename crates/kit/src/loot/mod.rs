@@ -6,6 +6,7 @@ mod requests;
 mod reward;
 mod rolls;
 mod rows;
+mod support;
 mod warnings;
 
 use std::collections::BTreeMap;

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use super::rows::{goods_cells, has_table};
+use super::support::PitySupport;
 use super::warnings::is_only_nested;
 use super::{Loot, LootRequests, reward, schema};
-use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
+use crate::common::part::{Erasure, Kit, Part, Rate, Step};
 use crate::common::rows::{CounterSubjects, NestedOnly};
 use crate::common::services::{Services, handle};
 use crate::rewards::GoodsCells;
@@ -22,7 +23,7 @@ handle!(Loot, loot of "loot");
 impl Part for Loot {
     const NAME: &str = "loot";
     const MODULES: fn(Kit) -> Kit = |kit| kit.module(|setup| Loot::open(setup).map(LootRequests));
-    const SUPPORT: Step = NOTHING;
+    const SUPPORT: Step = |builder| builder.module(|setup| Loot::open(setup).map(PitySupport));
     const TABLES: Step = |builder| {
         builder.extend_data(
             schema()

@@ -148,10 +148,7 @@ impl History {
 
         for entry in entries.iter().filter(|entry| entry.has_pity()) {
             let count = if entry.id == given.id { 0 } else { self.misses(entry).saturating_add(1) };
-            match self.find_misses(entry) {
-                Ok(at) => self.misses[at].count = count,
-                Err(at) => self.misses.insert(at, Misses { entry: entry.id.clone(), count }),
-            }
+            self.set_misses(entry, count);
         }
 
         // Deleted entries stay while there is room, since a rollback may restore them.
@@ -172,8 +169,15 @@ impl History {
         self.taken.binary_search(&entry.id).is_ok()
     }
 
-    fn misses(&self, entry: &EntryRow) -> u32 {
+    pub fn misses(&self, entry: &EntryRow) -> u32 {
         self.find_misses(entry).map_or(0, |at| self.misses[at].count)
+    }
+
+    pub fn set_misses(&mut self, entry: &EntryRow, count: u32) {
+        match self.find_misses(entry) {
+            Ok(at) => self.misses[at].count = count,
+            Err(at) => self.misses.insert(at, Misses { entry: entry.id.clone(), count }),
+        }
     }
 
     fn find_misses(&self, entry: &EntryRow) -> Result<usize, usize> {

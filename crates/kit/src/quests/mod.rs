@@ -5,6 +5,7 @@ mod invariant;
 mod part;
 mod requests;
 mod rows;
+mod support;
 mod timetable;
 mod warnings;
 

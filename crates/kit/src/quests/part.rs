@@ -5,9 +5,10 @@ use std::sync::Arc;
 use linkstead::data::Schema;
 
 use super::rows::{QuestRow, goods_cells, has_group};
+use super::support::StreakSupport;
 use super::timetable::{Timetable, names_counter};
 use super::{QuestRequests, Quests};
-use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
+use crate::common::part::{Erasure, Kit, Part, Rate, Step};
 use crate::common::rows::CounterSubjects;
 use crate::common::services::{Services, handle};
 use crate::counters::{CounterPeriods, NamesCounter};
@@ -30,7 +31,7 @@ impl Part for Quests {
             Quests::open(setup).inspect(|quests| quests.add_invariant(setup)).map(QuestRequests)
         })
     };
-    const SUPPORT: Step = NOTHING;
+    const SUPPORT: Step = |builder| builder.module(|setup| Quests::open(setup).map(StreakSupport));
     const TABLES: Step = |builder| {
         builder.extend_data(
             Schema::new()

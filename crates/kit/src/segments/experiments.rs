@@ -1,4 +1,4 @@
-//! Assigns players to variants, and stores each first exposure.
+//! Assigns players to variants, and stores each first exposure and the variants that support has set.
 
 use linkstead::data::Data;
 use linkstead::prelude::*;
@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::Segments;
 use super::rows::{EXPERIMENTS_MAX, ExperimentRow};
-use crate::common::rows::{Window, hash, pick};
+use crate::common::rows::{hash, pick};
 use crate::common::{now_ms, refresh_at};
 
 /// Those of deleted experiments and earlier versions stay while there is room, since a rollback may restore them.
@@ -18,6 +18,9 @@ pub(super) struct Exposures {
     /// Oldest first.
     #[prost(message, repeated, tag = "1")]
     pub list: Vec<Exposure>,
+    /// The variants that support has set, oldest first. They hide those of `list`, which return when they are cleared.
+    #[prost(message, repeated, tag = "2")]
+    pub forced: Vec<Exposure>,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Shape, Serialize)]
@@ -36,12 +39,17 @@ pub(super) struct Exposure {
 pub(super) enum Assignment {
     /// With the cause, for operators.
     Excluded(&'static str),
+    Forced(String),
     Stored(String),
     /// The variant that an exposure would store.
     Hashed(String),
 }
 
 impl Exposure {
+    fn new(row: &ExperimentRow, variant: &str, at_ms: u64) -> Self {
+        Self { experiment: row.id.clone(), version: row.version, variant: variant.to_owned(), at_ms }
+    }
+
     fn is_of(&self, row: &ExperimentRow) -> bool {
         self.experiment == row.id && self.version == row.version
     }
@@ -55,18 +63,13 @@ impl Segments {
         let Some(row) = data.get::<ExperimentRow, _>(experiment) else { return Ok(None) };
         let variant = match self.assignment(tx, &data, player, row)? {
             Assignment::Excluded(_) => return Ok(None),
-            Assignment::Stored(variant) => return Ok(Some(variant)),
+            Assignment::Forced(variant) | Assignment::Stored(variant) => return Ok(Some(variant)),
             Assignment::Hashed(variant) => variant,
         };
 
         let segments = self.clone();
         let player = player.clone();
-        let exposure = Exposure {
-            experiment: row.id.clone(),
-            version: row.version,
-            variant: variant.clone(),
-            at_ms: now_ms(tx),
-        };
+        let exposure = Exposure::new(row, &variant, now_ms(tx));
         self.common.db.write_on_read(tx, move |tx| segments.expose(tx, &data, &player, &exposure))?;
         Ok(Some(variant))
     }
@@ -78,40 +81,68 @@ impl Segments {
         player: &Account,
         row: &ExperimentRow,
     ) -> Result<Assignment> {
-        let window = Window::new(row.from, row.until);
-        let now = now_ms(tx);
-        refresh_at(tx, window.part_at(now).end);
-        if !window.contains(now) {
+        if !is_running(tx, row) {
             return Ok(Assignment::Excluded("the experiment is not running"));
         }
 
-        if let Some(stored) =
-            self.exposures.get(tx, player)?.unwrap_or_default().list.iter().find(|it| it.is_of(row))
-        {
-            return Ok(match row.has_variant(&stored.variant) {
-                true => Assignment::Stored(stored.variant.clone()),
-                false => Assignment::Excluded("the player's variant has been deleted"),
-            });
+        let mut layer = vec![row];
+        layer.extend(data.rows().iter().filter(|other| row.excludes(other) && is_running(tx, other)));
+        if let Some(stored) = self.exposures.get(tx, player)?.and_then(|it| it.assignment(row, &layer)) {
+            return Ok(stored);
         }
 
         if self.profile(tx, player)?.is_none() {
             return Ok(Assignment::Excluded("the account has no profile"));
         }
-        if let Some(segment) = &row.segment
-            && !self.is_member(tx, data, player, segment)?
-        {
+        if !self.is_in_segment(tx, data, player, row)? {
             return Ok(Assignment::Excluded("the player is not in the experiment's segment"));
         }
-        Ok(hashed(row, player)
-            .map_or(Assignment::Excluded("the player is outside the share"), Assignment::Hashed))
+        let Some(variant) = hashed(row, player) else {
+            return Ok(Assignment::Excluded("the player is outside the share"));
+        };
+
+        // A hash decides, since the experiment that the game reads first would otherwise take all players.
+        for other in &layer[1..] {
+            let precedes = number("layer", other, player) < number("layer", row, player);
+            if precedes && hashed(other, player).is_some() && self.is_in_segment(tx, data, player, other)? {
+                return Ok(Assignment::Excluded("the hash selects another experiment of the layer"));
+            }
+        }
+        Ok(Assignment::Hashed(variant))
+    }
+
+    /// Sets a player's variant regardless of the segment, the share and the layer, or clears it. It is no exposure.
+    pub(super) fn force(
+        &self,
+        tx: &mut DbTx,
+        data: &Data,
+        player: &Account,
+        row: &ExperimentRow,
+        variant: Option<&str>,
+    ) -> Result<()> {
+        let now = now_ms(tx);
+        let forced = &mut self.exposures.get_or_default(tx, player)?.forced;
+        forced.retain(|old| old.experiment != row.id);
+        if let Some(variant) = variant {
+            push_bounded(forced, Exposure::new(row, variant, now), data);
+        }
+        Ok(())
+    }
+
+    fn is_in_segment(
+        &self,
+        tx: &mut DbTx,
+        data: &Data,
+        player: &Account,
+        row: &ExperimentRow,
+    ) -> Result<bool> {
+        row.segment.as_ref().map_or(Ok(true), |segment| self.is_member(tx, data, player, segment))
     }
 
     fn expose(&self, tx: &mut DbTx, data: &Data, player: &Account, new: &Exposure) -> Result<()> {
         // For a view this is a transaction of its own, which another exposure or an erasure may precede.
-        let stored = self.exposures.get(tx, player)?.unwrap_or_default();
-        let is_stored =
-            stored.list.iter().any(|old| old.experiment == new.experiment && old.version == new.version);
-        if is_stored || self.profile(tx, player)?.is_none() {
+        let Some(row) = data.get::<ExperimentRow, _>(&new.experiment) else { return Ok(()) };
+        if !matches!(self.assignment(tx, data, player, row)?, Assignment::Hashed(_)) {
             return Ok(());
         }
 
@@ -123,27 +154,59 @@ impl Segments {
             analytics.expose(tx, player, &name(&new.experiment, new.version), &new.variant, &is_current)?;
         }
 
-        let list = &mut self.exposures.get_or_default(tx, player)?.list;
-        list.push(new.clone());
-        if list.len() > EXPOSURES_KEPT
-            && let Some(at) = list.iter().position(|old| !data.rows().iter().any(|row| old.is_of(row)))
-        {
-            list.remove(at);
-        }
+        push_bounded(&mut self.exposures.get_or_default(tx, player)?.list, new.clone(), data);
         Ok(())
+    }
+}
+
+impl Exposures {
+    /// Returns the place that the record decides. `layer` has `row` and the running experiments that it excludes.
+    fn assignment(&self, row: &ExperimentRow, layer: &[&ExperimentRow]) -> Option<Assignment> {
+        let applies = |it: &&Exposure| layer.iter().any(|row| it.is_of(row) && row.has_variant(&it.variant));
+
+        // A player has several after a rollback, or if the layer is newer than the exposures.
+        let forced = self.forced.iter().rfind(applies);
+        let Some(deciding) = forced.or_else(|| self.list.iter().find(applies)) else {
+            let is_stored = self.list.iter().any(|it| it.is_of(row));
+            return is_stored.then_some(Assignment::Excluded("the player's variant has been deleted"));
+        };
+
+        Some(match forced {
+            _ if !deciding.is_of(row) => {
+                Assignment::Excluded("the player is in another experiment of the layer")
+            }
+            Some(_) => Assignment::Forced(deciding.variant.clone()),
+            None => Assignment::Stored(deciding.variant.clone()),
+        })
+    }
+}
+
+/// Also makes a view run again when the result changes.
+fn is_running(tx: &mut DbTx, row: &ExperimentRow) -> bool {
+    let now = now_ms(tx);
+    refresh_at(tx, row.window().part_at(now).end);
+    row.window().contains(now)
+}
+
+fn push_bounded(list: &mut Vec<Exposure>, new: Exposure, data: &Data) {
+    list.push(new);
+    if list.len() > EXPOSURES_KEPT
+        && let Some(at) = list.iter().position(|old| !data.rows().iter().any(|row| old.is_of(row)))
+    {
+        list.remove(at);
     }
 }
 
 /// The share and the variant come from separate hashes, so a wider share moves no player, exposed or not.
 fn hashed(row: &ExperimentRow, player: &Account) -> Option<String> {
-    let salt = row.salt.as_deref().unwrap_or_default();
-    let number = |purpose: &str| {
-        hash(&[purpose, salt, &row.id, &row.version.to_string(), player.as_str()].map(str::as_bytes))
-    };
-
-    let position = (number("share") >> 32) as f64 / 2_f64.powi(32);
-    let at = pick(row.variants.iter().map(|variant| variant.count), number("variant"))?;
+    let position = (number("share", row, player) >> 32) as f64 / 2_f64.powi(32);
+    let at = pick(row.variants.iter().map(|variant| variant.count), number("variant", row, player))?;
     (position < row.share).then(|| row.variants[at].item.clone())
+}
+
+fn number(purpose: &str, row: &ExperimentRow, player: &Account) -> u64 {
+    let salt = row.salt.as_deref().unwrap_or_default();
+    hash(&[purpose, salt, &row.id, &row.version.to_string(), player.as_str()].map(str::as_bytes))
 }
 
 #[cfg(test)]
@@ -167,6 +230,7 @@ mod tests {
             variants,
             from: None,
             until: None,
+            layer: None,
         };
         let variant = |number| hashed(&row, &Account::new(&format!("p{number}")).unwrap());
         (0..4_000).map(|number| variant(number).unwrap_or_else(|| "-".to_owned())).collect()

@@ -195,7 +195,8 @@ fn apply<'a, T>(
 
 impl PlayerData for Segments {
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
-        Ok(json!({ "exposures": self.exposures.get(tx, account)?.unwrap_or_default().list }))
+        let stored = self.exposures.get(tx, account)?.unwrap_or_default();
+        Ok(json!({ "exposures": stored.list, "forced": stored.forced }))
     }
 
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {

@@ -1,4 +1,5 @@
-//! Shows operators why a player gets a value, and refuses a publication whose overrides break the game's rules.
+//! Shows operators why a player gets a value, lets them set a variant, and refuses a publication whose overrides
+//! break the game's rules.
 
 use linkstead::data::{Data, LiveSection};
 use linkstead::prelude::*;
@@ -9,6 +10,8 @@ use super::condition::Fact;
 use super::experiments::Assignment;
 use super::rows::{Conditions, ExperimentRow, OverrideRow};
 use crate::common::account;
+use crate::common::error::KitError;
+use crate::support::Player;
 
 pub(super) struct SegmentSupport {
     segments: Segments,
@@ -17,9 +20,21 @@ pub(super) struct SegmentSupport {
 }
 
 #[derive(serde::Deserialize, schemars::JsonSchema)]
-struct Player {
+struct Participant {
     /// The player's account ID.
     account: String,
+    /// An id from the table `experiments`.
+    experiment: String,
+}
+
+#[derive(serde::Deserialize, schemars::JsonSchema)]
+struct SetVariant {
+    /// The player's account ID.
+    account: String,
+    /// An id from the table `experiments`.
+    experiment: String,
+    /// One of its variants.
+    variant: String,
 }
 
 #[module(id = 11281, name = "SegmentSupport", movable)]
@@ -41,6 +56,19 @@ impl SegmentSupport {
             json!({ "facts": facts, "segments": segments, "experiments": experiments, "settings": settings?.concat() }),
         )
     }
+
+    /// Puts a player into a variant while this version of the experiment runs, and out of the rest of its layer.
+    /// Analytics does not count the player under it.
+    #[gm_function(id = "support.variant.set", risk = "write")]
+    async fn set_variant(&self, tx: &mut Tx, set: SetVariant) -> Result<Value> {
+        self.force(tx, &account(&set.account)?, &set.experiment, Some(&set.variant))
+    }
+
+    /// Undoes `support.variant.set`, so that the player has the earlier variant again.
+    #[gm_function(id = "support.variant.clear", risk = "write")]
+    async fn clear_variant(&self, tx: &mut Tx, participant: Participant) -> Result<Value> {
+        self.force(tx, &account(&participant.account)?, &participant.experiment, None)
+    }
 }
 
 impl SegmentSupport {
@@ -53,6 +81,24 @@ impl SegmentSupport {
             move || problems(segments.clone(), sections.clone())
         })?;
         Ok(Self { segments, sections, _publications })
+    }
+
+    fn force(&self, tx: &mut DbTx, player: &Account, id: &str, variant: Option<&str>) -> Result<Value> {
+        self.segments.profiles.require(tx, player)?;
+        let data = self.segments.data.current(tx)?;
+        let Some(row) = data.get::<ExperimentRow, _>(id) else {
+            let why = format!("the table experiments has no row \"{id:.64}\"");
+            return Err(Error::detailed(&KitError::UnknownValue, why));
+        };
+        if variant.is_some_and(|name| !row.has_variant(name)) {
+            let names: Vec<_> = row.variants.iter().map(|it| &it.item).collect();
+            let why = format!("the experiment {id:?} has only the variants {names:?}");
+            return Err(Error::detailed(&KitError::UnknownValue, why));
+        }
+
+        let before = self.experiment(tx, &data, player, row)?;
+        self.segments.force(tx, &data, player, row, variant)?;
+        Ok(json!({ "before": before, "after": self.experiment(tx, &data, player, row)? }))
     }
 
     fn facts(&self, tx: &mut DbTx, player: &Account) -> Result<Vec<Value>> {
@@ -92,6 +138,7 @@ impl SegmentSupport {
     fn experiment(&self, tx: &mut DbTx, data: &Data, player: &Account, row: &ExperimentRow) -> Result<Value> {
         let (variant, why) = match self.segments.assignment(tx, data, player, row)? {
             Assignment::Excluded(why) => (None, why),
+            Assignment::Forced(variant) => (Some(variant), "set by support"),
             Assignment::Stored(variant) => (Some(variant), "stored at the first exposure"),
             Assignment::Hashed(variant) => {
                 (Some(variant), "by the hash; the player has not been exposed yet")

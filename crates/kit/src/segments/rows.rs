@@ -45,6 +45,8 @@ pub struct ExperimentRow {
     pub(super) variants: Vec<ItemCount>,
     pub(super) from: Option<SystemTime>,
     pub(super) until: Option<SystemTime>,
+    /// A player takes part in at most one running experiment of a layer.
+    pub(super) layer: Option<String>,
 }
 
 #[derive(Row)]
@@ -81,6 +83,15 @@ impl std::ops::Deref for Literal {
 impl ExperimentRow {
     pub(super) fn has_variant(&self, name: &str) -> bool {
         self.variants.iter().any(|variant| variant.item == name)
+    }
+
+    pub(super) fn window(&self) -> Window {
+        Window::new(self.from, self.until)
+    }
+
+    /// Returns whether the two are different experiments of one layer.
+    pub(super) fn excludes(&self, other: &Self) -> bool {
+        self.layer.is_some() && self.layer == other.layer && self.id != other.id
     }
 }
 
@@ -168,7 +179,10 @@ fn check_experiment(row: &ExperimentRow, check: &mut Check<'_>) {
     check_row_count(check, row, EXPERIMENTS_MAX);
     check_id(check, "id", &row.id);
     check.require((0.0..=1.0).contains(&row.share), "share", "use 0% to 100%, with the percent sign");
-    Window::new(row.from, row.until).check(check);
+    row.window().check(check);
+    if let Some(layer) = &row.layer {
+        check_id(check, "layer", layer);
+    }
 
     let names: BTreeSet<_> = row.variants.iter().map(|variant| &variant.item).collect();
     names.iter().for_each(|name| check_id(check, "variants", name));
@@ -187,6 +201,8 @@ fn check_override(row: &OverrideRow, check: &mut Check<'_>) {
         "value",
         format_args!("use at most {VALUE_BYTES_MAX} bytes"),
     );
+
+    warn_of_overlap(row, check);
 
     // A stored bundle may name a setting that this build has removed.
     if !is_from_files(check) {
@@ -211,5 +227,32 @@ fn check_override(row: &OverrideRow, check: &mut Check<'_>) {
         check.context::<Section>().find_map(|it| it.check_unit(row.key_in(it.name)?, &row.value).err());
     if let Some(why) = unit {
         check.require_in_files(false, "value", why);
+    }
+}
+
+/// Reports an experiment's first row for a setting, if a player can also be in an experiment of an earlier row.
+fn warn_of_overlap(row: &OverrideRow, check: &mut Check<'_>) {
+    let data = check.data();
+    let experiment_of = |row: &OverrideRow| data.get::<ExperimentRow, _>(split_audience(&row.audience)?.0);
+    let Some(own) = experiment_of(row) else { return };
+
+    let rows = data.group::<OverrideRow, _>(&row.setting).iter().take(OVERRIDES_MAX);
+    let earlier: Vec<_> =
+        rows.take_while(|it| it.audience < row.audience).filter_map(experiment_of).collect();
+    if earlier.iter().any(|other| other.id == own.id) {
+        return;
+    }
+
+    let overlaps = |other: &&ExperimentRow| {
+        let shared = own.window().intersection(other.window());
+        shared.start < shared.end && !own.excludes(other)
+    };
+    if let Some(other) = earlier.into_iter().find(overlaps) {
+        let text = format!(
+            "the experiments {:?} and {:?} both override {}, and spoil each other's results if a player is in both; \
+             give them the same layer",
+            other.id, own.id, row.setting
+        );
+        check.warn_unless(false, "audience", text);
     }
 }

@@ -9,7 +9,7 @@ const EVENT: &str = "quests: id=event, counter=wins, goal=9, from=2031-03-01 06:
 
 impl Game {
     /// Returns the warnings that an operator sees before publishing these rows.
-    async fn warnings(&self, rows: &str) -> Result<String> {
+    pub(super) async fn warnings(&self, rows: &str) -> Result<String> {
         let report = self.check(rows).await?;
         assert_eq!(report["errors"], json!([]));
         Ok(self.call("data.diff", json!({ "to": report["hash"] })).await?["warnings"].to_string())

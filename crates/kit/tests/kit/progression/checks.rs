@@ -105,7 +105,7 @@ async fn tables_of_the_guides_are_valid() -> Result {
             files.push((format!("{}/{table}.csv", files.len()), csv.replace("pack_price", "bonus")));
         }
     }
-    assert_eq!(files.len(), 9);
+    assert_eq!(files.len(), 10);
     assert_eq!(game.check_files(&files).await?["errors"], json!([]));
     Ok(())
 }

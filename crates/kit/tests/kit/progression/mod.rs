@@ -3,10 +3,12 @@
 mod changes;
 mod checks;
 mod energy;
+mod layers;
 mod loot;
 mod quests;
 mod rewards;
 mod segments;
+mod support;
 mod table_catalog;
 mod warnings;
 
@@ -41,7 +43,7 @@ const HEADERS: [(&str, &str); 8] = [
     ("loot_entries", "table,id,weight,guaranteed,reward,nested,pity"),
     ("energy", "id,cap,interval,overfill,refill,refill_price,full_text"),
     ("segments", "id,condition"),
-    ("experiments", "id,version,salt,segment,share,variants,from,until"),
+    ("experiments", "id,version,salt,segment,share,variants,from,until,layer"),
     ("overrides", "setting,audience,value,priority"),
     ("offers", "id,goods,price,audience,from_ms"),
 ];
@@ -268,6 +270,8 @@ async fn export_and_erasure_cover_every_part() -> Result {
         it.energy.spend(tx, ann, "stamina", 2)
     })
     .await?;
+    game.call("support.variant.set", json!({ "account": "ann", "experiment": "test", "variant": "only" }))
+        .await?;
     let found = async || -> Result<usize> {
         let export = game.parts().privacy.export(&account(&game.ann)).await?;
         let paths = [
@@ -276,10 +280,11 @@ async fn export_and_erasure_cover_every_part() -> Result {
             "/loot/pack",
             "/energy/stamina",
             "/segments/exposures/0",
+            "/segments/forced/0",
         ];
         Ok(paths.iter().filter(|path| export.pointer(path).is_some()).count())
     };
-    assert_eq!(found().await?, 5);
+    assert_eq!(found().await?, 6);
 
     game.run(|it, tx, ann| it.privacy.erase_now(tx, ann)).await?;
     let erasures = || game.run(|it, tx, _| it.privacy.erasures(tx, 0, 1));

@@ -10,7 +10,7 @@ const TEST: &str = "experiments: id=test, version=1, share=100%, variants=a:1|b:
     overrides: setting=game.event.bonus, audience=test/a, value=7";
 
 impl Game {
-    async fn is_in(&self, audience: &str) -> Result<bool> {
+    pub(super) async fn is_in(&self, audience: &str) -> Result<bool> {
         Ok(self.run(|it, tx, ann| it.segments.includes(tx, ann, audience)).await?)
     }
 
@@ -18,7 +18,7 @@ impl Game {
         Ok(self.run(|it, tx, ann| it.segments.settings(tx, ann, &it.event)).await?)
     }
 
-    async fn explain(&self) -> Result<Value> {
+    pub(super) async fn explain(&self) -> Result<Value> {
         self.call("segments.explain", json!({ "account": "ann" })).await
     }
 }
