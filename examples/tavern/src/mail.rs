@@ -44,16 +44,28 @@ pub(crate) struct Mail {
     db: Db,
     mailboxes: Table<Account, Mailbox>,
     presence: Presence,
+    links: Links,
 }
 
 impl Mail {
     pub fn new(setup: &Setup) -> Result<Self> {
-        Ok(Self { db: setup.db()?, mailboxes: setup.table()?, presence: setup.presence() })
+        Ok(Self {
+            db: setup.db()?,
+            mailboxes: setup.table()?,
+            presence: setup.presence(),
+            links: setup.links(),
+        })
     }
 
     pub async fn send(&self, to: &Account, text: &str) -> Result<Sent> {
+        // A session outlives a restart for some seconds, so only a gateway can confirm its connection.
+        let sessions = self.db.run(|tx| self.presence.sessions(tx, to)).await?;
+        let links: Vec<_> = sessions.into_iter().filter_map(|session| session.link).collect();
+        let checked = self.links.check(&links).await;
+        let is_confirmed = checked.gone.len() + checked.unknown.len() < links.len();
+
         let send = |tx: &mut DbTx| {
-            let delivered = self.presence.is_online(tx, to)?;
+            let delivered = is_confirmed && self.presence.is_online(tx, to)?;
             if delivered {
                 self.presence.push_reliable(tx, to, &whisper(text))?;
             } else {

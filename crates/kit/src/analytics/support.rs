@@ -64,7 +64,11 @@ impl AnalyticsSupport {
 
     #[on_stop]
     async fn stop(&self, _cx: &Cx) -> Result<()> {
-        self.event_counts.flush().await
+        // A crash loses them too, so they are no reason for a failed stop.
+        if let Err(error) = self.event_counts.flush().await {
+            tracing::warn!(%error, "failed to store the last counts of analytics events; stopping without them");
+        }
+        Ok(())
     }
 
     /// Returns the active, new and retained players, the revenue and the game's events of each day in UTC, per variant
