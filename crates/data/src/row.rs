@@ -140,6 +140,8 @@ pub(crate) struct TableSpec {
     pub run_rules: fn(&[Value], &Data, &[Context]) -> Vec<Finding>,
     /// It is empty in a bundle or a directory that lacks it.
     pub is_optional: bool,
+    /// The argument of [`Schema::later_columns`](crate::Schema::later_columns).
+    pub later_columns: &'static [&'static str],
 }
 
 impl TableSpec {
@@ -153,6 +155,7 @@ impl TableSpec {
             collect: collect::<R>,
             run_rules: run_rules::<R>,
             is_optional: false,
+            later_columns: &[],
         }
     }
 

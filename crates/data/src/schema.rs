@@ -86,6 +86,16 @@ impl Schema {
         self
     }
 
+    /// Names the optional columns of an added table that are newer than its files. A file may omit them beside an
+    /// unknown column, unless that has a similar name.
+    pub fn later_columns<R: Row>(mut self, names: &'static [&'static str]) -> Self {
+        self.tables
+            .iter_mut()
+            .filter(|spec| spec.name == R::TABLE)
+            .for_each(|spec| spec.later_columns = names);
+        self
+    }
+
     /// Adds a fact about the game, such as the names that its code uses, for [`Check::context`](crate::Check::context).
     pub fn context(mut self, value: impl Send + Sync + 'static) -> Self {
         self.context.push(Arc::new(AssertUnwindSafe(Box::new(value))));

@@ -135,11 +135,13 @@ impl Header {
         origin: &Origin,
         draft: &mut Draft<'_>,
     ) {
-        if self.omitted.is_empty() {
+        let spec = &draft.specs[origin.table];
+        let is_harmless =
+            |name| spec.later_columns.contains(&name) && similar_title(titles, spec, name).is_none();
+        if self.omitted.iter().all(|at| is_harmless(spec.columns[*at].name)) {
             return;
         }
 
-        let spec = &draft.specs[origin.table];
         let mut known: BTreeSet<u32> = named_columns(titles, spec).map(|(position, _)| position).collect();
         let comments =
             titles.cells.iter().filter(|(_, it)| it.as_text().is_some_and(|it| it.starts_with('#')));

@@ -33,6 +33,17 @@ fn build(name: &str, bytes: impl AsRef<[u8]>) -> Result<Built, String> {
 }
 
 #[test]
+fn later_column_is_omitted_beside_notes() {
+    let schema = schema().later_columns::<Offer>(&["limit"]);
+    for (text, is_valid) in
+        [("id,cards,remark\na,,x", true), ("id,cards,limt\na,,1", false), ("id,remark\na,x", false)]
+    {
+        let files = [("items.csv", ITEMS.as_bytes()), ("offers.csv", text.as_bytes())];
+        assert_eq!(build_all(&schema, &files, &ReadOptions::default()).is_ok(), is_valid, "{text}");
+    }
+}
+
+#[test]
 fn omitted_columns_are_empty() {
     let whole = build("offers.csv", "id,cards,limit,remark\na,,,x").unwrap();
     for text in [

@@ -29,6 +29,7 @@ impl Part for Segments {
     const SUPPORT: Step = |builder| builder.module(SegmentSupport::open);
     const TABLES: Step = |builder| {
         let schema = Schema::new().optional_table::<SegmentRow>().optional_table::<ExperimentRow>();
+        let schema = schema.later_columns::<ExperimentRow>(&["layer"]);
         let schema = schema.warn_of_changes(super::changes::changes);
         builder.extend_data(schema.optional_table::<OverrideRow>().context(AudienceRule(check_audience)))
     };
