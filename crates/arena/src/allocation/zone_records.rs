@@ -129,8 +129,8 @@ pub(crate) struct Location {
     /// The zone that its client has named, if this visit was resumed in another one; otherwise empty.
     #[prost(string, tag = "16")]
     pub entrance: String,
-    #[prost(message, repeated, tag = "17")]
-    later_moves: Vec<StoredMove>,
+    #[prost(message, optional, tag = "17")]
+    later_moves: Option<LaterMoves>,
     /// Its next move was committed before this visit began.
     #[prost(bool, tag = "18")]
     pub is_passing_through: bool,
@@ -145,6 +145,20 @@ pub(crate) enum Move {
         /// The copy is chosen again at the departure.
         accepts_any_copy: bool,
     },
+}
+
+/// A provider of an earlier release ends or replaces the first move and keeps these, so they name the one that they follow.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+struct LaterMoves {
+    #[prost(uint64, tag = "1")]
+    match_id: u64,
+    #[prost(uint64, tag = "2")]
+    visit: u64,
+    #[prost(string, tag = "3")]
+    after: String,
+    #[prost(message, repeated, tag = "4")]
+    list: Vec<StoredMove>,
 }
 
 #[derive(Clone, PartialEq, Message, Shape)]
@@ -186,15 +200,17 @@ impl Location {
 
     /// Returns the moves that have not begun, in the order of their commits.
     pub fn moves(&self) -> Vec<Move> {
-        // A provider of an earlier release ends the first move without clearing the others.
         let Some(zone) = self.destination.clone() else { return Vec::new() };
+        let follows =
+            |it: &&LaterMoves| it.match_id == self.match_id && it.visit == self.visit && it.after == zone;
+        let later = self.later_moves.as_ref().filter(follows).map(|it| it.list.clone()).unwrap_or_default();
         let first = StoredMove { zone, accepts_any_copy: self.accepts_any_copy };
 
         let typed = |StoredMove { zone, accepts_any_copy }| match zone.is_empty() {
             true => Move::Logout,
             false => Move::To { zone, accepts_any_copy },
         };
-        [first].into_iter().chain(self.later_moves.iter().cloned()).map(typed).collect()
+        [first].into_iter().chain(later).map(typed).collect()
     }
 
     pub fn set_moves(&mut self, moves: Vec<Move>) {
@@ -205,12 +221,32 @@ impl Location {
         let first = stored.next();
         self.accepts_any_copy = first.as_ref().is_some_and(|first| first.accepts_any_copy);
         self.destination = first.map(|first| first.zone);
-        self.later_moves = stored.collect();
+
+        let after = self.destination.clone().unwrap_or_default();
+        let later = LaterMoves { match_id: self.match_id, visit: self.visit, after, list: stored.collect() };
+        self.later_moves = Some(later).filter(|later| !later.list.is_empty());
     }
 
     /// Returns it without its visit, its moves and its earlier zones.
     pub fn outside(self, zone: String, payload: Vec<u8>) -> Self {
         let Self { client, replaced_clients, session, result, .. } = self;
         Self { zone, payload, client, replaced_clients, session, result, ..Self::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_moves_end_with_a_change_by_an_earlier_release() {
+        let to = |zone: &str| Move::To { zone: zone.to_owned(), accepts_any_copy: false };
+        let mut queued = Location { match_id: 1, visit: 1, ..Location::default() };
+        queued.set_moves(vec![to("a"), to("b")]);
+        assert!(queued.moves() == [to("a"), to("b")]);
+
+        let logged_out = Location { destination: Some(String::new()), ..queued.clone() };
+        assert!(logged_out.moves() == [Move::Logout]);
+        assert!(Location { visit: 2, ..queued }.moves() == [to("a")]);
     }
 }
