@@ -204,9 +204,16 @@ impl Store {
         }
         let is_last = batch.len() < BATCH_PAGES_MAX && text.len() < BATCH_TEXT_BYTES;
 
+        let mut newest = String::new();
+        if !is_last
+            && let Some((key, page)) = self.pages.scan_prefix_reverse(&(server,), None, 1).await?.pop()
+        {
+            page.write_lines(key.1, &mut newest)?;
+        }
+
         let mut done = 0;
         let sent = match pages.first() {
-            Some(((_, first_page), _)) => self.destination.send(*first_page, text, &mut done).await,
+            Some(((_, first_page), _)) => self.destination.send(*first_page, text, &newest, &mut done).await,
             None => Ok(()),
         };
         let progress = if is_last && sent.is_ok() { Progress::done() } else { Progress::more(done) };

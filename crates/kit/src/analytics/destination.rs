@@ -53,11 +53,17 @@ impl Destination {
     }
 
     /// Counts in `done` the first lines that need no further attempt, also if it fails. An error names the destination
-    /// and the cause.
-    pub async fn send(&self, first_page: u64, text: String, done: &mut usize) -> Result<(), String> {
+    /// and the cause. `newest` has lines from the end of the backlog, to test an endpoint that refuses all of `text`.
+    pub async fn send(
+        &self,
+        first_page: u64,
+        text: String,
+        newest: &str,
+        done: &mut usize,
+    ) -> Result<(), String> {
         match self {
             Self::Endpoint(endpoint) => {
-                endpoint.post(&text, done).await.map_err(|why| format!("{}: {why}", endpoint.url))
+                endpoint.post(&text, newest, done).await.map_err(|why| format!("{}: {why}", endpoint.url))
             }
             Self::Directory { path, server } => {
                 let lines = text.lines().count();
@@ -105,8 +111,9 @@ impl Endpoint {
     }
 
     /// Halves a request that the endpoint cannot take, since its retries would hold back all later events.
-    async fn post(&self, text: &str, done: &mut usize) -> Result<(), String> {
+    async fn post(&self, text: &str, newest: &str, done: &mut usize) -> Result<(), String> {
         let lines: Vec<_> = text.split_inclusive('\n').collect();
+        let last = newest.split_inclusive('\n').next_back().or(lines.last().copied());
         let mut accepted = None;
         while let Some(part) = lines[*done..].chunks(self.lines_max.load(Relaxed)).next() {
             let halve = || self.lines_max.store(part.len().div_ceil(2), Relaxed);
@@ -124,7 +131,10 @@ impl Endpoint {
                 halve();
                 continue;
             } else if is_invalid {
-                let Some(other) = self.probe(&lines, part[0], accepted).await else { return Err(why) };
+                let random = lines[linkstead::random_number() as usize % lines.len()];
+                let Some(other) = self.probe([accepted, last, Some(random)], part[0]).await else {
+                    return Err(why);
+                };
                 accepted = Some(other);
                 self.report_drop("refused", &why);
             } else {
@@ -160,14 +170,8 @@ impl Endpoint {
     }
 
     /// Returns another line that the endpoint accepts now. Without one, the endpoint may be at fault and not the event.
-    async fn probe<'a>(
-        &self,
-        lines: &[&'a str],
-        refused: &str,
-        accepted: Option<&'a str>,
-    ) -> Option<&'a str> {
-        let random = lines[linkstead::random_number() as usize % lines.len()];
-        for line in accepted.into_iter().chain([lines[lines.len() - 1], random]) {
+    async fn probe<'a>(&self, others: [Option<&'a str>; 3], refused: &str) -> Option<&'a str> {
+        for line in others.into_iter().flatten() {
             if line != refused && self.request(&[line]).await.is_ok_and(|(status, _)| status.is_success()) {
                 return Some(line);
             }

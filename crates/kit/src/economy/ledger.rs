@@ -154,7 +154,7 @@ impl Ledger {
     /// Returns the payer of goods that are no asset, if they are a valid reward such as energy.
     pub(crate) fn payer_of(&self, tx: &mut DbTx, goods: &Goods) -> Result<Option<Arc<dyn Payer>>> {
         let Some(payer) = self.common.service::<dyn Payer>()? else { return Ok(None) };
-        Ok(payer.is_reward(tx, goods)?.then_some(payer))
+        Ok((payer.is_reward(tx, goods)? == Some(true)).then_some(payer))
     }
 
     pub(crate) fn kind_of(&self, tx: &mut DbTx, asset: &str) -> Result<Option<AssetKind>> {

@@ -49,8 +49,8 @@ impl Buy {
 pub(crate) trait Payer: Send + Sync {
     /// Posts a sale in place of the shop, and returns the goods.
     fn sell(&self, tx: &mut DbTx, player: &Account, offer: &Offer) -> Result<Vec<Goods>>;
-    /// Returns whether a name that is no asset, with this amount, is a valid reward of another kind.
-    fn is_reward(&self, tx: &mut DbTx, goods: &Goods) -> Result<bool>;
+    /// Returns whether goods are a valid reward in the current tables, or `None` unless their name is of another kind.
+    fn is_reward(&self, tx: &mut DbTx, goods: &Goods) -> Result<Option<bool>>;
     /// Gives such a reward, and returns the goods that follow from it.
     fn give(&self, tx: &mut DbTx, player: &Account, goods: &Goods) -> Result<Vec<Goods>>;
 }

@@ -52,11 +52,11 @@ impl Payer for Rewards {
         Ok([paid.goods, paid.mailed].concat())
     }
 
-    fn is_reward(&self, tx: &mut DbTx, goods: &Goods) -> Result<bool> {
+    fn is_reward(&self, tx: &mut DbTx, goods: &Goods) -> Result<Option<bool>> {
         let Some(((kind, id), data)) = self.other_kind(tx, &goods.asset)?.zip(self.data.as_ref()) else {
-            return Ok(false);
+            return Ok(None);
         };
-        Ok((kind.check)(&*data.current(tx)?, id, goods.amount).is_ok())
+        Ok(Some((kind.check)(&*data.current(tx)?, id, goods.amount).is_ok()))
     }
 
     fn give(&self, tx: &mut DbTx, player: &Account, goods: &Goods) -> Result<Vec<Goods>> {

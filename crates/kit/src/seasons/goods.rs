@@ -4,7 +4,7 @@ use linkstead::prelude::*;
 
 use super::Seasons;
 use crate::common::error::misconfigured;
-use crate::economy::AssetKind;
+use crate::economy::{AssetKind, Payer};
 use crate::mail::Mail;
 use crate::messages::{Attachment, Goods};
 
@@ -52,8 +52,18 @@ impl SeasonGoods {
         let attachment = attachment.clone().with_kind(attachment.kind.trim());
         match self.mail.check_attachment(tx, &attachment) {
             Err(Error::Game { .. }) if self.is_deleted(tx, board, &attachment.kind)? => Ok(()),
+            Err(error @ Error::Game { .. }) if self.depends_on_tables(tx, &attachment)? => {
+                tracing::warn!(board, %error, "failed to validate a season's reward; correct it or the data tables");
+                Ok(())
+            }
             checked => explain(checked, board, &attachment.kind),
         }
+    }
+
+    /// A publication can make energy or a draw invalid, and must not prevent a restart.
+    fn depends_on_tables(&self, tx: &mut DbTx, attachment: &Attachment) -> Result<bool> {
+        let Some(payer) = self.seasons.closer.store.common.service::<dyn Payer>()? else { return Ok(false) };
+        Ok(payer.is_reward(tx, &Goods::new(&attachment.kind, attachment.amount))?.is_some())
     }
 
     /// Returns whether the catalog has lost an asset or changed its kind since it was accepted. Published data must not

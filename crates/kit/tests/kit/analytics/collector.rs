@@ -102,3 +102,18 @@ async fn event_is_dropped_only_if_others_are_accepted() -> testing::Result {
     );
     Ok(())
 }
+
+/// Each event fills a page, so the endpoint refuses more than a whole batch.
+#[tokio::test]
+async fn batch_of_refused_events_blocks_no_later_one() -> testing::Result {
+    let rule = |body: &str| body.contains("outdated").then(|| StatusCode::BAD_REQUEST.into_response());
+    let (collector, world) = with_rule(Box::new(rule)).await?;
+
+    let game = world.game(0);
+    let names = ["outdated"; 130].into_iter().chain(["step"; 2]);
+    let emit = |tx: &mut DbTx, name| {
+        game.analytics.emit(tx, &account("ann"), name, json!({ "text": "a".repeat(2_000) }))
+    };
+    game.db.transact(|tx| tx.each(names.clone(), emit)).await?;
+    arrived(&collector.accepted, "step", 2).await.map(drop)
+}

@@ -1,7 +1,9 @@
 //! Payments to an inventory of three items and an inbox of two letters.
 
 use linkstead_kit::economy::FixedCatalog;
+use linkstead_kit::leaderboards::Board;
 use linkstead_kit::mail::{MailError, MailRequests};
+use linkstead_kit::seasons::Season;
 
 use super::*;
 
@@ -176,4 +178,16 @@ async fn drop_cannot_draw_its_own_table() -> Result {
         LedgerError::UnknownAsset,
     );
     Ok(())
+}
+
+#[simulated]
+async fn deleted_draw_of_a_season_prevents_no_restart() -> Result {
+    let kit = || {
+        let season =
+            Season::starting("0 0 1 1 *", "UTC").reward(SeasonReward::new(1, "First").attach("loot/pack", 1));
+        Kit::new().check_goods().seasons(Board::new("yearly"), season)
+    };
+    let mut game = Game::start_with(OTHER_KINDS, kit).await?;
+    game.publish("").await?;
+    game.restart().await
 }
