@@ -30,7 +30,7 @@ long_lane() {
     stage kills rounds 1000 acknowledged_entries_survive_kill_9
     stage power rounds 100 survives_power_loss survive_power_loss
     stage disks rounds 200 a_disk_that_fills_up a_full_disk_ends_a_member
-    stage kit rounds 50 kit_invariants_hold ledger_invariants_hold
+    stage kit rounds 50 kit_invariants_hold ledger_invariants_hold _few_times --nocapture
     stage economy pg_virtualenv -t python3 -B tests/scripts/deploy/economy.py "$target/debug" "${LINKSTEAD_ECONOMY_SECONDS:-600}"
     stage restarts rounds 100 survives_global_cache_restarts
     stage zones rounds 10 crossings_survive_kills

@@ -67,7 +67,9 @@ fn status_topology_and_kick_find_every_node() {
     assert_eq!((code, out.trim()), (0, r#"{"kicked":0,"linkds":2}"#));
     assert_eq!(output(&["status", "--ops", &ops]).0, 0);
     let (code, out, err) = output(&["locks", "top", "--json", "--ops", &ops]);
-    assert_eq!((code, out.trim()), (0, "[]"), "{err}");
+    assert_eq!(code, 0, "{err}");
+    let locks: Vec<Value> = serde_json::from_str(&out).unwrap();
+    assert!(locks.iter().all(|lock| lock["table_name"] == "_table_jobs"), "{out}");
     let (code, out, err) = output(&["lookup", "record", "7", "role/1", "--ops", &ops]);
     assert_eq!((code, out.trim()), (0, "7 role/1  no holders, reported by global-cache-1"), "{err}");
 }

@@ -8,15 +8,14 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use linkstead::Result;
 use linkstead::crates::net::Tcp;
 use linkstead::crates::node::fetch::{Url, UrlError};
 use linkstead::crates::node::task::spawn_blocking;
+use linkstead::embedding::BadSetting;
 use linkstead::routes::http::header::{AUTHORIZATION, CONTENT_TYPE};
 use linkstead::routes::http::{HeaderValue, Request, StatusCode, Uri};
 use tokio::time::{Instant, sleep};
 
-use crate::common::error::misconfigured;
 use crate::common::responses::{Pause, describe};
 use crate::common::throttle::LogLimit;
 use crate::settings::AnalyticsSettings;
@@ -40,7 +39,15 @@ pub(super) struct Endpoint {
 }
 
 impl Destination {
-    pub fn open(settings: &AnalyticsSettings, server: u32) -> Result<Option<Self>> {
+    /// Checks the settings that need no file, since another machine may have those.
+    pub fn check(settings: &AnalyticsSettings) -> Result<(), BadSetting> {
+        match settings.url.as_deref().map(|url| Endpoint::open(url, settings)) {
+            Some(Err(bad)) if !bad.key.ends_with("ca_file") => Err(bad),
+            _ => Ok(()),
+        }
+    }
+
+    pub fn open(settings: &AnalyticsSettings, server: u32) -> Result<Option<Self>, BadSetting> {
         if let Some(url) = &settings.url {
             return Ok(Some(Self::Endpoint(Box::new(Endpoint::open(url, settings)?))));
         }
@@ -82,7 +89,7 @@ impl Destination {
 }
 
 impl Endpoint {
-    fn open(text: &str, settings: &AnalyticsSettings) -> Result<Self> {
+    fn open(text: &str, settings: &AnalyticsSettings) -> Result<Self, BadSetting> {
         let url = Url::new(text, settings.ca_file.as_deref()).map_err(|error| {
             invalid(if matches!(error, UrlError::CaFile(_)) { "ca_file" } else { "url" }, error)
         })?;
@@ -210,6 +217,6 @@ fn write_file(directory: &Path, prefix: &str, text: &str) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-fn invalid(key: &str, why: impl std::fmt::Display) -> linkstead::Error {
-    misconfigured(&format!("game.kit.analytics.{key}"), why.to_string())
+fn invalid(key: &str, why: impl std::fmt::Display) -> BadSetting {
+    BadSetting { key: format!("game.kit.analytics.{key}"), why: why.to_string() }
 }

@@ -10,6 +10,7 @@ mod support;
 
 use std::sync::Arc;
 
+use linkstead::embedding::StartError;
 use linkstead::players::{LogoutReason, SessionHooks, SessionInfo};
 use linkstead::prelude::*;
 use serde_json::{Value, json};
@@ -71,7 +72,7 @@ impl Analytics {
         setup.shared(|| {
             let common = Common::open_for(setup, "analytics")?;
             let settings = &common.settings.analytics;
-            let backlog = match Destination::open(settings, setup.server_id().0)? {
+            let backlog = match Destination::open(settings, setup.server_id().0).map_err(StartError::from)? {
                 Some(destination) => Some(Backlog::open(setup, settings, destination)?),
                 None => None,
             };

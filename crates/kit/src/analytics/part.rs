@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use super::destination::Destination;
 use super::support::AnalyticsSupport;
 use super::{Activity, Analytics};
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::services::{Services, handle};
+use crate::settings::Settings;
 
 impl Kit {
     /// Enables analytics: the console's daily counts, and events for the destination in `[game.kit.analytics]`.
@@ -18,8 +20,10 @@ handle!(Analytics, analytics of "analytics");
 
 impl Part for Analytics {
     const NAME: &str = "analytics";
-    const MODULES: fn(Kit) -> Kit =
-        |kit| kit.step(|builder| builder.session_hooks(|setup| Analytics::open(setup).map(Activity)));
+    const MODULES: fn(Kit) -> Kit = |kit| {
+        kit.step(|builder| builder.session_hooks(|setup| Analytics::open(setup).map(Activity)))
+            .step(|builder| builder.check_settings(|it: &Settings| Destination::check(&it.analytics)))
+    };
     const SUPPORT: Step = |builder| builder.module(AnalyticsSupport::open);
     const TABLES: Step = NOTHING;
     const RATES: &[(&str, Rate)] = &[];

@@ -57,7 +57,11 @@ struct Seed {
 }
 
 fn schema() -> Schema {
-    Schema::new().optional_table::<LootRow>().optional_table::<EntryRow>().warn_of_changes(warnings::changes)
+    Schema::new()
+        .optional_table::<LootRow>()
+        .optional_table::<EntryRow>()
+        .warn_of_changes(warnings::changes)
+        .warn_of_changes(reward::changes)
 }
 
 impl BuyDraws {

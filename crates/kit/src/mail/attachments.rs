@@ -33,8 +33,8 @@ impl Mail {
         }
         let can_grant = self.common.hooks()?.can_grant(tx, attachment)?;
         let details = format_args!(
-            "{} is no asset or reward, and the hook `can_grant` does not accept it",
-            attachment.kind
+            "{}:{} is no asset or valid reward, and the hook `can_grant` does not accept it",
+            attachment.kind, attachment.amount
         );
         ensure(can_grant, Error::detailed(&MailError::UnknownAttachment, details))
     }

@@ -72,7 +72,7 @@ impl Mail {
                 letter,
                 ?kinds,
                 "failed to grant attachments: their kind or amount is invalid; they stay in the letter, so add \
-                 them to the catalog or to the hook `grant`"
+                 them to the catalog, the data tables or the hook `grant`"
             );
             ensure(!granted.is_empty(), MailError::UnknownAttachment)?;
             // The hook's own letters may have displaced this one from a full inbox.

@@ -42,6 +42,9 @@ struct OfferRow {
     audience: Option<String>,
     from: Option<SystemTime>,
     until: Option<SystemTime>,
+    /// The offer whose id the row's audience sees it under.
+    #[row(references = OfferRow)]
+    replaces: Option<String>,
 }
 
 #[derive(Row)]
@@ -78,6 +81,7 @@ impl Kit {
     fn with_catalog_tables(self) -> Self {
         // Assets are not optional, or players could not use their goods under a bundle that lacks them.
         let schema = Schema::new().table::<AssetRow>().optional_table::<OfferRow>().context(FromFiles);
+        let schema = schema.later_columns::<OfferRow>(&["replaces"]);
         let schema = if self.has("purchases") { schema.optional_table::<ProductRow>() } else { schema };
         self.step(|builder| builder.extend_data(schema))
     }
@@ -103,7 +107,7 @@ impl Catalog for TableCatalog {
                 audience: row.audience.clone().unwrap_or_default(),
                 from_ms: window.start,
                 until_ms: window.end_or_zero(),
-                ..Offer::selling(&row.id, &row.goods, &row.price)
+                ..Offer::selling(row.replaces.as_ref().unwrap_or(&row.id), &row.goods, &row.price)
             }
         };
         Ok(self.0.current(tx)?.rows().iter().map(offer).collect())
@@ -134,6 +138,12 @@ fn check_offer(row: &OfferRow, check: &mut Check<'_>) {
     check_goods(&row.goods, check, Allowed::All);
     check_audience(check, row.audience.as_deref());
     Window::new(row.from, row.until).check(check);
+
+    if let Some(replaced) = row.replaces.as_ref().and_then(|id| check.data().get::<OfferRow, _>(id)) {
+        check.require(row.audience.is_some(), "audience", "a row that replaces another needs an audience");
+        let is_general = replaced.audience.is_none() && replaced.replaces.is_none();
+        check.require(is_general, "replaces", "name an offer without an audience");
+    }
 
     row.price.check_assets(check, "price");
     let is_countable = row.price.iter().all(|it| kind(check.data(), &it.asset) != Some(AssetKind::Unique));

@@ -414,6 +414,8 @@ async fn bad_destination_fails_the_start() -> testing::Result {
     ] {
         let error = format!("{:?}", World::start(settings).await.err().unwrap());
         assert!(error.contains(why) && error.contains(settings[0].0), "{error}");
+        // `check-config` does not get as far as the set-up.
+        assert_eq!(error.contains("failed to set up"), why == "is not a directory", "{error}");
     }
     Ok(())
 }

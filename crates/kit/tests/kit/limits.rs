@@ -1,5 +1,6 @@
 //! Operations at their limits, each on a provider that has just started. A transaction runs again after each round of
-//! cache misses, so the number of its runs must not follow the size of its input.
+//! cache misses, so the number of its runs must not follow the size of its input. Only the long lane uses the whole
+//! limits, and prints the runs.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -49,7 +50,9 @@ impl Game {
                 Ok(())
             })
         };
-        let game = Self { cluster: Cluster::start(provider).await?, opened, runs: Vec::new(), _files: dir };
+        let builder = Cluster::builder(provider).set("game.kit.economy.items_max", scaled(1_000));
+        let cluster = builder.set("game.kit.economy.assets_max", scaled(2_000)).start().await?;
+        let game = Self { cluster, opened, runs: Vec::new(), _files: dir };
 
         game.run(|kit, tx| tx.each(0..players, |tx, at| kit.profiles()?.create(tx, &player(at)))).await?;
         Ok(game)
@@ -85,6 +88,11 @@ impl Game {
     }
 }
 
+/// Returns a limit in the long lane, and otherwise a fifth of it.
+fn scaled(limit: usize) -> usize {
+    if std::env::var_os("LINKSTEAD_KILL_ROUNDS").is_some() { limit } else { limit / 5 }
+}
+
 fn player(number: usize) -> Account {
     Account::new(&format!("player-{number}")).unwrap()
 }
@@ -103,15 +111,16 @@ async fn largest_payments_run_few_times() -> testing::Result {
     let entries = ("loot_entries.csv", "table,id,weight,reward\npack,sword,1,sword:1".to_owned());
     let mut game = Game::start(&[loot, entries], 2).await?;
     let ann = &player(0);
+    let units = scaled(1_000);
     let pay =
         |goods: Vec<Goods>| move |kit: &Parts, tx: &mut DbTx| kit.rewards()?.pay(tx, "test", ann, &goods);
 
-    game.measure("100 draws", |kit, tx| kit.loot()?.draw(tx, ann, "pack", 100)).await?;
-    let paid = game.measure("1,000 items, half of which fit", pay(vec![Goods::new("sword", 1_000)])).await?;
-    assert_eq!((paid.goods.len(), paid.mailed.len()), (500, 500));
-    game.measure("1,000 assets", pay(assets(0..1_000))).await?;
-    let paid = game.measure("1,000 assets, one too many", pay(assets(1_000..2_000))).await?;
-    assert_eq!(paid.mailed, assets(1_999..2_000));
+    game.measure("draws", |kit, tx| kit.loot()?.draw(tx, ann, "pack", scaled(100) as u32)).await?;
+    let paid = game.measure("items, half of which fit", pay(vec![Goods::new("sword", units as u64)])).await?;
+    assert_eq!((paid.goods.len(), paid.mailed.len()), (units / 2, units / 2));
+    game.measure("assets", pay(assets(0..units))).await?;
+    let paid = game.measure("assets, one too many", pay(assets(units..2 * units))).await?;
+    assert_eq!(paid.mailed, assets(2 * units - 1..2 * units));
 
     let bob = &player(1);
     let grants = |kit: &Parts, tx: &mut DbTx| {
@@ -149,13 +158,17 @@ async fn largest_entries_run_few_times() -> testing::Result {
 
 #[simulated]
 async fn longest_lists_of_players_run_few_times() -> testing::Result {
-    let mut game = Game::start(&[], 1_000).await?;
-    let all: &Vec<_> = &(0..1_000).map(player).collect();
+    let mut game = Game::start(&[], scaled(1_000)).await?;
+    let all: &Vec<_> = &(0..scaled(1_000)).map(player).collect();
     let ann = &all[0];
+    let friends = &all[1..=scaled(500)];
     let found = FoundGuild::default().with_name("All").with_access(GuildAccess::Open);
     let guild = game.run(|kit, tx| kit.guilds()?.found(tx, ann, &found)).await?.id;
-    game.run(|kit, tx| tx.each(&all[1..100], |tx, other| kit.guilds()?.add_member(tx, guild, other))).await?;
-    for others in all[1..=500].chunks(50) {
+    game.run(|kit, tx| {
+        tx.each(&all[1..scaled(100).max(40)], |tx, other| kit.guilds()?.add_member(tx, guild, other))
+    })
+    .await?;
+    for others in friends.chunks(50) {
         game.run(|kit, tx| tx.each(others, |tx, other| kit.friends()?.request(tx, other, ann))).await?;
         game.run(|kit, tx| tx.each(others, |tx, other| kit.friends()?.accept(tx, ann, other))).await?;
     }
@@ -164,10 +177,10 @@ async fn longest_lists_of_players_run_few_times() -> testing::Result {
     let page = game
         .measure("friends", |kit, tx| kit.friends()?.list(tx, ann, FriendList::Friends, &full_page()))
         .await?;
-    assert_eq!(page.friends.len(), 500);
+    assert_eq!(page.friends.len(), friends.len());
     let board = ReadBoard::default().with_board("best");
-    game.run(|kit, tx| tx.each(&all[..500], |tx, it| kit.leaderboards()?.submit(tx, "best", it, 1))).await?;
-    game.measure("their scores", |kit, tx| kit.leaderboards()?.among(tx, &all[..500], &board)).await?;
+    game.run(|kit, tx| tx.each(friends, |tx, it| kit.leaderboards()?.submit(tx, "best", it, 1))).await?;
+    game.measure("their scores", |kit, tx| kit.leaderboards()?.among(tx, friends, &board)).await?;
     game.measure("members", |kit, tx| kit.guilds()?.members(tx, guild, &full_page())).await?;
     game.measure("a line", |kit, tx| kit.chat()?.send(tx, ann, &Conversation::guild(), "Hello")).await?;
     game.measure("disbanding", |kit, tx| kit.guilds()?.disband(tx, ann)).await?;
@@ -176,17 +189,18 @@ async fn longest_lists_of_players_run_few_times() -> testing::Result {
 
 #[simulated]
 async fn longest_list_of_quests_runs_few_times() -> testing::Result {
-    let rows = (0..600).map(|at| format!("q{at:04},c{},1,coins:1,asset-{}:1\n", at % 50, at % 1_000));
+    let rows = (0..scaled(600))
+        .map(|at| format!("q{at:04},c{},1,coins:1,asset-{}:1\n", at % 50, at % scaled(1_000)));
     let quests = ("quests.csv", format!("id,counter,goal,reward,owns\n{}", rows.collect::<String>()));
     let mut game = Game::start(&[quests], 1).await?;
     let ann = &player(0);
-    game.run(|kit, tx| kit.rewards()?.pay(tx, "test", ann, &assets(0..1_000))).await?;
+    game.run(|kit, tx| kit.rewards()?.pay(tx, "test", ann, &assets(0..scaled(1_000)))).await?;
     game.measure("counters", |kit, tx| {
         tx.each(0..50, |tx, at| kit.counters()?.add(tx, ann, &format!("c{at}"), 1))
     })
     .await?;
     game.run(|kit, tx| {
-        tx.each((0..500).step_by(2), |tx, at| kit.quests()?.claim(tx, ann, &format!("q{at:04}")))
+        tx.each((0..scaled(500)).step_by(2), |tx, at| kit.quests()?.claim(tx, ann, &format!("q{at:04}")))
     })
     .await?;
     let request = ListQuests::default().with_page(full_page());
@@ -209,7 +223,7 @@ async fn longest_lists_of_messages_run_few_times() -> testing::Result {
     };
     game.run(|kit, tx| tx.each(1..=100, |tx, at| direct(kit, tx, at))).await?;
     game.measure("conversations", |kit, tx| kit.chat()?.conversations(tx, ann, &full_page())).await?;
-    game.run(|kit, tx| tx.each(0..500, |tx, _| direct(kit, tx, 1))).await?;
+    game.run(|kit, tx| tx.each(0..scaled(500), |tx, _| direct(kit, tx, 1))).await?;
     let history = ReadHistory::default().with_conversation(Conversation::direct(player(1))).with_count(500);
     game.measure("lines", |kit, tx| kit.chat()?.history(tx, ann, &history)).await?;
     game.check()

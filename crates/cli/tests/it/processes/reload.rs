@@ -28,9 +28,8 @@ async fn sighup_reloads_thresholds_and_a_bad_file_keeps_them() {
     for part in ["reloaded", "threshold=700ms", "overload=900ms", "request_age_max=3s", "changed=true"] {
         assert!(reloaded.contains(part), "{reloaded}");
     }
-    for (bad, cause) in
-        [("threshold = \"9s\"", "must not be longer"), ("treshold = 1", "treshold"), ("[", "game.toml")]
-    {
+    let reversed = "threshold = \"9s\"\noverload = \"1s\"";
+    for (bad, cause) in [(reversed, "must not be longer"), ("treshold = 1", "treshold"), ("[", "game.toml")] {
         let failed = reload(bad);
         assert!(failed.contains(cause) && failed.contains("keeping the old values"), "{failed}");
     }

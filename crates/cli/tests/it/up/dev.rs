@@ -62,7 +62,7 @@ async fn early_client_waits_for_the_provider() {
 fn plain_redb_gains_a_journal_only_on_request() {
     let dir = tempfile::tempdir().unwrap();
     for (args, has_journal) in [
-        (&["--set", "provider.records.backend=redb"][..], false),
+        (&["--set", "provider.records.journal=false"][..], false),
         (&[], false),
         (&["--set", "provider.records.journal=true"], true),
     ] {

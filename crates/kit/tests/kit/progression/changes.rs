@@ -90,6 +90,8 @@ async fn comparison_names_each_loss() -> Result {
         loot_entries: table=pack, id=dust, weight=9
         loot_entries: table=pack, id=crown, weight=1, pity=30
         loot_entries: table=box, id=moon, weight=1
+        loot: id=chest, rolls=3
+        loot_entries: table=chest, id=gem, weight=1
         energy: id=stamina, cap=5, interval=1h
         experiments: id=test, version=1, share=100%, variants=one:1|two:1"
     );
@@ -101,6 +103,8 @@ async fn comparison_names_each_loss() -> Result {
         ("id=event", "id=feast", "can claim it again"),
         ("crown", "tiara", "lose their pity"),
         ("moon", "luna", "may get its goods again"),
+        ("chest", "crate", "letters with its draws"),
+        ("rolls=3", "rolls=20", "more than 50 draws"),
         ("stamina", "vigour", "starts full"),
         ("version=1", "version=2", "assigns all players anew"),
         ("two:1", "three:1", "its players leave"),

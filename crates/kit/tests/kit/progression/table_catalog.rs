@@ -106,3 +106,23 @@ async fn mistake_in_a_list_price_fails_the_start() {
         assert!(error.contains(expected), "{cells}: {error}");
     }
 }
+
+#[simulated]
+async fn audience_sees_its_row_in_place_of_another() -> Result {
+    let dir = tempfile::tempdir()?;
+    for (name, text) in [
+        ("assets.csv", "id\ncoins\ngems"),
+        ("experiments.csv", "id,version,share,variants\ntest,1,100%,cheap:1"),
+        ("offers.csv", "id,goods,price,audience,replaces\na,gems:1,coins:5,,\nb,gems:1,coins:1,test/cheap,a"),
+    ] {
+        std::fs::write(dir.path().join(name), text)?;
+    }
+    let path = dir.path().to_owned();
+    let cluster =
+        Cluster::start(move || linkstead::provider("game").with(Kit::all()).data(&path, Schema::new()))
+            .await?;
+
+    let offers = cluster.player("ann").await?.request(ShopRequests::OFFERS, empty()).await?.offers;
+    assert_eq!(Vec::from_iter(offers.iter().map(|it| (&*it.id, it.price[0].amount))), [("a", 1)]);
+    Ok(())
+}
