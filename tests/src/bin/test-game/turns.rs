@@ -94,7 +94,9 @@ impl EndlessStart {
 
 pub async fn run() -> Result<()> {
     linkstead::run(|| {
-        let game = linkstead::provider("skirmish").module(|setup| Ok(Hall(setup.arena()?)));
+        // It takes over the skirmish's storage, which has dependent records.
+        let game = linkstead::provider("skirmish").dependent_records();
+        let game = game.module(|setup| Ok(Hall(setup.arena()?)));
         let game = match std::env::var_os("ENDLESS_START") {
             Some(_) => game.module(|setup| Ok(EndlessStart(setup.db()?, setup.table()?))),
             None => game,
