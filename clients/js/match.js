@@ -208,7 +208,7 @@ export const MESSAGES = Object.freeze({
     players: { type: () => PARTICIPANT, repeated: true },
   }),
   Participant: PARTICIPANT,
-  Enter: message("Enter", { zone: "string", resume: "bool", client: "fixed64", after: U64 }),
+  Enter: message("Enter", { zone: "string", resume: "bool", client: "fixed64", after: U64, series: "fixed64", order: U64 }),
   /** @type {MessageType<ZoneTicket>} */
   ZoneTicket: message("ZoneTicket", { matchId: U64, token: "bytes", zone: "string", session: U64, reason: "string" }),
   Exit: message("Exit", { client: "fixed64" }),
@@ -1038,6 +1038,8 @@ export class Match {
 
 /** An `Enter` or `Exit` is repeated after this long without a reply. The server holds one for up to 2 s. */
 const ZONE_TIMEOUT_MS = 4000;
+/** The place of the latest entry among all. By it the server lets the last call win, whichever request commits last. */
+const lastEntry = { series: 0n, order: 0n };
 
 /**
  * One stay in a zone, with its own seat, inputs and states. `zone` is a name such as `town`, or `town#2` for a copy.
@@ -1065,7 +1067,7 @@ export function enterZone(client, type, name, { resume = false, signal, joinTime
     let cancel = (error) => (reject(error), world.close());
     const abort = () => cancel?.(abortReason(signal));
     signal?.addEventListener("abort", abort);
-    // An earlier entry must send nothing more: its `Enter` would close this client.
+    // An earlier entry must send nothing more: at a server of an earlier release, its `Enter` would close this client.
     supersede(latestJoins, client, type.module, () => cancel?.(replaced()));
 
     /** @type {ZoneClient<I, R, E, S>} */
@@ -1113,7 +1115,9 @@ export class ZoneClient {
   constructor(client, type, enter, joinTimeoutMs, settled) {
     this.#client = client;
     this.#type = type;
-    this.#enter = { ...enter, client: randomClientId(), after: 0n };
+    lastEntry.series ||= randomClientId();
+    lastEntry.order += 1n;
+    this.#enter = { ...enter, ...lastEntry, client: randomClientId(), after: 0n };
     this.#joinTimeoutMs = joinTimeoutMs;
     this.#settled = settled;
     this.#follow().catch((error) => this.#finish(error));

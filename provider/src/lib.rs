@@ -122,7 +122,7 @@ pub mod arena {
     pub use ::arena::{
         AbortCause, Allocation, AllocationState, Arena, Candidate, CommitMode, Config, Context, Crossing,
         CrossingCause, Delivery, Dequeued, Divergence, Entrant, Error, Hooks, Launcher, Layout, Match,
-        MatchMessage, MatchRequest, MatchTester, Outcome, Party, Place, Player, Queue, QueueStatus,
+        MatchMessage, MatchRequest, MatchTester, Outcome, Party, Payment, Place, Player, Queue, QueueStatus,
         Recording, Refusal, Rejection, Removal, RemovalCause, SEATS_MAX, Seat, SeatChange, TestError, Turn,
         Verification, View, Viewer, Zone, Zones,
     };

@@ -65,6 +65,8 @@ mod pages {
     struct TurnBased;
     #[doc = include_str!("../../docs/guides/zones.md")]
     struct Zones;
+    #[doc = include_str!("../../docs/guides/zone-records.md")]
+    struct ZoneRecords;
     #[doc = include_str!("../../docs/guides/prediction.md")]
     struct Prediction;
     #[doc = include_str!("../../docs/guides/timers.md")]

@@ -77,6 +77,7 @@ pub(crate) struct State {
 #[derive(Clone)]
 enum Fault {
     Inject(Bytes),
+    Forward(Bytes),
     Disconnect,
     Silence,
 }
@@ -123,6 +124,11 @@ impl Proxy {
     /// Sends bytes to the client, between two frames of the gateway.
     pub fn inject(&self, bytes: impl Into<Bytes>) {
         let _ = self.faults.send(Fault::Inject(bytes.into()));
+    }
+
+    /// Sends a lost frame of the client to the gateway after all.
+    pub fn forward_late(&self, frame: &Frame) {
+        let _ = self.faults.send(Fault::Forward(frame.encode()));
     }
 
     /// Drops the open connections without a report.
@@ -181,6 +187,7 @@ async fn forward(
             biased;
             fault = faults.recv() => match fault? {
                 Fault::Inject(bytes) => client.send(&bytes).await?,
+                Fault::Forward(bytes) => server.send(&bytes).await?,
                 Fault::Disconnect => return Ok(()),
                 Fault::Silence => std::future::pending().await,
             },

@@ -41,7 +41,7 @@ local PROTOCOLS = {
   result = { protocol = 6, request = ID, reply = RESULT },
   enter = {
     protocol = 7,
-    request = describe("Enter", "zone:string resume:bool client:fixed64 after:uint64"),
+    request = describe("Enter", "zone:string resume:bool client:fixed64 after:uint64 series:fixed64 order:uint64"),
     reply = describe("ZoneTicket", "match_id:uint64 token:bytes zone:string session:uint64 reason:string"),
   },
   exit = { protocol = 8, request = describe("Exit", "client:fixed64") },

@@ -24,6 +24,8 @@ ZoneClient.__index = ZoneClient
 local ATTEMPT_MS = 4000
 local RETRY_MS = 100
 local LEFT = errors.new("left", "the client has left the zone")
+-- The place of each client's latest entry. By it the server lets the last call win, whichever request commits last.
+local last_entries = setmetatable({}, { __mode = "k" })
 
 ---Starts to enter. The field `first_join` completes with the zone client once that succeeds.
 ---@param client linkstead.Client
@@ -34,9 +36,13 @@ local LEFT = errors.new("left", "the client has left the zone")
 function ZoneClient.enter(client, match_type, name, options)
   local loop = client.loop
   local nonce = uint64.join(client.settings.next_integer(), client.settings.next_integer())
+  local last = last_entries[client] or { series = nonce, order = 0 }
+  last.order = last.order + 1
+  last_entries[client] = last
+
   local self = setmetatable({
     client = client, loop = loop, type = match_type, protocols = match_protocols.of(match_type.module),
-    request = { zone = name, resume = options.resume, client = nonce, after = 0 },
+    request = { zone = name, resume = options.resume, client = nonce, after = 0, series = last.series, order = last.order },
     join_timeout_ms = options.join_timeout_ms or Match.JOIN_TIMEOUT_MS,
     events = Events.new(loop), first_join = loop:future(), outcome = loop:future(),
   }, ZoneClient)

@@ -45,6 +45,8 @@ pub struct Config {
     pub replay_retention: Time,
     /// How long a request id still returns its allocation after that has ended.
     pub allocation_retention: Time,
+    /// A zone sets an event aside for an operator if `on_event` refuses it, instead of retrying it for ever.
+    pub set_aside_refused_events: bool,
 }
 
 /// The frequency of a match's commits, which decides the cost of a crash.
@@ -92,6 +94,7 @@ impl Default for Config {
             keep_log: false,
             replay_retention: Time::secs(3_600),
             allocation_retention: Time::secs(7 * 24 * 3_600),
+            set_aside_refused_events: false,
         }
     }
 }

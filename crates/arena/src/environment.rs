@@ -10,6 +10,7 @@ use wire::arena::message::{MatchResult, Moved, State};
 use wire::arena::timed::TimedState;
 
 use crate::data::{DataError, MatchData};
+use crate::simulation::audit::Audit;
 use crate::storage::records::Admission;
 
 /// A future of the [`Environment`].
@@ -131,6 +132,11 @@ pub trait Environment: Send + Sync {
     /// Returns whether the provider has been unable to serve for a while, during which another provider could.
     fn is_replaced(&self) -> bool {
         false
+    }
+
+    /// Returns the check of the rules, in a simulation that has one.
+    fn audit(&self) -> Option<Audit> {
+        None
     }
 
     /// Returns false while every gateway is drained.

@@ -7,8 +7,8 @@
 //! | `config`, `error`, `abort`, `stats` | settings, errors and metrics |
 //! | `data`, `view`, `game` | the trait that a game implements, and its data tables |
 //! | `storage` | ownership, the log, snapshots, events and results |
-//! | `environment` | the services that the provider supplies |
 //! | `simulation` | runs the game's code, in the provider or in a child process |
+//! | `environment` | the services that the provider supplies |
 //! | `state` | the replayable state: the simulation, the seats and their dedup windows |
 //! | `recording` | a log as a file, and its replay under other rules |
 //! | `ticket`, `allocation` | join tickets, allocation records and capacity |
@@ -58,7 +58,7 @@ pub use config::{CommitMode, Config, Launcher};
 pub use error::Error;
 pub use game::zone::{Crossing, CrossingCause, Layout, Zone};
 pub use game::{Context, Match, MatchMessage, Rejection, SEATS_MAX, Seat, SeatChange};
-pub use hooks::{Delivery, Hooks, Outcome, Player, Turn};
+pub use hooks::{Delivery, Hooks, Outcome, Payment, Player, Turn};
 pub use matchmaking::{Candidate, Dequeued, Party, Queue, QueueStatus, Removal, RemovalCause};
 pub use recording::{Divergence, Recording, Verification};
 pub use tester::{MatchTester, TestError};

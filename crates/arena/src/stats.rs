@@ -1,5 +1,6 @@
 //! The metrics of one match type, and the percentiles that `match list` shows.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
@@ -11,6 +12,8 @@ use crate::abort::AbortCause;
 
 const PHASES: [&str; 7] = ["wait", "queue", "simulate", "serialise", "commit", "send", "total"];
 const MICROS_MAX: u64 = 600_000_000;
+/// The pairs of a zone and a player that get a series for their refused events.
+const NAMED_REFUSALS_MAX: usize = 32;
 
 /// The phases of one tick. All but `wait` add up to its total.
 #[derive(Debug, Clone, Copy, Default)]
@@ -29,6 +32,7 @@ pub(crate) struct Stats {
     name: &'static str,
     exported: [metrics::Histogram; 7],
     recent: Mutex<Vec<Histogram<u64>>>,
+    named_refusals: Mutex<BTreeSet<[String; 2]>>,
     pub running: Gauge,
     pub slow: Gauge,
     pub reply_delay: Gauge,
@@ -55,6 +59,7 @@ impl Stats {
             exported: PHASES
                 .map(|phase| histogram!("linkstead_match_tick_seconds", "type" => name, "phase" => phase)),
             recent: Mutex::new(recent),
+            named_refusals: Mutex::default(),
             running: gauge!("linkstead_match_running", "type" => name),
             slow: gauge!("linkstead_match_host_slow", "type" => name),
             reply_delay: gauge!("linkstead_match_reply_delay_seconds", "type" => name),
@@ -95,6 +100,22 @@ impl Stats {
 
     pub fn dropped_messages(&self, cause: &'static str) -> Counter {
         counter!("linkstead_zone_messages_dropped_total", "type" => self.name, "cause" => cause)
+    }
+
+    /// Later pairs share one series without names.
+    pub fn refused_events(&self, zone: &str, account: &str) -> Counter {
+        let mut names = [zone, account].map(str::to_owned);
+        {
+            let mut named = self.named_refusals.lock();
+            if named.len() < NAMED_REFUSALS_MAX {
+                named.insert(names.clone());
+            } else if !named.contains(&names) {
+                names = Default::default();
+            }
+        }
+
+        let [zone, account] = names;
+        counter!("linkstead_zone_events_set_aside_total", "type" => self.name, "zone" => zone, "account" => account)
     }
 
     pub fn zone_restarts(&self) -> Counter {

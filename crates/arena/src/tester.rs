@@ -3,15 +3,19 @@
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
+use net::machine::START;
 use prost::Message;
+use tables::Record;
 
 use crate::abort::Abort;
 use crate::allocation::request::MatchRequest;
-use crate::config::millis;
+use crate::config::{millis, unix_millis};
 use crate::data::LoadedData;
-use crate::game::zone::{Crossing, CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, Zone, ZoneEventKind};
+use crate::game::zone::{
+    Crossing, CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, Summary, Zone, ZoneEventKind,
+};
 use crate::game::{Match, decode_turn};
 use crate::running::admission::connect;
 use crate::simulation::engine::{Engine, within};
@@ -50,6 +54,9 @@ pub struct MatchTester<M: Match> {
     events: Vec<M::Event>,
     turn: Vec<u32>,
     clock: Duration,
+    /// The date of a zone's last tick, plus the time by which the test has advanced it since.
+    date: SystemTime,
+    zone_summary: Option<Summary>,
 }
 
 impl<M: Match> MatchTester<M> {
@@ -95,6 +102,8 @@ impl<M: Match> MatchTester<M> {
             events: Vec::new(),
             turn: Vec::new(),
             clock: Duration::ZERO,
+            date: SystemTime::UNIX_EPOCH + START,
+            zone_summary: None,
         };
         for (seat, it) in (0..).zip(&spec.seats).filter(|(_, seat)| !seat.account.is_empty()) {
             tester.connect(seat, &it.account);
@@ -123,8 +132,9 @@ impl<M: Match> MatchTester<M> {
         });
     }
 
-    /// Moves the clock of an event-driven match. The next tick fires the deadlines that have passed.
+    /// Moves the clock of an event-driven match, or the date of a zone. The next tick fires the deadlines that have passed.
     pub fn advance(&mut self, time: Duration) {
+        self.date = self.date.checked_add(time).unwrap_or(self.date);
         self.clock = self.clock.saturating_add(time);
     }
 
@@ -177,7 +187,9 @@ impl<M: Match> MatchTester<M> {
             self.entries.push(Entry { sequence: millis(self.clock), ..Entry::new(EntryKind::Time, 0) });
         }
         self.seat_visitors()?;
+        self.date += Duration::from_secs(1) / M::TICK_RATE;
         let call = Call {
+            date_ms: unix_millis(self.date),
             entries: std::mem::take(&mut self.entries),
             tick: true,
             view: true,
@@ -192,6 +204,7 @@ impl<M: Match> MatchTester<M> {
             )));
         }
         for event in &self.last.zone_events {
+            self.zone_summary = event.summary.clone().or(self.zone_summary.take());
             within("the size of a payload", event.oversize as usize, PAYLOAD_BYTES_MAX)
                 .map_err(|it| TestError(it.details))?;
         }
@@ -296,7 +309,7 @@ impl<M: Match> MatchTester<M> {
 }
 
 impl<Z: Zone> MatchTester<Z> {
-    /// Starts an empty zone, with seed 0.
+    /// Starts an empty zone, with seed 0, at noon of 1 June 2026, UTC. Inputs with a price count as paid.
     ///
     /// # Errors
     ///
@@ -315,7 +328,7 @@ impl<Z: Zone> MatchTester<Z> {
             return Err(TestError(format!("there is no zone {name:?}")));
         }
 
-        let spec = Spec { setup: name.to_owned().encode_to_vec(), ..Spec::default() };
+        let spec = Spec { setup: name.to_owned().encode_to_vec(), date_ms: millis(START), ..Spec::default() };
         Self::with_engine(spec, Engine::of_zone(Some(Arc::new(data))))
     }
 
@@ -339,8 +352,14 @@ impl<Z: Zone> MatchTester<Z> {
         self.connect(seat, account);
     }
 
-    /// Calls [`Zone::woke`] in the next tick.
+    /// Returns the last [summary](crate::Context::set_summary), if it is an `R`.
+    pub fn zone_summary<R: Record>(&self) -> Option<R> {
+        R::decode(&self.zone_summary.as_ref().filter(|summary| summary.table == R::ID.0)?.record[..]).ok()
+    }
+
+    /// Advances the date, and calls [`Zone::woke`] in the next tick.
     pub fn wake(&mut self, slept: Duration) {
+        self.advance(slept);
         self.entries.push(Entry { sequence: millis(slept), ..Entry::new(EntryKind::Wake, 0) });
     }
 

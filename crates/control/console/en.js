@@ -233,6 +233,7 @@ export const en = {
   "zone.tickTime": "Tick time",
   "zone.milliseconds": "{0} ms",
   "zone.undelivered": "Undelivered events",
+  "zone.refusedEvents": "Events set aside",
   "zone.failure": "Last failure",
   "zone.snapshotBytes": "Snapshot bytes",
   "zone.waiting": "Waiting entries and messages",

@@ -233,6 +233,7 @@ export type ZoneType = { type: string; module: number; zones: Zone[]; more: bool
 export type ZoneDetail = Zone & {
   snapshot_bytes: number | null;
   undelivered: number;
+  refused_events?: number;
   failure: string | null;
   accounts: string[];
   set_aside: string[];

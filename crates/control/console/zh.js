@@ -234,6 +234,7 @@ export const zh = {
   "zone.tickTime": "帧耗时",
   "zone.milliseconds": "{0} 毫秒",
   "zone.undelivered": "未投递的事件",
+  "zone.refusedEvents": "已搁置的事件",
   "zone.failure": "最近一次故障",
   "zone.snapshotBytes": "快照字节数",
   "zone.waiting": "待处理的进入和消息",

@@ -36,8 +36,9 @@ struct Arguments {
     /// The file and the position of `recording_part`.
     hash: u64,
     offset: usize,
-    /// With the next three fields, the arguments of the methods for zones.
+    /// With the next four fields, the arguments of the methods for zones.
     zone: String,
+    event: String,
     account: String,
     reason: String,
     prefix: String,
@@ -144,7 +145,7 @@ impl Hosts {
         method: &str,
         arguments: Arguments,
     ) -> Result<Option<Value>, arena::Error> {
-        let Arguments { zone, account, reason, prefix, to, limit, module, .. } = arguments;
+        let Arguments { zone, event, account, reason, prefix, to, limit, module, .. } = arguments;
         let is_selected = |host: &&Host| host.game().is_zone() && [0, host.game().module].contains(&module);
         let hosts: Vec<_> = self.all().iter().filter(is_selected).collect();
         if method == "zones" {
@@ -169,6 +170,9 @@ impl Hosts {
             "zone_move" => host.move_zone(&zone, &to).await?,
             "zone_player" => host.zone_player(&account).await?,
             "zone_send" => host.send_player(&account, &zone).await?,
+            "zone_events" => host.refused_events(&zone).await?,
+            "zone_apply_event" => host.apply_refused_events(&zone, &event).await?,
+            "zone_drop_event" => host.drop_refused_events(&zone, &event).await?,
             "zone_check" => json!({ "problem": host.check_zones().await? }),
             _ => return Ok(None),
         }))

@@ -2,6 +2,7 @@
 //! network, the clocks and the random numbers, so that the same code runs on both.
 
 use std::cell::RefCell;
+use std::fmt::Display;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -34,6 +35,19 @@ pub trait Simulator {
     fn fill_random(&self, bytes: &mut [u8]);
     /// Wraps a waker. Wrappers that are woken together wake their tasks in the order of their creation.
     fn in_order(&self, waker: &Waker) -> Waker;
+    /// Receives each [`report`].
+    fn record_use(&self, _kind: &'static str, _name: &dyn Display, _usage: Usage<'_>) {}
+}
+
+/// An event of a game's handler, hook, timer or input.
+#[derive(Clone, Copy)]
+#[non_exhaustive]
+pub enum Usage<'a> {
+    /// It exists, and may never run.
+    Declared,
+    Ran,
+    /// The cause of a run's failure. The run has a report of its own.
+    Failed(&'a dyn Display),
 }
 
 thread_local! {
@@ -57,6 +71,13 @@ pub fn simulate<T>(simulator: Arc<dyn Simulator>, work: impl FnOnce() -> T) -> T
 /// Returns this thread's simulator, or `None` on the real machine.
 pub fn simulator() -> Option<Arc<dyn Simulator>> {
     SIMULATOR.try_with(|simulator| simulator.borrow().clone()).ok()?
+}
+
+/// Adds to a simulation's list of the code that has run. On the real machine it does nothing.
+pub fn report(kind: &'static str, name: &dyn Display, usage: Usage<'_>) {
+    if let Some(simulator) = simulator() {
+        simulator.record_use(kind, name, usage);
+    }
 }
 
 /// Returns random bytes. On the real machine they come from the operating system, and may serve as a secret.

@@ -4,7 +4,8 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use arena::host::{Connection, Host};
-use arena::{Match, Refusal};
+use arena::{Match, Refusal, Rejection};
+use base::Retry;
 use client::arena::message::{self, Protocols, Ticket};
 use client::{ErrorCode, GameCode};
 use wire::arena::timed::{PolledTicketRequest, TimedInput};
@@ -165,6 +166,20 @@ impl From<arena::Error> for Error {
             arena::Error::Refused(refusal, details) => Self::detailed(&refusal, details),
             arena::Error::Records(error) => error.into(),
             other => Self::framework(&code::UNAVAILABLE, other.to_string()),
+        }
+    }
+}
+
+/// For the payment of a zone's input. A game error keeps its code, and a temporary one becomes `RECOVERING`.
+impl From<Error> for Rejection {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Game { code, .. } => Self::new(code),
+            _ if error.retry() != Retry::Never => Refusal::Recovering.into(),
+            _ => {
+                tracing::warn!(%error, "failed to pay for an input; rejecting it with INPUT_INVALID");
+                Refusal::InputInvalid.into()
+            }
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::{ModuleId, ProtocolId, TypeId};
+use net::machine::{Usage, report};
 
 use super::interceptor::AllInterceptors;
 use super::methods::Methods;
@@ -130,7 +131,10 @@ impl Table {
         }
         self.recurring.extend(recurring.into_iter().map(|(every, method)| (name, every, method)));
         self.functions.extend(functions.into_iter().map(|function| (name, function)));
-        self.hooks.extend(hook.map(|hook| (name, hook)));
+        if let Some(hook) = hook {
+            report("hook", &format_args!("{name}.on_broken"), Usage::Declared);
+            self.hooks.push((name, hook));
+        }
         self.modules.push(descriptor);
         Ok(())
     }
@@ -203,6 +207,7 @@ impl ModuleHooks for Table {
 
         conn.spawn(async move {
             for (module, hook) in &self.hooks {
+                report("hook", &format_args!("{module}.on_broken"), Usage::Ran);
                 if let Err(panic) =
                     job::run(hook(Cx::new(session.clone())), session.conn.scope(session.sid)).await
                 {

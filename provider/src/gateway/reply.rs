@@ -5,6 +5,7 @@ use std::sync::Arc;
 use base::{LinkSid, Mono, TypeId};
 use bytes::BytesMut;
 use client::ErrorCode;
+use net::machine::{Usage, report};
 use net::outbox::NotQueued;
 use wire::Level;
 use wire::arena::Refusal;
@@ -166,6 +167,7 @@ fn log_failure(protocol: &Protocol, name: Option<&str>, error: &Error) {
     match error {
         // The client is referred to this log.
         Error::Framework { code, text } if **code == code::EXCEPTION || is_unknown_commit(text) => {
+            report("handler", &protocol.name, Usage::Failed(text));
             tracing::warn!(protocol = protocol.name, "handler failed: {text}; replying {}", code.name);
         }
         _ => tracing::debug!(protocol = protocol.name, code = name, %error, "refused"),

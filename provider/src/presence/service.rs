@@ -9,6 +9,7 @@ use std::time::Duration;
 use base::fault::panic_text;
 use base::{Account, Role};
 use metrics::counter;
+use net::machine::{Usage, report};
 use node::config::Time;
 use node::lock::Mutex;
 use tables::{AutoKey, Db, Durability, OpenError, Options, Table, Tx};
@@ -297,7 +298,7 @@ impl TxStore<'_> {
         name: &'static str,
         run: impl Fn(&dyn SessionHooks, &mut Tx) -> Result<()>,
     ) -> Result<()> {
-        self.tx.on_commit(move || count(name));
+        self.tx.on_commit(move || count_hook(name));
         let mut all = self.service.hooks.get().into_iter().flatten();
         self.tx.nested(|tx| all.try_for_each(|hooks| catch_panic(name, || run(&**hooks, tx))))
     }
@@ -308,11 +309,12 @@ impl TxStore<'_> {
         if self.skips_hooks {
             return;
         }
-        self.tx.on_commit(move || count(name));
+        self.tx.on_commit(move || count_hook(name));
         for hooks in self.service.hooks.get().into_iter().flatten() {
             if let Err(error) = self.tx.nested(|tx| catch_panic(name, || run(&**hooks, tx))) {
                 self.tx.on_commit(move || {
                     count("hook_failed");
+                    report("hook", &format_args!("sessions.{name}"), Usage::Failed(&error));
                     tracing::error!(hook = name, %error, "a session hook failed; its changes are dropped");
                 });
             }
@@ -369,6 +371,11 @@ pub(super) fn count(event: &'static str) {
 /// Returns whether the same code would fail again.
 fn is_permanent(error: &tables::Error) -> bool {
     error.retry() == base::Retry::Never && !matches!(error, tables::Error::Stopping)
+}
+
+fn count_hook(name: &'static str) {
+    count(name);
+    report("hook", &format_args!("sessions.{name}"), Usage::Ran);
 }
 
 fn catch_panic(name: &str, hook: impl FnOnce() -> Result<()>) -> Result<()> {

@@ -37,6 +37,9 @@ pub(crate) fn entries() -> Entries<Settings> {
         .setting(V2027_01, r#"provider.matches.state_gap_max = "200ms""#, |settings| {
             settings.game.matches.state_gap_max = Time::millis(200);
         })
+        .setting(V2027_01, "provider.matches.set_aside_refused_events = true", |settings| {
+            settings.game.matches.set_aside_refused_events = true;
+        })
         .switch(V2027_01, "a journal for a new redb directory, unless provider.records.journal is set")
         .switch(V2027_01, "dependent records for a new storage, unless the game decides")
         .switch(

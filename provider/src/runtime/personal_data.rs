@@ -151,6 +151,7 @@ impl PersonalData {
     /// | cluster-wide sessions, with their device names and stored pushes | ended |
     /// | a ban | stays in force, without its reason |
     /// | its location and payload in zones | removed; it leaves its zone without the exit hook |
+    /// | its events that a zone has set aside | removed |
     /// | stored `once` replies | empty; a resent request gets a default reply and does not run |
     /// | the history of records whose key is or begins with the account | as [`erase_history`](Self::erase_history) |
     ///
@@ -175,6 +176,8 @@ impl PersonalData {
         for account in accounts {
             self.erase_records(account, &zone_modules).await?;
         }
+        let is_erased = |name: &str| accounts.iter().any(|account| account.as_str() == name);
+        self.zones.erase_events(&self.db, &is_erased).await?;
 
         // A number may have the same bytes as a short account. A table that is not open here may have any key.
         let mut others = self.db.tables();

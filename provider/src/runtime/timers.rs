@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use net::machine::{Usage, report};
 use wire::code;
 
 use super::setup::Setup;
@@ -31,6 +32,7 @@ impl Setup {
             return Err(Error::framework(&code::EXCEPTION, text));
         }
         kinds.push(kind);
+        report("timer", &name, Usage::Declared);
         Ok(timer)
     }
 
@@ -47,6 +49,7 @@ pub(super) fn open_recurring(setup: &Setup, table: &mut Table) -> Result<(), Sta
     for (module, every, method) in std::mem::take(&mut table.recurring) {
         let failed = |why| StartError::Module { name: module, why };
         let progress = setup.table().map_err(|error| failed(error.to_string()))?;
+        report("timer", &every.name, Usage::Declared);
         let recurring = Recurring::new(every, method, progress, setup.parts.common.game.clock.now());
         setup.parts.timers.recurring.lock().push(Arc::new(recurring.map_err(failed)?));
     }

@@ -60,6 +60,8 @@ pub(crate) struct GameInputs {
     pub codes: AllCodes,
     pub storage: StorageChoices,
     pub are_defaults_applied: bool,
+    /// Only a simulation of bots has one.
+    pub audit: Option<arena::host::Audit>,
 }
 
 /// The game's choices of its defaults, and of how records are stored. They belong to its version, not to its configuration.

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use base::Mono;
 use crossbeam::utils::CachePadded;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
+use net::machine::{Usage, report};
 use serde_json::{Map, Value, json};
 use wire::Level;
 use wire::code::{self, Code};
@@ -91,6 +92,7 @@ const LEVELS: [&str; 4] = ["critical_plus", "critical", "normal", "sheddable"];
 
 /// The metrics of one request handler. The game's code bounds the label's values.
 pub(crate) struct HandlerMetrics {
+    name: &'static str,
     pub requests: Counter,
     pub errors: Counter,
     pub retries: Counter,
@@ -99,7 +101,9 @@ pub(crate) struct HandlerMetrics {
 
 impl HandlerMetrics {
     fn new(name: &'static str) -> Self {
+        report("handler", &name, Usage::Declared);
         Self {
+            name,
             requests: counter!("linkstead_handler_requests_total", "handler" => name),
             errors: counter!("linkstead_handler_errors_total", "handler" => name),
             retries: counter!("linkstead_handler_retries_total", "handler" => name),
@@ -215,6 +219,7 @@ impl Metrics {
         let handler = self.handler(index);
         if let Some(handler) = handler {
             handler.requests.increment(1);
+            report("handler", &handler.name, Usage::Ran);
         }
         if failed {
             self.errors.add(1);

@@ -26,6 +26,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 use base::backoff::Exponential;
+use net::machine::{Usage, report};
 use node::lock::Mutex;
 use node::task::Boxed;
 use node::trace::{Scope, Span};
@@ -139,12 +140,14 @@ async fn transact(
 
     match &result {
         Ok(Some(due)) => {
+            report("timer", &name, Usage::Ran);
             let late = Duration::from_millis(now_millis(cx.common()).saturating_sub(*due));
             metrics::histogram!("linkstead_timer_delay_seconds", "timer" => name).record(late);
         }
         Ok(None) => {}
         Err(error) => {
             span.fail(error);
+            report("timer", &name, Usage::Failed(error));
             failures(name).increment(1);
             tracing::warn!(timer = name, %error, "failed to fire a timer; retrying");
         }

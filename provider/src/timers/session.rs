@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use net::machine::{Usage, report};
 use node::lock::Mutex;
 use node::trace::{Scope, Span};
 use tokio::time::{Instant, MissedTickBehavior};
@@ -115,6 +116,7 @@ impl Cx {
             self.common().spawn(async move {
                 let mut span = Span::sampled_root("timer");
                 span.set("linkstead.timer", &name);
+                report("timer", &name, Usage::Ran);
                 if let Err(panic) = job::run(work, Scope { trace: span.context(), ..scope }).await {
                     span.fail(&panic);
                     common.metrics.panics.add(1);

@@ -8,6 +8,7 @@ use base::fault::panic_text;
 use base::{ModuleId, Mono, Retry, Span};
 use bytes::Bytes;
 use metrics::{Counter, Gauge, counter, gauge};
+use net::machine::{Usage, report};
 use tables::Tx;
 use tables::tx::{Invalidation, Watch};
 use wire::code;
@@ -106,6 +107,7 @@ impl View {
         code: &(dyn Fn(&mut Tx) -> Result<Vec<u8>> + Sync),
     ) -> (Result<Bytes>, Reads) {
         self.metrics.evaluations.increment(1);
+        report("handler", &self.protocol.name, Usage::Ran);
         let noting_time = |tx: &mut Tx| {
             let value = code(tx);
             if tx.has_read_time() {

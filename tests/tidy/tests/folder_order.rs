@@ -28,7 +28,7 @@ const TABLES: Layers = &[
 
 const ARENA: Layers = &[
     &["lock_order", "config", "error", "abort", "stats", "data", "view", "game"],
-    &["storage", "environment", "simulation", "state", "recording"],
+    &["storage", "simulation", "environment", "state", "recording"],
     &["ticket", "allocation", "matchmaking", "hooks"],
     &["shared", "zones", "running", "host"],
     &["api", "zone_api", "tester"],

@@ -48,7 +48,7 @@ pub const ALL: &[Scenario] = scenarios! {
     matches: state_deltas, rejoin, silent_connection, named_rejection, ticket_after_a_wait;
     turns: several_matches, overlapping_joins, idle_clock, corrected_clock;
     zones: entry, repeated_entry, crossing, refused_crossing, lost_push, lost_connection, ended_before_the_join,
-        restart, second_login, leave_and_resume, leave_while_crossing, logout_by_the_rules;
+        restart, overlapping_entries, second_login, leave_and_resume, leave_while_crossing, logout_by_the_rules;
     limits: requests_in_flight;
     prediction: replay, interpolation;
     data: pages;

@@ -148,6 +148,30 @@ pub async fn restart(sdk: &Sdk) -> Result<()> {
     finish(setup, 107).await
 }
 
+/// The request of the earlier entry commits after that of the later one, which must keep the player.
+pub async fn overlapping_entries(sdk: &Sdk) -> Result<()> {
+    let mut setup = Setup::logged_in(sdk, Login::RESUMABLE).await?;
+    setup.proxy.state().lost = Some(ENTER);
+    send(&mut setup.driver, "enter", HALL)?;
+    let earlier = first_request(&setup.proxy, ENTER).await?;
+
+    setup.proxy.state().lost = None;
+    send(&mut setup.driver, "enter", HALL)?;
+    expect_visit(&mut setup.driver, HALL, "", 100).await?;
+
+    setup.proxy.forward_late(&earlier);
+    let is_reply = |it: &&Frame| it.type_id == ENTER && it.head.session == earlier.head.session;
+    let code = |state: &State| state.from_server.iter().find(is_reply).map(|reply| reply.head.code);
+    let code = setup.proxy.wait_for("the reply to the earlier entry", code).await?;
+    ensure!(code as i32 == Refusal::SessionClosed as i32, "the earlier entry got {code}, not SESSION_CLOSED");
+
+    use_door(&mut setup.driver, TO_CELLAR).await?;
+    expect_visit(&mut setup.driver, CELLAR, "", 200).await?;
+    // A driver may have reported the end of the earlier entry.
+    setup.driver.discard("zone_ended");
+    finish(setup, 200).await
+}
+
 /// Without sessions, the first connection stays open. Its zone client must not take the seat back.
 pub async fn second_login(sdk: &Sdk) -> Result<()> {
     let mut setup = Setup::start_game(sdk, "", game::without_sessions).await?;

@@ -1,6 +1,7 @@
 #nullable enable
 
 using System;
+using System.Threading;
 using System.Threading.Tasks;
 
 namespace Linkstead
@@ -14,6 +15,15 @@ namespace Linkstead
         void OnJoined();
 
         void OnFinished(LinksteadException cause);
+    }
+
+    /// <summary>Orders all entries, so that the server lets the last call win, whichever request commits last.</summary>
+    internal static class ZoneEntries
+    {
+        public static readonly ulong Series = BitConverter.ToUInt64(Entropy.Bytes(8), 0) | 1;
+        private static int _count;
+
+        public static ulong NextOrder() => (uint)Interlocked.Increment(ref _count);
     }
 
     /// <summary>
@@ -31,6 +41,7 @@ namespace Linkstead
         private readonly string _name;
         private readonly bool _resumes;
         private readonly ulong _id = BitConverter.ToUInt64(Entropy.Bytes(8), 0) | 1;
+        private readonly ulong _order = ZoneEntries.NextOrder();
         private readonly TaskCompletionSource<ZoneClient<TInput, TReply, TEntity, TSummary>> _entered;
         private readonly TaskCompletionSource<LinksteadException> _ended = new();
         private Match<TInput, TReply, TEntity, TSummary>? _visit;
@@ -116,6 +127,8 @@ namespace Linkstead
             enter.Write(2, Codecs.Bool, _resumes);
             enter.Write(3, Codecs.Fixed64, _id);
             enter.Write(4, Codecs.Uint64, _after);
+            enter.Write(5, Codecs.Fixed64, ZoneEntries.Series);
+            enter.Write(6, Codecs.Uint64, _order);
             Repeat(MatchProtocol.Enter, enter.ToArray(), _since, Join, Finish);
         }
 

@@ -19,6 +19,8 @@ use crate::link::Link;
 pub(crate) struct Routes {
     routes: Mutex<Vec<(ModuleId, Weak<Shared>)>>,
     latest_joins: Mutex<HashMap<ModuleId, CancellationToken>>,
+    /// The series and the order of the last entry into a zone.
+    last_entry: Mutex<Option<(u64, u64)>>,
 }
 
 impl Routes {
@@ -29,6 +31,13 @@ impl Routes {
             previous.cancel();
         }
         replaced
+    }
+
+    /// Returns the series and the order of a new entry into a zone.
+    pub(super) fn begin_entry(&self) -> (u64, u64) {
+        let mut last = self.last_entry.lock();
+        let (series, order) = last.unwrap_or_else(|| (net::machine::random_number().max(1), 0));
+        *last.insert((series, order + 1))
     }
 
     pub(super) fn add(&self, module: ModuleId, shared: &Arc<Shared>) {

@@ -238,6 +238,7 @@ impl Requests {
         let mut enter = Enter::default();
         name.clone_into(&mut enter.zone);
         enter.client = net::machine::random_number().max(1);
+        (enter.series, enter.order) = client.matches().begin_entry();
         Self { client: client.clone(), module, options, enter }
     }
 

@@ -13,6 +13,7 @@ pub struct ZoneTables {
     pub(crate) zones: Table<(i32, String), ZoneRecord>,
     pub(crate) locations: Table<(i32, String), Location>,
     pub(crate) due: Table<(i32, String), DueZone>,
+    pub(crate) refused: Table<RefusedKey, RefusedEvent>,
 }
 
 /// A zone, by its name with the copy's number.
@@ -56,6 +57,44 @@ pub(crate) struct ZoneRecord {
     /// The latest messages that its rules could not apply.
     #[prost(bytes = "vec", repeated, tag = "13")]
     pub set_aside: Vec<Vec<u8>>,
+    /// The payments that are neither kept nor refunded yet, by visit.
+    #[prost(btree_map = "uint64, message", tag = "14")]
+    pub payments: BTreeMap<u64, OpenPayment>,
+    /// The number of its [`RefusedEvent`]s.
+    #[prost(uint32, tag = "15")]
+    pub refused_events: u32,
+}
+
+/// The payment for one input.
+#[derive(Clone, PartialEq, Message, Shape)]
+#[record(crate = "tables")]
+pub(crate) struct OpenPayment {
+    #[prost(uint64, tag = "1")]
+    pub session: u64,
+    #[prost(uint64, tag = "2")]
+    pub sequence: u64,
+    #[prost(bytes = "vec", tag = "3")]
+    pub input: Vec<u8>,
+    /// The result of the game's payment, which its refund receives.
+    #[prost(bytes = "vec", tag = "4")]
+    pub receipt: Vec<u8>,
+}
+
+/// The module, the zone, its match and the event's number.
+pub(crate) type RefusedKey = (i32, String, u64, u64);
+
+/// An event that `on_event` has refused, and that waits for an operator. It outlasts a reset of its zone.
+#[derive(Clone, PartialEq, Message, Record)]
+#[record(crate = "tables", table = "_zone_refused_events", id = 0xF000_00B3, key = (i32, String, u64, u64))]
+#[record(durability = "sync")]
+pub(crate) struct RefusedEvent {
+    #[prost(bytes = "vec", tag = "1")]
+    pub body: Vec<u8>,
+    /// The player whose action has emitted it, or empty.
+    #[prost(string, tag = "2")]
+    pub account: String,
+    #[prost(string, tag = "3")]
+    pub reason: String,
 }
 
 /// An arrival, a message, or else the order to send a player away.
@@ -134,6 +173,11 @@ pub(crate) struct Location {
     /// Its next move was committed before this visit began.
     #[prost(bool, tag = "18")]
     pub is_passing_through: bool,
+    /// With the next field, the place of `client` among the entries of its connection.
+    #[prost(fixed64, tag = "19")]
+    pub series: u64,
+    #[prost(uint64, tag = "20")]
+    pub order: u64,
 }
 
 /// A committed order that takes a player out of its zone.
@@ -177,7 +221,7 @@ impl ZoneTables {
     ///
     /// Fails if they are already open.
     pub fn open(db: &Db) -> Result<Self, OpenError> {
-        Ok(Self { zones: db.table()?, locations: db.table()?, due: db.table()? })
+        Ok(Self { zones: db.table()?, locations: db.table()?, due: db.table()?, refused: db.table()? })
     }
 }
 
@@ -190,6 +234,17 @@ impl ZoneRecord {
 
     pub fn is_closed(&self, now_ms: u64) -> bool {
         now_ms < self.closed_until_ms
+    }
+}
+
+impl OpenPayment {
+    /// Orders the payments of a visit.
+    pub fn position(&self) -> (u64, u64) {
+        (self.session, self.sequence)
+    }
+
+    pub fn is_for(&self, other: &Self) -> bool {
+        self.position() == other.position() && self.input == other.input
     }
 }
 
@@ -229,8 +284,8 @@ impl Location {
 
     /// Returns it without its visit, its moves and its earlier zones.
     pub fn outside(self, zone: String, payload: Vec<u8>) -> Self {
-        let Self { client, replaced_clients, session, result, .. } = self;
-        Self { zone, payload, client, replaced_clients, session, result, ..Self::default() }
+        let Self { client, series, order, replaced_clients, session, result, .. } = self;
+        Self { zone, payload, client, series, order, replaced_clients, session, result, ..Self::default() }
     }
 }
 

@@ -1,18 +1,19 @@
 //! The context of a match's methods, and the part of it that snapshots store.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use prost::Message;
 
 use super::Match;
-use super::zone::ZoneEvent;
+use super::zone::{Summary, ZoneEvent};
 use crate::config::millis;
 use crate::data::LoadedData;
 use crate::view::{Frame, Viewer};
 
 /// A deadline that sets itself again must not make an event-driven match spin.
-const DELAY_MIN_MS: u64 = 10;
+pub(super) const DELAY_MIN_MS: u64 = 10;
 /// The first byte of a turn among the stored events. No protobuf message starts with it.
 const TURN_MARK: u8 = 0;
 
@@ -38,6 +39,15 @@ pub(crate) struct Timeline {
     /// The tick in which each seat of a zone got its player.
     #[prost(btree_map = "uint32, uint64", tag = "3")]
     pub visitors: BTreeMap<u32, u64>,
+    /// The date of the last tick of a zone that has used it.
+    #[prost(uint64, tag = "4")]
+    pub date_ms: u64,
+    /// The date of each key.
+    #[prost(btree_map = "uint32, uint64", tag = "5")]
+    pub dated_deadlines: BTreeMap<u32, u64>,
+    /// The hash of the last summary since the zone has woken.
+    #[prost(fixed64, tag = "6")]
+    pub summary_hash: u64,
 }
 
 /// The clock, the random numbers, the ids and the output of a match. Its state is part of every snapshot.
@@ -49,7 +59,15 @@ pub struct Context<M: Match> {
     pub(crate) seen_tick: Option<u64>,
     pub(crate) turn: Option<Vec<u32>>,
     pub(crate) events: Vec<M::Event>,
+    /// The seat whose entry a zone is applying.
+    pub(crate) actor: Option<u32>,
+    /// The actor of each event.
+    pub(crate) event_actors: Vec<Option<u32>>,
     pub(crate) zone_events: VecDeque<ZoneEvent>,
+    pub(crate) zone_summary: Option<Summary>,
+    /// The date of a zone's current tick. The log has it only if the tick uses it.
+    pub(crate) date_ms: u64,
+    has_used_date: AtomicBool,
     pub(crate) summary: Option<M::Summary>,
     pub(crate) data: Option<LoadedData>,
 }
@@ -63,10 +81,27 @@ impl<M: Match> Context<M> {
             seen_tick: None,
             turn: None,
             events: Vec::new(),
+            actor: None,
+            event_actors: Vec::new(),
             zone_events: VecDeque::new(),
+            zone_summary: None,
+            date_ms: 0,
+            has_used_date: AtomicBool::new(false),
             summary: None,
             data,
         }
+    }
+
+    pub(crate) fn use_date(&self) -> u64 {
+        self.has_used_date.store(true, Ordering::Relaxed);
+        self.date_ms
+    }
+
+    /// Adds the date to the state and returns it, if it was used since the last call.
+    pub(crate) fn record_date(&mut self) -> Option<u64> {
+        let date_ms = std::mem::take(self.has_used_date.get_mut()).then_some(self.date_ms)?;
+        self.timeline.date_ms = date_ms;
+        Some(date_ms)
     }
 
     /// Returns the match's data tables. Games use `linkstead::data::ContextExt`.
@@ -94,11 +129,16 @@ impl<M: Match> Context<M> {
     /// the same key. A match may have 1,024.
     pub fn set_deadline(&mut self, key: u32, delay: Duration) {
         let due_ms = millis(self.elapsed()).saturating_add(millis(delay).max(DELAY_MIN_MS));
+        self.timeline.dated_deadlines.remove(&key);
         self.timeline.deadlines.insert(key, due_ms);
     }
 
     /// Removes a deadline, and returns the time that it had left.
     pub fn cancel_deadline(&mut self, key: u32) -> Option<Duration> {
+        if let Some(due_ms) = self.timeline.dated_deadlines.remove(&key) {
+            return Some(Duration::from_millis(due_ms.saturating_sub(self.use_date())));
+        }
+
         let due_ms = self.timeline.deadlines.remove(&key)?;
         Some(Duration::from_millis(due_ms).saturating_sub(self.elapsed()))
     }
@@ -159,6 +199,7 @@ impl<M: Match> Context<M> {
     /// tick may emit 256 events of 256 KiB in total.
     pub fn emit(&mut self, event: M::Event) {
         self.events.push(event);
+        self.event_actors.push(self.actor);
     }
 
     /// Ends the match after this tick. Only the first call counts.

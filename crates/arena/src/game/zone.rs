@@ -1,12 +1,14 @@
 //! The trait that makes a match type a world of zones, and the messages that leave a zone with a tick.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use base::id::{Account, IdError};
 use prost::Message;
-use tables::Shape;
+use tables::{Record, Shape};
 
+use super::context::DELAY_MIN_MS;
 use super::{Context, Match, MatchMessage};
+use crate::config::unix_millis;
 
 pub(crate) const NAME_BYTES_MAX: usize = 256;
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 2 * 1024;
@@ -156,6 +158,29 @@ impl<Z: Zone> Context<Z> {
         let event = ZoneEvent::new(ZoneEventKind::Message, 0);
         self.zone_events.push_back(ZoneEvent { to: shorten(zone), body: message.encode_to_vec(), ..event });
     }
+
+    /// Returns the date of this tick by the game clock, in whole milliseconds. A replay gets the same. It decreases
+    /// only after a clock that was more than a day ahead.
+    pub fn now(&self) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_millis(self.use_date())
+    }
+
+    /// Like [`set_deadline`](Self::set_deadline), for a [date](Self::now). The zone wakes for it.
+    pub fn set_deadline_at(&mut self, key: u32, date: SystemTime) {
+        // Rounded up, so that it never passes early.
+        let due_ms = unix_millis(date.checked_add(Duration::from_nanos(999_999)).unwrap_or(date));
+        let due_ms = due_ms.max(self.use_date() + DELAY_MIN_MS);
+
+        self.timeline.deadlines.remove(&key);
+        self.timeline.dated_deadlines.insert(key, due_ms);
+    }
+
+    /// Stores a record of up to 16 KiB under the zone's name, in the table of
+    /// [`Hooks::summaries`](crate::Hooks::summaries), after the tick's events. The last call of a tick counts, and only
+    /// a change is written, so [`Match::tick`] may call it every time.
+    pub fn set_summary<R: Record<Key = String>>(&mut self, summary: &R) {
+        self.zone_summary = Some(Summary { table: R::ID.0, record: summary.encode_to_vec() });
+    }
 }
 
 /// Bounds a reason. A name that is too long stays invalid.
@@ -194,8 +219,18 @@ pub(crate) enum ZoneEventKind {
     /// A restart has closed the input session of a player that stays.
     Restart = 1,
     Message = 2,
-    /// A message that this zone cannot apply.
+    /// A message that this zone cannot apply. Summaries and settlements also have this kind, because a host of an earlier
+    /// release would take an unknown kind for a departure.
     SetAside = 3,
+}
+
+/// An encoded record, and the id of its table.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Summary {
+    #[prost(uint32, tag = "1")]
+    pub table: u32,
+    #[prost(bytes = "vec", tag = "2")]
+    pub record: Vec<u8>,
 }
 
 /// An event that the framework delivers itself. The ledger adds the fields from `account` to `leader`.
@@ -233,6 +268,11 @@ pub(crate) struct ZoneEvent {
     /// The size of a payload that is left out because it exceeds the limit; otherwise 0.
     #[prost(uint64, tag = "14")]
     pub oversize: u64,
+    #[prost(message, optional, tag = "15")]
+    pub summary: Option<Summary>,
+    /// Settles the player's payment up to `processed`: whether the rules have accepted its input.
+    #[prost(bool, optional, tag = "16")]
+    pub keeps_payment: Option<bool>,
 }
 
 impl ZoneEvent {
@@ -242,6 +282,20 @@ impl ZoneEvent {
 
     pub fn departure(seat: u32, cause: CrossingCause) -> Self {
         Self { cause: cause.into(), ..Self::new(ZoneEventKind::Departure, seat) }
+    }
+
+    pub fn settlement(seat: u32, keeps_payment: bool) -> Self {
+        Self { keeps_payment: Some(keeps_payment), ..Self::new(ZoneEventKind::SetAside, seat) }
+    }
+
+    pub fn of_summary(summary: Summary) -> Self {
+        Self { summary: Some(summary), ..Self::new(ZoneEventKind::SetAside, 0) }
+    }
+
+    /// Returns whether it is about the player in its seat.
+    pub fn has_player(&self) -> bool {
+        self.keeps_payment.is_some()
+            || matches!(self.kind(), ZoneEventKind::Departure | ZoneEventKind::Restart)
     }
 
     pub fn to_event(&self) -> Vec<u8> {

@@ -31,6 +31,7 @@ pub use crate::shared::Resources;
 pub use crate::shared::membership::report_exit;
 use crate::shared::{Shared, membership};
 pub use crate::simulation::MatchType;
+pub use crate::simulation::audit::Audit;
 pub use crate::simulation::process::{serve as serve_process, serve_with as serve_process_with};
 use crate::storage::MatchStore;
 pub use crate::storage::Storage;

@@ -19,8 +19,8 @@ use crate::storage::journal::Journal;
 use crate::storage::{StoredHead, WAKEUPS, last_number};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// A zone has a deadline only to repeat a snapshot.
-const ZONE_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// A zone that a deadline has woken stays loaded for two of these.
+const ZONE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Concurrent loads for deadlines.
 const CONCURRENT_MAX: usize = 64;
@@ -51,17 +51,28 @@ pub(super) async fn watch(shared: Arc<Shared>) {
 async fn wake_due(shared: &Arc<Shared>, cursor: &mut Option<Bytes>) -> Result<(), Error> {
     let store = &shared.store;
     let end = store.key(&[shared.now_ms() + 1]);
+    let mut budget = if shared.game.is_zone() { zone_budget(shared) } else { usize::MAX };
     loop {
-        let mut due = store.page(WAKEUPS, &store.key(&[]), cursor.as_deref(), CONCURRENT_MAX).await?;
+        let count = budget.min(CONCURRENT_MAX);
+        let mut due = store.page(WAKEUPS, &store.key(&[]), cursor.as_deref(), count).await?;
         due.retain(|(key, _)| key[..] < end[..]);
-        *cursor = due.get(CONCURRENT_MAX - 1).map(|(key, _)| key.clone());
+        *cursor = due.get(count - 1).map(|(key, _)| key.clone());
+        budget -= count;
+
         let tasks: JoinSet<_> =
             due.into_iter().map(|(key, it)| wake_for_deadline(shared.clone(), key, it.version)).collect();
         tasks.join_all().await.into_iter().collect::<Result<(), _>>()?;
-        if cursor.is_none() {
+        if cursor.is_none() || budget == 0 {
             return Ok(());
         }
     }
+}
+
+/// Returns the zones that one poll may wake. Many with the same deadline must leave capacity for those of players.
+fn zone_budget(shared: &Shared) -> usize {
+    let free: u32 =
+        shared.placeable_hosts().iter().map(|host| host.capacity.saturating_sub(host.matches)).sum();
+    (free as usize / 2).max(1)
 }
 
 async fn wake_for_deadline(shared: Arc<Shared>, key: Bytes, version: u64) -> Result<(), Error> {

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Applied, INPUT_WINDOW, Joined, MatchResult, State};
 
+use super::payments::Payments;
 use super::viewers::Viewers;
 use crate::game::SEATS_MAX;
 use crate::shared::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
@@ -79,6 +80,7 @@ pub(crate) struct Selector {
     /// Players of the previous owner still count as connected.
     is_in_grace: bool,
     waiting: Vec<PendingInput>,
+    pub payments: Payments,
     pub viewers: Viewers,
     pub held: Vec<Held>,
     pub inspections: Vec<(Viewer, Reply<State>)>,
@@ -87,13 +89,14 @@ pub(crate) struct Selector {
 }
 
 impl Selector {
-    pub fn new(limits: Limits, opened_tick: u64) -> Self {
+    pub fn new(limits: Limits, opened_tick: u64, payments: Payments) -> Self {
         Self {
             limits,
             opened_tick,
             opened_at: Instant::now(),
             is_in_grace: true,
             waiting: Vec::new(),
+            payments,
             viewers: Viewers::default(),
             held: Vec::new(),
             inspections: Vec::new(),
@@ -305,20 +308,20 @@ impl Selector {
         } else if !input.member.connection.is_of(&state.admission) {
             Refusal::NotJoined
         } else if input.sequence == next && has_space {
+            let Some(entry) = self.payments.entry_of(state, &input) else { return Some(input) };
             *taken += 1;
             self.viewers.applied_input(seat);
             selection.oldest.get_or_insert(input.arrived);
             selection.input_bytes += input.body.len();
-            selection.entries.push(Entry {
-                sequence: next,
-                body: input.body,
-                seen_tick: input.seen_tick,
-                ..Entry::new(EntryKind::Input, seat)
-            });
+            selection.entries.push(Entry { seat, ..entry });
             selection.replies.push(input.reply);
             return None;
         } else if input.sequence - state.processed > INPUT_WINDOW
-            || input.sequence > next && *taken == 0 && has_space && now > input.arrived + GAP_WAIT
+            || input.sequence > next
+                && *taken == 0
+                && has_space
+                && now > input.arrived + GAP_WAIT
+                && !self.payments.is_paying(state)
         {
             Refusal::OutOfOrder
         } else {

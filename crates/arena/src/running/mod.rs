@@ -2,6 +2,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod opening;
+mod payments;
 pub(crate) mod runner;
 pub(crate) mod settle;
 pub(crate) mod snapshots;

@@ -16,7 +16,7 @@ use crate::allocation::request::AllocationState;
 use crate::config::duration;
 use crate::shared::Shared;
 use crate::shared::inbox::{Inbox, Opened};
-use crate::simulation::{Call, Identity, Instance};
+use crate::simulation::{Call, Identity};
 use crate::state::MatchState;
 use crate::storage::journal::Journal;
 use crate::storage::records::{Head, Migration, Spec, StoredResult};
@@ -102,8 +102,7 @@ async fn create(
         return Err("its host is at capacity".to_owned());
     }
     let details = |abort: Abort| abort.details;
-    let launched = Instance::launch(&shared.game, &shared.config, shared.identity(record.instance)).await;
-    let (mut instance, identity) = launched.map_err(details)?;
+    let (mut instance, identity) = shared.launch(record.instance).await.map_err(details)?;
     let data = shared.env.data(None).await.map_err(|error| error.to_string())?;
     let data_hash = data.as_ref().map(|data| data.hash.clone()).unwrap_or_default();
     if let Some(data) = data.clone() {

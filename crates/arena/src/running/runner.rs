@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use wire::arena::message::{Applied, State};
 
 use super::admission::{Held, Limits, Selection, Selector};
+use super::payments::Payments;
 use super::snapshots::Snapshots;
 use crate::abort::{Abort, AbortCause};
 use crate::config::{duration, millis};
@@ -27,7 +28,7 @@ use crate::simulation::{Call, Output};
 use crate::state::MatchState;
 use crate::stats::TickTimes;
 use crate::storage::journal::{Deposed, Journal};
-use crate::storage::records::{LogSegment, LoggedTick, Spec, StoredResult};
+use crate::storage::records::{LogSegment, LoggedTick, Spec, StoredEvent, StoredResult};
 use zone::{Suspect, ZoneState};
 
 /// Overdue ticks that run together and share one commit. A match that is further behind slows down.
@@ -66,7 +67,7 @@ impl From<Deposed> for Stop {
 #[derive(Default)]
 struct Uncommitted {
     ticks: Vec<LoggedTick>,
-    events: Vec<Vec<u8>>,
+    events: Vec<StoredEvent>,
     bytes: usize,
 }
 
@@ -109,7 +110,7 @@ impl Runner {
         Self {
             shared: shared.clone(),
             inbox: inbox.clone(),
-            selector: Selector::new(limits, head.tick),
+            selector: Selector::new(limits, head.tick, Payments::new(shared)),
             snapshots: Snapshots::new(shared, head),
             uncommitted: Uncommitted::default(),
             ticks_per_commit: spec.ticks_per_commit.into(),
@@ -259,7 +260,8 @@ impl Runner {
             self.zone.as_ref().is_some_and(|zone| !matches!(zone.suspect, None | Some(Suspect::Seat(_))));
         let view = has_suspect || is_last && self.needs_view();
         let hash = is_last && self.is_commit_tick(tick);
-        let mut output = self.state.step(Call { entries, view, hash, ..Call::default() }, recorded).await?;
+        let call = Call { entries, view, hash, date_ms: self.shared.now_ms(), ..Call::default() };
+        let mut output = self.state.step(call, recorded).await?;
         for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {
             let applied = Applied { tick, code: entry.code, reply: entry.reply.clone(), predicted: false };
             self.selector.held.push(Held::Input(reply, applied));
@@ -268,7 +270,10 @@ impl Runner {
 
         let (is_logged, pending) = (self.is_logged(), &mut self.uncommitted);
         pending.bytes += output.events.iter().map(Vec::len).sum::<usize>();
-        pending.events.append(&mut output.events);
+        let mut accounts = output.event_accounts.drain(..);
+        let stored = |body| StoredEvent { body, account: accounts.next().unwrap_or_default() };
+        pending.events.extend(output.events.drain(..).map(stored));
+        drop(accounts);
         if is_logged && !output.entries.is_empty() {
             let logged = LoggedTick { tick, entries: std::mem::take(&mut output.entries) };
             pending.bytes += logged.encoded_len();

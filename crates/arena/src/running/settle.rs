@@ -19,7 +19,7 @@ use crate::game::decode_turn;
 use crate::hooks::Turn;
 use crate::shared::Shared;
 use crate::storage::journal::Journal;
-use crate::storage::records::{Head, StoredResult};
+use crate::storage::records::{Head, StoredEvent, StoredResult};
 use crate::storage::{DATA, Part, last_number, unseal};
 
 /// Events that share a transaction, and so a flush.
@@ -28,7 +28,7 @@ const EVENTS_PER_BATCH: u64 = 32;
 const REWARDS_WAIT: Duration = Duration::from_millis(500);
 
 /// Consecutive events. A missing or damaged one is `None`.
-pub(super) type Events = Arc<[Option<Vec<u8>>]>;
+pub(super) type Events = Arc<[Option<StoredEvent>]>;
 
 /// Returns a result at the journal's tick, without a summary. `accounts` has one item per seat.
 pub(crate) fn result_of<'a>(
@@ -119,7 +119,12 @@ async fn read_events(shared: &Shared, id: u64, after: u64, count: u64) -> Result
 }
 
 /// Applies the events that follow number `after` in one transaction, except those that are already delivered.
-async fn apply_events(shared: &Shared, id: u64, after: u64, events: &[Option<Vec<u8>>]) -> Result<(), Error> {
+async fn apply_events(
+    shared: &Shared,
+    id: u64,
+    after: u64,
+    events: &[Option<StoredEvent>],
+) -> Result<(), Error> {
     let (allocator, hooks, last) = (&shared.allocator, shared.hooks()?, after + events.len() as u64);
     let apply = |tx: &mut Tx| {
         let Some(record) = allocator.get(tx, id)?.filter(|it| it.delivered < last) else { return Ok(()) };
@@ -129,7 +134,7 @@ async fn apply_events(shared: &Shared, id: u64, after: u64, events: &[Option<Vec
         }
         allocator.tables.allocations.get_or_default(tx, &(allocator.module, id))?.delivered = last;
         for (number, event) in (after + 1..).zip(events).filter(|(number, _)| *number > record.delivered) {
-            let Some(event) = event else { continue };
+            let Some(StoredEvent { body: event, .. }) = event else { continue };
             match decode_turn(event) {
                 Some(seats) => apply_turn(shared, tx, id, seats)?,
                 None => hooks.event.iter().try_for_each(|hook| hook(tx, (id, number), event))?,

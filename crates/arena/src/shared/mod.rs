@@ -249,10 +249,13 @@ impl Shared {
         Identity { instance, build: self.game.build.to_owned(), content: self.content }
     }
 
+    pub async fn launch(&self, instance: u64) -> Result<(Instance, Identity), Abort> {
+        Instance::launch(&self.game, &self.config, self.identity(instance), self.env.audit()).await
+    }
+
     /// Launches a simulation that can replay a match.
     pub async fn launch_for(&self, head: &Head) -> Result<Instance, ReadError> {
-        let (mut instance, identity) =
-            Instance::launch(&self.game, &self.config, self.identity(head.epoch)).await?;
+        let (mut instance, identity) = self.launch(head.epoch).await?;
         if (&identity.build, identity.content) != (&head.build, head.content) {
             let details = format!(
                 "the match needs build {:?} with content {:016x}, not {identity:?}",

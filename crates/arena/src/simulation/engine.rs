@@ -101,6 +101,7 @@ impl<M: Match> Engine<M> {
             if Self::REWIND_TICKS > 0 && cx.history.is_empty() {
                 cx.history.push_back(view(game, cx, self.seats)?);
             }
+            cx.date_ms = call.date_ms;
             (self.tick)(game, cx, &mut output, self.checks_rejections)?;
         }
         let began = tokio::time::Instant::now();
@@ -123,7 +124,9 @@ impl<M: Match> Engine<M> {
             }
         }
         output.deadline_ms = cx.timeline.deadlines.values().min().copied();
+        output.dated_deadline_ms = cx.timeline.dated_deadlines.values().min().copied();
         output.elapsed_ms = millis(cx.elapsed());
+        output.tick = cx.tick();
         output.serialise_nanos = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(output)
     }
@@ -153,8 +156,10 @@ impl<M: Match> Engine<M> {
             M::Setup::decode(&spec.setup[..]).map_err(|why| mismatch("read the setup", why.to_string()))?;
         let seats: Vec<_> = spec.seats.iter().map(SeatSpec::describe).collect();
         self.cx = Context::new(Counters { random: spec.seed, ..Counters::default() }, self.cx.data.take());
+        self.cx.date_ms = spec.date_ms;
         self.game =
             Some(M::init(&mut self.cx, setup, &seats).map_err(|why| mismatch("create the match", why))?);
+        self.cx.record_date();
         Ok(())
     }
 }
@@ -222,13 +227,15 @@ pub(super) fn collect<M: Match>(cx: &mut Context<M>, output: &mut Output) -> Res
     }
 
     output.events = cx.events.drain(..).map(|event| event.encode_to_vec()).collect();
+    cx.event_actors.clear();
     output.summary = cx.summary.take().map(|summary| summary.encode_to_vec());
     within("the number of events of a tick", output.events.len(), EVENTS_MAX)?;
     output
         .events
         .extend(cx.turn.take().filter(|_| output.summary.is_none()).map(|seats| encode_turn(&seats)));
     within("the size of a tick's events", output.events.iter().map(Vec::len).sum(), EVENT_BYTES_MAX)?;
-    within("the number of deadlines", cx.timeline.deadlines.len(), DEADLINES_MAX)?;
+    let deadlines = cx.timeline.deadlines.len() + cx.timeline.dated_deadlines.len();
+    within("the number of deadlines", deadlines, DEADLINES_MAX)?;
     within("the size of the summary", output.summary.as_ref().map_or(0, Vec::len), SUMMARY_BYTES_MAX)
 }
 

@@ -1,5 +1,6 @@
 //! Runs the game's code behind one message interface, so that it can be in the provider or in a child process.
 
+pub(crate) mod audit;
 pub(crate) mod engine;
 pub(crate) mod process;
 mod zone;
@@ -16,6 +17,7 @@ use crate::game::Match;
 use crate::game::zone::{Layout, Zone, ZoneEvent};
 use crate::storage::records::{Entry, Spec};
 use crate::view::Frame;
+use audit::Audit;
 use engine::Engine;
 use process::ChildProcess;
 
@@ -159,6 +161,9 @@ pub(crate) struct Call {
     /// The build that wrote `restore`, if that must be migrated.
     #[prost(string, optional, tag = "9")]
     pub migrate: Option<String>,
+    /// The game clock; 0 in a replay.
+    #[prost(uint64, tag = "10")]
+    pub date_ms: u64,
 }
 
 /// The response to a [`Call`].
@@ -195,6 +200,17 @@ pub(crate) struct Output {
     /// The ledger completes them, and appends them to `events`.
     #[prost(message, repeated, tag = "12")]
     pub zone_events: Vec<ZoneEvent>,
+    /// The earliest deadline that has a date.
+    #[prost(uint64, optional, tag = "13")]
+    pub dated_deadline_ms: Option<u64>,
+    /// For each event of a zone's rules, the seat that has caused it, or [`u32::MAX`].
+    #[prost(uint32, repeated, tag = "14")]
+    pub event_seats: Vec<u32>,
+    /// The ledger adds the accounts of those seats.
+    #[prost(string, repeated, tag = "15")]
+    pub event_accounts: Vec<String>,
+    #[prost(uint64, tag = "16")]
+    pub tick: u64,
 }
 
 /// A type-erased [`Engine`].
@@ -216,9 +232,14 @@ impl Instance {
     }
 
     /// Launches a simulation, and returns the identity that it reports.
-    pub async fn launch(game: &MatchType, config: &Config, own: Identity) -> Result<(Self, Identity), Abort> {
+    pub async fn launch(
+        game: &MatchType,
+        config: &Config,
+        own: Identity,
+        audit: Option<Audit>,
+    ) -> Result<(Self, Identity), Abort> {
         match config.launcher {
-            Launcher::Provider => Ok((Self::local(game), own)),
+            Launcher::Provider => Ok((audit.map_or_else(|| Self::local(game), |it| it.launch(game)), own)),
             Launcher::Process => {
                 let launched = ChildProcess::launch(config, game.module, own.instance).await;
                 let failed =

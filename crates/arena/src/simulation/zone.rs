@@ -13,9 +13,13 @@ use crate::game::Context;
 use crate::game::zone::{
     CrossingCause, PAYLOAD_BYTES_MAX, RawCrossing, Zone, ZoneEvent, ZoneEventKind, shorten,
 };
-use crate::storage::records::{Entry, EntryKind};
+use crate::storage::checksum;
+use crate::storage::records::{Entry, EntryKind, Price};
 
 const MESSAGES_PER_TICK_MAX: usize = 256;
+const SUMMARY_BYTES_MAX: usize = 16 * 1024;
+/// A date that is further ahead of the clock came from a wrong one, and would stop the zone's time for that long.
+const DATE_LEAD_MS_MAX: u64 = 24 * 3_600_000;
 
 pub(super) fn tick<Z: Zone>(
     game: &mut Z,
@@ -24,6 +28,9 @@ pub(super) fn tick<Z: Zone>(
     checks_rejections: bool,
 ) -> Result<(), Abort> {
     cx.counters.tick += 1;
+    let logged_date = output.entries.pop_if(|entry| entry.kind() == EntryKind::Date);
+    cx.date_ms = logged_date.map_or_else(|| next_date(cx.timeline.date_ms, cx.date_ms), |it| it.sequence);
+
     // The rules may be the reason for the closure, so only `left` runs.
     let is_closing = output.entries.iter().any(|entry| entry.kind() == EntryKind::Close);
     let events = &mut output.zone_events;
@@ -31,11 +38,18 @@ pub(super) fn tick<Z: Zone>(
     for entry in &mut output.entries {
         let is_present = cx.timeline.visitors.contains_key(&entry.seat);
         match entry.kind() {
+            EntryKind::Input if entry.price() == Price::Unpaid => {}
             EntryKind::Input | EntryKind::Connect | EntryKind::Disconnect if is_present => {
+                cx.actor = Some(entry.seat);
                 apply_checked(game, cx, entry, checks_rejections.then_some(&mut output.changed_rejection))?;
             }
             EntryKind::Input => entry.code = Refusal::Ended as i32,
             _ => events.extend(apply(game, cx, entry)),
+        }
+
+        // Before a departure that the input has caused, since that refunds an open payment.
+        if entry.price() != Price::Free {
+            events.push(ZoneEvent::settlement(entry.seat, entry.code == 0));
         }
         send(game, cx, events)?;
     }
@@ -43,6 +57,7 @@ pub(super) fn tick<Z: Zone>(
     // After the entries, so that `woke` and `data_changed` precede the deadlines.
     if !is_closing {
         fire_deadlines(game, cx);
+        fire_dated_deadlines(game, cx);
         send(game, cx, events)?;
         game.tick(cx);
         send(game, cx, events)?;
@@ -50,9 +65,40 @@ pub(super) fn tick<Z: Zone>(
 
     let messages = events.iter().filter(|event| event.kind() == ZoneEventKind::Message).count();
     within("the number of messages of a tick", messages, MESSAGES_PER_TICK_MAX)?;
+    events.extend(changed_summary(cx)?);
+
+    let used_date = cx.record_date().map(|sequence| Entry { sequence, ..Entry::new(EntryKind::Date, 0) });
+    output.entries.extend(used_date);
+    output.event_seats = cx.event_actors.iter().map(|seat| seat.unwrap_or(u32::MAX)).collect();
     cx.summary = None;
     cx.turn = None;
     collect(cx, output)
+}
+
+/// The clock of a replay is 0.
+fn next_date(last_ms: u64, clock_ms: u64) -> u64 {
+    if clock_ms != 0 && last_ms > clock_ms + DATE_LEAD_MS_MAX { clock_ms } else { last_ms.max(clock_ms) }
+}
+
+/// A tick that fires none has not used the date, and its replay has an earlier one that fires none either.
+fn fire_dated_deadlines<Z: Zone>(game: &mut Z, cx: &mut Context<Z>) {
+    while let Some((due_ms, key)) =
+        cx.timeline.dated_deadlines.iter().map(|(key, due_ms)| (*due_ms, *key)).min()
+        && due_ms <= cx.date_ms
+    {
+        cx.use_date();
+        cx.timeline.dated_deadlines.remove(&key);
+        game.deadline_passed(cx, key);
+    }
+}
+
+fn changed_summary<Z: Zone>(cx: &mut Context<Z>) -> Result<Option<ZoneEvent>, Abort> {
+    let Some(summary) = cx.zone_summary.take() else { return Ok(None) };
+    within("the size of a zone's summary", summary.record.len(), SUMMARY_BYTES_MAX)?;
+
+    let hash = checksum(&summary.encode_to_vec());
+    let is_new = std::mem::replace(&mut cx.timeline.summary_hash, hash) != hash;
+    Ok(is_new.then(|| ZoneEvent::of_summary(summary)))
 }
 
 /// Applies an entry that only zones have. Returns an event that needs no further call of the rules.
@@ -72,7 +118,12 @@ fn apply<Z: Zone>(game: &mut Z, cx: &mut Context<Z>, entry: &Entry) -> Option<Zo
         EntryKind::Restart => return Some(ZoneEvent::new(ZoneEventKind::Restart, entry.seat)),
         EntryKind::Leave => cx.zone_events.push_back(departure),
         EntryKind::Evict => cx.zone_events.push_back(ZoneEvent { cause: entry.code, ..departure }),
-        EntryKind::Wake => game.woke(cx, Duration::from_millis(entry.sequence)),
+        EntryKind::Refund => return Some(ZoneEvent::settlement(entry.seat, false)),
+        EntryKind::Wake => {
+            // The next summary is written in any case, which repairs one that could not be stored.
+            cx.timeline.summary_hash = 0;
+            game.woke(cx, Duration::from_millis(entry.sequence));
+        }
         EntryKind::Data => game.data_changed(cx),
         _ => {}
     }
@@ -83,6 +134,7 @@ fn apply<Z: Zone>(game: &mut Z, cx: &mut Context<Z>, entry: &Entry) -> Option<Zo
 fn arrive<Z: Zone>(game: &mut Z, cx: &mut Context<Z>, entry: &Entry) -> Option<ZoneEvent> {
     let crossing = RawCrossing::decode(&entry.body[..]).unwrap_or_default();
     cx.timeline.visitors.insert(entry.seat, cx.counters.tick);
+    cx.actor = Some(entry.seat);
     let reason = match entry.code {
         0 => crossing.typed().and_then(|player| game.entered(cx, entry.seat, player)).err()?,
         _ => format!("the rules of zone {:?} failed on this entry", crossing.to),
@@ -100,6 +152,7 @@ fn send<Z: Zone>(game: &mut Z, cx: &mut Context<Z>, events: &mut Vec<ZoneEvent>)
             within("the size of a message", event.body.len(), INPUT_BYTES_MAX)?;
             events.push(event);
         } else if cx.timeline.visitors.remove(&event.seat).is_some() {
+            cx.actor = Some(event.seat);
             event.body = game.left(cx, event.seat).encode_to_vec();
             // A failed tick would keep this player in the zone, and at last close it for all.
             if event.body.len() > PAYLOAD_BYTES_MAX {
@@ -108,5 +161,19 @@ fn send<Z: Zone>(game: &mut Z, cx: &mut Context<Z>, events: &mut Vec<ZoneEvent>)
             events.push(event);
         }
     }
+
+    cx.actor = None;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn date_waits_for_a_clock_that_is_up_to_a_day_behind() {
+        let last = 3 * DATE_LEAD_MS_MAX;
+        let clocks = [last + 1, last - DATE_LEAD_MS_MAX, 0, DATE_LEAD_MS_MAX];
+        assert_eq!(clocks.map(|clock| next_date(last, clock)), [last + 1, last, last, DATE_LEAD_MS_MAX]);
+    }
 }

@@ -115,6 +115,7 @@ impl Ledger {
                 EntryKind::Time | EntryKind::Message | EntryKind::Wake | EntryKind::Data | EntryKind::Close,
                 _,
             )
+            | (EntryKind::Date | EntryKind::Refund, _)
             | (_, None) => {}
             (EntryKind::Restart, Some(seat)) => seat.closed_session = seat.admission.session,
             (EntryKind::Input, Some(seat)) => {

@@ -49,8 +49,12 @@ impl Ledger {
 
     /// Names the players in a tick's zone events, adds those to its events, and clears the seats that were left.
     pub(super) fn record_zone_events(&mut self, output: &mut Output) {
+        let account = |seat: &u32| Some(self.seats.get(*seat as usize)?.admission.account.clone());
+        output.event_accounts =
+            output.event_seats.iter().map(|seat| account(seat).unwrap_or_default()).collect();
+
         for event in &mut output.zone_events {
-            if matches!(event.kind(), ZoneEventKind::Departure | ZoneEventKind::Restart)
+            if event.has_player()
                 && let Some(seat) = self.seats.get(event.seat as usize)
             {
                 let leader = event.leader_seat.and_then(|seat| self.seats.get(seat as usize));

@@ -8,7 +8,7 @@ use prost::Message;
 use tables::BackendError;
 use tables::backend::{ConditionalWrite, RecordWrite};
 
-use super::records::{Head, LogSegment, SnapshotRef, Spec, StoredResult};
+use super::records::{Head, LogSegment, SnapshotRef, Spec, StoredEvent, StoredResult};
 use super::zone::NEVER;
 use super::{
     DATA, EXPIRIES, HEADS, MatchStore, PAGE, Part, RESULTS, StoredHead, UNLOADED, WAKEUPS, checksum, seal,
@@ -156,7 +156,7 @@ impl Journal {
     }
 
     /// Adds ticks and their events to the next commit.
-    pub fn append(&mut self, segment: &LogSegment, events: Vec<Vec<u8>>) {
+    pub fn append(&mut self, segment: &LogSegment, events: Vec<StoredEvent>) {
         (self.head.tick, self.head.hash) = (segment.last, segment.hash);
         if !segment.ticks.is_empty() {
             self.put(Part::Log(segment.last), segment);

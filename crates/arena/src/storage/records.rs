@@ -32,6 +32,9 @@ pub(crate) struct Spec {
     /// Any account may watch it and read its result.
     #[prost(bool, tag = "7")]
     pub public: bool,
+    /// The date of a zone's `init`, by the game clock.
+    #[prost(uint64, tag = "8")]
+    pub date_ms: u64,
 }
 
 /// A seat; its account is empty while it is open.
@@ -227,6 +230,29 @@ pub(crate) enum EntryKind {
     Data = 12,
     /// Marks a tick that only evicts players.
     Close = 13,
+    /// The last entry of a zone's tick that has used the date.
+    Date = 14,
+    /// Refunds a seat's payment for an input that can no longer arrive.
+    Refund = 15,
+}
+
+/// Whether an input has a price.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, prost::Enumeration)]
+pub(crate) enum Price {
+    Free = 0,
+    Paid = 1,
+    /// The entry has the code of the refusal, and the rules do not get it.
+    Unpaid = 2,
+}
+
+/// A committed event. Without an account, it has the encoding of its bytes alone.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct StoredEvent {
+    #[prost(bytes = "vec", tag = "1")]
+    pub body: Vec<u8>,
+    /// The player whose input, entry or exit has emitted it in a zone; otherwise empty.
+    #[prost(string, tag = "2")]
+    pub account: String,
 }
 
 /// Anything from outside that affects a tick.
@@ -252,6 +278,8 @@ pub(crate) struct Entry {
     /// The tick that an input's player saw. The simulation clamps it before it is logged.
     #[prost(uint64, tag = "8")]
     pub seen_tick: u64,
+    #[prost(enumeration = "Price", tag = "9")]
+    pub price: i32,
 }
 
 /// An admitted join.

@@ -6,7 +6,7 @@ use tables::BackendError;
 use tables::backend::{ConditionalWrite, RecordWrite};
 
 use super::records::{Head, Spec};
-use super::{DATA, EXPIRIES, MatchStore, Part, StoredHead, UNLOADED, seal};
+use super::{DATA, EXPIRIES, MatchStore, Part, StoredHead, UNLOADED, WAKEUPS, seal};
 use crate::game::zone::shorten;
 
 /// The wake time of a sleeping zone that only its mail wakes.
@@ -70,6 +70,12 @@ pub(crate) struct ZoneHead {
     /// After a failed eviction, each seat from this one on gets a tick of its own, so that the others keep their payloads.
     #[prost(uint32, optional, tag = "20")]
     pub next_evicted: Option<u32>,
+    /// The earliest date for which the rules have set a deadline.
+    #[prost(uint64, optional, tag = "21")]
+    pub deadline_ms: Option<u64>,
+    /// Its consecutive unloads without a snapshot.
+    #[prost(uint32, tag = "22")]
+    pub snapshot_retries: u32,
 }
 
 /// The work of a zone's next tick.
@@ -168,7 +174,8 @@ impl MatchStore {
     pub async fn remove_zone(&self, stored: &StoredHead) -> Result<bool, BackendError> {
         let guard = RecordWrite::remove(UNLOADED, self.key(&[stored.id]));
         let expiry = RecordWrite::put(EXPIRIES, self.key(&[0, stored.id]), Bytes::new());
-        let write = ConditionalWrite::new(guard, stored.version, stored.version + 1, vec![expiry]);
+        let wakeup = RecordWrite::remove(WAKEUPS, self.key(&[stored.head.wake_ms, stored.id]));
+        let write = ConditionalWrite::new(guard, stored.version, stored.version + 1, vec![expiry, wakeup]);
         Ok(stored.is_unloaded && self.storage.commit(write).await?)
     }
 }

@@ -131,12 +131,13 @@ impl Directory<'_> {
 
     /// Ends a visit to the zone `name`, and takes the player to its next place.
     pub(super) fn depart(&self, tx: &mut Tx, name: &str, event: ZoneEvent) -> Result<(), Error> {
-        let id = self.update(tx, name, |zone| {
+        let (id, payment) = self.update(tx, name, |zone| {
             zone.visits.remove(&event.visit);
             zone.mailbox.retain(|mail| mail.number != event.visit && mail.evicted_visit != event.visit);
-            zone.match_id
+            (zone.match_id, zone.payments.remove(&event.visit))
         })?;
         let Some(mut location) = self.visitor(tx, id, &event)? else { return Ok(()) };
+        payment.iter().try_for_each(|payment| self.refund(tx, name, &event.account, payment))?;
 
         let mut moves = location.moves();
         let next = next_place(&location, &mut moves, &event);

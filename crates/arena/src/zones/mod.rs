@@ -4,8 +4,10 @@
 //! stores the last number that it has applied, so both directions work in order and once, with constant state.
 
 mod crossing;
+mod payments;
 pub(crate) mod personal_data;
 mod players;
+pub(crate) mod refused_events;
 
 use std::sync::Arc;
 
@@ -16,11 +18,12 @@ use wire::arena::message::INPUT_BYTES_MAX;
 use crate::allocation::zone_records::{DueZone, Location, Mail, ZoneRecord, ZoneTables};
 use crate::config::unix_millis;
 use crate::error::Error;
-use crate::game::zone::{Layout, NAME_BYTES_MAX, ZoneEvent, ZoneEventKind, shorten};
+use crate::game::zone::{Layout, NAME_BYTES_MAX, Summary, ZoneEvent, ZoneEventKind, shorten};
 use crate::shared::Shared;
 use crate::simulation::ZoneType;
 use crate::storage::zone::NEVER;
 pub(crate) use crossing::result_of;
+pub(crate) use payments::Unpaid;
 
 /// The messages in one mailbox.
 const MESSAGES_MAX: usize = 256;
@@ -163,7 +166,12 @@ impl Directory<'_> {
 
     /// Applies an event of the zone `name`.
     pub fn apply(&self, tx: &mut Tx, name: &str, event: ZoneEvent) -> Result<(), Error> {
+        if let Some(summary) = &event.summary {
+            return self.store_summary(tx, name, summary);
+        }
+
         match event.kind() {
+            _ if event.keeps_payment.is_some() => self.settle_payment(tx, name, &event),
             ZoneEventKind::Departure => self.depart(tx, name, event),
             ZoneEventKind::Restart => self.end_session(tx, name, &event),
             ZoneEventKind::Message => self.forward(tx, event),
@@ -175,6 +183,29 @@ impl Directory<'_> {
                 })
             }
         }
+    }
+
+    fn store_summary(&self, tx: &mut Tx, name: &str, summary: &Summary) -> Result<(), Error> {
+        match &self.shared.hooks()?.summaries {
+            Some(summaries) if summaries.table == summary.table => {
+                (summaries.store)(tx, name, Some(&summary.record))
+            }
+            _ => {
+                self.report_loss(tx, name, "store a summary: `Hooks::summaries` does not name its table");
+                Ok(())
+            }
+        }
+    }
+
+    /// Logs and counts work of an event that is left undone, because no retry could do it.
+    pub fn report_loss(&self, tx: &mut Tx, name: &str, what: &str) {
+        let failures = self.shared.stats.failed_deliveries.clone();
+        let zone = name.to_owned();
+        let what = what.to_owned();
+        tx.on_commit(move || {
+            failures.increment(1);
+            tracing::error!(zone, "failed to {what}; continuing without it");
+        });
     }
 
     /// A full mailbox makes the sender's events wait, unless it would never drain.
@@ -244,6 +275,9 @@ impl Directory<'_> {
 
         self.tables.zones.remove(tx, &self.key(name))?;
         self.tables.due.remove(tx, &self.key(name))?;
+        if let Some(summaries) = &self.shared.hooks()?.summaries {
+            (summaries.store)(tx, name, None)?;
+        }
         for mail in old.mailbox.iter().filter(|mail| mail.message.is_some()) {
             self.update(tx, name, |zone| zone.post(mail.clone()))?;
         }

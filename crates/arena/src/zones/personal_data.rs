@@ -1,9 +1,12 @@
 //! Reads and erases an account's locations in all zone types. It uses no rules, because the provider that erases an
 //! account may declare none of those types.
 
-use tables::{Error, Tx};
+use std::ops::Bound;
+
+use tables::{Db, Error, Tx};
 
 use crate::allocation::zone_records::{Mail, ZoneTables};
+use crate::storage::PAGE;
 
 /// The stored location of an account in one zone type.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +38,24 @@ impl ZoneTables {
     pub fn player(&self, tx: &mut Tx, module: i32, account: &str) -> Result<Option<ZonePlayer>, Error> {
         let location = self.locations.get(tx, &(module, account.to_owned()))?;
         Ok(location.map(|it| ZonePlayer { module, zone: it.zone.clone(), payload: it.payload.clone() }))
+    }
+
+    /// Drops the events of these players that were set aside.
+    pub async fn erase_events(
+        &self,
+        db: &Db,
+        is_erased: &(dyn Fn(&str) -> bool + Sync),
+    ) -> Result<(), Error> {
+        let mut from = Bound::Unbounded;
+        loop {
+            let page = self.refused.scan((from, Bound::Unbounded), PAGE).await?;
+            for (key, _) in page.iter().filter(|(_, event)| is_erased(&event.account)) {
+                db.run(|tx| self.take_refused(tx, key)).await?;
+            }
+
+            let Some((last, _)) = page.last() else { return Ok(()) };
+            from = Bound::Excluded(last.clone());
+        }
     }
 
     /// Removes a player's location, and sends it out of its zone. That departure runs no hook and saves nothing.

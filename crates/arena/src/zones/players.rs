@@ -21,8 +21,10 @@ impl Directory<'_> {
     pub fn log_in(&self, tx: &mut Tx, account: &str, enter: &Enter, may_replace: bool) -> Result<(), Error> {
         let mut location = self.location(tx, account)?;
         let is_new = location.client != enter.client;
-        // A replaced client that never got a ticket still repeats its first request.
-        if is_new && (!may_replace || location.replaced_clients.contains(&enter.client)) {
+        // A replaced client that never got a ticket still repeats its first request, which may also commit late.
+        let is_replaced = location.replaced_clients.contains(&enter.client)
+            || enter.series != 0 && enter.series == location.series && enter.order < location.order;
+        if is_new && (!may_replace || is_replaced) {
             return Err(Refusal::SessionClosed.into());
         }
         if !is_new && !location.has_timed_out {
@@ -38,6 +40,8 @@ impl Directory<'_> {
             replaced.drain(..replaced.len().saturating_sub(REPLACED_MAX));
         }
         location.client = enter.client;
+        location.series = enter.series;
+        location.order = enter.order;
         location.session += 1;
         location.reason.clear();
 

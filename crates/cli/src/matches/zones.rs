@@ -63,6 +63,26 @@ pub enum Command {
     },
     /// Compare each player's location with the seats of all zones. Fails if they differ.
     Check(World),
+    /// List the events that `on_event` has refused, and that are set aside.
+    Events {
+        /// Only those of this zone.
+        zone: Option<String>,
+        #[command(flatten)]
+        world: World,
+    },
+    /// Run `on_event` again for an event that is set aside, and remove it if that succeeds.
+    ApplyEvent(Event),
+    /// Delete an event that is set aside.
+    DropEvent(Event),
+}
+
+/// One or all of a zone's events that are set aside.
+#[derive(Debug, Args)]
+pub struct Event {
+    #[command(flatten)]
+    target: Target,
+    /// The event as `zone events` lists it, such as 12-345, or `all`.
+    event: String,
 }
 
 /// The zones of one type.
@@ -111,8 +131,25 @@ pub async fn run(command: Command) -> Result<(), Failed> {
             }
         }
         Command::Check(world) => world.check().await?,
+        Command::Events { zone, world } => {
+            let arguments = json!({ "zone": zone.unwrap_or_default() });
+            output(&world.args, &world.call("list the events", "zone_events", arguments).await?, events);
+        }
+        Command::ApplyEvent(event) => event.take("apply").await?,
+        Command::DropEvent(event) => event.take("drop").await?,
     }
     Ok(())
+}
+
+impl Event {
+    async fn take(&self, verb: &str) -> Result<(), Failed> {
+        let Target { zone, world } = &self.target;
+        let arguments = json!({ "zone": zone, "event": self.event });
+        let taken =
+            world.call(&format!("{verb} the event"), &format!("zone_{verb}_event"), arguments).await?;
+        output(&world.args, &taken, |it| vec![format!("done for {} events", it["events"])]);
+        Ok(())
+    }
 }
 
 impl Target {
@@ -216,10 +253,21 @@ fn show(zone: &Value) -> Vec<String> {
     let column = |title, key: &str| table(&[title], items(&zone[key]).iter().map(|it| vec![cell(it)]));
     let title = format!("zone {}, snapshot bytes {}", cell(&zone["name"]), cell(&zone["snapshot_bytes"]));
     let row = rows(std::slice::from_ref(zone));
-    let problems = cells(zone, &["undelivered", "refused_data", "failure"]);
-    let problems = table(&["undelivered events", "refused data", "last failure"], std::iter::once(problems));
+    let problems = cells(zone, &["undelivered", "refused_events", "refused_data", "failure"]);
+    let titles = ["undelivered events", "events set aside", "refused data", "last failure"];
+    let problems = table(&titles, std::iter::once(problems));
     [vec![title], row, problems, column("account", "accounts"), column("message set aside", "set_aside")]
         .concat()
+}
+
+fn events(listed: &Value) -> Vec<String> {
+    let keys = ["zone", "event", "account", "reason", "hex"];
+    let mut lines = table(&keys, items(&listed["events"]).iter().map(|it| cells(it, &keys)));
+    if lines.is_empty() {
+        lines.push("no event is set aside".to_owned());
+    }
+    lines.extend((listed["more"] == true).then(|| "  and more; name a zone".to_owned()));
+    lines
 }
 
 fn location(player: &Value) -> Vec<String> {

@@ -43,6 +43,12 @@ pub struct Enter {
     /// The `session` of the ticket whose stay has ended; 0 at first. The reply waits for a later one.
     #[prost(uint64, tag = "4")]
     pub after: u64,
+    /// A random number that the entries of one connection share, or 0.
+    #[prost(fixed64, tag = "5")]
+    pub series: u64,
+    /// Increases with each entry of the series. A late request of an earlier entry does not close this client.
+    #[prost(uint64, tag = "6")]
+    pub order: u64,
 }
 
 /// The reply to an [`Enter`]. Its first two fields are those of a [`Ticket`](super::message::Ticket).

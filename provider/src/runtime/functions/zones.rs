@@ -30,6 +30,9 @@ pub(super) fn all() -> &'static [Entry<Status>] {
             forward::<Close>("zone.close", Write, "Empties a zone and refuses entries.", "zone_close"),
             forward::<Named>("zone.open", Write, "Opens a closed zone.", "zone_open"),
             forward::<Named>("zone.reset", Danger, "Empties a zone and deletes its state.", "zone_reset"),
+            forward::<Events>("zone.events", Read, "Lists the events that are set aside.", "zone_events"),
+            forward::<Event>("zone.event.apply", Write, "Applies such an event once.", "zone_apply_event"),
+            forward::<Event>("zone.event.drop", Danger, "Deletes such an event.", "zone_drop_event"),
         ]
     });
     &ALL
@@ -103,6 +106,27 @@ struct SendPlayer {
     account: Text,
     /// The target. An empty name logs the player out of its zone.
     zone: String,
+    /// The module id of the zone type, if the game has several.
+    #[serde(default)]
+    module: i32,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct Events {
+    /// The zone's name; empty for all zones.
+    #[serde(default)]
+    zone: String,
+    /// The module id of the zone type, if the game has several.
+    #[serde(default)]
+    module: i32,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+struct Event {
+    /// The zone's name.
+    zone: String,
+    /// The event as `zone.events` lists it, such as 12-345, or `all`.
+    event: String,
     /// The module id of the zone type, if the game has several.
     #[serde(default)]
     module: i32,

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use arena::host::{
-    Condition, Connection, Environment, Host, PeerReply, PeerRequest, Pending, Push, Sessions,
+    Audit, Condition, Connection, Environment, Host, PeerReply, PeerRequest, Pending, Push, Sessions,
 };
 use base::Account;
 use client::arena::message;
@@ -83,6 +83,10 @@ impl Environment for ProviderEnvironment {
         data: &'a arena::host::MatchData,
     ) -> Pending<'a, Result<(), arena::host::DataError>> {
         Box::pin(super::data::keep_for_match(&self.parts, data))
+    }
+
+    fn audit(&self) -> Option<Audit> {
+        self.links.0.common.game.audit.clone()
     }
 
     fn admits_clients(&self) -> bool {

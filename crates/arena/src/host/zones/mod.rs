@@ -1,6 +1,7 @@
 //! The requests of clients to a zone type. Any host serves them from the player's location.
 
 mod operator;
+mod refused_events;
 pub(super) mod waking;
 
 use std::time::Duration;
@@ -31,11 +32,7 @@ impl Host {
     ///
     /// Fails if one of them is only for matches.
     pub fn set_zone_hooks<Z: Zone>(&self, hooks: Hooks<Z>) -> Result<(), Error> {
-        // The hook also refuses a payload that this build cannot decode.
-        self.set_hooks(match hooks.erased.enter {
-            Some(_) => hooks,
-            None => hooks.on_enter(|_, _| Ok::<_, Error>(())),
-        })
+        self.set_hooks(hooks.checking_payloads())
     }
 
     /// Logs a player in if necessary, and returns the ticket for its zone.

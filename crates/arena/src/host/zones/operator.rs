@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tables::{Record, Table, Tx};
 use wire::arena::Refusal;
 
-use crate::allocation::zone_records::{Location, ZoneRecord};
+use crate::allocation::zone_records::{Location, Mail, ZoneRecord};
 use crate::environment::PeerAction;
 use crate::error::Error;
 use crate::host::operator::hex;
@@ -52,8 +52,11 @@ impl Host {
         let mut row = self.0.row(&name, &record, stored.as_ref());
         row["accounts"] = record.visits.values().cloned().collect();
         row["set_aside"] = record.set_aside.iter().map(|message| hex(message)).collect();
+        row["refused_events"] = record.refused_events.into();
+        row["open_payments"] = record.payments.len().into();
         let head = stored.map(|stored| stored.head).unwrap_or_default();
         let zone = head.zone.unwrap_or_default();
+        row["deadline_ms"] = zone.deadline_ms.into();
         row["snapshot_bytes"] = zone.snapshot_bytes.into();
         row["undelivered"] = head.events.saturating_sub(record.delivered).into();
         row["failure"] = json!(Some(zone.failure).filter(|it| !it.is_empty()));
@@ -74,7 +77,10 @@ impl Host {
     /// Lets a closed zone take players again.
     pub async fn open_zone(&self, zone: &str) -> Result<Value, Error> {
         let zones = self.0.zones()?;
-        let (name, _) = self.0.find_zone(zone).await?;
+        let (name, record) = self.0.find_zone(zone).await?;
+        let stored = self.0.store.find_head(record.match_id).await?;
+        let has_deadline =
+            stored.is_some_and(|it| it.head.zone.is_some_and(|zone| zone.deadline_ms.is_some()));
 
         let open = |tx: &mut Tx| match zones.zone(tx, &name)? {
             zone if zone.is_resetting => Err(Error::invalid(format!("zone {name:?} opens after its reset"))),
@@ -82,6 +88,10 @@ impl Host {
             _ => zones.update(tx, &name, |zone| {
                 zone.closed_until_ms = 0;
                 zone.closed_reason.clear();
+                // A closed zone has no wake time. This mail has no other effect than to load it.
+                if has_deadline {
+                    zone.post(Mail::default());
+                }
             }),
         };
         self.0.db().run(open).await?;
@@ -135,6 +145,26 @@ impl Host {
         let has_moved = moved.session != session || !moved.is_inside() && !zone.is_empty();
         player["refused"] = (has_moved && !moved.reason.is_empty()).into();
         Ok(player)
+    }
+
+    /// Returns the first location that its zone's record does not list. One transaction writes both, so no crossing
+    /// explains that.
+    pub async fn check_locations(&self) -> Result<Option<String>, Error> {
+        let zones = self.0.zones()?;
+        for account in
+            scan(&zones.tables.locations, zones.key(""), usize::MAX, Location::is_inside).await?.keys()
+        {
+            let check = |tx: &mut Tx| {
+                let location = zones.location(tx, account)?;
+                let is_listed = !location.is_inside()
+                    || zones.zone(tx, &location.zone)?.visits.get(&location.visit) == Some(account);
+                Ok::<_, Error>((!is_listed).then_some(location.zone))
+            };
+            if let Some(zone) = self.0.db().run(check).await? {
+                return Ok(Some(format!("account {account:?} is in zone {zone:?}, which does not list it")));
+            }
+        }
+        Ok(None)
     }
 
     /// Compares the locations of all players with the records and the seats of all zones, and returns the first

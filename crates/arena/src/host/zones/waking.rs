@@ -112,6 +112,7 @@ async fn load(shared: &Arc<Shared>, name: &str, zone: &ZoneRecord) -> Result<(),
             setup: shared.zones()?.address(name)?.base.to_owned().encode_to_vec(),
             seed: net::machine::random_number(),
             secret: zone.secret.clone(),
+            date_ms: shared.now_ms(),
             ..Spec::default()
         };
         shared.store.create_zone(zone.match_id, name, &spec).await?;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use net::InOrder;
 use prost::Message;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
@@ -10,9 +11,11 @@ use wire::arena::Refusal;
 
 use super::{Runner, Stop};
 use crate::allocation::zone_records::{Mail, ZoneRecord};
+use crate::config::millis;
 use crate::data::MatchData;
 use crate::game::zone::{CrossingCause, ZoneEventKind};
 use crate::running::admission::{Held, Selection};
+use crate::running::zone::exchange::spawn_payment;
 use crate::simulation::Output;
 use crate::state::ledger::Ledger;
 use crate::storage::records::{Entry, EntryKind, Head};
@@ -82,8 +85,26 @@ impl Runner {
         self.inbox.zone.borrow().clone()
     }
 
+    fn has_deadline_soon(&self) -> bool {
+        let soon_ms = self.shared.now_ms() + millis(UNLOAD_DELAY);
+        self.journal.head.zone.as_ref().and_then(|zone| zone.deadline_ms).is_some_and(|due| due <= soon_ms)
+    }
+
+    /// Waits for the record of a zone that a deadline has woken, since an operator may have closed it in its sleep.
+    async fn await_record(&mut self) -> Result<(), Stop> {
+        let is_running = self.journal.head.zone_mut().phase() == Phase::Running;
+        if !is_running || !self.has_deadline_soon() || self.state.ledger.visitors().next().is_some() {
+            return Ok(());
+        }
+
+        let mut record = self.inbox.zone.subscribe();
+        let read = async { record.wait_for(|zone| zone.match_id != 0).in_order().await.is_ok() };
+        timeout(UNLOAD_DELAY, read).await.map(drop).map_err(|_| Stop::Idle)
+    }
+
     /// Does the work between two ticks, and waits for the next. `took` is the time of the last.
     pub(super) async fn await_zone_tick(&mut self, due: Instant, took: Duration) -> Result<(), Stop> {
+        self.await_record().await?;
         let record = self.zone_record();
         let is_stuck = record.is_awake && self.journal.head.events > record.delivered + UNDELIVERED_MAX;
         let zone = self.journal.head.zone_mut();
@@ -102,9 +123,15 @@ impl Runner {
             Phase::Running | Phase::Restarting => {}
         }
 
+        let has_deadline = self.has_deadline_soon();
         let ledger = &self.state.ledger;
+        for request in self.selector.payments.take_requests(ledger) {
+            spawn_payment(&self.shared, &self.inbox, &self.journal, request);
+        }
+
         let Some(state) = &mut self.zone else { return Ok(()) };
-        if ledger.visitors().next().is_some() || record.mailbox.iter().any(|it| it.number > ledger.received) {
+        let has_mail = record.mailbox.iter().any(|it| it.number > ledger.received);
+        if ledger.visitors().next().is_some() || has_mail || has_deadline {
             state.busy_at = Instant::now();
         } else if state.busy_at.elapsed() >= UNLOAD_DELAY {
             return Err(Stop::Idle);
@@ -172,6 +199,7 @@ impl Runner {
         let mut selection = Selection::default();
         let is_exclusive = self.select_from_head(&mut selection) || self.select_mail(&mut selection);
 
+        let record = self.zone_record();
         let ledger = &mut self.state.ledger;
         if !is_exclusive && let Some(zone) = self.shared.game.zone {
             let grace = self.shared.game.ticks(zone.grace);
@@ -179,6 +207,10 @@ impl Runner {
                 ledger.visitors().filter(|(_, it)| !it.connected && ledger.tick - it.absent_tick >= grace);
             let evictions: Vec<_> = absent.map(|(seat, _)| evict(seat, CrossingCause::Timeout)).collect();
             evictions.into_iter().take(MAIL_PER_TICK).for_each(|entry| selection.record(ledger, entry));
+
+            for seat in self.selector.payments.unclaimed(&record, ledger) {
+                selection.record(ledger, Entry::new(EntryKind::Refund, seat));
+            }
         }
 
         if let Some(state) = self.zone.as_mut().filter(|_| is_exclusive || !selection.entries.is_empty()) {
@@ -276,6 +308,7 @@ impl Runner {
 
         let zone = self.journal.head.zone_mut();
         zone.received = self.state.ledger.received;
+        zone.deadline_ms = output.dated_deadline_ms;
         zone.players = self.state.ledger.visitors().count() as u32;
     }
 

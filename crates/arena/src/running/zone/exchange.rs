@@ -1,4 +1,5 @@
-//! The owner's transactions on a zone's record: it reads the mail, and delivers the events. Ticks wait for neither.
+//! The owner's transactions on a zone's record: it reads the mail, delivers the events and makes payments. Ticks wait for
+//! none of them.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -7,20 +8,27 @@ use std::time::Duration;
 use net::InOrder;
 use tables::Tx;
 use tokio::sync::watch;
+use wire::arena::Refusal;
 
 use crate::allocation::zone_records::ZoneRecord;
 use crate::error::Error;
 use crate::game::zone::ZoneEvent;
+use crate::running::payments::Request;
 use crate::running::runner::zone::Progress;
 use crate::running::settle::{Events, count_failure, deliver_batches};
 use crate::shared::Shared;
 use crate::shared::inbox::Inbox;
 use crate::storage::journal::Journal;
+use crate::storage::records::StoredEvent;
+use crate::zones::Unpaid;
+use crate::zones::refused_events::is_refusal;
 
 /// The shortest time between two reads of the mailbox. Each takes the record away from its senders.
 const READ_INTERVAL: Duration = Duration::from_millis(10);
 /// Applied mail that is worth a transaction of its own. Less of it is removed with the next event.
 const APPLIED_MAX: usize = 16;
+/// A player's later inputs wait this long at most for a payment.
+const PAYMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One epoch of a zone on this host.
 pub(super) struct Owner<'a> {
@@ -104,32 +112,105 @@ impl<'a> Owner<'a> {
     }
 
     /// Applies the events that follow number `after` in one transaction, except those that are already delivered.
-    async fn apply(&self, progress: Progress, after: u64, events: &[Option<Vec<u8>>]) -> Result<(), Error> {
+    async fn apply(
+        &self,
+        progress: Progress,
+        after: u64,
+        events: &[Option<StoredEvent>],
+    ) -> Result<(), Error> {
         let zones = self.shared.zones()?;
         let hooks = self.shared.hooks()?;
-        let advance = |zone: &mut ZoneRecord| {
-            zone.mailbox.retain(|mail| mail.number > progress.received);
-            let last = zone.delivered.max(after + events.len() as u64);
-            std::mem::replace(&mut zone.delivered, last)
-        };
-
         let apply = |tx: &mut Tx| {
-            let Some(delivered) = self.update(tx, advance)? else { return Ok(Vec::new()) };
-            // An earlier commit may have been lost with the provider's lease.
-            if delivered < after {
-                return Err(tables::Error::Unknown.into());
-            }
-
+            let delivered = self.advance(tx, progress, after, events.len() as u64)?;
             let new = (after + 1..).zip(events).filter(|(number, _)| *number > delivered);
             tx.each(
-                new.filter_map(|(number, event)| Some((number, event.as_ref()?))),
+                new.filter_map(|(number, event)| Some((number, &event.as_ref()?.body))),
                 |tx, (number, event)| match ZoneEvent::from_event(event) {
                     Some(event) => zones.apply(tx, &self.name, event),
                     None => hooks.event.iter().try_for_each(|hook| hook(tx, (self.id, number), event)),
                 },
             )
         };
-        let applied = Box::pin(self.shared.db().run(apply)).await;
-        applied.map(drop).inspect_err(|error| count_failure(self.shared, error))
+
+        let applied = match (Box::pin(self.shared.db().run(apply)).await, events) {
+            (Err(error), [Some(event)]) if is_refusal(&error) => {
+                Box::pin(self.skip(progress, after, event, error)).await
+            }
+            (applied, _) => applied.map(drop),
+        };
+        applied.inspect_err(|error| count_failure(self.shared, error))
     }
+
+    /// Passes an event that has failed for good. Returns the error for a departure, a refund or a message.
+    async fn skip(
+        &self,
+        progress: Progress,
+        after: u64,
+        event: &StoredEvent,
+        error: Error,
+    ) -> Result<(), Error> {
+        let zones = self.shared.zones()?;
+        let is_summary = match ZoneEvent::from_event(&event.body) {
+            Some(ZoneEvent { summary: Some(_), .. }) => true,
+            None if self.shared.config.set_aside_refused_events => false,
+            _ => return Err(error),
+        };
+
+        let skip = |tx: &mut Tx| match self.advance(tx, progress, after, 1)? {
+            delivered if delivered > after => Ok(()),
+            _ if is_summary => {
+                zones.report_loss(tx, &self.name, &format!("store a summary: {error}"));
+                Ok(())
+            }
+            _ => zones.set_aside(tx, &self.name, after + 1, event, &error.to_string()),
+        };
+        self.shared.db().run(skip).await
+    }
+
+    /// Marks `count` events after number `after` as delivered. Returns the last one that was, or the highest number if the
+    /// zone is no longer this owner's.
+    fn advance(&self, tx: &mut Tx, progress: Progress, after: u64, count: u64) -> Result<u64, Error> {
+        let advance = |zone: &mut ZoneRecord| {
+            zone.mailbox.retain(|mail| mail.number > progress.received);
+            let last = zone.delivered.max(after + count);
+            std::mem::replace(&mut zone.delivered, last)
+        };
+
+        match self.update(tx, advance)?.unwrap_or(u64::MAX) {
+            // An earlier commit may have been lost with the provider's lease.
+            delivered if delivered < after => Err(tables::Error::Unknown.into()),
+            delivered => Ok(delivered),
+        }
+    }
+}
+
+/// Makes a payment once the events so far are delivered, since they may refund an earlier one or earn its price.
+pub(in crate::running) fn spawn_payment(
+    shared: &Arc<Shared>,
+    inbox: &Inbox,
+    journal: &Journal,
+    request: Request,
+) {
+    let Request { visit, payment, reply } = request;
+    let Owner { name, id, epoch, .. } = Owner::new(shared, journal);
+    let events = journal.head.events;
+    let mut record = inbox.zone.subscribe();
+    let host = shared.clone();
+
+    shared.spawn(async move {
+        let owner = Owner { shared: &host, name, id, epoch };
+        let pay = |tx: &mut Tx| {
+            owner.update(tx, |_| ())?.ok_or(Error::from(Refusal::Recovering))?;
+            host.zones()?.pay(tx, &owner.name, visit, &payment)
+        };
+        let paying = async {
+            record.wait_for(|zone| zone.delivered >= events).in_order().await.ok().map(drop)?;
+            Some(Box::pin(host.db().run(pay)).await.map_err(|Unpaid(rejection)| rejection))
+        };
+
+        // After a timeout it may have committed. The rejection then refunds it.
+        let outcome = tokio::time::timeout(PAYMENT_TIMEOUT, paying).await.ok().flatten();
+        // The zone may have left this host.
+        let _ = reply.send(outcome.unwrap_or(Err(Refusal::Recovering.into())));
+    });
 }

@@ -1,9 +1,10 @@
 //! The life of a loaded zone around its ticks: it goes to sleep, restarts after a failure, or closes.
 
-mod exchange;
+pub(super) mod exchange;
 pub(crate) mod orphan;
 pub(super) mod restoring;
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tables::Tx;
@@ -25,6 +26,8 @@ use exchange::Owner;
 const FAILURES_MAX: u32 = 5;
 /// Also the time for which it then stays closed.
 const FAILURE_WINDOW_MS: u64 = 60_000;
+/// The sleep between two attempts at a snapshot grows to about an hour, since each replays the log.
+const DOUBLINGS_MAX: u32 = 6;
 /// Joins and handovers wait this long at most for the transactions of a zone that goes to sleep.
 const SLEEP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -51,15 +54,15 @@ pub(super) async fn run(shared: &Shared, inbox: &Inbox, runner: &mut Runner) -> 
             return stop;
         }
         if runner.journal.head.zone_mut().phase().is_closing_or_closed() {
-            if Box::pin(close(shared, inbox, &mut runner.journal)).await {
-                Box::pin(unload(shared, &mut runner.journal, None)).await;
+            if let Some(opens_ms) = Box::pin(close(shared, inbox, &mut runner.journal)).await {
+                Box::pin(unload(shared, &mut runner.journal, opens_ms, None)).await;
             }
             return Stop::Unloaded;
         }
 
         let sleeping = Box::pin(fall_asleep(&owner, Progress::of(&runner.journal.head)));
         if let Ok(Ok(true)) = tokio::time::timeout(SLEEP_TIMEOUT, sleeping).await {
-            Box::pin(unload(shared, &mut runner.journal, None)).await;
+            Box::pin(unload(shared, &mut runner.journal, 0, None)).await;
             return Stop::Unloaded;
         }
         runner.stay_awake();
@@ -79,8 +82,9 @@ async fn fall_asleep(owner: &Owner<'_>, progress: Progress) -> Result<bool, Erro
     Ok(owner.shared.db().run(mark).await?.unwrap_or(true))
 }
 
-/// Unloads a zone whose events are delivered, and leaves only the data that its next load needs.
-async fn unload(shared: &Shared, journal: &mut Journal, failure: Option<AbortCause>) {
+/// Unloads a zone whose events are delivered, and leaves only the data that its next load needs. No deadline wakes it
+/// before `opens_ms`.
+async fn unload(shared: &Shared, journal: &mut Journal, opens_ms: u64, failure: Option<AbortCause>) {
     while journal.remove_events(u64::MAX) || journal.has_many_obsolete() {
         if journal.commit().await.is_err() {
             return;
@@ -91,7 +95,13 @@ async fn unload(shared: &Shared, journal: &mut Journal, failure: Option<AbortCau
 
     // It must not sleep past the last host of its build. If no host can repeat the snapshot, it becomes an orphan.
     let needs_snapshot = journal.head.is_zone_bound_to_build() && failure != Some(AbortCause::Damaged);
-    journal.unload(if needs_snapshot { shared.now_ms() + FAILURE_WINDOW_MS } else { NEVER }).await;
+    let zone = journal.head.zone_mut();
+    let delay_ms = FAILURE_WINDOW_MS << zone.snapshot_retries;
+    zone.snapshot_retries = if needs_snapshot { (zone.snapshot_retries + 1).min(DOUBLINGS_MAX) } else { 0 };
+
+    let retry_ms = if needs_snapshot { shared.now_ms() + delay_ms } else { NEVER };
+    let deadline_ms = zone.deadline_ms.filter(|_| failure != Some(AbortCause::Damaged));
+    journal.unload(deadline_ms.unwrap_or(NEVER).max(opens_ms).min(retry_ms)).await;
 }
 
 fn prepare_next_load(shared: &Shared, head: &mut Head) {
@@ -169,17 +179,15 @@ fn record_failure(zone: &mut ZoneHead, suspect: Option<Suspect>, abort: &Abort, 
 /// Closes a zone whose rules cannot run. If they run again, their first tick removes the players that they still have.
 pub(super) async fn give_up(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
     journal.head.zone_mut().start_closing(&abort.to_string());
-    if Box::pin(close(shared, inbox, &mut journal)).await {
-        unload(shared, &mut journal, Some(abort.cause)).await;
+    if let Some(opens_ms) = Box::pin(close(shared, inbox, &mut journal)).await {
+        unload(shared, &mut journal, opens_ms, Some(abort.cause)).await;
     }
 }
 
-/// Returns the remaining players, and then whether this host still has the zone. After a crash, a successor repeats all
-/// steps.
-async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) -> bool {
-    if journal.commit().await.is_err() {
-        return false;
-    }
+/// Sends the remaining players back. Returns the end of the closure, or `None` if the zone has left this host. After a
+/// crash, a successor repeats all steps.
+async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) -> Option<u64> {
+    journal.commit().await.ok()?;
     inbox.close(Refusal::Recovering);
     let owner = Owner::new(shared, journal);
     let progress = Progress::of(&journal.head);
@@ -194,12 +202,14 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) -> bool {
         );
     }
 
+    let opens_ms = AtomicU64::new(NEVER);
     let step = |tx: &mut Tx| {
         let delivered = owner.update(tx, |zone| {
             if !failure.is_empty() && zone.closed_until_ms != NEVER {
                 zone.closed_until_ms = shared.now_ms() + FAILURE_WINDOW_MS;
                 zone.closed_reason = "it has failed".to_owned();
             }
+            opens_ms.store(zone.closed_until_ms, Ordering::Relaxed);
             zone.mailbox.retain(|mail| mail.number > progress.received);
             zone.is_awake = !zone.visits.is_empty() || zone.delivered < progress.events;
             zone.delivered
@@ -222,8 +232,8 @@ async fn close(shared: &Shared, inbox: &Inbox, journal: &mut Journal) -> bool {
         if matches!(shared.condition(), Condition::Draining | Condition::Leaving) || shared.must_pass_on() {
             journal.head.released = true;
             let _ = journal.commit().await;
-            return false;
+            return None;
         }
     }
-    true
+    Some(opens_ms.load(Ordering::Relaxed))
 }

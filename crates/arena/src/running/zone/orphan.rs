@@ -51,7 +51,7 @@ pub(in crate::running) async fn settle(shared: &Shared, inbox: &Inbox, mut journ
         Ok(Ok(Step::Unload)) => return give_up(shared, inbox, journal, abort).await,
         Ok(Ok(Step::ReturnPlayers)) => {
             journal.head.zone_mut().start_closing(&abort.to_string());
-            if !Box::pin(close(shared, inbox, &mut journal)).await {
+            if Box::pin(close(shared, inbox, &mut journal)).await.is_none() {
                 return;
             }
             prepare_next_load(shared, &mut journal.head);

@@ -359,3 +359,50 @@ fn ninth_move_is_refused_but_not_a_logout() {
         assert_eq!(land.log_in("ann", "hall", true).await.unwrap().ticket.zone, "room 8");
     });
 }
+
+#[test]
+fn late_request_of_an_earlier_entry_closes_no_client() {
+    paused(async {
+        let land = Land::new();
+        let enter = async |client, series, order| {
+            let mut enter = wire::arena::zone::Enter::default();
+            (enter.zone, enter.client, enter.series, enter.order) =
+                ("hall".to_owned(), client, series, order);
+            super::repeat(async || land.router.enter("ann", &enter).await)
+                .await
+                .map(drop)
+                .map_err(|it| it.refusal())
+        };
+
+        assert_eq!(enter(2, 7, 2).await, Ok(()));
+        assert_eq!(enter(1, 7, 1).await, Err(Some(Refusal::SessionClosed)));
+        assert_eq!(enter(2, 7, 2).await, Ok(()));
+        assert_eq!(enter(3, 8, 1).await, Ok(()));
+    });
+}
+
+#[test]
+fn location_that_its_zone_does_not_list_is_found() {
+    paused(async {
+        let land = Land::new();
+        land.enter("ann", "hall").await;
+        assert_eq!(land.router.check_locations().await, Ok(None));
+
+        let zones = land.router.0.zones().unwrap();
+        land.world.run(|tx| zones.update(tx, "hall", |zone| zone.visits.clear())).await.unwrap();
+        assert!(land.router.check_locations().await.unwrap().unwrap().contains("does not list it"));
+    });
+}
+
+#[test]
+fn location_that_its_zone_does_not_list_is_found() {
+    paused(async {
+        let land = Land::new();
+        let _ann = land.enter("ann", "hall").await;
+        assert_eq!(land.router.check_locations().await.unwrap(), None);
+
+        let zones = land.router.0.zones().unwrap();
+        land.world.db.run(|tx| zones.update(tx, "hall", |zone| zone.visits.clear())).await.unwrap();
+        assert!(land.router.check_locations().await.unwrap().unwrap().contains("\"ann\""));
+    });
+}

@@ -6,7 +6,12 @@ use std::time::Duration;
 use prost::Message;
 use tables::{Record, Table};
 
-use crate::{Context, Crossing, Delivery, Error, Hooks, Layout, Match, Rejection, Seat, View, Viewer, Zone};
+use crate::{
+    Context, Crossing, Delivery, Error, Hooks, Layout, Match, Refusal, Rejection, Seat, View, Viewer, Zone,
+};
+
+pub const PLOT_TAKEN: i32 = 1;
+pub const NO_SEED: i32 = 2;
 
 /// Inputs and messages are commands. A payload counts its player's inputs. Build 2 has none of the lasting bugs.
 #[derive(Clone, PartialEq, Message)]
@@ -50,6 +55,16 @@ impl<const BUILD: u8> Room<BUILD> {
             ["note", text] => self.notes.push(text.to_owned()),
             ["break", method] => self.broken.push(method.to_owned()),
             ["fuse"] => cx.set_deadline(0, Duration::from_secs(1)),
+            ["date"] => self.notes.push(format!("{:?}", cx.now())),
+            ["alarm", seconds] => {
+                cx.set_deadline_at(1, cx.now() + Duration::from_secs(seconds.parse().unwrap()))
+            }
+            ["snooze"] => drop(cx.cancel_deadline(1)),
+            ["publish"] => cx.set_summary(&HookRuns { lines: self.notes.clone() }),
+            ["emit", event] => cx.emit(event.to_owned()),
+            ["sow", "mine"] => panic!("a bug in an input with a price"),
+            ["sow", "door"] => cx.send_player(seat, "inn"),
+            ["sow", plot] => self.notes.push(plot.to_owned()),
             ["panic"] => panic!("a bug in a command"),
             _ => {}
         }
@@ -76,6 +91,10 @@ impl<const BUILD: u8> Match for Room<BUILD> {
     }
 
     fn apply(&mut self, cx: &mut Context<Self>, seat: u32, command: String) -> Result<String, Rejection> {
+        if command.strip_prefix("sow ").is_some_and(|plot| self.notes.iter().any(|it| it == plot)) {
+            return Err(Rejection::new(PLOT_TAKEN));
+        }
+
         self.run(cx, seat, &command);
         *self.steps.get_mut(&seat).unwrap() += 1;
         Ok(match command.as_str() {
@@ -89,8 +108,12 @@ impl<const BUILD: u8> Match for Room<BUILD> {
         self.run(cx, 0, &command);
     }
 
-    fn deadline_passed(&mut self, _: &mut Context<Self>, _: u32) {
-        assert!(BUILD == 2, "a bug in a deadline");
+    fn deadline_passed(&mut self, cx: &mut Context<Self>, key: u32) {
+        assert!(BUILD == 2 || key == 1, "a bug in a deadline");
+        if key == 1 {
+            self.notes.push("rang".to_owned());
+            self.run(cx, 0, "publish");
+        }
     }
 
     fn tick(&mut self, _: &mut Context<Self>) {}
@@ -158,7 +181,8 @@ impl<const BUILD: u8> Zone for Room<BUILD> {
     }
 }
 
-/// The runs of the hooks, by account; those of `on_event` are under `events`.
+/// The runs of the hooks, by account; those of `on_event` are under `events`. Those of payments are under
+/// `seeds`, and a zone's summary under its name.
 #[derive(Clone, PartialEq, Message, Record)]
 #[record(crate = "tables", table = "hook_runs", id = 2, key = String)]
 pub struct HookRuns {
@@ -167,7 +191,7 @@ pub struct HookRuns {
 }
 
 pub fn hooks(runs: &Table<String, HookRuns>) -> Hooks<Room> {
-    let [enter, leave, event] = [(); 3].map(|()| runs.clone());
+    let [enter, leave, event, pay, refund] = [(); 5].map(|()| runs.clone());
     Hooks::new()
         .on_enter(move |tx, it: &mut Crossing<Room>| {
             enter
@@ -182,6 +206,29 @@ pub fn hooks(runs: &Table<String, HookRuns>) -> Hooks<Room> {
             leave.get_or_default(tx, &it.account).map(|runs| runs.lines.push(line))
         })
         .on_event(move |tx, it: Delivery<Room>| {
-            event.get_or_default(tx, &"events".to_owned()).map(|runs| runs.lines.push(it.event))
+            let is_fixed = event.contains(tx, &"fixed".to_owned())?;
+            match it.event.as_str() {
+                "weed" if !is_fixed => return Err(Error::invalid("the barn takes no weeds")),
+                "rain" if !is_fixed => return Err(Refusal::QueueFull.into()),
+                _ => event.get_or_default(tx, &"events".to_owned())?.lines.push(it.event),
+            }
+            Ok(())
         })
+        .price(
+            |input| input.starts_with("sow "),
+            move |tx, it| {
+                let runs = pay.get_or_default(tx, &"seeds".to_owned()).map_err(|_| Refusal::Recovering)?;
+                runs.lines.push(format!("{} pays", it.account));
+                if it.account.as_str() == "poor" {
+                    Err(Rejection::new(NO_SEED))
+                } else {
+                    Ok(it.input.clone())
+                }
+            },
+            move |tx, it, receipt| {
+                let line = format!("{} gets back {receipt}", it.account);
+                refund.get_or_default(tx, &"seeds".to_owned()).map(|runs| runs.lines.push(line))
+            },
+        )
+        .summaries(runs.clone())
 }

@@ -2,9 +2,12 @@
 
 mod counters;
 mod crossings;
+mod dates;
 mod failures;
 mod game;
 mod lifetime;
+mod payments;
+mod refused_events;
 
 use std::time::Duration;
 
@@ -76,6 +79,13 @@ impl Land {
             .unwrap_or_default()
             .lines
             .join(", ")
+    }
+
+    async fn until_runs(&self, key: &str, lines: &str) {
+        let equal = eventually(async || (self.hook_runs(key).await == lines).then_some(()));
+        if timeout(Duration::from_secs(20), equal).await.is_err() {
+            assert_eq!(self.hook_runs(key).await, lines);
+        }
     }
 
     async fn until(&self, zone: &str, field: &str, value: impl Into<Value>) -> Value {

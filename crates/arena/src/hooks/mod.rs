@@ -1,11 +1,14 @@
 //! The game's transactions for the entries, events and results of its matches.
 
-use std::fmt::Display;
+mod zones;
+
+use std::fmt::{self, Display};
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use base::id::{Account, IdError};
+use net::machine::{Usage, report};
 use prost::Message;
 use tables::Tx;
 use wire::arena::message::MatchResult;
@@ -14,11 +17,11 @@ use crate::abort::AbortCause;
 use crate::allocation::entry::{Entrant, EntryHooks};
 use crate::error::Error;
 use crate::game::Match;
-use crate::game::zone::{Crossing, PAYLOAD_BYTES_MAX, RawCrossing, Zone};
 use crate::matchmaking::{Queue, QueueRules, Removal};
+pub use zones::Payment;
+pub(crate) use zones::{CrossingHook, Pricing, Summaries};
 
 type EventHook = Box<dyn Fn(&mut Tx, (u64, u64), &[u8]) -> Result<(), Error> + Send + Sync>;
-type CrossingHook = Box<dyn Fn(&mut Tx, &mut RawCrossing) -> Result<(), String> + Send + Sync>;
 type Hook<T> = Box<dyn Fn(&mut Tx, &T) -> Result<(), Error> + Send + Sync>;
 
 /// The reward hooks and the matchmaking queues of one match type. A panic in a hook counts as its error.
@@ -38,6 +41,8 @@ pub(crate) struct ErasedHooks {
     pub queues: Vec<QueueRules>,
     pub enter: Option<CrossingHook>,
     pub leave: Option<CrossingHook>,
+    pub pricing: Option<Pricing>,
+    pub summaries: Option<Summaries>,
 }
 
 impl ErasedHooks {
@@ -47,10 +52,15 @@ impl ErasedHooks {
         let of_matches =
             [result.is_some(), turn.is_some(), removal.is_some(), entry.is_some(), refund.is_some()];
         if is_zone && (of_matches.contains(&true) || !queues.is_empty()) {
-            return Err(Error::invalid("zones have only the hooks `on_enter`, `on_leave` and `on_event`"));
+            let text =
+                "zones have only the hooks `on_enter`, `on_leave`, `on_event`, `price` and `summaries`";
+            return Err(Error::invalid(text));
         }
         if !is_zone && (self.enter.is_some() || self.leave.is_some()) {
             return Err(Error::invalid("`on_enter` and `on_leave` need a type that is added with `.zones`"));
+        }
+        if !is_zone && (self.pricing.is_some() || self.summaries.is_some()) {
+            return Err(Error::invalid("`price` and `summaries` need a type that is added with `.zones`"));
         }
         Ok(())
     }
@@ -75,14 +85,15 @@ impl<M: Match> Hooks<M> {
 
     /// Applies each committed event, in order. The transaction, which several events may share, also marks the event
     /// as delivered, so its changes commit exactly once. After an error it is retried with backoff, and the match's
-    /// later events wait.
+    /// later events wait. With `provider.matches.set_aside_refused_events`, a zone leaves a refused event to an operator.
     pub fn on_event<E: Display>(
         mut self,
         hook: impl Fn(&mut Tx, Delivery<M>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
+        let name = Name::declare::<M>("on_event");
         self.erased.event = Some(Box::new(move |tx, (match_id, number), bytes| {
             let event = M::Event::decode(bytes).map_err(failed)?;
-            run(|| hook(tx, Delivery { match_id, number, event })).map_err(failed)
+            name.run(tx, |tx| hook(tx, Delivery { match_id, number, event })).map_err(failed)
         }));
         self
     }
@@ -93,9 +104,10 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Outcome<M>) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
+        let name = Name::declare::<M>("on_result");
         self.erased.result = Some(Box::new(move |tx, result| {
             let outcome = Outcome::of(result)?;
-            run(|| hook(tx, &outcome)).map_err(failed)
+            name.run(tx, |tx| hook(tx, &outcome)).map_err(failed)
         }));
         self
     }
@@ -107,7 +119,8 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &mut Entrant) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.entries.entry = Some(Arc::new(move |tx, entrant| run(|| hook(tx, entrant))));
+        let name = Name::declare::<M>("on_entry").refusing();
+        self.erased.entries.entry = Some(Arc::new(move |tx, entrant| name.run(tx, |tx| hook(tx, entrant))));
         self
     }
 
@@ -118,7 +131,8 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Entrant) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.entries.refund = Some(Arc::new(move |tx, entrant| run(|| hook(tx, entrant))));
+        let name = Name::declare::<M>("on_refund");
+        self.erased.entries.refund = Some(Arc::new(move |tx, entrant| name.run(tx, |tx| hook(tx, entrant))));
         self
     }
 
@@ -128,7 +142,8 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Turn) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.turn = Some(Box::new(move |tx, turn| run(|| hook(tx, turn)).map_err(failed)));
+        let name = Name::declare::<M>("on_turn");
+        self.erased.turn = Some(Box::new(move |tx, turn| name.run(tx, |tx| hook(tx, turn)).map_err(failed)));
         self
     }
 
@@ -138,7 +153,9 @@ impl<M: Match> Hooks<M> {
         mut self,
         hook: impl Fn(&mut Tx, &Removal) -> Result<(), E> + Send + Sync + 'static,
     ) -> Self {
-        self.erased.removal = Some(Box::new(move |tx, removal| run(|| hook(tx, removal)).map_err(failed)));
+        let name = Name::declare::<M>("on_removal");
+        self.erased.removal =
+            Some(Box::new(move |tx, removal| name.run(tx, |tx| hook(tx, removal)).map_err(failed)));
         self
     }
 
@@ -149,51 +166,63 @@ impl<M: Match> Hooks<M> {
     }
 }
 
-impl<Z: Zone> Hooks<Z> {
-    /// Runs in the transaction that gives a player its seat in a zone, such as to charge a toll or to load a character.
-    /// An error undoes the hook's changes and refuses the entry, and the player's client gets its text.
-    pub fn on_enter<E: Display>(
-        mut self,
-        hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
-    ) -> Self {
-        self.erased.enter = Some(crossing_hook(hook));
-        self
-    }
+/// A hook's name in a simulation's list of the code that has run.
+#[derive(Clone, Copy)]
+struct Name {
+    game: &'static str,
+    hook: &'static str,
+    /// Its error is a reply to a player, and so explains no failure.
+    may_refuse: bool,
+}
 
-    /// Runs exactly once for each successful [`on_enter`](Self::on_enter), after the zone's earlier events, unless the
-    /// account has been erased. An error is retried like one of [`on_event`](Self::on_event).
-    pub fn on_leave<E: Display>(
-        mut self,
-        hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
-    ) -> Self {
-        self.erased.leave = Some(crossing_hook(hook));
-        self
+impl Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.game, self.hook)
     }
 }
 
-fn crossing_hook<Z: Zone, E: Display>(
-    hook: impl Fn(&mut Tx, &mut Crossing<Z>) -> Result<(), E> + Send + Sync + 'static,
-) -> CrossingHook {
-    Box::new(move |tx, raw| {
-        let mut crossing = raw.typed()?;
-        // The panic hook logs the text, which is not meant for a player.
-        let outcome = catch_unwind(AssertUnwindSafe(|| hook(tx, &mut crossing)));
-        outcome.map_err(|_| "the game's hook has failed")?.map_err(|error| error.to_string())?;
+impl Name {
+    fn declare<M: Match>(hook: &'static str) -> Self {
+        let name = Self { game: M::NAME, hook, may_refuse: false };
+        report("hook", &name, Usage::Declared);
+        name
+    }
 
-        raw.payload = crossing.payload.encode_to_vec();
-        match raw.payload.len() {
-            ..=PAYLOAD_BYTES_MAX => Ok(()),
-            size => Err(format!("the payload has {size} bytes; the limit is {PAYLOAD_BYTES_MAX}")),
+    fn refusing(self) -> Self {
+        Self { may_refuse: true, ..self }
+    }
+
+    /// Runs a hook, and turns its panic into an error. Otherwise one player's data could stop a queue or a match's task.
+    fn run<T, E: Display>(
+        self,
+        tx: &mut Tx,
+        hook: impl FnOnce(&mut Tx) -> Result<T, E>,
+    ) -> Result<T, String> {
+        let result = match catch_unwind(AssertUnwindSafe(|| hook(tx))) {
+            Ok(result) => result.map_err(|error| error.to_string()),
+            Err(panic) => Err(format!(
+                "the hook panicked: {}",
+                base::fault::panic_text(&*panic).unwrap_or("no message")
+            )),
+        };
+        self.report(tx, result.as_ref().err().map(|text| text as _));
+        result
+    }
+
+    /// Only the last attempt of the transaction counts.
+    fn report(self, tx: &mut Tx, failure: Option<&dyn Display>) {
+        if net::machine::simulator().is_none() {
+            return;
         }
-    })
-}
 
-/// Runs a hook, and turns its panic into an error. Otherwise one player's data could stop a queue or a match's task.
-fn run<E: Display>(hook: impl FnOnce() -> Result<(), E>) -> Result<(), String> {
-    match catch_unwind(AssertUnwindSafe(hook)) {
-        Ok(result) => result.map_err(|error| error.to_string()),
-        Err(panic) => {
-            Err(format!("the hook panicked: {}", base::fault::panic_text(&*panic).unwrap_or("no message")))
+        match failure.map(ToString::to_string) {
+            None => tx.on_commit(move || report("hook", &self, Usage::Ran)),
+            Some(text) => tx.on_abort(move || {
+                report("hook", &self, Usage::Ran);
+                if !self.may_refuse {
+                    report("hook", &self, Usage::Failed(&text));
+                }
+            }),
         }
     }
 }
