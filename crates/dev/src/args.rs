@@ -30,6 +30,10 @@ pub struct DevArgs {
     /// Number of providers.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub providers: u16,
+    /// Let the game's page crash the host of a match or zone, by `DELETE /dev/hosts/MATCH_ID` at the game's HTTP port. Each
+    /// provider then has one thread, and there is no playground.
+    #[arg(long, conflicts_with_all = ["web", "watch"])]
+    pub crashable: bool,
     /// Number of control instances, which serve the console. 0 starts none.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(..=9))]
     pub controls: u16,
@@ -72,6 +76,7 @@ impl DevArgs {
     /// Returns the playground's address. Under `--watch`, port 0 is the same free port at each start.
     pub fn playground(&self) -> Web {
         match (self.web, &self.watched) {
+            _ if self.crashable => Web::Off,
             (Some(Web::At(addr)), Some(watched)) if addr.port() == 0 => {
                 Web::At((addr.ip(), watched.ports.without_base().web().port()).into())
             }

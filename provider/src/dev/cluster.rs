@@ -7,6 +7,7 @@ use node::task::Boxed;
 
 use super::CrashableProviders;
 use super::provider::{Provider, ProviderPlan, connect_agent};
+use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
 
 /// A running cluster.
@@ -73,14 +74,26 @@ impl Cluster {
         count: u16,
         plan: ProviderPlan,
     ) -> Boxed<'static, Result<Self, Error>> {
+        Self::start_crashable_with(services, Arc::new(game), count, plan, false)
+    }
+
+    /// With `has_routes`, the providers' HTTP ports offer the crash.
+    pub(super) fn start_crashable_with(
+        services: Services,
+        game: Factory,
+        count: u16,
+        plan: ProviderPlan,
+        has_routes: bool,
+    ) -> Boxed<'static, Result<Self, Error>> {
         Box::pin(async move {
             let services = Arc::new(services);
-            let crashable = CrashableProviders::start(services.clone(), game, count, plan).await?;
+            let crashable =
+                CrashableProviders::start(services.clone(), game, count, plan, has_routes).await?;
 
             if services.plan().holds_clients {
                 services.open_ports();
             }
-            Ok(Self { services, providers: Vec::new(), crashable: Some(Arc::new(crashable)) })
+            Ok(Self { services, providers: Vec::new(), crashable: Some(crashable) })
         })
     }
 

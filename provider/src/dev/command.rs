@@ -19,6 +19,7 @@ use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 use super::config::ClusterConfig;
 use super::{Cluster, ProviderPlan, run_in_foreground};
 use crate::runtime::handle::Status;
+use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
 use crate::shared::records_config::BackendKind;
 
@@ -104,19 +105,28 @@ fn log(game: &Builder, args: &DevArgs, config: &ClusterConfig) -> Log {
 fn copies(game: Builder, count: u16) -> Result<Vec<Builder>, Error> {
     let mut games = Vec::new();
     for _ in 1..count {
-        let Some(factory) = &game.program.factory else {
-            return Err(Error::usage(
-                "--providers: `Builder::run` builds the modules only once; in main, replace `BUILDER.run()` with \
-                 `linkstead::run(|| BUILDER)`",
-            ));
-        };
-        let mut copy = factory();
-        copy.game = game.game.clone();
-        games.push(copy);
+        games.push(copier(&game, "--providers")?());
     }
 
     games.insert(0, game);
     Ok(games)
+}
+
+/// `flag` is the one that needs the copies.
+fn copier(game: &Builder, flag: &str) -> Result<Factory, Error> {
+    let factory = game.program.factory.clone().ok_or_else(|| {
+        Error::Usage(format!(
+            "{flag}: `Builder::run` builds the modules only once; in main, replace `BUILDER.run()` with \
+             `linkstead::run(|| BUILDER)`"
+        ))
+    })?;
+
+    let inputs = game.game.clone();
+    Ok(Arc::new(move || {
+        let mut copy = factory();
+        copy.game = inputs.clone();
+        copy
+    }))
 }
 
 async fn start(
@@ -128,6 +138,8 @@ async fn start(
     let playground = Playground::new(game.for_clients(), config.has_guests(game), args.watched.as_ref());
     let types: Vec<_> = args.types.iter().map(|file| (file, game.for_clients())).collect();
 
+    let crashable = args.crashable.then(|| copier(game, "--crashable")).transpose()?;
+
     let mut plan = config.services.clone();
     plan.holds_clients = true;
     let mut services = Services::start(plan).await?;
@@ -136,7 +148,10 @@ async fn start(
     // After the ports, so that a port in use creates no directory.
     let (providers, records, dir) = open_storage(args, config)?;
     services.start_controls(args.controls, dir.as_deref()).await?;
-    let cluster = Cluster::start(services, games, &providers).await?;
+    let cluster = match crashable {
+        Some(game) => Cluster::start_crashable_with(services, game, args.providers, providers, true).await?,
+        None => Cluster::start(services, games, &providers).await?,
+    };
 
     // After the start, so that clients never get the types of a build that fails.
     for (file, game) in types {

@@ -1,9 +1,13 @@
-//! Providers that `linkstead up` crashes on request and starts again. A game's own program has no way to them.
+//! Providers that `linkstead up` and `dev --crashable` crash on request and start again. No deployed provider is one.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use axum::Router;
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::routing::{delete, get};
 use dev::faults::database::Connection;
 use dev::{Error, Services};
 use node::task::Boxed;
@@ -12,12 +16,13 @@ use tokio::sync::{Mutex, oneshot, watch};
 
 use super::provider::{Provider, ProviderPlan, connect_agent};
 use super::provider_thread::ProviderThread;
-use crate::runtime::start::Builder;
+use crate::runtime::program::Factory;
 
 /// How long a crashed provider stays down.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 /// The delay repeats until another provider has the match, at most this often.
 const RESTART_DELAYS_MAX: u32 = 10;
+const RESPONSE_TIME: Duration = Duration::from_millis(100);
 
 /// The running providers, by instance.
 type Instances = BTreeMap<u16, (ProviderThread, Provider)>;
@@ -27,18 +32,28 @@ pub struct CrashableProviders {
     /// Locked from a crash until the end of its restart, so that at most one provider is down.
     running: Arc<Mutex<Instances>>,
     services: Arc<Services>,
-    game: fn() -> Builder,
+    game: Factory,
     plan: ProviderPlan,
+    /// Set if the providers' HTTP ports offer the crash.
+    offered: Option<Weak<Self>>,
 }
 
 impl CrashableProviders {
     pub(super) async fn start(
         services: Arc<Services>,
-        game: fn() -> Builder,
+        game: Factory,
         count: u16,
         plan: ProviderPlan,
-    ) -> Result<Self, Error> {
-        let providers = Self { running: Arc::default(), services, game, plan };
+        has_routes: bool,
+    ) -> Result<Arc<Self>, Error> {
+        if plan.storage.is_none() {
+            return Err(Error::usage("--crashable needs local records; remove provider.records.backend"));
+        }
+
+        let providers = Arc::new_cyclic(|own| {
+            let offered = has_routes.then(|| own.clone());
+            Self { running: Arc::default(), services, game, plan, offered }
+        });
         for instance in 0..count {
             providers.add(instance, &mut *providers.running.lock().await).await?;
         }
@@ -86,8 +101,12 @@ impl CrashableProviders {
         let mut game = (self.game)();
         let name = game.name.clone();
         connect_agent(&mut game, services, instance);
+        if let Some(providers) = self.offered.clone() {
+            let routes = routes(providers);
+            game = game.http(|_| Ok(routes));
+        }
 
-        let storage = plan.storage.clone().expect("`ProviderPlan::new` takes a storage");
+        let storage = plan.storage.clone().expect("the start has checked it");
         let database = Connection::new(storage, watch::channel(false).1, None);
         let started =
             ProviderThread::start(game, instance, plan, database, services, &Handle::current()).await?;
@@ -95,6 +114,33 @@ impl CrashableProviders {
         let (_, provider) = running.entry(instance).or_insert(started);
         provider.announce(services, &name).await
     }
+}
+
+/// A page of another site cannot send `DELETE`. The response precedes the crash, which may end the port that sends it.
+fn routes(providers: Weak<CrashableProviders>) -> Router {
+    let cluster = Handle::current();
+    let crash = async move |Path(id): Path<u64>| {
+        let Some(providers) = providers.upgrade() else {
+            return (StatusCode::CONFLICT, "the cluster stops".into());
+        };
+        let Ok(running) = providers.running.clone().try_lock_owned() else {
+            return (StatusCode::CONFLICT, "another provider is still restarting".to_owned());
+        };
+        let Some(owner) = find_owner(&running, id).await else {
+            return (StatusCode::CONFLICT, format!("no provider runs match {id}"));
+        };
+
+        cluster.spawn(async move {
+            // Sleep: the time for the response.
+            tokio::time::sleep(RESPONSE_TIME).await;
+            drop(running);
+            if let Err(error) = providers.crash_match_host(id).await {
+                tracing::error!(%error, "failed to crash a provider; restart the cluster");
+            }
+        });
+        (StatusCode::ACCEPTED, ProviderPlan::name(owner))
+    };
+    Router::new().route("/dev/hosts", get(StatusCode::NO_CONTENT)).route("/dev/hosts/{id}", delete(crash))
 }
 
 async fn find_owner(running: &Instances, id: u64) -> Option<u16> {

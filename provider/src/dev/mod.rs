@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `provider` | one provider's settings and its start |
 //! | `provider_thread` | a provider on one thread, which can be killed |
-//! | `crashable` | the providers that `up` crashes on request |
+//! | `crashable` | the providers that `up` and `dev --crashable` crash on request |
 //! | `cluster` | the services and their providers |
 //! | `foreground` | runs a cluster until a signal, or until its bots have ended |
 //! | `config` | the configuration of a game in such a cluster |

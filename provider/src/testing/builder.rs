@@ -4,9 +4,11 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use arena::host::Audit;
 use dev::simulation::Simulation;
 use dev::{Ports, Progress};
 use game_program::sources::SourceArgs;
+use net::machine::{Usage, report};
 use node::config::Time;
 use node::task::boxed_local;
 use node::telemetry;
@@ -30,7 +32,7 @@ pub struct ClusterBuilder {
     providers: usize,
     linkds: u16,
     sources: SourceArgs,
-    has_game_logins: bool,
+    is_trial: bool,
 }
 
 impl ClusterBuilder {
@@ -39,12 +41,12 @@ impl ClusterBuilder {
     }
 
     pub(super) fn with_sources(game: Factory, sources: SourceArgs) -> Self {
-        Self { game, providers: 1, linkds: 1, sources, has_game_logins: false }
+        Self { game, providers: 1, linkds: 1, sources, is_trial: false }
     }
 
-    /// Makes a game with guests verify logins unless `linkd.auth` is set, as `dev` does.
-    pub(super) fn with_game_logins(self) -> Self {
-        Self { has_game_logins: true, ..self }
+    /// Checks the rules of matches, and makes a game with guests verify logins unless `linkd.auth` is set, as `dev` does.
+    pub(super) fn for_trial(self) -> Self {
+        Self { is_trial: true, ..self }
     }
 
     /// Sets the number of providers, from 1 (the default) to 256.
@@ -114,13 +116,24 @@ impl ClusterBuilder {
             if services.simulation.is_none() {
                 lengthen_leases(&mut config, &mut first);
             }
-            if self.has_game_logins {
+            if self.is_trial {
                 config.use_game_logins(&first);
+                first.game.audit = Some(audit_of(&first));
             }
 
             boxed_local(Cluster::launch(self.game, first, config, self.providers)).await
         })
     }
+}
+
+fn audit_of(game: &Builder) -> Audit {
+    let names = game.match_catalog().input_names();
+    for declared in &game.match_types {
+        if names.keys().all(|(module, _)| *module != declared.game.module) {
+            report("input", &format_args!("{}.input", declared.game.name), Usage::Declared);
+        }
+    }
+    Audit::new(names)
 }
 
 /// Many clusters share the machine, and a busy node must neither expire nor shed requests.

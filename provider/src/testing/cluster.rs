@@ -29,7 +29,7 @@ use crate::shared::common::{Common, GameInputs};
 /// A cluster for one test. Providers are numbered from 0. Dropping it kills all nodes.
 pub struct Cluster {
     game: Factory,
-    inputs: GameInputs,
+    pub(super) inputs: GameInputs,
     bots: Scenarios,
     plan: ProviderPlan,
     pub(super) storage: Arc<dyn Backend>,

@@ -33,7 +33,7 @@ long_lane() {
     stage kit rounds 50 kit_invariants_hold ledger_invariants_hold _few_times --nocapture
     stage economy pg_virtualenv -t python3 -B tests/scripts/deploy/economy.py "$target/debug" "${LINKSTEAD_ECONOMY_SECONDS:-600}"
     stage restarts rounds 100 survives_global_cache_restarts
-    stage zones rounds 10 crossings_survive_kills
+    stage zones rounds 10 crossings_survive_kills seeds_survive_kills
     stage records search --seeds 0..200 records
     stage simulate simulate
     stage control search --seeds 0..500 control

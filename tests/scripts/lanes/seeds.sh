@@ -6,7 +6,7 @@ build_simulators() {
     local build=(cargo build --profile sim --message-format=json-render-diagnostics -p linkstead-workspace-hack)
     {
         "${build[@]}" -p linkstead-tests -p bazaar -p cards -p skirmish -p village --examples \
-            --bin sim --bin bazaar --bin cards --bin skirmish --bin village &&
+            --bin sim --bin test-game --bin bazaar --bin cards --bin skirmish --bin village &&
             "${build[@]}" -p linkstead-tests -p linkstead-consensus --test it &&
             "${build[@]}" -p linkstead -p linkstead-control --benches
     } > "$target/sim-build.json"
@@ -23,5 +23,7 @@ seeds_lane() {
 
     stage tools install_packages "${static_packages[@]}"
     stage build build_simulators
+    # A search in named simulators or seeds leaves it out.
+    [[ ! $* =~ ^[0-9.]*$ ]] || stage bugs tests/scripts/farm_bugs.py "$target/sim/test-game"
     stage seeds search "$@"
 }

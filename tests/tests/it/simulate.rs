@@ -70,6 +70,33 @@ fn blocked_seed_is_killed() {
 }
 
 #[test]
+fn seed_whose_process_dies_is_reported() {
+    let (code, text) = run(rewards(&["--seeds", "0..1"]).env("REWARDS_BOT", "dying"));
+    assert!(code == 1 && text.contains("seed 0 failed the check \"the process has a result\""), "{text}");
+}
+
+#[test]
+fn summary_lists_the_code_that_ran_and_that_did_not() {
+    let farm =
+        |flags: &[&str]| run(simulate(test_game("game_farm").unwrap(), flags).args(["--seconds", "2"]));
+    let (code, text) = farm(&["--seeds", "0..2", "--bots", "2"]);
+    let (ran, idle) = text.split_once("that never ran").unwrap();
+    assert!(code == 0 && ran.contains("Shop.buy ") && ran.contains("delivery "), "{text}");
+    assert!(idle.contains("Field.on_event") && idle.contains("Field.input"), "{text}");
+
+    let (code, text) = farm(&["--seed", "0", "--faults", "none", "--bots", "3"]);
+    assert!(code == 0 && text.contains("Field.input ") && text.contains("Field.pay "), "{text}");
+}
+
+/// The clock is read in whole seconds, so a tick agrees with its replica.
+#[test]
+fn rules_that_read_the_wall_clock_are_named() {
+    let flags = ["--seed", "0", "--faults", "none", "--bots", "3", "--seconds", "1"];
+    let (code, text) = run(simulate(test_game("game_farm").unwrap(), &flags).env("FARM_BUG", "wall_clock"));
+    assert!(code == 1 && text.contains(" of Field, with input ") && text.contains("of seat 0"), "{text}");
+}
+
+#[test]
 fn output_of_the_game_does_not_hide_the_result() {
     let (code, text) =
         run(rewards(&["--seeds", "0..1", "--bots", "1", "--seconds", "1"]).env("REWARDS_BOT", "printing"));

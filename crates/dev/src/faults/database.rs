@@ -115,12 +115,18 @@ impl Over for Connection {
 
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {
         self.count_rows(table, 1);
-        self.delayed(move || self.storage.load(table, key))
+        self.delayed(move || match self.link.iter().try_for_each(|link| link.check_read(table)) {
+            Ok(()) => self.storage.load(table, key),
+            Err(error) => Box::pin(async { Err(error) }),
+        })
     }
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
         if let Some(link) = &self.link {
-            return self.send(link, |storage| storage.apply(batch));
+            return Box::pin(async move {
+                self.resumed().await;
+                link.apply(self.storage.clone(), batch).await
+            });
         }
 
         self.delayed(move || {

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tables::backend::{Answer, FailureKind};
-use tables::{Backend, BackendError};
+use tables::backend::{Answer, Applied, Batch, FailureKind};
+use tables::{Backend, BackendError, TableId};
 
+use crate::simulation::plan::Moment;
 use crate::simulation::{PLAYERS, Simulation, StorageFault};
 
 /// The usual time of a request, and of a reply.
 const LATENCY_MAX: Duration = Duration::from_millis(2);
 const STALL_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The written records that a machine remembers.
+const WRITTEN_MAX: usize = 64;
 
 #[derive(Clone)]
 pub struct StorageLink {
@@ -46,6 +49,44 @@ impl StorageLink {
         result
     }
 
+    /// Fails a read that [`StorageFault::FailingReads`] has chosen.
+    pub(super) fn check_read(&self, table: TableId) -> Result<(), BackendError> {
+        let may_fail = is_of_game(table) && self.fault() == Some(StorageFault::FailingReads);
+        match may_fail && net::machine::random_number().is_multiple_of(3) {
+            true => Err(lost("the simulated storage has failed a read")),
+            false => Ok(()),
+        }
+    }
+
+    /// Writes a batch of commits, and crashes its provider if a fault waits for that.
+    pub(super) async fn apply(
+        &self,
+        storage: Arc<dyn Backend>,
+        batch: Batch,
+    ) -> Result<Applied, BackendError> {
+        let of_game = batch.changes.iter().filter(|change| is_of_game(change.table));
+        let records: Vec<_> = of_game.map(|change| (change.table, change.key.clone())).collect();
+        let crash = self.simulation.change_host(&self.provider, |host| {
+            let crash = host.crash_at_write.take_if(|_| !records.is_empty());
+            host.written.extend(records);
+            host.written.drain(..host.written.len().saturating_sub(WRITTEN_MAX));
+            crash
+        });
+        let Ok(Some(moment)) = crash else {
+            return self.write(storage, |storage| storage.apply(batch)).await;
+        };
+
+        // The provider ends in this step, before it can commit more. Its write continues without it.
+        tracing::warn!("{} crashes at a commit", self.provider);
+        let crashing = self.simulation.crash(&self.provider);
+        if moment == Moment::After {
+            drop(tokio::join!(biased; self.write(storage, |storage| storage.apply(batch)), crashing));
+        } else {
+            crashing.await;
+        }
+        Err(lost("the provider has crashed"))
+    }
+
     /// Runs a write on a machine that never crashes.
     pub(super) async fn write<T: Send + 'static>(
         &self,
@@ -73,6 +114,11 @@ impl StorageLink {
         // Sleep: the latency, in virtual time.
         tokio::time::sleep(Duration::from_millis(net::machine::random_number() % max_ms + 1)).await;
     }
+}
+
+/// The kit's tables count as the game's.
+fn is_of_game(table: TableId) -> bool {
+    !(0xF000_0000..0xF100_0000).contains(&table.0)
 }
 
 fn lost(text: &str) -> BackendError {

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use net::machine::Simulator;
+use tables::TableId;
 use tokio::sync::oneshot;
 
+use super::coverage::Coverage;
 use super::machine::Job;
-use super::world::World;
+use super::world::{Host, World};
 use super::{CURRENT, LATENCY_TICKS_MAX, Local, PLAYERS};
 use crate::Error;
 
@@ -32,6 +35,8 @@ pub enum StorageFault {
     Failing,
     /// Half of the requests take effect, and then report a failure.
     LosingReplies,
+    /// A third of the reads of the game's records fail, so a transaction may fail just after another has committed.
+    FailingReads,
 }
 
 impl Simulation {
@@ -55,6 +60,36 @@ impl Simulation {
     /// Returns the location and the message of the first panic on any machine.
     pub fn first_panic(&self) -> Option<&str> {
         self.world.first_panic.get().map(String::as_str)
+    }
+
+    /// Returns the game's code that has run on any machine.
+    #[doc(hidden)]
+    pub fn coverage(&self) -> Coverage {
+        self.world.uses.lock().coverage.clone()
+    }
+
+    /// Describes the handlers, hooks and timers that have failed most often since the last call.
+    #[doc(hidden)]
+    pub fn take_failures(&self) -> Vec<String> {
+        let mut uses = self.world.uses.lock();
+        let described = uses.describe_failures();
+        uses.failures.clear();
+        described
+    }
+
+    /// Returns the latest of the game's records that a provider has written since the last call.
+    #[doc(hidden)]
+    pub fn take_written(&self, name: &str) -> Vec<(TableId, Bytes)> {
+        self.change_host(name, |host| host.written.drain(..).collect()).unwrap_or_default()
+    }
+
+    #[doc(hidden)]
+    pub fn is_running(&self, name: &str) -> bool {
+        self.world.find(&self.host(name)).is_ok()
+    }
+
+    pub(crate) fn change_host<T>(&self, name: &str, change: impl FnOnce(&mut Host) -> T) -> Result<T, Error> {
+        self.world.change(&self.host(name), change)
     }
 
     /// Returns a machine's name among those of all clusters.

@@ -1,5 +1,5 @@
 //! Applies a plan's faults of the network, the storage and the clocks. The caller stops and starts the nodes, and causes
-//! the contention.
+//! the contention and the reruns.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,13 +10,20 @@ use super::plan::{Fault, Nodes, Planned};
 use super::{PLAYERS, Simulation, StorageFault};
 use crate::Error;
 
-/// The combined effect of the faults at one time. A partition or a stall wins, and otherwise the later fault.
+/// The time for which each provider in turn has no gateway, while players move.
+const MOVE_TURN: Duration = Duration::from_millis(1_200);
+/// The time in which the gateways see its connections close, before it is cut off from them.
+const MOVE_NOTICE: Duration = Duration::from_millis(40);
+
+/// The combined effect of the faults at one time. A partition or a stall wins, failing reads lose, and otherwise the
+/// later fault wins.
 #[derive(Default)]
 struct Conditions<'a> {
     /// By the sorted names of two machines. `None` is a partition.
     links: BTreeMap<[&'a str; 2], Option<Duration>>,
     storage: BTreeMap<&'a str, StorageFault>,
     skews: BTreeMap<&'a str, i32>,
+    lossy_gateways: &'a [String],
 }
 
 impl Simulation {
@@ -24,7 +31,8 @@ impl Simulation {
     #[doc(hidden)]
     pub async fn inject(&self, plan: &[Planned], nodes: &Nodes, start: Instant) -> Result<(), Error> {
         let mut times: Vec<_> = plan.iter().flat_map(|planned| [planned.from, planned.until]).collect();
-        times.extend(plan.iter().flat_map(reset_times));
+        times.extend(plan.iter().flat_map(resets).map(|(at, _)| at));
+        times.extend(plan.iter().flat_map(move_turns).map(|(at, _)| at + MOVE_NOTICE));
         times.sort_unstable();
         times.dedup();
 
@@ -53,10 +61,12 @@ impl Simulation {
         // A machine that is off has nothing to freeze or to reset.
         let _ = match fault {
             Fault::Freeze(node) if now == *from => self.freeze(node, *until - *from),
-            Fault::Resets(node, _) if reset_times(planned).any(|at| at == now) => {
-                self.reset_connections(node)
+            Fault::CrashAtWrite(node, moment) if now == *from || now == *until => {
+                self.change_host(node, |host| host.crash_at_write = (now == *from).then_some(*moment))
             }
-            _ => Ok(()),
+            _ => resets(planned)
+                .filter(|(at, _)| *at == now)
+                .try_for_each(|(_, it)| self.reset_connections(it)),
         };
     }
 
@@ -75,14 +85,35 @@ impl Simulation {
         for node in before.skews.keys().chain(after.skews.keys()) {
             self.skew_clock(node, after.skews.get(node).copied().unwrap_or(0))?;
         }
+        for node in before.lossy_gateways.iter().chain(after.lossy_gateways) {
+            self.change_host(node, |host| host.loses_replies = !after.lossy_gateways.is_empty())?;
+        }
         Ok(())
     }
 }
 
-fn reset_times(planned: &Planned) -> impl Iterator<Item = Duration> {
-    let interval = if let Fault::Resets(_, interval) = planned.fault { Some(interval) } else { None };
-    let times = std::iter::successors(interval.map(|_| planned.from), move |at| Some(*at + interval?));
-    times.take_while(|at| *at < planned.until)
+/// Returns when a fault closes the connections of which machine.
+fn resets(planned: &Planned) -> impl Iterator<Item = (Duration, &String)> {
+    let repeated = match &planned.fault {
+        Fault::Resets(node, interval) => Some(turns(planned, *interval, std::slice::from_ref(node))),
+        _ => None,
+    };
+    repeated.into_iter().flatten().chain(move_turns(planned))
+}
+
+/// Returns when which provider loses its gateways.
+fn move_turns(planned: &Planned) -> impl Iterator<Item = (Duration, &String)> {
+    let providers = if let Fault::Moves(providers) = &planned.fault { &providers[..] } else { &[] };
+    turns(planned, MOVE_TURN, providers)
+}
+
+fn turns<'a>(
+    planned: &Planned,
+    interval: Duration,
+    nodes: &'a [String],
+) -> impl Iterator<Item = (Duration, &'a String)> {
+    let times = std::iter::successors(Some(planned.from), move |at| Some(*at + interval));
+    times.take_while(|at| *at < planned.until).zip(nodes.iter().cycle())
 }
 
 impl<'a> Conditions<'a> {
@@ -103,7 +134,16 @@ impl<'a> Conditions<'a> {
                     nodes.iter().for_each(|node| conditions.set_storage(node, *fault));
                 }
                 Fault::ClockSkew(node, seconds) => drop(conditions.skews.insert(node, *seconds)),
-                Fault::Crash(_) | Fault::RollingRestart(_) | Fault::Resets(..) | Fault::Contention => {}
+                Fault::LostReplies => conditions.lossy_gateways = &nodes.linkds,
+                Fault::Moves(_) => {
+                    let is_cut =
+                        |(at, _): &(Duration, _)| (*at + MOVE_NOTICE..*at + MOVE_TURN).contains(&now);
+                    for (_, provider) in move_turns(planned).filter(is_cut) {
+                        nodes.linkds.iter().for_each(|linkd| conditions.set_link(provider, linkd, None));
+                    }
+                }
+                Fault::Crash(_) | Fault::RollingRestart(_) | Fault::Resets(..) | Fault::CrashAtWrite(..) => {}
+                Fault::Contention | Fault::Reruns => {}
             }
         }
         conditions
@@ -115,7 +155,9 @@ impl<'a> Conditions<'a> {
     }
 
     fn set_storage(&mut self, node: &'a str, fault: StorageFault) {
-        if self.storage.get(node) != Some(&StorageFault::Stalled) {
+        let before = self.storage.get(node);
+        if before != Some(&StorageFault::Stalled) && (before.is_none() || fault != StorageFault::FailingReads)
+        {
             self.storage.insert(node, fault);
         }
     }

@@ -16,13 +16,15 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::LocalSet;
 use turmoil::net::{TcpListener, TcpStream};
 
-use super::Local;
 use super::world::World;
+use super::{Local, PLAYERS};
 
 /// The capacity of a pipe, and the largest packet.
 const PIPE_BYTES: usize = 64 * 1024;
 /// The jobs that wait for a machine's turn. Further ones are dropped, which fails a dial as a full backlog does.
 const JOBS_MAX: usize = 65_536;
+/// A gateway that loses replies loses one packet in this many.
+const PACKETS_PER_LOSS: u64 = 6;
 
 pub enum Job {
     Task(Box<dyn FnOnce() -> Local<'static, ()> + Send>),
@@ -91,9 +93,9 @@ impl Machine {
                 Job::Task(task) => drop(tasks.spawn_local(async { task().await })),
                 Job::Listen { port, arrivals } => listeners.push(listen(port, arrivals, self.handle())),
                 Job::Connect { to, port, reply } => {
-                    connections.push(Box::pin(connect(world, to, port, reply)))
+                    connections.push(Box::pin(connect(world, to, port, reply, self.name == PLAYERS)))
                 }
-                Job::Relay(socket, pipe) => connections.push(Box::pin(relay(world, socket, pipe))),
+                Job::Relay(socket, pipe) => connections.push(Box::pin(relay(world, socket, pipe, None))),
                 Job::Reset => connections.clear(),
                 // Sleep: the freeze itself, in virtual time.
                 Job::Freeze(until) => tokio::time::sleep(until.saturating_sub(world.elapsed())).await,
@@ -120,7 +122,13 @@ async fn listen(port: u16, arrivals: mpsc::Sender<(DuplexStream, SocketAddr)>, m
     }
 }
 
-async fn connect(world: Arc<World>, to: String, port: u16, reply: oneshot::Sender<io::Result<DuplexStream>>) {
+async fn connect(
+    world: Arc<World>,
+    to: String,
+    port: u16,
+    reply: oneshot::Sender<io::Result<DuplexStream>>,
+    is_player: bool,
+) {
     let socket = match TcpStream::connect((to.as_str(), port)).await {
         Ok(socket) => socket,
         Err(error) => return drop(reply.send(Err(error))),
@@ -128,11 +136,12 @@ async fn connect(world: Arc<World>, to: String, port: u16, reply: oneshot::Sende
 
     let (stream, pipe) = tokio::io::duplex(PIPE_BYTES);
     if reply.send(Ok(stream)).is_ok() {
-        relay(world, socket, pipe).await;
+        relay(world, socket, pipe, is_player.then_some(to)).await;
     }
 }
 
-async fn relay(world: Arc<World>, socket: TcpStream, pipe: DuplexStream) {
+/// `gateway` is the other end of a player's connection.
+async fn relay(world: Arc<World>, socket: TcpStream, pipe: DuplexStream, gateway: Option<String>) {
     let (from_socket, to_socket) = socket.into_split();
     let (from_pipe, to_pipe) = tokio::io::split(pipe);
 
@@ -140,23 +149,30 @@ async fn relay(world: Arc<World>, socket: TcpStream, pipe: DuplexStream) {
     let serves_http = Cell::new(None);
     let receiving = copy(from_socket, to_pipe, |packet| {
         serves_http.set(serves_http.get().or(Some(packet.starts_with(b"PRI * HTTP/2"))));
+        let is_lossy =
+            gateway.iter().any(|name| world.change(name, |host| host.loses_replies).unwrap_or(false));
+        !is_lossy || !net::machine::random_number().is_multiple_of(PACKETS_PER_LOSS)
     });
     let sending = copy(from_pipe, to_socket, |packet| {
-        world.record(if serves_http.get() == Some(true) { &[] } else { packet })
+        world.record(if serves_http.get() == Some(true) { &[] } else { packet });
+        true
     });
 
     // An error drops both directions, as a reset does.
     let _ = futures_util::future::try_join(sending, receiving).await;
 }
 
+/// Fails at the first packet that `passes` refuses.
 async fn copy(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
-    inspect: impl Fn(&[u8]),
+    passes: impl Fn(&[u8]) -> bool,
 ) -> io::Result<()> {
     let mut packet = Vec::with_capacity(PIPE_BYTES);
     while from.read_buf(&mut packet).await? > 0 {
-        inspect(&packet);
+        if !passes(&packet) {
+            return Err(io::ErrorKind::ConnectionReset.into());
+        }
         to.write_all(&packet).await?;
         packet.clear();
     }

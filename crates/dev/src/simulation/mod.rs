@@ -6,6 +6,7 @@
 //! | `controls` | starts machines, and injects single faults |
 //! | `machine` | one machine's tasks and connections |
 //! | `world` | the ports, clocks and random numbers of all machines |
+//! | [`coverage`] | the game's code that has run, and its failures |
 //! | `dice` | a seeded stream of numbers |
 //! | `wakers` | a fixed order for tasks that tokio wakes in a random one |
 //! | [`plan`] | the faults of a seed |
@@ -14,6 +15,7 @@
 //! | [`search`] | `simulate`: runs many seeds, and shortens a failing plan |
 
 mod controls;
+pub mod coverage;
 mod dice;
 mod inject;
 pub mod lasting;
@@ -129,4 +131,15 @@ fn record_panics() {
             previous(info);
         }));
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn run_that_never_ends_fails() {
+        let failure = run(0, Duration::from_secs(10), Box::pin(std::future::pending())).unwrap_err();
+        assert!(failure.to_string().contains("has not ended after an hour"), "{failure}");
+    }
 }

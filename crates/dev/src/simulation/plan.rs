@@ -52,6 +52,24 @@ pub enum Fault {
     ClockSkew(String, i32),
     /// The providers acquire the same records at once, as operators' and other players' requests make them do.
     Contention,
+    /// The provider dies at its first write of the game's records, and is restarted.
+    CrashAtWrite(String, Moment),
+    /// Other providers take half of the records that a provider has just written, so its next transactions run again.
+    Reruns,
+    /// The gateways close a player's connection now and then, in place of a packet to it.
+    LostReplies,
+    /// These providers lose their gateways in turn, so players move to another provider and back.
+    Moves(Vec<String>),
+}
+
+/// A side of a write to the storage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Moment {
+    /// The write never arrives.
+    Before,
+    /// It is durable, but the provider does not learn that.
+    After,
 }
 
 /// A fault and its time, counted from the start of the bots.
@@ -81,7 +99,8 @@ pub struct Outage {
     pub is_graceful: bool,
 }
 
-/// Returns the faults of a seed, in the order of their starts. All end within `duration`.
+/// Returns the faults of a seed: those that come by the clock, and then those that are aimed at the game's transactions.
+/// Each kind is in the order of their starts, and all end within `duration`.
 pub fn draw(seed: u64, nodes: &Nodes, duration: Duration) -> Vec<Planned> {
     let mut dice = Dice::new(seed ^ hash::bytes(b"faults"));
     let end_ms = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
@@ -111,6 +130,7 @@ pub fn draw(seed: u64, nodes: &Nodes, duration: Duration) -> Vec<Planned> {
     }
 
     windows.sort_by_key(|(from, ..)| *from);
+    windows.extend(Dice::new(seed ^ hash::bytes(b"aimed faults")).aimed(nodes, end_ms));
     let planned = windows.into_iter().zip(1..).map(|((from, until, fault), number)| {
         let from = Duration::from_millis(from);
         let until = match &fault {
@@ -215,6 +235,29 @@ impl Dice {
         [(time.start, time.end, Fault::Contention), (time.start, time.end, storage), (from, until, crash)]
     }
 
+    /// Each kind is in half of the seeds, so that some seeds have one without the disturbance of the others.
+    fn aimed(&mut self, nodes: &Nodes, end_ms: u64) -> Vec<(u64, u64, Fault)> {
+        let crash = |provider: &String| {
+            Fault::CrashAtWrite(provider.clone(), self.pick(&[Moment::Before, Moment::After]))
+        };
+        let kinds = [
+            nodes.providers.iter().map(crash).collect(),
+            vec![Fault::Reruns],
+            vec![Fault::Storage(nodes.providers.clone(), StorageFault::FailingReads)],
+            vec![Fault::LostReplies],
+            vec![Fault::Moves(nodes.providers.clone())],
+        ];
+
+        let chosen: Vec<Fault> = kinds.into_iter().filter(|_| self.below(2) == 0).flatten().collect();
+        let window = |fault| {
+            let from = self.below(end_ms * 2 / 3);
+            (from, (from + end_ms / 4 + self.below(end_ms / 4)).min(end_ms), fault)
+        };
+        let mut windows: Vec<_> = chosen.into_iter().map(window).collect();
+        windows.sort_by_key(|(from, ..)| *from);
+        windows
+    }
+
     fn storage_fault(&mut self, nodes: &Nodes) -> Fault {
         let providers =
             if self.below(2) == 0 { nodes.providers.clone() } else { vec![self.pick(&nodes.providers)] };
@@ -247,6 +290,17 @@ impl fmt::Display for Fault {
             Self::Delay(one, other, max) => write!(f, "packets between {one} and {other} take up to {max:?}"),
             Self::ClockSkew(node, seconds) => write!(f, "the clock of {node} is off by {seconds:+} s"),
             Self::Contention => f.write_str("the providers take records from each other"),
+            Self::CrashAtWrite(node, Moment::Before) => {
+                write!(f, "{node} crashes just before a commit is durable")
+            }
+            Self::CrashAtWrite(node, Moment::After) => {
+                write!(f, "{node} crashes just after a commit is durable")
+            }
+            Self::Reruns => {
+                f.write_str("records leave a provider after its commits, so transactions run again")
+            }
+            Self::LostReplies => f.write_str("players lose replies, with their connections"),
+            Self::Moves(_) => f.write_str("players move to other providers and back"),
             Self::Storage(nodes, fault) => {
                 write!(f, "for {} the storage ", nodes.join(", "))?;
                 match fault {
@@ -254,6 +308,7 @@ impl fmt::Display for Fault {
                     StorageFault::Stalled => f.write_str("stalls"),
                     StorageFault::Failing => f.write_str("fails"),
                     StorageFault::LosingReplies => f.write_str("loses replies"),
+                    StorageFault::FailingReads => f.write_str("fails some reads"),
                 }
             }
         }
@@ -283,7 +338,7 @@ mod tests {
         assert!(all.iter().all(|planned| planned.from < planned.until && planned.until <= duration));
 
         let kinds: HashSet<_> = all.iter().map(|planned| std::mem::discriminant(&planned.fault)).collect();
-        assert_eq!(kinds.len(), 11);
+        assert_eq!(kinds.len(), 15);
         assert!(nodes().all().all(|node| outages(&all, node).iter().any(|outage| !outage.is_graceful)));
     }
 

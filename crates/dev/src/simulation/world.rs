@@ -1,7 +1,8 @@
 //! The state that the machines of a simulation share. Nodes see one loopback interface, as in a real test cluster,
 //! and a port's number identifies its machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Display;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
@@ -9,15 +10,19 @@ use std::task::Waker;
 use std::time::Duration;
 
 use base::hash;
-use net::machine::{Arrivals, START, Simulator};
+use bytes::Bytes;
+use net::machine::{Arrivals, START, Simulator, Usage};
 use parking_lot::Mutex;
+use tables::TableId;
 use tokio::io::DuplexStream;
 use tokio::runtime;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
+use super::coverage::Uses;
 use super::dice::Dice;
 use super::machine::{Handle, Job, Machine};
+use super::plan::Moment;
 use super::wakers::Wakers;
 use super::{PACKETS_MAX, PLAYERS, StorageFault};
 use crate::Error;
@@ -34,6 +39,7 @@ pub struct World {
     pub tick: Duration,
     /// Outside the state, because a panic may happen under its lock.
     pub first_panic: OnceLock<String>,
+    pub uses: Mutex<Uses>,
     wakers: Arc<Wakers>,
     state: Mutex<State>,
 }
@@ -58,6 +64,12 @@ struct State {
 pub struct Host {
     pub skew_seconds: i32,
     pub storage_fault: Option<StorageFault>,
+    /// It crashes at its next write of the game's records.
+    pub crash_at_write: Option<Moment>,
+    /// Its connections to players close now and then, in place of a packet.
+    pub loses_replies: bool,
+    /// The latest of the game's records that it has written.
+    pub written: VecDeque<(TableId, Bytes)>,
     /// The ports that it has got for port 0. It gets the same ones after a restart.
     assigned_ports: Vec<u16>,
     running: Option<Running>,
@@ -80,7 +92,7 @@ struct Started {
 impl World {
     pub fn new(seed: u64, tick: Duration) -> Self {
         let state = Mutex::new(State { random: Dice::new(seed), ..State::default() });
-        Self { tick, first_panic: OnceLock::new(), wakers: Arc::default(), state }
+        Self { tick, first_panic: OnceLock::new(), uses: Mutex::default(), wakers: Arc::default(), state }
     }
 
     pub fn next_cluster(&self) -> u32 {
@@ -247,6 +259,10 @@ impl Simulator for World {
 
     fn in_order(&self, waker: &Waker) -> Waker {
         self.wakers.wrap(waker)
+    }
+
+    fn record_use(&self, kind: &'static str, name: &dyn Display, usage: Usage<'_>) {
+        self.uses.lock().record(kind, name.to_string(), usage);
     }
 
     fn fill_random(&self, bytes: &mut [u8]) {

@@ -4,8 +4,11 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use bytes::Bytes;
+use dev::simulation::Simulation;
 use dev::simulation::plan::{Fault, Planned};
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use net::machine::random_number;
 use tables::{Mode, TableId};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
@@ -18,6 +21,8 @@ const RECORDS_AT_ONCE: usize = 64;
 const ROUNDS: usize = 5;
 /// The longest wait before a request, so that it may arrive during any step of another.
 const DELAY_MS_MAX: u64 = 800;
+/// How soon the other providers ask for a record after its commit.
+const RERUN_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Returns when the plan's last contention has ended.
 pub(super) async fn cause(cluster: &RefCell<Cluster>, plan: &[Planned], start: Instant) {
@@ -31,6 +36,36 @@ pub(super) async fn cause(cluster: &RefCell<Cluster>, plan: &[Planned], start: I
         };
         // The fault may end first.
         let _ = timeout_at(start + planned.until, join_all((0..RECORDS_AT_ONCE).map(|_| repeat()))).await;
+    }
+}
+
+/// Returns when the plan's last reruns have ended. A provider that only shares a record runs its next transaction to the
+/// end before it notices that, and one that has lost it stops at its first use.
+pub(super) async fn force_reruns(
+    cluster: &RefCell<Cluster>,
+    simulation: &Simulation,
+    plan: &[Planned],
+    start: Instant,
+) {
+    let providers = cluster.borrow().nodes().providers;
+    for planned in plan.iter().filter(|planned| planned.fault == Fault::Reruns) {
+        sleep_until(start + planned.from).await;
+
+        let mut requests = FuturesUnordered::new();
+        while Instant::now() < start + planned.until {
+            for (index, name) in providers.iter().enumerate() {
+                let taken = simulation.take_written(name).into_iter().filter(|_| below(2) == 0);
+                for (table, key) in taken.take(RECORDS_AT_ONCE.saturating_sub(requests.len())) {
+                    let mode = if below(2) == 0 { Mode::Share } else { Mode::Modify };
+                    requests.push(cluster.borrow().probe((index + 1) % providers.len(), table, key, mode));
+                }
+            }
+
+            // Under faults a request may fail.
+            let next_round = Instant::now() + RERUN_INTERVAL;
+            while let Ok(Some(_)) = timeout_at(next_round, requests.next()).await {}
+            sleep_until(next_round).await;
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `supervisor` | stops nodes as planned, and restarts every node that has ended |
-//! | `contention` | makes providers take records from each other |
+//! | `contention` | makes providers take records from each other, at random or just after a commit |
 //! | `lasting` | checks that the others serve while one provider's fault stays |
 //! | `progress` | checks that records, matches and sessions work again |
 //! | `invariants` | checks the game's own conditions |
@@ -19,12 +19,13 @@ mod tests;
 use std::cell::RefCell;
 use std::time::Duration;
 
+use arena::host::Audit;
 use base::{ModuleId, ProtocolId, TypeId};
 use client::bots::{Faults, Summary};
 use dev::simulation::Simulation;
 use dev::simulation::lasting::LastingFault;
-use dev::simulation::plan::{self, Nodes, Planned};
-use dev::simulation::search::{Report, Violation};
+use dev::simulation::plan::{self, Fault, Nodes, Planned};
+use dev::simulation::search::{RULES_REPLAY, Report, Violation};
 use futures_util::future::join_all;
 use node::task::boxed_local;
 use tokio::time::{Instant, sleep, timeout};
@@ -64,7 +65,7 @@ impl Trial {
 
         let seed = self.seed;
         let ran = run_to_end(seed, TICK, async move {
-            let started = builder.with_game_logins().start().await;
+            let started = builder.for_trial().start().await;
             let cluster = started
                 .map_err(|cause| Failure(format!("failed to start the cluster of seed {seed}: {cause}")))?;
             boxed_local(self.play(cluster)).await
@@ -93,26 +94,34 @@ impl Trial {
         let conditions = conditions(&game);
         let playing = play(bots, Some(conditions.clone()));
 
+        let audit = cluster.inputs.audit.clone();
         let cluster = RefCell::new(cluster);
-        let (summary, recovered) = under_faults(&cluster, &simulation, &nodes, &plan, playing).await?;
-        let mut cluster = cluster.into_inner();
-        let checks = async {
-            recovered?;
-            check_bots(&summary)?;
-            check_views(&cluster, &conditions)?;
-            if self.has_lasting_fault {
-                boxed_local(self.outlast(&cluster, &simulation, &mut report)).await?;
-            }
-            progress::check(&cluster).await?;
-            report.has_matches = cluster.on_provider(0, progress::has_matches).await.unwrap_or(false);
-            invariants::check(&mut cluster, &game.program.invariants).await
-        };
-        let checked = boxed_local(checks).await;
+        let trial = async {
+            let (summary, recovered) = under_faults(&cluster, &simulation, &nodes, &plan, playing).await?;
+            report.requests = summary.requests;
 
-        // A panic is the likely cause of any other failure.
-        let panic = simulation.first_panic().map(|text| Violation::new("nothing panics", text));
-        report.failure = panic.or(checked.err());
-        report.requests = summary.requests;
+            let mut cluster = cluster.into_inner();
+            let checks = async {
+                recovered?;
+                check_bots(&summary)?;
+                check_views(&cluster, &conditions)?;
+                if self.has_lasting_fault {
+                    boxed_local(self.outlast(&cluster, &simulation, &mut report)).await?;
+                }
+                progress::check(&cluster).await?;
+                report.has_matches = cluster.on_provider(0, progress::has_matches).await.unwrap_or(false);
+                invariants::check(&mut cluster, &game.program.invariants).await
+            };
+            Ok::<_, Failure>(boxed_local(checks).await)
+        };
+        let checked = tokio::select! {
+            biased;
+            checked = boxed_local(trial) => checked?,
+            () = until_broken(&simulation, audit.as_ref()) => Ok(()),
+        };
+
+        report.failure = first_cause(&simulation, audit.as_ref(), checked);
+        report.coverage = simulation.coverage();
         report.milliseconds = u64::try_from(simulation.elapsed().as_millis())?;
         report.digest = format!("{:016x}", simulation.digest());
         Ok(report)
@@ -146,6 +155,27 @@ impl Trial {
     }
 }
 
+/// Returns once code has panicked or a tick has not replayed. No recovery makes up for those.
+async fn until_broken(simulation: &Simulation, audit: Option<&Audit>) {
+    while simulation.first_panic().is_none() && audit.and_then(Audit::violation).is_none() {
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// A panic, and then rules that do not replay, are the likely cause of any other failure.
+fn first_cause(simulation: &Simulation, audit: Option<&Audit>, checked: Checked) -> Option<Violation> {
+    if let Some(text) = simulation.first_panic() {
+        return Some(Violation::new("nothing panics", text));
+    }
+    if let Some(text) = audit.and_then(Audit::replay_later) {
+        return Some(Violation::new(RULES_REPLAY, text));
+    }
+
+    let Violation { check, cause, .. } = checked.err()?;
+    let lines: Vec<_> = [cause].into_iter().chain(simulation.take_failures()).collect();
+    Some(Violation::new(check, lines.join("\n  ")))
+}
+
 fn conditions(game: &Builder) -> Faults {
     let mut faults = Faults::default();
     for (module, details) in game
@@ -176,8 +206,15 @@ async fn under_faults(
         join_all(supervisors.iter().map(|it| boxed_local(it.run(plan::outages(plan, it.name), start))));
     let recovering = async {
         let contending = boxed_local(contention::cause(cluster, plan, start));
-        let (injected, (), summary) =
-            tokio::join!(simulation.inject(plan, nodes, start), contending, playing);
+        let rerunning = boxed_local(contention::force_reruns(cluster, simulation, plan, start));
+        let injecting = async {
+            simulation.inject(plan, nodes, start).await?;
+            catch_up_with_skews(&cluster.borrow(), plan);
+            // The faults explain the failures so far.
+            simulation.take_failures();
+            Ok::<_, Failure>(())
+        };
+        let (injected, (), (), summary) = tokio::join!(injecting, contending, rerunning, playing);
         injected?;
 
         let serving = async || supervisors.iter().try_for_each(Supervisor::check_serves);
@@ -187,6 +224,17 @@ async fn under_faults(
         biased;
         recovered = recovering => recovered,
         _ = supervising => Err(Failure::new("the cluster has no nodes")),
+    }
+}
+
+/// A zone's date stands still until the clocks have reached that of a host that was ahead.
+fn catch_up_with_skews(cluster: &Cluster, plan: &[Planned]) {
+    let leads = plan.iter().filter_map(|planned| match &planned.fault {
+        Fault::ClockSkew(_, seconds) => u64::try_from(*seconds).ok(),
+        _ => None,
+    });
+    if let Some(seconds) = leads.max().filter(|_| cluster.has_zones()) {
+        cluster.inputs.clock.advance(Duration::from_secs(seconds));
     }
 }
 

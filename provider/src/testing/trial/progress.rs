@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use arena::host::Host;
 use bytes::Bytes;
-use dev::simulation::search::Violation;
+use dev::simulation::search::{RULES_REPLAY, Violation};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use node::task::boxed_local;
 use serde_json::Value;
@@ -21,23 +21,55 @@ use crate::testing::{Cluster, Failure, Result};
 const RECORDS_AT_ONCE: usize = 256;
 const PAGE_RECORDS: usize = 1_000;
 const MATCHES_LISTED_MAX: usize = 10_000;
+/// Background work may create and remove a record between two reads, but not this often in a row.
+const COMPARISONS: usize = 4;
 
 pub(super) async fn check(cluster: &Cluster) -> Checked {
     // First, while the bots' players are still in their grace periods.
     if cluster.has_zones() {
-        until_it_holds("every player is in one place", RECOVERY, async || cluster.check_zones().await)
+        const ONE_PLACE: &str = "every player is in one place";
+        let locations = async || cluster.on_provider(0, check_locations).await;
+        check_safety(ONE_PLACE, locations).await?;
+        until_it_holds(ONE_PLACE, RECOVERY, async || cluster.check_zones().await).await?;
+        check_safety("no event is set aside", async || cluster.on_provider(0, find_refused_event).await)
             .await?;
     }
     check_records(cluster).await?;
 
     let advancing = async || cluster.on_provider(0, check_matches_advance).await;
     until_it_holds("every match advances", RECOVERY, advancing).await?;
-    until_it_holds("every match replays", RECOVERY, async || {
-        cluster.on_provider(0, check_matches_replay).await
-    })
-    .await?;
+    check_safety(RULES_REPLAY, async || cluster.on_provider(0, check_matches_replay).await).await?;
 
     until_it_holds("every session ends", RECOVERY, async || check_no_sessions(cluster)).await
+}
+
+/// Fails with the first problem that `find` returns. It waits only while `find` itself fails.
+async fn check_safety(name: &str, mut find: impl AsyncFnMut() -> Result<Option<String>>) -> Checked {
+    let mut problem = None;
+    until_it_holds(name, RECOVERY, async || find().await.map(|found| problem = found)).await?;
+    problem.map_or(Ok(()), |problem| Err(Violation::new(name, problem)))
+}
+
+async fn check_locations(parts: Arc<Parts>) -> Result<Option<String>> {
+    for host in parts.matches.hosts().iter().filter(|host| host.game().is_zone()) {
+        if let Some(problem) = Box::pin(host.check_locations()).await? {
+            return Ok(Some(problem));
+        }
+    }
+    Ok(None)
+}
+
+async fn find_refused_event(parts: Arc<Parts>) -> Result<Option<String>> {
+    for host in parts.matches.hosts().iter().filter(|host| host.game().is_zone()) {
+        if let Some(event) = Box::pin(host.refused_events("")).await?["events"].get(0) {
+            let [zone, account, reason] = ["zone", "account", "reason"].map(|key| &event[key]);
+            let hook = format!("{}.on_event", host.game().name);
+            return Ok(Some(format!(
+                "{hook} has refused an event of zone {zone} and player {account}: {reason}"
+            )));
+        }
+    }
+    Ok(None)
 }
 
 async fn check_records(cluster: &Cluster) -> Checked {
@@ -112,25 +144,27 @@ struct Probe<'a> {
 }
 
 impl Probe<'_> {
-    /// Checks that no provider has a stale copy. Background work may change the record between two reads.
+    /// Checks that no provider has a stale copy. It is not waited for, since an eviction would repair it.
     async fn check_copies(&self) -> Checked {
-        let mut is_readable = false;
-        let agree = async || {
-            let values = self.read_everywhere(Mode::Share).await?;
-            is_readable = true;
-            let again = self.read(0, Mode::Share).await?;
-            match values.iter().position(|value| *value != again) {
-                Some(index) if values[0] == again => {
-                    Err(Failure(format!("providers 0 and {index} have different values of {}", self.name)))
-                }
-                _ => Ok(()),
-            }
-        };
+        let mut stale = None;
+        let compare = async || self.find_stale_copy().await.map(|found| stale = found);
+        until_it_holds("every record is usable", RECOVERY, compare).await?;
 
-        let agreed = until_it_holds("all copies of a record agree", RECOVERY, agree).await;
-        agreed.map_err(|failed| {
-            if is_readable { failed } else { Violation::new("every record is usable", failed.cause) }
-        })
+        let differs = |index| format!("providers 0 and {index} have different values of {}", self.name);
+        stale.map_or(Ok(()), |index| Err(Violation::new("all copies of a record agree", differs(index))))
+    }
+
+    /// Returns a provider whose copy differs from the first's, while neither changes.
+    async fn find_stale_copy(&self) -> Result<Option<usize>> {
+        let values = self.read_everywhere(Mode::Share).await?;
+        let Some(index) = values.iter().position(|value| *value != values[0]) else { return Ok(None) };
+
+        for _ in 1..COMPARISONS {
+            if self.read_everywhere(Mode::Share).await? != values {
+                return Ok(None);
+            }
+        }
+        Ok(Some(index))
     }
 
     async fn read_everywhere(&self, mode: Mode) -> Result<Vec<Fingerprint>> {
@@ -209,21 +243,18 @@ pub(super) async fn has_matches(parts: Arc<Parts>) -> Result<bool> {
     Ok(false)
 }
 
-async fn check_matches_replay(parts: Arc<Parts>) -> Result {
+async fn check_matches_replay(parts: Arc<Parts>) -> Result<Option<String>> {
     for host in parts.matches.hosts() {
         let archive = host.archive();
         let mut last = 0;
         while let Some(id) = archive.next_id(last).await? {
             if let Some(problem) = Box::pin(host.replay(id)).await?["problem"].as_str() {
-                return Err(Failure(format!(
-                    "match {id} of {} does not replay: {problem}",
-                    host.game().name
-                )));
+                return Ok(Some(format!("match {id} of {} does not replay: {problem}", host.game().name)));
             }
             last = id;
         }
     }
-    Ok(())
+    Ok(None)
 }
 
 fn check_no_sessions(cluster: &Cluster) -> Result {

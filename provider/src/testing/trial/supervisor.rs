@@ -112,6 +112,7 @@ impl<'a> Supervisor<'a> {
             let stopped =
                 self.cluster.borrow().provider(index).map(|running| running.stopped().now_or_never());
             match stopped {
+                Ok(None) if !self.simulation.is_running(self.name) => return Failure::new("it has crashed"),
                 Ok(None) => sleep(POLL_INTERVAL).await,
                 Ok(Some(Ok(()))) => return Failure::new("it has stopped"),
                 Ok(Some(Err(error))) => return error.into(),

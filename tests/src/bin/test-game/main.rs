@@ -4,6 +4,7 @@
 //! `servers::ours::test_game` returns a link with that name.
 
 mod calls;
+mod farm;
 mod next_build;
 mod releases;
 mod rewards;
@@ -20,6 +21,7 @@ async fn main() -> linkstead::Result<()> {
     let name = program.file_name().unwrap_or_default().to_string_lossy();
     match &*name {
         "game_calls" => calls::run().await,
+        "game_farm" => farm::run().await,
         "game_newer" => desk::newer::provider().run().await,
         "game_next_build" => next_build::run().await,
         "game_older" => desk::older::provider().run().await,

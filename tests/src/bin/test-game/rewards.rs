@@ -53,6 +53,7 @@ impl Scenario for Claimer {
             Ok("blocked") => loop {
                 std::thread::park();
             },
+            Ok("dying") => std::process::exit(3),
             Ok("printing") => {
                 std::io::Write::write_all(&mut std::io::stdout(), b"no line end").ok();
                 0

@@ -10,13 +10,14 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use indicatif::ProgressBar;
+use indicatif::{ProgressBar, ProgressStyle};
 use node::output::{error_line, print_line};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 pub use self::args::{FaultNumbers, SimulateArgs};
 use self::process::Program;
-pub use self::report::{InjectedFault, Report, Violation};
+pub use self::report::{InjectedFault, RULES_REPLAY, Report, Violation};
+use super::coverage::Coverage;
 use crate::Error;
 
 /// The interval of progress lines, if there is no terminal for a bar.
@@ -36,7 +37,13 @@ pub async fn run(args: SimulateArgs, sources: Vec<OsString>) -> Result<(), Error
     let mut progress = Progress::new((args.seeds.end() - args.seeds.start()).saturating_add(1));
     let mut reports =
         stream::iter(args.seeds.clone()).map(|seed| search.run_seed(seed)).buffer_unordered(search.jobs);
-    while let Some(report) = reports.next().await.transpose()? {
+    loop {
+        let Ok(next) = timeout_at(progress.shown + PROGRESS_INTERVAL, reports.next()).await else {
+            progress.show();
+            continue;
+        };
+        let Some(report) = next.transpose()? else { break };
+
         progress.add(&report);
         if report.failure.is_none() {
             continue;
@@ -64,8 +71,7 @@ impl Search {
 
     /// Returns the report, or a failure if a second run of its seed differs.
     async fn run_again(&self, first: Report) -> Result<Report, Error> {
-        // A process without a result has no digest.
-        if first.digest.is_empty() {
+        if !may_replay(&first) {
             return Ok(first);
         }
         let second = self.program.run(first.seed, None).await?;
@@ -91,10 +97,10 @@ impl Search {
     /// Prints a failure with its shortest plan.
     async fn explain(&self, report: Report) -> Result<(), Error> {
         let seed = report.seed;
-        let replays = |report: &Report| !report.digest.is_empty() && check_of(report) != Some(REPLAYS);
+        error_line(&format!("seed {seed} has failed; checking it"));
         let report = if self.program.args.twice { report } else { self.run_again(report).await? };
 
-        if replays(&report) {
+        if may_replay(&report) {
             let check = check_of(&report).unwrap_or_default();
             error_line(&format!("seed {seed} failed the check \"{check}\"; shortening its plan"));
             let shortest = self.shorten(report).await?;
@@ -110,6 +116,7 @@ impl Search {
         let mut size = report.faults.len();
         while size > 0 {
             let all = numbers(&report);
+            error_line(&format!("{} faults are left; trying without {size} of them", all.len()));
             let without =
                 |part: &[u32]| all.iter().copied().filter(|number| !part.contains(number)).collect();
             let candidates: Vec<Vec<u32>> = all.chunks(size).map(without).collect();
@@ -146,6 +153,11 @@ impl Search {
     }
 }
 
+/// A process without a result has no digest.
+fn may_replay(report: &Report) -> bool {
+    !report.digest.is_empty() && !matches!(check_of(report), Some(REPLAYS | RULES_REPLAY))
+}
+
 fn check_of(report: &Report) -> Option<&str> {
     report.failure.as_ref().map(|failure| failure.check.as_str())
 }
@@ -163,6 +175,7 @@ struct Progress {
     requests: u64,
     has_matches: bool,
     milliseconds: u64,
+    coverage: Coverage,
     began: Instant,
     shown: Instant,
 }
@@ -170,6 +183,11 @@ struct Progress {
 impl Progress {
     fn new(total: u64) -> Self {
         let bar = ProgressBar::new(total).with_finish(indicatif::ProgressFinish::AndClear);
+        if let Ok(style) = ProgressStyle::with_template("{wide_bar} {pos} of {len} seeds after {elapsed}") {
+            bar.set_style(style);
+        }
+        bar.enable_steady_tick(Duration::from_secs(1));
+
         let began = Instant::now();
         Self {
             bar,
@@ -179,6 +197,7 @@ impl Progress {
             requests: 0,
             has_matches: false,
             milliseconds: 0,
+            coverage: Coverage::default(),
             began,
             shown: began,
         }
@@ -190,20 +209,30 @@ impl Progress {
         self.requests += report.requests;
         self.has_matches |= report.has_matches;
         self.milliseconds += report.milliseconds;
+        self.coverage.add(&report.coverage);
         self.bar.inc(1);
+    }
 
-        if !std::io::stderr().is_terminal() && self.shown.elapsed() >= PROGRESS_INTERVAL {
-            self.shown = Instant::now();
-            error_line(&format!("{} of {} seeds", self.bar.position(), self.total));
+    fn show(&mut self) {
+        self.shown = Instant::now();
+        if !std::io::stderr().is_terminal() {
+            let seconds = self.began.elapsed().as_secs();
+            error_line(&format!(
+                "{} of {} seeds after {seconds} s; {} failed",
+                self.bar.position(),
+                self.total,
+                self.failed
+            ));
         }
     }
 
     fn finish(self) -> Result<(), Error> {
-        let Self { bar, total, failed, faults, requests, has_matches, milliseconds, began, .. } = self;
+        let Self { bar, total, failed, faults, requests, has_matches, milliseconds, coverage, began, .. } =
+            self;
         drop(bar);
 
         print_line(&format!(
-            "{} of {total} seeds passed; faults: {faults}, requests: {requests}, virtual time: {} s, real time: {:.1} s",
+            "{} of {total} seeds passed; faults: {faults}, requests: {requests}, virtual time: {} s, real time: {:.1} s{coverage}",
             total - failed,
             milliseconds / 1_000,
             began.elapsed().as_secs_f64(),

@@ -4,6 +4,11 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::simulation::coverage::Coverage;
+
+/// The check of a game's rules. A seed that fails it need not replay itself, so it is neither repeated nor shortened.
+pub const RULES_REPLAY: &str = "every match replays";
+
 /// The result of one seed. Two runs of a seed must have equal reports.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -24,6 +29,8 @@ pub struct Report {
     pub milliseconds: u64,
     /// The hash of all packets, in hexadecimal.
     pub digest: String,
+    #[serde(default)]
+    pub coverage: Coverage,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -75,6 +82,7 @@ impl fmt::Display for Report {
 
         f.write_str(if self.faults.is_empty() { "\nfaults: none" } else { "\nfaults:" })?;
         self.faults.iter().try_for_each(|fault| write!(f, "\n  {}", fault.text))?;
-        self.lasting_fault.iter().try_for_each(|fault| write!(f, "\nlasting fault: {fault}"))
+        self.lasting_fault.iter().try_for_each(|fault| write!(f, "\nlasting fault: {fault}"))?;
+        if self.failure.is_none() { write!(f, "{}", self.coverage) } else { Ok(()) }
     }
 }
