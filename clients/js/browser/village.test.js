@@ -213,3 +213,50 @@ describe("two players in the village", { timeout: 300_000 }, () => {
     assert.deepEqual(faults, []);
   });
 });
+
+describe("a garden under dev --crashable", { timeout: 200_000 }, () => {
+  it("keeps seeds and crops through crashes of its host", async (test) => {
+    const directory = mkdtempSync(join(tmpdir(), "linkstead-village-"));
+    const [ws, http, chromium] = await Promise.all([freePort(), freePort(), browser()]);
+    const settings = [`linkd.ws_listen=127.0.0.1:${ws}`, `game.web.gateways=["ws://127.0.0.1:${ws}"]`, `provider.http.listen=127.0.0.1:${http}`];
+    const flags = ["--crashable", "--providers=2", "--controls=0", "--base-port=0", `--data-dir=${directory}`];
+    const dev = new Process(VILLAGE, ["dev", ...flags, ...settings.map((it) => `--set=${it}`)]);
+    test.after(async () => {
+      await Promise.all([dev.end("SIGKILL"), chromium.close()]);
+      rmSync(directory, { recursive: true });
+    });
+    await dev.line("the cluster is up");
+
+    const page = await chromium.context.newPage();
+    page.setDefaultTimeout(PATIENCE);
+    await page.emulateMedia({ reducedMotion: "reduce" });
+    await page.goto(`http://127.0.0.1:${http}/`);
+    await submit(page, "#welcome", "Ann");
+    await shows(page, ".gate", "Garden");
+    await tap(page, [0, 7]);
+    await shows(page, "#zone", "Ann’s garden");
+
+    await tap(page, [7, 2]);
+    await shows(page, "#seeds", /^2$/);
+    await tap(page, [7, 2]);
+    await shows(page, "#flashes", "You keep your seed");
+    await page.locator("#crash").click();
+    await shows(page, "#flashes", "has crashed");
+    await tap(page, [5, 4]);
+    await dev.line("crashed as the host");
+    await shows(page, `#world :is(.sprout, .pumpkin)[data-tile="${64 * 4 + 5}"]`);
+    await shows(page, "#seeds", /^1$/);
+    await savePicture(page, "village-garden.png");
+
+    // The crops ripen while the garden sleeps.
+    await page.locator(".gate").click();
+    await page.locator("#open-visit").click();
+    await shows(page, "#ripe", "Ann’s garden: 2 ripe");
+    await savePicture(page, "village-ripe.png");
+    await page.locator("#ripe button").click();
+    await shows(page, `.pumpkin[data-tile="${64 * 2 + 7}"]`);
+    await tap(page, [7, 2]);
+    await shows(page, "#pumpkins", /^1$/);
+    await shows(page, "#seeds", /^1$/);
+  });
+});

@@ -1,7 +1,7 @@
-//! Bots that wander through doors, visit each other and gather. Each checks every reply against its own count and
+//! Bots that wander through doors, visit each other, gather and sow. Each checks every reply against its own count and
 //! position.
 
-use linkstead::arena::{Match, Zone};
+use linkstead::arena::{Match, Refusal, Zone};
 use linkstead::client::Error;
 use linkstead::client::arena::{MatchError, Visit, ZoneClient};
 use linkstead::client::bots::{Bot, Failure, Scenario};
@@ -11,9 +11,12 @@ use linkstead_kit::profiles::ProfileRequests;
 use crate::map::{DOORS, Map, distance_squared};
 use crate::messages::input::Action;
 use crate::messages::{Area, Input, Reply, VisitHouse};
+use crate::rules::Foul;
 use crate::world::World;
 
 const CROSSINGS_PER_LOGIN: u32 = 4;
+/// Bots visit the gardens of only this many, so that they compete for plots.
+const SHARED_GARDENS: u32 = 2;
 const GREETINGS: &[&str] = &["Hello!", "Lovely day.", "Any berries left?", "", "", ""];
 
 pub struct Wanderer;
@@ -27,7 +30,7 @@ impl Scenario for Wanderer {
         let mut berries = None;
 
         for _ in 0..CROSSINGS_PER_LOGIN {
-            if !visit.zone().starts_with("house:") && bot.random.below(5) == 0 {
+            if !visit.zone().contains(':') && bot.random.below(2) == 0 {
                 visit_neighbour(bot).await?;
             } else {
                 wander(bot, &visit, &mut berries).await?;
@@ -42,13 +45,15 @@ impl Scenario for Wanderer {
 }
 
 async fn visit_neighbour(bot: &mut Bot) -> Result<(), Failure> {
-    let index = bot.random.below(bot.bots().into()) as u32;
+    let to_garden = bot.random.below(3) > 0;
+    let owners = if to_garden { bot.bots().min(SHARED_GARDENS) } else { bot.bots() };
+    let index = bot.random.below(owners.into()) as u32;
     let owner = PlayerId::default().with_account(bot.account_of(index));
     let name = bot.request(ProfileRequests::GET, owner).await?.name;
-    bot.request(World::VISIT, VisitHouse { name }).await
+    bot.request(World::VISIT, VisitHouse { name, to_garden }).await
 }
 
-/// Walks to two of the nearer bushes, if the zone has any, and then through a door.
+/// Walks to two of the nearer bushes or plots, if the zone has any, and then through a door.
 async fn wander(bot: &mut Bot, visit: &Visit, berries: &mut Option<u32>) -> Result<(), Failure> {
     let map = Map::of(visit.zone());
     let greeting = bot.random.pick(GREETINGS).copied().unwrap_or_default();
@@ -56,7 +61,7 @@ async fn wander(bot: &mut Bot, visit: &Visit, berries: &mut Option<u32>) -> Resu
         return Ok(());
     };
 
-    for symbols in ["*", "*", DOORS] {
+    for symbols in ["*p", "*p", DOORS] {
         let mut goals: Vec<u32> = map.find(symbols).collect();
         goals.sort_by_key(|goal| distance_squared(tile, *goal));
         goals.truncate(5);
@@ -71,8 +76,24 @@ async fn wander(bot: &mut Bot, visit: &Visit, berries: &mut Option<u32>) -> Resu
             bot.check(reached == step, format!("a step to tile {step} ended on {reached}"))?;
             tile = reached;
         }
+        if tile == goal && map.at(goal) == 'p' {
+            sow(bot, visit, goal).await?;
+        }
     }
     Ok(())
+}
+
+/// The invariant checks the payments.
+async fn sow(bot: &mut Bot, visit: &Visit, tile: u32) -> Result<(), Failure> {
+    let input = Input { action: Some(Action::Sow(tile)) };
+    let code = match bot.timed("sow", visit.input::<Reply>(&input)).await {
+        Ok(reply) => reply.outcome.err().unwrap_or(0),
+        Err(MatchError::Ended { .. }) => 0,
+        Err(error) => return Err(failed(error)),
+    };
+
+    let expected = [0, Foul::PlotTaken as i32, Foul::NoSeed as i32, Refusal::Recovering as i32];
+    bot.check(expected.contains(&code), format!("sowing on tile {tile} was rejected with {code}"))
 }
 
 /// Returns the bot's tile after an input, or `None` if the visit has ended.

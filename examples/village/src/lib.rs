@@ -1,6 +1,7 @@
-//! An example of a persistent world: a square, a field with berries, and a house for each player.
+//! An example of a persistent world: a square, a field with berries, and a house and a garden for each player.
 
-mod bots;
+pub mod bots;
+pub mod gardens;
 pub mod map;
 pub mod rules;
 mod web;
@@ -14,6 +15,6 @@ pub mod messages {
 }
 
 /// Change it with the rules or the maps.
-const BUILD: &str = "2";
+const BUILD: &str = "3";
 /// All earlier builds, because a house may sleep through any number of releases.
-const CONTINUES: &[&str] = &["1"];
+const CONTINUES: &[&str] = &["1", "2"];

@@ -1,14 +1,14 @@
 //! The maps. Clients receive them as text, so the page has no copy.
 //!
-//! Players walk on grass `.`, flowers `,`, paths `:`, floors `_` and bushes `*`. The doors `S`, `F` and `H` lead to
-//! the square, the field and the own house. Everything else is in the way.
+//! Players walk on grass `.`, flowers `,`, paths `:`, floors `_`, bushes `*` and plots `p`. The doors `S`, `F`, `H` and `G`
+//! lead to the square, the field, the own house and the own garden. Everything else is in the way.
 
 use std::collections::BTreeSet;
 
 /// A tile's number is `STRIDE * row + column`.
 const STRIDE: u32 = 64;
-pub const DOORS: &str = "SFH";
-pub const GROUND: &str = ".,:_*";
+pub const DOORS: &str = "SFHG";
+pub const GROUND: &str = ".,:_*p";
 
 const SQUARE: &str = "\
 ttttttttttttttttttttt
@@ -18,7 +18,7 @@ t..xcx.,.xHx.,.xcx..t
 t,..:.....:.....:..,t
 t...:::::::::::::...t
 t.t...l:::::::l...,.t
-t..,...:::w:::::::::F
+G:::::::::w:::::::::F
 t......:::::::......t
 t.~~~.l:::::::l..t..t
 t.~~~~...,.....,....t
@@ -50,6 +50,15 @@ const HOUSE: &str = "\
 #_______#
 ####S####";
 
+const GARDEN: &str = "\
+ttttttttttt
+t,.......,t
+t..p.p.p..t
+t.::::::::S
+t..p.p.p..t
+t,.......,t
+ttttttttttt";
+
 #[derive(Clone, Copy)]
 pub struct Map {
     pub rows: &'static str,
@@ -63,6 +72,7 @@ impl Map {
         match zone.split([':', '#']).next() {
             Some("field") => Self { rows: FIELD, door: "F" },
             Some("house") => Self { rows: HOUSE, door: "H" },
+            Some("garden") => Self { rows: GARDEN, door: "G" },
             _ => Self { rows: SQUARE, door: "S" },
         }
     }

@@ -11,7 +11,7 @@ use linkstead::requests::GameCode;
 
 use crate::map::{GROUND, Map, distance_squared, position};
 use crate::messages::input::Action;
-use crate::messages::{Area, Furniture, Input, Reply, Sprite, Traveller, Villager};
+use crate::messages::{Area, Furniture, Garden, Harvest, Input, Reply, Sprite, Traveller, Villager};
 
 const FURNITURE: &[&str] = &["bed", "table", "chair", "plant", "lamp"];
 /// A player or a hen appears within the first number of tiles, and disappears beyond the second.
@@ -21,6 +21,7 @@ const BURST_STEPS_MAX: u32 = 10;
 const LINE_CHARS_MAX: usize = 80;
 const LINE_TICKS: u64 = 80;
 const REGROW_TICKS: u64 = 200;
+pub const RIPENING: Duration = Duration::from_secs(10);
 
 // The entity ids above the seats.
 const MAP_ID: u32 = 100;
@@ -37,10 +38,18 @@ pub enum Foul {
     NotAtHome = 3,
     /// The action or the furniture is unknown, or the line is too long.
     BadInput = 4,
+    /// Something grows there already.
+    PlotTaken = 5,
+    /// The player has no seed.
+    NoSeed = 6,
 }
 
 pub fn house_of(account: &str) -> String {
     format!("house:{account}")
+}
+
+pub fn garden_of(account: &str) -> String {
+    format!("garden:{account}")
 }
 
 impl Zone for Area {
@@ -52,10 +61,10 @@ impl Zone for Area {
         let layout = match name {
             "square" => Layout::new(40).copies(50).entrance(),
             "field" => Layout::new(20).copies(100),
-            _ if name.starts_with("house:") => Layout::new(8),
+            _ if name.starts_with("house:") || name.starts_with("garden:") => Layout::new(8),
             _ => return None,
         };
-        // Only steps, lines and furniture wait for this. A berry or a crossing commits at once.
+        // Only steps, lines and furniture wait for this. A harvest, a seed or a crossing commits at once.
         Some(layout.commit_every(3))
     }
 
@@ -100,8 +109,7 @@ impl Match for Area {
     type Input = Input;
     type Reply = Reply;
     type Entity = Sprite;
-    /// The account that has gathered a berry.
-    type Event = String;
+    type Event = Harvest;
 
     fn init(_: &mut Context<Self>, name: String, _: &[Seat]) -> Result<Self, String> {
         let hens = Map::of(&name).find(",").step_by(4).collect();
@@ -125,14 +133,26 @@ impl Match for Area {
                     'S' => cx.send_player(seat, "square"),
                     'F' => cx.send_player(seat, "field"),
                     'H' => cx.send_player(seat, &house_of(&villager.account)),
+                    'G' => cx.send_player(seat, &garden_of(&villager.account)),
+                    'p' if self.crops.get(&tile) == Some(&true) => {
+                        self.crops.remove(&tile);
+                        cx.emit(Harvest { account: villager.account.clone(), is_pumpkin: true });
+                    }
                     '*' if !self.ripe_at.contains_key(&tile) => {
                         self.ripe_at.insert(tile, cx.tick() + REGROW_TICKS);
                         traveller.berries += 1;
                         has_gathered = true;
-                        cx.emit(villager.account.clone());
+                        cx.emit(Harvest { account: villager.account.clone(), is_pumpkin: false });
                     }
                     _ => {}
                 }
+            }
+            // The seed is paid by now. A rejection refunds it.
+            Action::Sow(tile) => {
+                require(map.at(tile) == 'p' && distance_squared(tile, villager.tile) <= 2, Foul::BadTile)?;
+                require(!self.crops.contains_key(&tile), Foul::PlotTaken)?;
+                self.crops.insert(tile, false);
+                cx.set_deadline_at(tile, cx.now() + RIPENING);
             }
             Action::Chat(line) => {
                 require(line.chars().count() <= LINE_CHARS_MAX, Foul::BadInput)?;
@@ -150,7 +170,16 @@ impl Match for Area {
         Ok(Reply { tile: villager.tile, berries: traveller.berries, has_gathered })
     }
 
+    /// A sleeping garden wakes for this, so its summary stays current.
+    fn deadline_passed(&mut self, _: &mut Context<Self>, tile: u32) {
+        self.crops.insert(tile, true);
+    }
+
     fn tick(&mut self, cx: &mut Context<Self>) {
+        if self.name.starts_with("garden:") {
+            let ripe = self.crops.values().filter(|is_ripe| **is_ripe).count() as u32;
+            cx.set_summary(&Garden { growing: self.crops.len() as u32 - ripe, ripe });
+        }
         self.ripe_at.retain(|_, tick| *tick > cx.tick());
 
         for villager in self.villagers.values_mut() {
@@ -189,6 +218,9 @@ impl Match for Area {
         }
         for tile in map.find("*").filter(|tile| !self.ripe_at.contains_key(tile)) {
             view.add(FIRST_TILE_ID + tile, &sprite("berries", tile));
+        }
+        for (&tile, &is_ripe) in &self.crops {
+            view.add(FIRST_TILE_ID + tile, &sprite(if is_ripe { "pumpkin" } else { "sprout" }, tile));
         }
         for (&tile, kind) in &self.furniture {
             view.add(FIRST_TILE_ID + tile, &sprite(kind, tile));

@@ -9,15 +9,17 @@ use linkstead_kit::messages::Goods;
 use linkstead_kit::profiles::Profiles;
 use linkstead_kit::{Kit, KitError};
 
-use crate::messages::{Area, VisitHouse};
-use crate::rules::house_of;
+use crate::gardens::{FIRST_SEEDS, Gardens, PUMPKINS, SEEDS};
+use crate::messages::{Area, Garden, Harvest, VisitHouse};
+use crate::rules::{garden_of, house_of};
 use crate::{bots, web};
 
-const BERRIES: &str = "berries";
+pub const BERRIES: &str = "berries";
 
 /// Builds a provider. Several providers need a shared database and a global cache.
 pub fn provider() -> Builder {
-    let kit = Kit::new().accounts().economy(|_| Ok(FixedCatalog::default().countable(BERRIES)));
+    let catalog = || FixedCatalog::default().countable(BERRIES).countable(SEEDS).countable(PUMPKINS);
+    let kit = Kit::new().accounts().economy(move |_| Ok(catalog()));
     linkstead::provider("village")
         .defaults(linkstead::Defaults::V2027_01)
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/village.bin")))
@@ -25,21 +27,28 @@ pub fn provider() -> Builder {
         .with(kit.without_trades().hooks(World::open))
         .zones::<Area>(hooks)
         .module(World::open)
+        .module(Gardens::open)
         .bots(|| bots::Wanderer)
         .http(web::routes)
 }
 
 fn hooks(setup: &Setup) -> Result<Hooks<Area>> {
+    let gardens = Gardens::open(setup)?;
+    let hooks = gardens.add_to(Hooks::new());
+    setup.invariant("each seed is held, growing or harvested", async move |records| {
+        gardens.audit(records).await
+    });
+
     let world = World::open(setup)?;
     let [entry, exit, harvest] = std::array::from_fn(|_| world.clone());
     setup.invariant("payloads are intact and berries are paid once", async move |records| {
         world.audit(records).await
     });
 
-    Ok(Hooks::new()
+    Ok(hooks
         .on_enter(move |tx, player: &mut Crossing<Area>| entry.admit(tx, player))
         .on_leave(move |tx, player: &mut Crossing<Area>| exit.count_visit(tx, player))
-        .on_event(move |tx, berry: Delivery<Area>| harvest.pay(tx, &Account::new(&berry.event)?)))
+        .on_event(move |tx, it: Delivery<Area>| harvest.pay(tx, &it.event)))
 }
 
 /// A player's finished visits. The rules count them in the payload too, so a lost or stale payload shows.
@@ -48,6 +57,8 @@ fn hooks(setup: &Setup) -> Result<Hooks<Area>> {
 pub struct Travels {
     #[prost(uint32, tag = "1")]
     pub visits: u32,
+    #[prost(bool, tag = "2")]
+    pub has_first_seeds: bool,
 }
 
 #[derive(Clone, Open)]
@@ -56,29 +67,36 @@ pub struct World {
     ledger: Ledger,
     profiles: Profiles,
     travels: Table<Account, Travels>,
+    gardens: Gardens,
 }
 
 #[module(id = 1, choice = "hash_account", movable, errors(Refusal))]
 impl World {
-    /// Sends the caller to a player's house. All houses are open, also while their owners are away.
+    /// Sends the caller to a player's house or garden. All are open, also while their owners are away.
     #[handler]
     async fn visit(&self, tx: &mut Tx, request: VisitHouse) -> Result<()> {
         let guest = tx.account().clone();
         let owner = self.profiles.find(tx, &request.name)?.ok_or(KitError::NoSuchPlayer)?;
-        self.zones.send(tx, &[guest.as_str()], &house_of(&owner.account))?;
+        let zone = if request.to_garden { garden_of(&owner.account) } else { house_of(&owner.account) };
+        self.zones.send(tx, &[guest.as_str()], &zone)?;
         Ok(())
     }
 }
 
 impl World {
-    /// Refuses the house of an erased player, and passes the display name to the rules.
+    /// Refuses the house and the garden of an erased player, passes the display name to the rules, and gives the first seeds.
     fn admit(&self, tx: &mut DbTx, player: &mut Crossing<Area>) -> Result<()> {
-        if let Some(owner) = player.to.strip_prefix("house:") {
+        if let Some((_, owner)) = player.to.split_once(':') {
             self.profiles.get(tx, &Account::new(owner)?)?.ok_or(KitError::NoSuchPlayer)?;
         }
 
         let account = player.account()?;
         player.payload.name = self.profiles.get(tx, &account)?.ok_or(KitError::NoSuchPlayer)?.name;
+
+        if !self.travels.get(tx, &account)?.unwrap_or_default().has_first_seeds {
+            self.travels.get_or_default(tx, &account)?.has_first_seeds = true;
+            self.ledger.grant(tx, "welcome", &account, Goods::new(SEEDS, FIRST_SEEDS))?;
+        }
         Ok(())
     }
 
@@ -90,10 +108,16 @@ impl World {
         Ok(())
     }
 
-    fn pay(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
-        // A failed hook is retried, which cannot help an erased player.
-        if self.profiles.get(tx, account)?.is_some() {
-            self.ledger.grant(tx, "field", account, Goods::new(BERRIES, 1))?;
+    fn pay(&self, tx: &mut DbTx, harvest: &Harvest) -> Result<()> {
+        // An error would leave the event to an operator, who cannot help an erased player.
+        let account = Account::new(&harvest.account)?;
+        if self.profiles.get(tx, &account)?.is_none() {
+            return Ok(());
+        }
+
+        let assets: &[&str] = if harvest.is_pumpkin { &[PUMPKINS] } else { &[BERRIES, SEEDS] };
+        for asset in assets {
+            self.ledger.grant(tx, "field", &account, Goods::new(asset, 1))?;
         }
         Ok(())
     }
@@ -117,12 +141,15 @@ impl World {
 
 impl linkstead_kit::Hooks for World {
     fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
-        Ok(json!({ "visits": self.travels.get(tx, account)?.unwrap_or_default().visits }))
+        let visits = self.travels.get(tx, account)?.unwrap_or_default().visits;
+        let Garden { growing, ripe } = self.gardens.summary(tx, account)?;
+        Ok(json!({ "visits": visits, "garden": { "growing": growing, "ripe": ripe } }))
     }
 
-    /// The framework removes the payload, but cannot know which zone belongs to the player.
+    /// The framework removes the payload, but cannot know which zones belong to the player.
     fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
         self.zones.reset(tx, &house_of(account.as_str()))?;
+        self.zones.reset(tx, &garden_of(account.as_str()))?;
         self.travels.remove(tx, account)?;
         Ok(true)
     }

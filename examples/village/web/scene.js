@@ -7,11 +7,11 @@ export const STRIDE = 64;
 const LINES_MAX = 4;
 /** The pictures of the map's symbols: those below all sprites, and those among them. @type {Record<string, string>[]} */
 const [FLAT, UPRIGHT] = [
-  { ",": "flowers", ":": "path", w: "path", "~": "water", _: "floor", "#": "beam", "=": "wall", o: "window", S: "gate", F: "gate" },
+  { ",": "flowers", ":": "path", w: "path", "~": "water", _: "floor", "#": "beam", "=": "wall", o: "window", p: "plot", S: "gate", F: "gate", G: "gate" },
   { t: "tree", "*": "bush", w: "well", l: "lamp", c: "cottage", H: "cottage" },
 ];
 /** @type {Record<string, string>} */
-export const DOORS = { S: "Square", F: "Field", H: "Home" };
+export const DOORS = { S: "Square", F: "Field", H: "Home", G: "Garden" };
 
 /** @param {string} selector @param {ParentNode} [parent] */
 export const find = (selector, parent = document) => /** @type {HTMLElement} */ (parent.querySelector(selector));

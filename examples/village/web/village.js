@@ -209,10 +209,18 @@
  */
 
 /**
+ * The summary of a garden. Its record has the zone's name as its key.
+ * @typedef {object} Garden
+ * @property {number} growing
+ * @property {number} ripe
+ */
+
+/**
  * @typedef {object} Input
- * @property {number} [step] Steps onto a neighbouring tile. That gathers a ripe bush, and passes through a door.
+ * @property {number} [step] Steps onto a neighbouring tile. That gathers a ripe bush or pumpkin, and passes through a door.
  * @property {string} [chat] Shows a line to the players nearby.
  * @property {Furniture} [place] Puts furniture on a tile of the own house. An empty kind clears the tile.
+ * @property {number} [sow] Pays a seed, and sows it on this plot if that is free and within reach.
  */
 
 /**
@@ -224,9 +232,20 @@
  */
 
 /**
+ * @typedef {object} RipeGarden
+ * @property {string} name The owner's display name.
+ * @property {number} ripe
+ */
+
+/**
+ * @typedef {object} RipeGardens
+ * @property {RipeGarden[]} gardens The fullest first.
+ */
+
+/**
  * An entity. A player's id is its seat.
  * @typedef {object} Sprite
- * @property {string} kind "map", "villager", "hen", "berries" or a kind of furniture.
+ * @property {string} kind "map", "villager", "hen", "berries", "sprout", "pumpkin" or a kind of furniture.
  * @property {number} tile
  * @property {string} name
  * @property {string} text A villager's chat line, or the rows of the map.
@@ -235,6 +254,7 @@
 /**
  * @typedef {object} VisitHouse
  * @property {string} name The owner's display name.
+ * @property {boolean} toGarden Leads to the owner's garden instead.
  */
 
 /**
@@ -267,8 +287,11 @@
  *   KitProfile: MessageType<KitProfile>,
  *   KitProfilePage: MessageType<KitProfilePage>,
  *   Furniture: MessageType<Furniture>,
+ *   Garden: MessageType<Garden>,
  *   Input: MessageType<Input>,
  *   Reply: MessageType<Reply>,
+ *   RipeGarden: MessageType<RipeGarden>,
+ *   RipeGardens: MessageType<RipeGardens>,
  *   Sprite: MessageType<Sprite>,
  *   VisitHouse: MessageType<VisitHouse>,
  * }>}
@@ -407,15 +430,27 @@ export const messages = Object.freeze({
     { tag: 1, name: "tile", kind: "uint32" },
     { tag: 2, name: "kind", kind: "string" },
   ] },
+  Garden: { name: "village.Garden", fields: [
+    { tag: 1, name: "growing", kind: "uint32" },
+    { tag: 2, name: "ripe", kind: "uint32" },
+  ] },
   Input: { name: "village.Input", fields: [
     { tag: 1, name: "step", kind: "uint32", optional: true, oneof: "action" },
     { tag: 2, name: "chat", kind: "string", optional: true, oneof: "action" },
     { tag: 3, name: "place", kind: "message", type: () => messages.Furniture, optional: true, oneof: "action" },
+    { tag: 4, name: "sow", kind: "uint32", optional: true, oneof: "action" },
   ] },
   Reply: { name: "village.Reply", fields: [
     { tag: 1, name: "tile", kind: "uint32" },
     { tag: 2, name: "berries", kind: "uint32" },
     { tag: 3, name: "hasGathered", kind: "bool" },
+  ] },
+  RipeGarden: { name: "village.RipeGarden", fields: [
+    { tag: 1, name: "name", kind: "string" },
+    { tag: 2, name: "ripe", kind: "uint32" },
+  ] },
+  RipeGardens: { name: "village.RipeGardens", fields: [
+    { tag: 1, name: "gardens", kind: "message", type: () => messages.RipeGarden, repeated: true },
   ] },
   Sprite: { name: "village.Sprite", fields: [
     { tag: 1, name: "kind", kind: "string" },
@@ -425,6 +460,7 @@ export const messages = Object.freeze({
   ] },
   VisitHouse: { name: "village.VisitHouse", fields: [
     { tag: 1, name: "name", kind: "string" },
+    { tag: 2, name: "toGarden", kind: "bool" },
   ] },
 });
 
@@ -437,6 +473,7 @@ export const modules = Object.freeze([
   { id: 11261, name: "Shop", choice: "hash_account", dynamic: false },
   { id: 2, name: "Village", choice: "request", dynamic: true },
   { id: 1, name: "World", choice: "hash_account", dynamic: false },
+  { id: 3, name: "Gardens", choice: "hash_account", dynamic: false },
 ]);
 
 /** The protocols of module `Profiles`. */
@@ -507,6 +544,14 @@ export const World = Object.freeze({
   visit: { name: "World.visit", module: 1, protocol: 933069503, request: messages.VisitHouse, reply: null },
 });
 
+/** The protocols of module `Gardens`. */
+export const Gardens = Object.freeze({
+  /** @type {import("./view.js").View<object, Garden>} */
+  own: { name: "Gardens.own", module: 3, protocol: -1952599496, request: { name: "()", fields: [] }, reply: messages.Garden, view: true },
+  /** @type {import("./view.js").View<object, RipeGardens>} */
+  ripe: { name: "Gardens.ripe", module: 3, protocol: -2116779674, request: { name: "()", fields: [] }, reply: messages.RipeGardens, view: true },
+});
+
 /** The match types, for `joinMatch` of match.js. */
 export const matches = Object.freeze({
   /** @type {import("./match.js").MatchType<Input, Reply, Sprite, object>} */
@@ -527,6 +572,8 @@ export const rejections = Object.freeze({
     "TOO_FAST": 2,
     "NOT_AT_HOME": 3,
     "BAD_INPUT": 4,
+    "PLOT_TAKEN": 5,
+    "NO_SEED": 6,
   }),
 });
 

@@ -9,7 +9,7 @@ import { DOORS, STRIDE, Scene } from "./scene.js";
 
 /** @type {Record<string, number>} */
 export const DIRECTIONS = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -STRIDE, ArrowDown: STRIDE };
-const GROUND = ".,:_*";
+const GROUND = ".,:_*p";
 const MAP_ID = 100;
 /** In an outage the player stops after this many steps, so that their resend stays within the rules' burst. */
 const UNCONFIRMED_MAX = 6;
@@ -19,6 +19,10 @@ export class Walker {
   scene = null;
   /** The tile to walk to. @type {number | null} */
   goal = null;
+  /** Receives the code of a seed that was not sown. @type {(code: number) => void} */
+  onUnsown = () => {};
+  /** The plot to sow on arrival. @type {number | null} */
+  #plot = null;
   #visit;
   /** The own tile. @type {Predictor<number, Input>} */
   #own = new Predictor(0, (tile, { step }) => (step && neighbours(tile).includes(step) ? step : tile));
@@ -36,11 +40,21 @@ export class Walker {
     this.#own.predict(this.#visit.sequence, input);
     this.#draw();
     try {
-      return (await reply).code === 0;
+      const { code } = await reply;
+      if (input.sow && code !== 0) this.onUnsown(code);
+      return code === 0;
     } catch (error) {
       if (error instanceof MatchError) return error.applied === true;
       throw error;
     }
+  }
+
+  /** Walks to a tile, and sows there if it is a plot without a pumpkin to gather. @param {number} tile */
+  visit(tile) {
+    const sprites = [...(this.#visit.state?.entities.values() ?? [])];
+    const isRipe = sprites.some((it) => it.tile === tile && it.kind === "pumpkin");
+    this.goal = tile;
+    this.#plot = this.scene?.at(tile) === "p" && !isRipe ? tile : null;
   }
 
   /** Makes a neighbouring tile the goal. @param {number} direction */
@@ -54,8 +68,11 @@ export class Walker {
     if (!state || !this.scene || this.goal === null || sequence - state.processed >= UNCONFIRMED_MAX) return;
 
     const step = firstStep(this.scene, this.#own.state, this.goal);
-    if (step) void this.send({ step });
-    else this.goal = null;
+    if (step) return void this.send({ step });
+
+    if (this.#plot === this.#own.state) void this.send({ sow: this.#plot });
+    this.goal = null;
+    this.#plot = null;
   }
 
   #draw() {

@@ -9,10 +9,11 @@ use linkstead::testing::{Cluster, Failure, Player, Result, Simulation, StorageFa
 use linkstead_kit::messages::DisplayName;
 use linkstead_kit::profiles::ProfileRequests;
 use tokio::time::{Instant, sleep_until, timeout_at};
+use village::gardens::Gardens;
 use village::map::Map;
 use village::messages::input::Action;
-use village::messages::{Area, Furniture, Input, Reply, Sprite, Traveller, VisitHouse};
-use village::rules::Foul;
+use village::messages::{Area, Furniture, Garden, Input, Reply, Sprite, Traveller, VisitHouse};
+use village::rules::{Foul, RIPENING};
 use village::world::World;
 
 fn tile(column: u32, row: u32) -> u32 {
@@ -46,6 +47,8 @@ fn invalid_inputs_are_rejected() -> Result {
         ("field", Action::Step(tile(3, 6)), Foul::BadTile),
         ("field", Action::Step(u32::MAX), Foul::BadTile),
         ("field", Action::Chat("a".repeat(81)), Foul::BadInput),
+        ("garden:bob", Action::Sow(tile(3, 2)), Foul::BadTile),
+        ("garden:bob", Action::Sow(u32::MAX), Foul::BadTile),
         ("house:bob", place("bed", tile(1, 1)), Foul::NotAtHome),
         ("house:ann", place("bed", u32::MAX), Foul::BadTile),
         ("house:ann", place("villager", tile(1, 1)), Foul::BadInput),
@@ -57,7 +60,7 @@ fn invalid_inputs_are_rejected() -> Result {
 
 #[test]
 fn every_arrival_can_walk_to_a_door() -> Result {
-    for from in ["", "field", "house:ann"] {
+    for from in ["", "field", "house:ann", "garden:ann"] {
         let mut square = MatchTester::<Area>::zone("square")?;
         (0..40).for_each(|seat| square.enter_from(from, seat, &format!("p{seat}"), &Traveller::default()));
         square.tick()?;
@@ -87,12 +90,12 @@ fn bush_regrows_while_the_field_sleeps() -> Result {
     act(&mut field, [Action::Step(tile(2, 6))])?;
     act(&mut field, gather())?;
     act(&mut field, gather())?;
-    assert_eq!(field.events(), ["ann"]);
+    assert_eq!(field.events().len(), 1);
 
     field.wake(Duration::from_secs(20));
     field.tick()?;
     act(&mut field, gather())?;
-    assert_eq!(field.events(), ["ann", "ann"]);
+    assert_eq!(field.events().len(), 2);
     Ok(())
 }
 
@@ -111,7 +114,7 @@ fn chat_reaches_only_nearby_players() -> Result {
 
 async fn visit_ann(player: &Player) -> Result<(ZoneClient, Visit)> {
     let world = ZoneClient::enter(player, Area::MODULE, "square").await?;
-    player.request(World::VISIT, VisitHouse { name: "Annabel".into() }).await?;
+    player.request(World::VISIT, VisitHouse { name: "Annabel".into(), to_garden: false }).await?;
     let house = world.next_visit().await?;
     assert_eq!(house.zone(), "house:ann");
     Ok((world, house))
@@ -144,6 +147,35 @@ async fn erasure_resets_the_house() -> Result {
     let (_owner, house) = visit_ann(&ann).await?;
     assert!(!has_bed(&house).await?);
     Ok(())
+}
+
+/// The garden sleeps before its crop is ripe, and no player wakes it.
+#[simulated]
+async fn sown_seed_ripens_in_a_sleeping_garden() -> Result {
+    let cluster = Cluster::start(village::provider).await?;
+    let ann = cluster.player("ann").await?;
+    ann.request(ProfileRequests::RENAME, DisplayName::default().with_name("Annabel")).await?;
+    let world = ZoneClient::enter(&ann, Area::MODULE, "square").await?;
+    ann.request(World::VISIT, VisitHouse { name: "Annabel".into(), to_garden: true }).await?;
+    let garden = world.next_visit().await?;
+
+    let mut codes = Vec::new();
+    let plots = [(7, 2), (7, 2), (7, 4), (5, 2), (5, 4)].map(|(column, row)| Action::Sow(tile(column, row)));
+    for action in [8, 7, 6].map(|column| Action::Step(tile(column, 3))).into_iter().chain(plots) {
+        codes.extend(garden.input::<Reply>(&Input { action: Some(action) }).await?.outcome.err());
+    }
+    assert_eq!(codes, [Foul::PlotTaken as i32, Foul::NoSeed as i32]);
+    world.leave().await?;
+    assert_eq!(ann.request(Gardens::OWN, ()).await?, Garden { growing: 3, ripe: 0 });
+
+    let zones = cluster.zones::<Area>()?;
+    eventually("it sleeps", async || Ok(zones.describe("garden:ann").await?["state"] == "sleeping")).await?;
+    cluster.advance(RIPENING).await?;
+    let is_listed = async || {
+        let listed = ann.request(Gardens::RIPE, ()).await?.gardens;
+        Ok(listed.first().is_some_and(|it| it.name == "Annabel" && it.ripe == 3))
+    };
+    eventually("it is listed as ripe", is_listed).await
 }
 
 /// The seeds lane runs many more seeds.

@@ -2,6 +2,8 @@
 
 #[path = "../../src/bots.rs"]
 mod bots;
+#[path = "../../src/gardens.rs"]
+pub mod gardens;
 #[path = "../../src/map.rs"]
 pub mod map;
 #[path = "../../src/rules.rs"]

@@ -4,6 +4,7 @@
 mod checker;
 mod commands;
 mod crashes;
+mod gardens;
 mod handovers;
 mod launcher;
 mod players;
