@@ -52,7 +52,8 @@ impl Host {
         let mut row = self.0.row(&name, &record, stored.as_ref());
         row["accounts"] = record.visits.values().cloned().collect();
         row["set_aside"] = record.set_aside.iter().map(|message| hex(message)).collect();
-        row["refused_events"] = record.refused_events.into();
+        // The record counts only those since the last reset.
+        row["refused_events"] = self.find_refused_events(&name, "all").await?.len().into();
         row["open_payments"] = record.payments.len().into();
         let head = stored.map(|stored| stored.head).unwrap_or_default();
         let zone = head.zone.unwrap_or_default();

@@ -22,6 +22,9 @@ impl Host {
         let found =
             self.0.zones()?.tables.refused_events((module, name.clone(), 0, 0), LISTED_MAX + 1, is_wanted);
         let found = found.await?;
+        if found.is_empty() && !zone.is_empty() {
+            self.0.zones()?.address(zone)?;
+        }
 
         let rows = found.iter().take(LISTED_MAX).map(|((_, zone, match_id, number), event)| {
             json!({
@@ -57,8 +60,8 @@ impl Host {
                 None => Ok(0),
             };
             count += self.0.db().run(take).await.map_err(|error| match error {
-                Error::Unavailable(why) => Error::invalid(format!(
-                    "{count} events are applied, but the game refuses event {}-{}, which stays: {why}",
+                Error::Unavailable(why) => Error::Unavailable(format!(
+                    "`on_event` has failed on event {}-{}, which stays: {why}; applied before it: {count}",
                     key.2, key.3
                 )),
                 other => other,
@@ -73,7 +76,11 @@ impl Host {
         Ok(json!({ "zone": zone, "events": count }))
     }
 
-    async fn find_refused_events(&self, zone: &str, event: &str) -> Result<Vec<RefusedKey>, Error> {
+    pub(super) async fn find_refused_events(
+        &self,
+        zone: &str,
+        event: &str,
+    ) -> Result<Vec<RefusedKey>, Error> {
         let module = self.0.game.module;
         let name = self.event_zone(zone);
         if !event.eq_ignore_ascii_case("all") {

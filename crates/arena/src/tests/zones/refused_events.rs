@@ -77,6 +77,8 @@ fn refused_events_outlast_a_reset_but_not_their_player() {
             land.enter(account, "hall").await.send("emit weed").await;
         }
         land.router.reset_zone("hall").await.unwrap();
+        assert_eq!(land.router.zone("hall").await.unwrap()["refused_events"], 2);
+        assert!(land.router.refused_events("void").await.is_err());
 
         let tables = land.router.0.zones().unwrap().tables;
         tables.erase_events(&land.world.db, &|account| account == "ann").await.unwrap();
