@@ -393,16 +393,3 @@ fn location_that_its_zone_does_not_list_is_found() {
         assert!(land.router.check_locations().await.unwrap().unwrap().contains("does not list it"));
     });
 }
-
-#[test]
-fn location_that_its_zone_does_not_list_is_found() {
-    paused(async {
-        let land = Land::new();
-        let _ann = land.enter("ann", "hall").await;
-        assert_eq!(land.router.check_locations().await.unwrap(), None);
-
-        let zones = land.router.0.zones().unwrap();
-        land.world.db.run(|tx| zones.update(tx, "hall", |zone| zone.visits.clear())).await.unwrap();
-        assert!(land.router.check_locations().await.unwrap().unwrap().contains("\"ann\""));
-    });
-}
