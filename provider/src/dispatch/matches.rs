@@ -173,9 +173,10 @@ impl From<arena::Error> for Error {
 /// For the payment of a zone's input. A game error keeps its code, and a temporary one becomes `RECOVERING`.
 impl From<Error> for Rejection {
     fn from(error: Error) -> Self {
+        let is_bug = matches!(&error, Error::Framework { code, .. } if code.name == code::EXCEPTION.name);
         match error {
             Error::Game { code, .. } => Self::new(code),
-            _ if error.retry() != Retry::Never => Refusal::Recovering.into(),
+            _ if error.retry() != Retry::Never && !is_bug => Refusal::Recovering.into(),
             _ => {
                 tracing::warn!(%error, "failed to pay for an input; rejecting it with INPUT_INVALID");
                 Refusal::InputInvalid.into()

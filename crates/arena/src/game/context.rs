@@ -45,7 +45,7 @@ pub(crate) struct Timeline {
     /// The date of each key.
     #[prost(btree_map = "uint32, uint64", tag = "5")]
     pub dated_deadlines: BTreeMap<u32, u64>,
-    /// The hash of the last summary since the zone has woken.
+    /// The hash of the last summary since the zone has woken, and of its minute.
     #[prost(fixed64, tag = "6")]
     pub summary_hash: u64,
 }
@@ -63,6 +63,8 @@ pub struct Context<M: Match> {
     pub(crate) actor: Option<u32>,
     /// The actor of each event.
     pub(crate) event_actors: Vec<Option<u32>>,
+    /// The players that the rules have named, by the index of the event.
+    pub(crate) event_players: BTreeMap<u32, String>,
     pub(crate) zone_events: VecDeque<ZoneEvent>,
     pub(crate) zone_summary: Option<Summary>,
     /// The date of a zone's current tick. The log has it only if the tick uses it.
@@ -83,6 +85,7 @@ impl<M: Match> Context<M> {
             events: Vec::new(),
             actor: None,
             event_actors: Vec::new(),
+            event_players: BTreeMap::new(),
             zone_events: VecDeque::new(),
             zone_summary: None,
             date_ms: 0,

@@ -159,6 +159,13 @@ impl<Z: Zone> Context<Z> {
         self.zone_events.push_back(ZoneEvent { to: shorten(zone), body: message.encode_to_vec(), ..event });
     }
 
+    /// Like [`emit`](Self::emit), for an event of a player whose input, entry or exit has not caused it, such as at a
+    /// deadline. If it is set aside, the alert names that player, and the player's erasure drops it.
+    pub fn emit_for(&mut self, account: &str, event: Z::Event) {
+        self.event_players.insert(self.events.len() as u32, shorten(account));
+        self.emit(event);
+    }
+
     /// Returns the date of this tick by the game clock, in whole milliseconds. A replay gets the same. It decreases
     /// only after a clock that was more than a day ahead.
     pub fn now(&self) -> SystemTime {

@@ -125,6 +125,11 @@ impl<Z: Zone> Hooks<Z> {
     /// A reset removes it. Write to the table nowhere else.
     pub fn summaries<R: Record<Key = String>>(mut self, table: Table<String, R>) -> Self {
         let store: Store = Box::new(move |tx, zone, record| match record {
+            Some(record)
+                if table.get(tx, &zone.to_owned())?.is_some_and(|it| it.encode_to_vec() == record) =>
+            {
+                Ok(())
+            }
             Some(record) => Ok(table.put(tx, &zone.to_owned(), R::decode(record).map_err(failed)?)?),
             None => Ok(table.remove(tx, &zone.to_owned()).map(drop)?),
         });

@@ -270,10 +270,11 @@ impl Runner {
 
         let (is_logged, pending) = (self.is_logged(), &mut self.uncommitted);
         pending.bytes += output.events.iter().map(Vec::len).sum::<usize>();
-        let mut accounts = output.event_accounts.drain(..);
-        let stored = |body| StoredEvent { body, account: accounts.next().unwrap_or_default() };
-        pending.events.extend(output.events.drain(..).map(stored));
-        drop(accounts);
+        for (index, body) in (0..).zip(output.events.drain(..)) {
+            let named = output.event_players.get(&index);
+            let account = named.or(output.event_accounts.get(index as usize)).cloned().unwrap_or_default();
+            pending.events.push(StoredEvent { body, account, is_named: named.is_some() });
+        }
         if is_logged && !output.entries.is_empty() {
             let logged = LoggedTick { tick, entries: std::mem::take(&mut output.entries) };
             pending.bytes += logged.encoded_len();

@@ -15,8 +15,8 @@ use crate::game::{Context, Counters, Match, Rejection, SEATS_MAX, SeatChange, Ti
 use crate::storage::records::{Entry, EntryKind, SeatSpec, Spec};
 use crate::view::{Frame, View};
 
-const EVENTS_MAX: usize = 256;
-const EVENT_BYTES_MAX: usize = 256 * 1024;
+pub(super) const EVENTS_MAX: usize = 256;
+pub(super) const EVENT_BYTES_MAX: usize = 256 * 1024;
 const DEADLINES_MAX: usize = 1_024;
 /// A large match takes more inputs per tick, whose log segment must still fit in a record.
 const LARGE_MATCH_REPLY_BYTES_MAX: usize = 128;
@@ -228,6 +228,7 @@ pub(super) fn collect<M: Match>(cx: &mut Context<M>, output: &mut Output) -> Res
 
     output.events = cx.events.drain(..).map(|event| event.encode_to_vec()).collect();
     cx.event_actors.clear();
+    cx.event_players.clear();
     output.summary = cx.summary.take().map(|summary| summary.encode_to_vec());
     within("the number of events of a tick", output.events.len(), EVENTS_MAX)?;
     output

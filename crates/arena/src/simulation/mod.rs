@@ -211,6 +211,9 @@ pub(crate) struct Output {
     pub event_accounts: Vec<String>,
     #[prost(uint64, tag = "16")]
     pub tick: u64,
+    /// The players that the rules have named, by the index of the event.
+    #[prost(btree_map = "uint32, string", tag = "17")]
+    pub event_players: std::collections::BTreeMap<u32, String>,
 }
 
 /// A type-erased [`Engine`].

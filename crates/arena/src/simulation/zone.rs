@@ -7,7 +7,7 @@ use wire::arena::Refusal;
 use wire::arena::message::INPUT_BYTES_MAX;
 
 use super::Output;
-use super::engine::{apply_checked, collect, fire_deadlines, within};
+use super::engine::{EVENT_BYTES_MAX, EVENTS_MAX, apply_checked, collect, fire_deadlines, within};
 use crate::abort::Abort;
 use crate::game::Context;
 use crate::game::zone::{
@@ -70,6 +70,7 @@ pub(super) fn tick<Z: Zone>(
     let used_date = cx.record_date().map(|sequence| Entry { sequence, ..Entry::new(EntryKind::Date, 0) });
     output.entries.extend(used_date);
     output.event_seats = cx.event_actors.iter().map(|seat| seat.unwrap_or(u32::MAX)).collect();
+    output.event_players = std::mem::take(&mut cx.event_players);
     cx.summary = None;
     cx.turn = None;
     collect(cx, output)
@@ -89,6 +90,15 @@ fn fire_dated_deadlines<Z: Zone>(game: &mut Z, cx: &mut Context<Z>) {
         cx.use_date();
         cx.timeline.dated_deadlines.remove(&key);
         game.deadline_passed(cx, key);
+
+        // After a downtime all may be due, and their output together could exceed the limits of a tick.
+        let bytes: usize = cx.events.iter().map(Message::encoded_len).sum();
+        if cx.events.len() >= EVENTS_MAX / 4
+            || bytes >= EVENT_BYTES_MAX / 4
+            || cx.zone_events.len() >= MESSAGES_PER_TICK_MAX / 4
+        {
+            return;
+        }
     }
 }
 
@@ -96,7 +106,8 @@ fn changed_summary<Z: Zone>(cx: &mut Context<Z>) -> Result<Option<ZoneEvent>, Ab
     let Some(summary) = cx.zone_summary.take() else { return Ok(None) };
     within("the size of a zone's summary", summary.record.len(), SUMMARY_BYTES_MAX)?;
 
-    let hash = checksum(&summary.encode_to_vec());
+    // Each minute the same one is passed on again, which repairs one that could not be stored.
+    let hash = checksum(&summary.encode_to_vec()).wrapping_add(cx.elapsed().as_secs() / 60);
     let is_new = std::mem::replace(&mut cx.timeline.summary_hash, hash) != hash;
     Ok(is_new.then(|| ZoneEvent::of_summary(summary)))
 }
@@ -120,7 +131,7 @@ fn apply<Z: Zone>(game: &mut Z, cx: &mut Context<Z>, entry: &Entry) -> Option<Zo
         EntryKind::Evict => cx.zone_events.push_back(ZoneEvent { cause: entry.code, ..departure }),
         EntryKind::Refund => return Some(ZoneEvent::settlement(entry.seat, false)),
         EntryKind::Wake => {
-            // The next summary is written in any case, which repairs one that could not be stored.
+            // The time of a zone stands still in its sleep.
             cx.timeline.summary_hash = 0;
             game.woke(cx, Duration::from_millis(entry.sequence));
         }

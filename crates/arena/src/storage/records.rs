@@ -250,9 +250,12 @@ pub(crate) enum Price {
 pub(crate) struct StoredEvent {
     #[prost(bytes = "vec", tag = "1")]
     pub body: Vec<u8>,
-    /// The player whose input, entry or exit has emitted it in a zone; otherwise empty.
+    /// In a zone, the player whose input, entry or exit has emitted it, or that the rules have named; otherwise empty.
     #[prost(string, tag = "2")]
     pub account: String,
+    /// The rules have named the player, which may never have been in a zone.
+    #[prost(bool, tag = "3")]
+    pub is_named: bool,
 }
 
 /// Anything from outside that affects a tick.

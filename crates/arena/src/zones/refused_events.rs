@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base::Retry;
 use tables::Tx;
 use wire::arena::Refusal;
+use wire::code::EXCEPTION;
 
 use super::Directory;
 use crate::allocation::zone_records::{RefusedEvent, RefusedKey, ZoneTables};
@@ -22,13 +23,15 @@ const TEMPORARY_TEXTS: [&str; 2] = ["is not ready; `linkstead record jobs`", "st
 
 /// Returns whether a transaction with one event would fail in the same way again.
 ///
-/// A hook's error may have any type, so only its text shows an outage: it has a code that allows a retry.
+/// A hook's error may have any type, so only its text shows an outage: it has a code that allows a retry. EXCEPTION
+/// allows one too, but it means a bug.
 pub(crate) fn is_refusal(error: &Error) -> bool {
     use tables::Error::{Duplicate, IndexValue, TooLarge, TooMany};
 
     match error {
         Error::Unavailable(text) => {
-            let mut codes = wire::code::ALL.iter().filter(|code| code.retry != Retry::Never);
+            let mut codes =
+                wire::code::ALL.iter().filter(|it| it.retry != Retry::Never && it.name != EXCEPTION.name);
             let mut refusals = [Refusal::QueueFull, Refusal::Recovering, Refusal::NoCapacity].into_iter();
             !codes.any(|code| text.contains(code.name) && text.contains(code.remedy))
                 && !refusals.any(|refusal| text.contains(&refusal.to_string()))
@@ -52,7 +55,8 @@ impl Directory<'_> {
         reason: &str,
     ) -> Result<(), Error> {
         // No record may name an erased account again.
-        if !event.account.is_empty() && !self.tables.locations.contains(tx, &self.key(&event.account))? {
+        let has_visited = !event.account.is_empty() && !event.is_named;
+        if has_visited && !self.tables.locations.contains(tx, &self.key(&event.account))? {
             return Ok(());
         }
 
@@ -62,7 +66,7 @@ impl Directory<'_> {
             return Err(Error::Unavailable(text));
         }
 
-        let StoredEvent { body, account } = event.clone();
+        let StoredEvent { body, account, .. } = event.clone();
         let reason = shorten(reason);
         let refused = RefusedEvent { body, account: account.clone(), reason: reason.clone() };
         self.tables.refused.put(
@@ -128,6 +132,13 @@ impl ZoneTables {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn exception_is_a_refusal_and_a_timeout_is_none() {
+        for (code, expected) in [(&EXCEPTION, true), (&wire::code::TIMEOUT, false)] {
+            assert_eq!(is_refusal(&Error::Unavailable(format!("{}: {}", code.name, code.remedy))), expected);
+        }
+    }
 
     #[test]
     fn index_that_is_being_built_is_no_refusal() {

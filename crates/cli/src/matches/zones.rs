@@ -147,7 +147,7 @@ impl Event {
         let arguments = json!({ "zone": zone, "event": self.event });
         let taken =
             world.call(&format!("{verb} the event"), &format!("zone_{verb}_event"), arguments).await?;
-        output(&world.args, &taken, |it| vec![format!("done for {} events", it["events"])]);
+        output(&world.args, &taken, |it| vec![format!("events done: {}", it["events"])]);
         Ok(())
     }
 }

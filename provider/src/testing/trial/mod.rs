@@ -110,7 +110,12 @@ impl Trial {
                 }
                 progress::check(&cluster).await?;
                 report.has_matches = cluster.on_provider(0, progress::has_matches).await.unwrap_or(false);
-                invariants::check(&mut cluster, &game.program.invariants).await
+                let holding = invariants::check(&mut cluster, &game.program.invariants).await;
+                // Deadlines have emitted further events meanwhile, and a refused one explains a broken invariant.
+                if cluster.has_zones() && cluster.running().count() == 1 {
+                    progress::check_no_refused_event(&cluster).await?;
+                }
+                holding
             };
             Ok::<_, Failure>(boxed_local(checks).await)
         };

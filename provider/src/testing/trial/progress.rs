@@ -31,8 +31,7 @@ pub(super) async fn check(cluster: &Cluster) -> Checked {
         let locations = async || cluster.on_provider(0, check_locations).await;
         check_safety(ONE_PLACE, locations).await?;
         until_it_holds(ONE_PLACE, RECOVERY, async || cluster.check_zones().await).await?;
-        check_safety("no event is set aside", async || cluster.on_provider(0, find_refused_event).await)
-            .await?;
+        check_no_refused_event(cluster).await?;
     }
     check_records(cluster).await?;
 
@@ -41,6 +40,10 @@ pub(super) async fn check(cluster: &Cluster) -> Checked {
     check_safety(RULES_REPLAY, async || cluster.on_provider(0, check_matches_replay).await).await?;
 
     until_it_holds("every session ends", RECOVERY, async || check_no_sessions(cluster)).await
+}
+
+pub(super) async fn check_no_refused_event(cluster: &Cluster) -> Checked {
+    check_safety("no event is set aside", async || cluster.on_provider(0, find_refused_event).await).await
 }
 
 /// Fails with the first problem that `find` returns. It waits only while `find` itself fails.

@@ -70,7 +70,7 @@ impl Host {
 
         if count == 0 {
             return Err(Error::invalid(format!(
-                "zone {zone:?} has no such event; it may be applied or dropped"
+                "zone {zone:?} has no such event; someone may have applied or dropped it"
             )));
         }
         Ok(json!({ "zone": zone, "events": count }))

@@ -58,6 +58,18 @@ fn deadline_wakes_a_zone_of_a_later_build_once() {
 }
 
 #[test]
+fn overdue_deadlines_are_spread_over_ticks() {
+    paused(async {
+        let land = Land::new();
+        land.message("field", "kilns 1000").await.unwrap();
+        land.until("field", "state", "sleeping").await;
+
+        land.world.clock.advance(HOUR);
+        land.until_runs("events", &["pot"; 1_000].join(", ")).await;
+    });
+}
+
+#[test]
 fn cancelled_deadline_wakes_nothing() {
     paused(async {
         let land = with_sleeping_alarm().await;
@@ -115,6 +127,23 @@ fn summary_is_written_for_a_change_and_removed_by_a_reset() {
 
         land.router.reset_zone("hall").await.unwrap();
         assert!(!land.world.db.run(|tx| land.runs.contains(tx, &"hall".to_owned())).await.unwrap());
+    });
+}
+
+#[test]
+fn summary_that_was_not_stored_is_written_in_a_later_minute() {
+    paused(async {
+        let land = Land::new();
+        let mut ann = land.enter("ann", "hall").await;
+        ann.send("note a").await;
+        ann.send("publish").await;
+        land.until_runs("hall", "a").await;
+        land.world.db.run(|tx| land.runs.remove(tx, &"hall".to_owned())).await.unwrap();
+
+        // Sleep: into the zone's next minute, on the paused clock.
+        sleep(Duration::from_secs(61)).await;
+        ann.send("publish").await;
+        land.until_runs("hall", "a").await;
     });
 }
 

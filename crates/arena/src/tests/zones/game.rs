@@ -59,6 +59,9 @@ impl<const BUILD: u8> Room<BUILD> {
             ["alarm", seconds] => {
                 cx.set_deadline_at(1, cx.now() + Duration::from_secs(seconds.parse().unwrap()))
             }
+            ["kilns", count] => (2..2 + count.parse::<u32>().unwrap())
+                .for_each(|key| cx.set_deadline_at(key, cx.now() + Duration::from_secs(1_800))),
+            ["give", account, event] => cx.emit_for(account, event.to_owned()),
             ["snooze"] => drop(cx.cancel_deadline(1)),
             ["publish"] => cx.set_summary(&HookRuns { lines: self.notes.clone() }),
             ["emit", event] => cx.emit(event.to_owned()),
@@ -109,10 +112,12 @@ impl<const BUILD: u8> Match for Room<BUILD> {
     }
 
     fn deadline_passed(&mut self, cx: &mut Context<Self>, key: u32) {
-        assert!(BUILD == 2 || key == 1, "a bug in a deadline");
+        assert!(BUILD == 2 || key != 0, "a bug in a deadline");
         if key == 1 {
             self.notes.push("rang".to_owned());
             self.run(cx, 0, "publish");
+        } else if key > 1 {
+            cx.emit("pot".to_owned());
         }
     }
 

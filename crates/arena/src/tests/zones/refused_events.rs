@@ -88,6 +88,17 @@ fn refused_events_outlast_a_reset_but_not_their_player() {
 }
 
 #[test]
+fn event_has_the_player_that_the_rules_name() {
+    paused(async {
+        let land = land();
+        let mut ann = land.enter("ann", "hall").await;
+        ann.send("give eve weed").await;
+        land.until("hall", "refused_events", 1).await;
+        assert_eq!(land.refused().await[0]["account"], "eve");
+    });
+}
+
+#[test]
 fn event_of_an_erased_player_is_not_kept() {
     paused(async {
         let land = land();
