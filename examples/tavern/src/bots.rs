@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use base::Retry;
 use client::Error;
 use client::bots::{Bot, Failure, Scenario};
 use parking_lot::Mutex;
@@ -16,8 +17,8 @@ use crate::{Guests, Rooms, Tavern};
 const PER_ROOM: u32 = 8;
 /// Messages per bot and round.
 const MESSAGES_PER_ROUND: usize = 3;
-/// Retries of a login that the cluster rejects temporarily.
-const LOGIN_RETRIES_MAX: u32 = 60;
+/// Retries of a request that the cluster rejects temporarily.
+const RETRIES_MAX: u32 = 60;
 /// Timeout for a push. It is generous because this checks delivery; the percentiles report latency.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -77,22 +78,25 @@ impl Drop for Presence<'_> {
 impl Scenario for ChatBot {
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
         let me = bot.account().to_owned();
-        let welcome = bot.request_with_retry(Tavern::LOGIN, Login {}, LOGIN_RETRIES_MAX).await?;
+        let welcome = bot.request_with_retry(Tavern::LOGIN, Login {}, RETRIES_MAX).await?;
         bot.check(welcome.account == me, format!("welcomed as {:?}", welcome.account))?;
         // A guest assigned to a provider other than its hashed one cannot receive whispers; see the README.
         let presence = self.is_reachable(bot, &me).await?.then(|| Presence::new(&self.ledger, &me));
 
         let room = format!("room-{}", bot.index / PER_ROOM);
-        let entered = bot.request(Rooms::ENTER, Enter { room: room.clone() }).await?;
+        let entered = bot.request_with_retry(Rooms::ENTER, Enter { room: room.clone() }, RETRIES_MAX).await?;
         bot.check(entered.members.contains(&me), format!("not among the members of {room}"))?;
         bot.think().await;
         self.talk(bot, &me, &room).await?;
         bot.think().await;
         self.whisper(bot, &me).await?;
 
-        let left = bot.try_request(Rooms::LEAVE, Leave { room: room.clone() }).await?;
+        let left = with_refusal(
+            bot.request_with_retry(Rooms::LEAVE, Leave { room: room.clone() }, RETRIES_MAX).await,
+        )?;
         bot.check(left.is_ok(), format!("was not in {room} any more"))?;
-        let members = bot.request(Rooms::WHO, Who { room: room.clone() }).await?.members;
+        let members =
+            bot.request_with_retry(Rooms::WHO, Who { room: room.clone() }, RETRIES_MAX).await?.members;
         bot.check(!members.contains(&me), format!("still in {room} after leaving"))?;
         drop(presence);
         self.drain_whispers(bot, &me).await
@@ -103,7 +107,8 @@ impl ChatBot {
     /// Tests whether whispers reach this bot by whispering to itself. An accepted whisper must arrive.
     async fn is_reachable(&self, bot: &mut Bot, me: &str) -> Result<bool, Failure> {
         let text = format!("{me} to itself {}", bot.round);
-        match bot.try_request(Guests::WHISPER, Whisper { to: me.to_owned(), text: text.clone() }).await? {
+        let whisper = Whisper { to: me.to_owned(), text: text.clone() };
+        match with_refusal(bot.request_with_retry(Guests::WHISPER, whisper, RETRIES_MAX).await)? {
             Ok(()) => {
                 let received: Whispered = bot.push(PUSH_TIMEOUT).await?;
                 bot.check(
@@ -121,15 +126,33 @@ impl ChatBot {
 
     /// Sends several messages at once and checks that they come back in order.
     async fn talk(&self, bot: &mut Bot, me: &str, room: &str) -> Result<(), Failure> {
-        let texts: Vec<_> = (0..MESSAGES_PER_ROUND).map(|n| format!("{me} {} {n}", bot.round)).collect();
-        let says = texts.iter().map(|text| Say { room: room.to_owned(), text: text.clone() }).collect();
-        let received = bot.request_all(Rooms::SAY, says).await?;
+        let mut attempt = 0;
+        let (prefix, texts, received) = loop {
+            // Some messages of an earlier attempt may have run.
+            let prefix = format!("{me} {} {attempt} ", bot.round);
+            let texts: Vec<_> = (0..MESSAGES_PER_ROUND).map(|n| format!("{prefix}{n}")).collect();
+            let says = texts.iter().map(|text| Say { room: room.to_owned(), text: text.clone() }).collect();
+
+            match bot.request_all(Rooms::SAY, says).await {
+                Err(Failure::Request { error, .. })
+                    if attempt < RETRIES_MAX
+                        && let (Retry::After(wait), None) = (error.retry(), error.game_code()) =>
+                {
+                    let wait = Duration::from(wait);
+                    bot.think_for(wait / 2..wait).await;
+                }
+                received => break (prefix, texts, received?),
+            }
+            attempt += 1;
+        };
+
         bot.check(
             received.iter().all(|received| received.by >= 1),
             "the message had no recipients, not even the sender",
         )?;
         for text in &texts {
-            let said: Said = bot.push_that(PUSH_TIMEOUT, |said: &Said| said.from == me).await?;
+            let is_mine = |said: &Said| said.from == me && said.text.starts_with(&prefix);
+            let said = bot.push_that(PUSH_TIMEOUT, is_mine).await?;
             bot.check(
                 said.text == *text && said.room == room,
                 format!("received {said:?} instead of {text:?}"),
@@ -143,8 +166,8 @@ impl ChatBot {
         let neighbour = bot.account_of(bot.index ^ 1);
         let text = format!("{me} {}", bot.round);
         if self.ledger.lock().record(&neighbour, &text) {
-            let sent =
-                bot.try_request(Guests::WHISPER, Whisper { to: neighbour.clone(), text: text.clone() }).await;
+            let whisper = Whisper { to: neighbour.clone(), text: text.clone() };
+            let sent = with_refusal(bot.request_with_retry(Guests::WHISPER, whisper, RETRIES_MAX).await);
             if !matches!(sent, Ok(Ok(()))) {
                 self.ledger.lock().settle(&neighbour, &text);
             }
@@ -180,6 +203,14 @@ impl ChatBot {
             recorded && received.text.starts_with(&received.from),
             format!("received {received:?}, which no bot sent"),
         )
+    }
+}
+
+/// Takes an error of the game for a reply.
+fn with_refusal<A>(outcome: Result<A, Failure>) -> Result<Result<A, Error>, Failure> {
+    match outcome {
+        Err(Failure::Request { error, .. }) if error.game_code().is_some() => Ok(Err(error)),
+        outcome => outcome.map(Ok),
     }
 }
 
