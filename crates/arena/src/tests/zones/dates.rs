@@ -134,16 +134,19 @@ fn summary_is_written_for_a_change_and_removed_by_a_reset() {
 fn summary_that_was_not_stored_is_written_in_a_later_minute() {
     paused(async {
         let land = Land::new();
-        let mut ann = land.enter("ann", "hall").await;
-        ann.send("note a").await;
-        ann.send("publish").await;
+        land.message("hall", "note a").await.unwrap();
+        land.message("hall", "publish").await.unwrap();
         land.until_runs("hall", "a").await;
         land.world.db.run(|tx| land.runs.remove(tx, &"hall".to_owned())).await.unwrap();
 
-        // Sleep: into the zone's next minute, on the paused clock.
-        sleep(Duration::from_secs(61)).await;
-        ann.send("publish").await;
-        land.until_runs("hall", "a").await;
+        for expected in ["", "a"] {
+            for _ in 0..80 {
+                land.message("hall", "publish").await.unwrap();
+                // Sleep: too short for the zone to fall asleep, on the paused clock.
+                sleep(Duration::from_millis(500)).await;
+            }
+            assert_eq!(land.hook_runs("hall").await, expected);
+        }
     });
 }
 
