@@ -90,7 +90,7 @@ impl Stats {
     pub fn register_zones(&self) {
         let crossings = ["arrived", "returned", "stranded"].map(|outcome| self.crossings(outcome));
         let drops = ["set_aside", "unknown", "closed"].map(|cause| self.dropped_messages(cause));
-        let failures = [self.zone_restarts(), self.zone_failures()];
+        let failures = [self.zone_restarts(), self.zone_failures(), self.refused_series(Default::default())];
         crossings.iter().chain(&drops).chain(&failures).for_each(|counter| counter.increment(0));
     }
 
@@ -114,7 +114,10 @@ impl Stats {
             }
         }
 
-        let [zone, account] = names;
+        self.refused_series(names)
+    }
+
+    fn refused_series(&self, [zone, account]: [String; 2]) -> Counter {
         counter!("linkstead_zone_events_set_aside_total", "type" => self.name, "zone" => zone, "account" => account)
     }
 

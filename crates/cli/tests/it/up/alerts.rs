@@ -9,9 +9,7 @@ async fn counters_of_alerts_exist_before_their_first_event() {
     let rules =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/prometheus/alerts.yml"));
     let rules = rules.unwrap();
-    // A rule that looks for a new series needs none in advance.
-    let lines = rules.lines().filter(|line| !(line.contains(" unless ") && line.contains(" offset ")));
-    let words = lines.flat_map(|line| line.split(|c: char| !c.is_ascii_alphanumeric() && c != '_'));
+    let words = rules.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let mut missing: Vec<_> = words.filter(|word| word.ends_with("_total")).collect();
     assert!(missing.len() > 10);
     let dir = tempfile::tempdir().unwrap();
