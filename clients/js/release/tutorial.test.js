@@ -250,12 +250,19 @@ chapter("the tests, the simulation and the bots pass", async () => {
   await Promise.all([reader.follow("Watch the bots"), watch()]);
 });
 
-chapter("a rolling upgrade interrupts no player", async () => {
+chapter("one process serves the game", async () => {
   await reader.stopWatcher();
   const { url } = (postgres = await startPostgres());
-  const cluster = await reader.follow("Start two providers", (text) => text.replace(/postgres:\/\/[^"]+/, url));
+  await reader.follow("Serve in one process", (text) => text.replace(/postgres:\/\/[^"]+/, url));
+  await both(reload);
+  assert.equal(await dig(), 10);
+});
+
+chapter("a rolling upgrade interrupts no player", async () => {
+  const cluster = await reader.follow("Start two providers");
   await cluster?.line("game-2 ready");
   await both(reload);
+  await sees(ann, "You have 10 coins");
   await walk(ann, 25);
   await walk(bob, 75);
   assert.equal(await dig(), 10);

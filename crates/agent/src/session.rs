@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use net::Tcp;
+use net::Network;
 use net::admission::LogLimiter;
 use net::dial::Backoff;
 use net::hello::{self, LocalIdentity, Role};
@@ -83,7 +83,7 @@ impl Dialer {
             epoch: *epoch,
             worker: 0,
         };
-        let dial = Box::pin(hello::dial(&Tcp, security, address, &identity, Role::Control));
+        let dial = Box::pin(hello::dial(&Network, security, address, &identity, Role::Control));
         let (stream, peer) =
             match self.stop.run_until_cancelled(tokio::time::timeout(HANDSHAKE_TIMEOUT, dial)).await {
                 Some(Ok(Ok(connected))) => connected,

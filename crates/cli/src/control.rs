@@ -172,6 +172,10 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
         .status()
         .await
         .map_err(unreachable)?;
+    if own.get("gateway").is_some() {
+        // A `serve` process stops its parts in order by itself.
+        return stop_last(stop, &own, Vec::new()).await;
+    }
     if text(&own, "role") != "directory" {
         let text = format!(
             "the node at {} is not a service manager; --all needs the service manager's --ops",
@@ -208,9 +212,14 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
         gone(stop, |node| names.contains(text(node, "node"))).await?;
         stopped.extend(names);
     }
+    stop_last(stop, &own, stopped).await
+}
+
+/// Stops the process that has the service manager. `own` is its status.
+async fn stop_last(stop: &Stop, own: &Value, mut stopped: Vec<String>) -> Result<(), Failed> {
     stop_at(&stop.args.ops, stop).await?;
-    service_manager_gone(stop, &own).await?;
-    stopped.push(text(&own, "node").to_owned());
+    service_manager_gone(stop, own).await?;
+    stopped.push(text(own, "node").to_owned());
     report(stop, &stopped);
     Ok(())
 }

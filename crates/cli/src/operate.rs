@@ -75,7 +75,9 @@ pub async fn status(args: &OpsArgs) -> Result<(), Failed> {
     for node in nodes(args).await? {
         let (name, ops) = (text(&node, "node").to_string(), text(&node, "ops").to_string());
         let answer = match args.credentials.connect(&ops).await {
-            Ok(mut client) => client.status().await,
+            Ok(mut client) => {
+                client.status().await.map(|all| admin::status_of_role(all, text(&node, "role")))
+            }
             Err(error) => Err(error),
         };
         let status = answer.unwrap_or_else(|error| {

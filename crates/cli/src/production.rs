@@ -1,7 +1,6 @@
 //! `check-config --production`: the items of the production checklist that a program can check.
 
 use net::hello::Role;
-use node::config::BadSetting;
 use node::production::{self, findings};
 use service_manager::config::StoreKind;
 
@@ -29,31 +28,8 @@ pub async fn check(sources: &ConfigSources, role: Option<Role>, allowed: &[Strin
         }
         Role::Linkd => config.linkd.check_production(&extra.linkd),
         Role::Provider => linkstead::program::check_records(&config.provider).await,
-        Role::Control => check_control(&extra.control),
+        Role::Control => extra.control.check_production(),
         Role::Arbiter => Vec::new(),
     });
     production::verdict(&found, allowed).map_err(Failed::Usage)
-}
-
-fn check_control(config: &control::Config) -> Vec<BadSetting> {
-    let http = &config.http;
-    let is_volatile =
-        config.registry.store == control::config::StoreKind::Memory && config.data_dir.as_os_str().is_empty();
-    let is_https = http.public_url.to_ascii_lowercase().starts_with("https://");
-    findings(
-        "control",
-        [
-            ("data_dir", is_volatile, "operators and the audit log are lost when the process exits; set it"),
-            (
-                "http.public_url",
-                !is_https,
-                "passwords and cookies may travel unencrypted; use a proxy with https",
-            ),
-            (
-                "http.trusted_proxies",
-                (is_https || http.behind_proxy) && http.trusted_proxies.is_empty(),
-                "all operators share the proxy's address in login limits and the audit log; list the proxy",
-            ),
-        ],
-    )
 }

@@ -82,7 +82,7 @@ pub async fn linkd(given: &ConfigSources) -> Result<(), Failed> {
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
     supervise(shutdown.clone(), &watchdog)?;
-    take_descriptors("linkd.connections_max", config.linkd.connections_max, &readiness);
+    descriptors::raise_for("linkd.connections_max", config.linkd.connections_max, &readiness);
     startup::show_warnings(&warnings, &readiness);
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
     let cancel = CancellationToken::new();
@@ -141,7 +141,7 @@ pub async fn global_cache(given: &ConfigSources) -> Result<(), Failed> {
     readiness.unmet("epoch", "the service manager has not admitted this node yet");
     let shutdown = Shutdown::new(config.node.budgets(), clock).context("node.grace")?;
     supervise(shutdown.clone(), &watchdog)?;
-    take_descriptors("global_cache.sessions_max", config.global_cache.sessions_max, &readiness);
+    descriptors::raise_for("global_cache.sessions_max", config.global_cache.sessions_max, &readiness);
     startup::show_warnings(&warnings, &readiness);
     let (ops_listener, ops_address) = listen_ops(&config.node, ops)?;
     let cancel = CancellationToken::new();
@@ -246,14 +246,6 @@ impl SupersededWatch {
             }
             false => Ok(()),
         }
-    }
-}
-
-/// Raises the file descriptor limit and warns if it is still too low.
-fn take_descriptors(key: &str, connections_max: usize, readiness: &Readiness) {
-    if let Some(few) = descriptors::too_few(descriptors::raise(), key, connections_max) {
-        tracing::warn!("{few}");
-        readiness.warn("descriptors", few);
     }
 }
 

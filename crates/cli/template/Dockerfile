@@ -1,9 +1,9 @@
-# The production provider: docker build -t my-game .
+# The production program, for `serve` or a cluster: docker build -t my-game .
 # Cargo.toml must depend on Linkstead by git URL, or by a path inside this directory.
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --release --no-default-features
+RUN cargo build --release --no-default-features --features serve
 
 FROM debian:bookworm-slim
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

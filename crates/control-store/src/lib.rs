@@ -172,6 +172,11 @@ impl Store {
         Self(Engine::Records(backend))
     }
 
+    /// Returns whether the store is in a record storage that has no other user.
+    pub fn is_exclusive(&self) -> bool {
+        matches!(&self.0, Engine::Records(backend) if backend.is_exclusive())
+    }
+
     /// Returns the chunks of an online backup, or `None` if the store is on a server.
     pub fn backup(&self) -> Option<storage::BackupSource> {
         match &self.0 {
@@ -307,8 +312,12 @@ impl Store {
         storage::open(kind, dir).map(Self::over).map_err(|error| Error::Setting(error.to_string()))
     }
 
-    /// Records the format in a new store, and rejects a later one.
-    async fn checked(self) -> Result<Self, Error> {
+    /// Records the format in a new store, and rejects a later one. Only [`over`](Self::over) needs this call.
+    ///
+    /// # Errors
+    ///
+    /// The store is unavailable, or has a later format.
+    pub async fn checked(self) -> Result<Self, Error> {
         let stamp =
             |found: Option<u32>| found.map_or((Update::Put(FORMAT), FORMAT), |found| (Update::Keep, found));
         match self.update("format", stamp).await? {

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`io`] | the network abstraction: bind, accept, connect |
 //! | [`machine`] | the network, clocks and random numbers of a real or a simulated machine |
+//! | [`in_process`] | ports that only this process can reach |
 //! | [`port`] | reserving a port for a later listener |
 //! | [`outbox`] | the send buffer: batches frames, bounded in bytes |
 //! | [`inbox`] | the receive buffer, from which frames are decoded in place |
@@ -24,6 +25,7 @@ pub mod admission;
 pub mod calls;
 pub mod dial;
 pub mod hello;
+pub mod in_process;
 pub mod inbox;
 pub mod io;
 pub mod link;

@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use crate::io::{DIAL_TIMEOUT, dial_failed};
-use crate::{NetIo, Tcp};
+use crate::{NetIo, Tcp, in_process};
 
 /// The connections that arrive at a simulated port, with their peers' addresses.
 pub type Arrivals = mpsc::Receiver<(DuplexStream, SocketAddr)>;
@@ -133,7 +133,8 @@ fn ordered_waker(waker: &Waker) -> Option<Waker> {
     Some(simulator()?.in_order(waker))
 }
 
-/// The network of the calling thread's machine: [`Tcp`], or the simulator's.
+/// The network of the calling thread's machine: [`Tcp`], or the simulator's. It also reaches the ports of
+/// [`in_process`], whose streams are in memory like the simulated ones.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Network;
 
@@ -156,6 +157,10 @@ pub enum Listener {
 impl Network {
     /// Like [`Tcp::listen`].
     pub fn listen(addr: SocketAddr) -> io::Result<Listener> {
+        if let Some(arrivals) = in_process::listen(addr) {
+            return Ok(Listener::Simulated { addr, arrivals: Mutex::new(arrivals?) });
+        }
+
         let Some(simulator) = simulator() else { return Tcp::listen(addr).map(Listener::Real) };
         let (addr, arrivals) = simulator.listen(addr)?;
         Ok(Listener::Simulated { addr, arrivals: Mutex::new(arrivals) })
@@ -192,6 +197,10 @@ impl NetIo for Network {
     }
 
     async fn connect(&self, addr: &str) -> io::Result<Stream> {
+        if let Some(dialled) = in_process::connect(addr) {
+            return dialled.map(Stream::Simulated).map_err(|error| dial_failed(addr, &error));
+        }
+
         let dialling = simulator().map(|simulator| simulator.connect(addr));
         let Some(dialling) = dialling else { return Tcp::dial(addr).await.map(Stream::Real) };
 

@@ -201,6 +201,15 @@ pub trait Operate: Send + Sync + 'static {
     fn stop(&self, now: bool) -> bool;
 }
 
+/// Returns the part of an ops port's status that describes the node with this role. Under `serve`, the gateway shares
+/// the provider's port.
+pub fn status_of_role(mut status: Value, role: &str) -> Value {
+    match status.get_mut("gateway") {
+        Some(gateway) if role == "linkd" => gateway.take(),
+        _ => status,
+    }
+}
+
 /// Formats the nodes as [`Operate::topology`] returns them.
 pub fn topology_json(nodes: &[NodeInfo]) -> Value {
     let service = |service: &discovery::Service| {

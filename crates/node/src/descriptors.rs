@@ -29,6 +29,14 @@ pub fn too_few(limit: Option<u64>, key: &str, connections_max: usize) -> Option<
     })
 }
 
+/// Raises the file descriptor limit and warns if it is still too low.
+pub fn raise_for(key: &str, connections_max: usize, readiness: &crate::ops::Readiness) {
+    if let Some(few) = too_few(raise(), key, connections_max) {
+        tracing::warn!("{few}");
+        readiness.warn("descriptors", few);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -34,9 +34,11 @@ use bytes::Bytes;
 
 pub use conditional::{ConditionalWrite, RecordWrite};
 pub use database::Database;
+pub use database::claim::{Claim, ClaimError};
 pub use database::driver::Writer;
 pub use database::settings::{DatabaseKind, DatabaseSettings};
 pub use database::transfer::Import;
+pub use database::users::Purpose;
 pub use error::{BackendError, FailureKind};
 pub use local::Local;
 pub use open::{
@@ -166,6 +168,11 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
     /// The id stored in a storage that only this process can open. `None` if processes share the storage.
     fn id(&self) -> Option<StoreId>;
 
+    /// Whether one provider is the storage's only user, so that it need not look for the writes of others.
+    fn is_exclusive(&self) -> bool {
+        false
+    }
+
     /// The record as the last applied batch left it.
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>>;
 
@@ -207,6 +214,8 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
 
     /// Applies each write whose guard has the expected version, all in one durable commit, and returns for each
     /// whether it was applied. Fences and grants are not checked, so the record cache must not use these tables.
+    ///
+    /// After a process has lost its [`Claim`], none of its writes applies.
     ///
     /// `false` may also mean that a resent attempt had already applied the write, or that another writer had locked
     /// the guard. The caller reads the guard to find out. A write that is found after an *error* may be missing on

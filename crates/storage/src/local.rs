@@ -35,6 +35,7 @@ pub struct Local {
     /// The same store, as the writer thread uses it.
     tracked: Arc<Tracked>,
     access: Access,
+    pub(crate) is_exclusive: bool,
 }
 
 /// Where reads and writes run.
@@ -69,6 +70,13 @@ impl Local {
         Self::over(name, opened.id, opened.store.clone())
     }
 
+    /// Declares whether only one provider uses it. See [`Backend::is_exclusive`].
+    #[doc(hidden)]
+    pub fn with_exclusive(mut self, is_exclusive: bool) -> Self {
+        self.is_exclusive = is_exclusive;
+        self
+    }
+
     /// Creates an in-memory backend. Each one needs a distinct `id`.
     ///
     /// # Errors
@@ -87,7 +95,14 @@ impl Local {
         let tracked = Tracked::new(store.clone());
         let writer = Writer::new(tracked.clone());
         if Placement::current() == Placement::Here {
-            return Ok(Self { name, id, store, tracked, access: Access::Here(Mutex::new(writer)) });
+            return Ok(Self {
+                name,
+                id,
+                store,
+                tracked,
+                access: Access::Here(Mutex::new(writer)),
+                is_exclusive: false,
+            });
         }
 
         let (jobs, receiver) = bounded(WAITING_MAX);
@@ -97,7 +112,7 @@ impl Local {
         };
         let thread = std::thread::Builder::new().name("backend-writer".into()).spawn(work)?;
         let access = Access::Threads { readers: Readers::start()?, jobs: Some(jobs), thread: Some(thread) };
-        Ok(Self { name, id, store, tracked, access })
+        Ok(Self { name, id, store, tracked, access, is_exclusive: false })
     }
 
     fn ask<T: Send + 'static>(
@@ -192,6 +207,10 @@ impl Backend for Local {
 
     fn id(&self) -> Option<StoreId> {
         Some(self.id)
+    }
+
+    fn is_exclusive(&self) -> bool {
+        self.is_exclusive
     }
 
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {

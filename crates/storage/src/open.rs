@@ -27,6 +27,8 @@ pub struct LocalOptions {
     pub cache_bytes: Option<u64>,
     /// Adds or removes redb's write-ahead journal; `None` keeps the directory as it is. Other kinds ignore it.
     pub journal: Option<bool>,
+    /// Whether only one provider will use an on-disk kind. See [`Backend::is_exclusive`].
+    pub is_exclusive: bool,
 }
 
 /// A storage could not be opened.
@@ -76,7 +78,7 @@ pub fn open_with_cache(
     dir: &Path,
     cache_bytes: Option<u64>,
 ) -> Result<Arc<dyn Backend>, LocalError> {
-    open_with(kind, dir, &LocalOptions { cache_bytes, journal: None })
+    open_with(kind, dir, &LocalOptions { cache_bytes, ..LocalOptions::default() })
 }
 
 /// As [`open`], with options.
@@ -99,5 +101,8 @@ pub fn open_with(kind: LocalKind, dir: &Path, local: &LocalOptions) -> Result<Ar
         (store::Kind::Redb, Some(journal)) => store::open_redb(dir, journal, &options)?,
         _ => store::open(dir, kind, &options)?,
     };
-    Ok(Arc::new(Local::new(&opened)?))
+
+    let mut backend = Local::new(&opened)?;
+    backend.is_exclusive = local.is_exclusive;
+    Ok(Arc::new(backend))
 }

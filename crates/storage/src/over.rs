@@ -121,6 +121,10 @@ impl<T: Over> Backend for T {
         Over::durable(self, node)
     }
 
+    fn is_exclusive(&self) -> bool {
+        self.over().is_exclusive()
+    }
+
     fn newest_epoch(&self) -> Answer<'_, Option<Epoch>> {
         self.over().newest_epoch()
     }

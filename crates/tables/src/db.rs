@@ -1,5 +1,6 @@
 //! A provider's database: its tables, record cache, storage backend and global-cache session.
 
+mod claim;
 mod collections;
 mod dependents;
 mod groups;

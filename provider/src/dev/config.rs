@@ -2,8 +2,7 @@
 //! production, except for addresses and identities.
 
 use dev::{Auth, LinkdConfig, Plan, Ports, Progress};
-use game_program::sources::DATA_DIR;
-use node::config::{Loaded, Problem, Sources, schema_of};
+use node::config::{Loaded, Sources, schema_of};
 use tables::backend::LocalOptions;
 
 use super::ProviderPlan;
@@ -39,7 +38,7 @@ impl ClusterConfig {
     /// Reads the configuration, and stores the game's settings in `game`.
     pub fn load(
         game: &mut Builder,
-        mut sources: Sources,
+        sources: Sources,
         ports: Ports,
         progress: Progress,
     ) -> Result<Self, StartError> {
@@ -47,17 +46,8 @@ impl ClusterConfig {
             return Err(StartError::NoModules);
         }
 
-        // The cluster has a global cache, so a database server needs no further setting.
-        sources.set.push("provider.records.global_cache=service_manager".to_owned());
         let more = [("linkd", schema_of::<LinkdConfig>())];
-        let lacks_dir = |problem: &Problem| matches!(problem, Problem::BadValue { key, .. } if key == "provider.records.data_dir");
-        let Configuration { loaded, http, key } = match game.load(&sources, &more) {
-            Err(StartError::Config(problems)) if problems.iter().any(lacks_dir) => {
-                sources.set.push(format!("provider.records.data_dir={DATA_DIR}"));
-                game.load(&sources, &more)?
-            }
-            loaded => loaded?,
-        };
+        let Configuration { loaded, http, key } = game.load_with_services(sources, &more)?;
 
         let is_set = |key| loaded.is_set(key);
         let mut services = Plan::new(ports, progress);
@@ -67,7 +57,7 @@ impl ClusterConfig {
         }
         if is_set("linkd.tls") {
             let why = "`dev` serves only plaintext on loopback; keep this section in a profile that `dev` does not \
-                       use, and test TLS with a separate `linkstead linkd`";
+                       use, and test TLS with `serve` or a separate `linkstead linkd`";
             return Err(StartError::Config(vec![loaded.problem("linkd.tls", why)]));
         }
 

@@ -9,21 +9,19 @@
 //! | `cluster` | the services and their providers |
 //! | `foreground` | runs a cluster until a signal, or until its bots have ended |
 //! | `config` | the configuration of a game in such a cluster |
-//! | `defaults` | the gateway's dated defaults |
 //! | `command` | the `dev` subcommand |
 
 mod cluster;
 mod command;
 pub(crate) mod config;
 mod crashable;
-mod defaults;
 mod foreground;
 pub(crate) mod provider;
 pub(crate) mod provider_thread;
 
 pub use cluster::Cluster;
 pub use crashable::CrashableProviders;
-pub use defaults::linkd_entries;
 pub use dev::interrupted;
 pub use foreground::run_in_foreground;
 pub use provider::ProviderPlan;
+pub use serve::linkd_entries;

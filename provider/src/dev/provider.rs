@@ -10,7 +10,7 @@ use node::lifecycle::Budgets;
 use tables::Backend;
 
 use crate::program::http;
-use crate::program::serve::needs_a_fix;
+use crate::program::process::needs_a_fix;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
 use crate::runtime::start::{Builder, Env, Linkds};
@@ -159,16 +159,5 @@ impl Provider {
 /// Points a provider's agent at a control instance of this cluster, if it has one.
 pub(super) fn connect_agent(game: &mut Builder, services: &Services, instance: u16) {
     let Some(addr) = services.control_addr(instance) else { return };
-    let cluster = services.plan().cluster.as_str();
-
-    let control = &mut game.game.control;
-    control.address = addr.to_string();
-    // A game whose own name is not a valid scope must still start.
-    for (name, default, fallback) in
-        [(&mut control.game, &*game.name, "game"), (&mut control.env, cluster, "dev")]
-    {
-        if name.is_empty() && agent::protocol::check_name("name", default).is_err() {
-            fallback.clone_into(name);
-        }
-    }
+    game.game.control.connect_to(addr, &game.name, &services.plan().cluster);
 }

@@ -14,10 +14,11 @@ use node::startup::print_warnings;
 use node::task::Boxed;
 use node::{output, telemetry};
 
-use super::serve::needs_a_fix;
+use super::process::needs_a_fix;
 use crate::dispatch::table::Table;
 use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
+use crate::runtime::unsaved::UnsavedCommits;
 use crate::shared::error::{Error, Result};
 
 /// A provider of the game's modules.
@@ -45,8 +46,14 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Serve (the default).
+    /// Serve as a provider of a cluster (the default).
     Run,
+    /// Run the game for production in this process, with a gateway and the console.
+    Serve {
+        /// Print a one-time link that creates an administrator of the console, or resets one's password.
+        #[arg(long)]
+        recover: bool,
+    },
     /// Run the game with a whole cluster and a playground page in this process.
     #[cfg(feature = "dev")]
     Dev(dev::DevArgs),
@@ -68,7 +75,13 @@ enum Command {
     /// Run the game's bots against a running cluster.
     Bots(BotsCommand),
     /// Validate the configuration, report any problems and exit.
-    CheckConfig(ProductionArgs),
+    CheckConfig {
+        /// Check it for `serve` instead of `run`.
+        #[arg(long)]
+        serve: bool,
+        #[command(flatten)]
+        args: ProductionArgs,
+    },
     /// Print the effective configuration.
     PrintConfig,
     /// Print the lines of protocols.lock.
@@ -101,7 +114,7 @@ enum Command {
 }
 
 /// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
-/// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `dev`, `simulate`, `bots`,
+/// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `serve`, `dev`, `simulate`, `bots`,
 /// `check-config`, `print-config`, `protocols`, `types`, `data`, `match`, `watch-exit`, `version`.
 ///
 /// `game` is called once for each provider in the process. Tests start their cluster from the same function.
@@ -145,28 +158,39 @@ impl Builder {
 
     async fn run_command(mut self) -> Result<()> {
         let Cli { command, sources } = Cli::read().unwrap_or_else(|error| error.exit());
-        let shows_config = matches!(command, Some(Command::CheckConfig(_) | Command::PrintConfig));
-        if shows_config && sources.omits_dev_file() {
+        let reads_config = matches!(
+            command,
+            Some(Command::Serve { .. } | Command::CheckConfig { .. } | Command::PrintConfig)
+        );
+        if reads_config && sources.omits_dev_file() {
             output::error_line(&format!(
                 "warning: only `dev` reads {DEV_FILE} by default; add --config {DEV_FILE}"
             ));
         }
 
         match command.unwrap_or(Command::Run) {
-            Command::Run => return self.run_provider(&sources).await,
+            Command::Run => return conclude(Box::pin(self.run_provider(&sources)).await),
+            #[cfg(feature = "serve")]
+            Command::Serve { recover } => return conclude(Box::pin(self.run_serve(&sources, recover)).await),
+            #[cfg(feature = "serve")]
+            Command::CheckConfig { serve: true, args } => self.check_serve(&sources, &args).await,
+            #[cfg(not(feature = "serve"))]
+            Command::Serve { .. } | Command::CheckConfig { serve: true, .. } => {
+                exit_without("serve", "serve")
+            }
             #[cfg(feature = "dev")]
             Command::Dev(args) => self.run_dev(args, sources).await,
             #[cfg(feature = "dev")]
             Command::Simulate(args) => self.run_simulate(args, sources).await,
             #[cfg(not(feature = "dev"))]
-            Command::Dev { .. } => exit_without_dev("dev"),
+            Command::Dev { .. } => exit_without("dev", "dev"),
             #[cfg(not(feature = "dev"))]
-            Command::Simulate { .. } => exit_without_dev("simulate"),
+            Command::Simulate { .. } => exit_without("dev", "simulate"),
             Command::Bots(command) => {
                 let running = command.run(&self.program.bots, self.program.has_guests);
                 running.await;
             }
-            Command::CheckConfig(args) => self.check_config(&sources, &args).await,
+            Command::CheckConfig { serve: false, args } => self.check_config(&sources, &args).await,
             Command::PrintConfig => {
                 let configuration = usable(self.load(&sources.sources(), &[]));
                 print_warnings(&self.warnings(&configuration.loaded));
@@ -204,26 +228,30 @@ impl Builder {
         print_line("the configuration is valid");
     }
 
-    async fn run_provider(mut self, sources: &SourceArgs) -> Result<()> {
+    async fn run_provider(mut self, sources: &SourceArgs) -> Result<Option<UnsavedCommits>> {
         let start = usable(self.prepare(sources));
         usable(start_tracing(&start.tracing, &self.name, start.prepared.node.as_str()));
 
-        let served = self.serve(start).await;
-        let flushed = telemetry::flush();
+        self.run_in_cluster(start).await
+    }
+}
 
-        match served {
-            Err(Error::Start(error)) if needs_a_fix(&error) => exit(2, &error),
-            // `main` would print the error, and block on the stalled log.
-            Err(error) if !flushed => exit(1, &error),
-            Ok(Some(unsaved)) => exit(unsaved.exit_code(), &unsaved),
-            served => served.map(drop),
-        }
+/// Exits the process if the end of its provider has an exit code of its own.
+fn conclude(served: Result<Option<UnsavedCommits>>) -> Result<()> {
+    let flushed = telemetry::flush();
+
+    match served {
+        Err(Error::Start(error)) if needs_a_fix(&error) => exit(2, &error),
+        // `main` would print the error, and block on the stalled log.
+        Err(error) if !flushed => exit(1, &error),
+        Ok(Some(unsaved)) => exit(unsaved.exit_code(), &unsaved),
+        served => served.map(drop),
     }
 }
 
 #[cfg(not(feature = "dev"))]
-fn exit_without_dev(command: &str) -> ! {
+fn exit_without(feature: &str, command: &str) -> ! {
     let remedy =
-        format!("enable that feature of linkstead: `cargo run --features linkstead/dev -- {command}`");
-    exit(2, &format!("this program was built without `dev`; {remedy}"))
+        format!("enable that feature of linkstead: `cargo run --features linkstead/{feature} -- {command}`");
+    exit(2, &format!("this program was built without `{feature}`; {remedy}"))
 }

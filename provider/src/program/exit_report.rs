@@ -16,6 +16,7 @@ use net::{InOrder, Security};
 use node::config::NodeConfig;
 use node::{Clock, Directory, Join, Shutdown, signal, startup, telemetry};
 use serde::{Deserialize, Serialize};
+use tables::backend::{Backend, Claim, Purpose};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -49,8 +50,10 @@ pub(super) struct Recipients {
     /// It names the certificate files, which are read for the report because they may have been renewed.
     pub settings: NodeConfig,
     has_global_cache: bool,
-    /// `None` for a game without matches, whose watcher then gets no password.
+    /// `None` without matches and without a claim. The watcher then gets no password.
     hosts: Option<MatchHosts>,
+    /// The token of a `serve` process's claim. Its other recipients have exited with it.
+    claim: Option<u64>,
 }
 
 /// The place of the match hosts' records.
@@ -186,19 +189,23 @@ impl Builder {
                 "failed to report a provider's exit: its description is invalid; its leases expire instead"
             );
         };
-        let recipients = self.recipients(&start.root);
-        exited.report(&node, &recipients, &start.prepared.security.security).await;
+        let own = self.recipients(&start.root);
+        // Only the exited process knows its claim.
+        let recipients = exited.recipients.as_ref().filter(|given| given.claim.is_some()).unwrap_or(&own);
+        exited.report(&node, recipients, &start.prepared.security.security).await;
     }
 
     fn recipients(&self, root: &Root) -> Recipients {
         let records = &root.provider.records;
         let modules: Vec<_> = self.match_types.iter().map(|it| it.game.module).collect();
-        let has_matches = !modules.is_empty();
+        let claim = self.game.claim.as_ref().map(|claim| claim.token());
+        let needs_database = !modules.is_empty() || claim.is_some();
 
         Recipients {
             settings: root.node.clone(),
             has_global_cache: records.arbiter != Arbiter::Embedded,
-            hosts: has_matches.then(|| MatchHosts {
+            claim,
+            hosts: needs_database.then(|| MatchHosts {
                 modules,
                 records: records.clone(),
                 url: records.url.clone(),
@@ -265,6 +272,10 @@ impl Incarnation {
         };
         tracing::warn!(target: LOG_TARGET, %node, %epoch, "a provider's process has exited and may still hold leases; ending them");
 
+        if recipients.claim.is_some() {
+            return log_failure(node, "the database", to_database(recipients, node, epoch)).await;
+        }
+
         let global_caches = if recipients.has_global_cache { &self.global_caches[..] } else { &[] };
         let global_cache =
             to_leader(global_caches, |at| tables::arbiter::client::report_exit(at, security, &identity));
@@ -272,7 +283,7 @@ impl Incarnation {
         tokio::join!(
             log_failure(node, "the global cache", global_cache),
             log_failure(node, "the service manager", service_manager),
-            log_failure(node, "the match hosts", to_match_hosts(recipients.hosts.as_ref(), node, epoch)),
+            log_failure(node, "the match hosts", to_database(recipients, node, epoch)),
         );
     }
 }
@@ -303,14 +314,22 @@ where
     Ok(reported?)
 }
 
-async fn to_match_hosts(hosts: Option<&MatchHosts>, node: &NodeId, epoch: Epoch) -> Reported {
-    let Some(hosts) = hosts else { return Ok(()) };
+async fn to_database(recipients: &Recipients, node: &NodeId, epoch: Epoch) -> Reported {
+    let Some(hosts) = &recipients.hosts else { return Ok(()) };
     let records = RecordsConfig { url: hosts.url.clone(), ..hosts.records.clone() };
-    let Some(backend) = crate::records::shared(None, &records).await? else { return Ok(()) };
+    let purpose = if recipients.claim.is_some() { Purpose::Claim } else { Purpose::Share };
+    let Some(database) = crate::records::connect(&records, purpose).await?.map(Arc::new) else {
+        return Ok(());
+    };
+    let backend: Arc<dyn Backend> = database.clone();
 
     let storage = arena::host::Storage::start(Arc::downgrade(&backend), &tokio::runtime::Handle::current());
     for &module in &hosts.modules {
         arena::host::report_exit(storage.clone(), module, node.as_str(), epoch.0).await?;
+    }
+
+    if let Some(token) = recipients.claim {
+        Claim::report_exit(&database, token).await?;
     }
     Ok(())
 }

@@ -34,6 +34,8 @@ pub(crate) struct Start {
     pub http: HttpConfig,
     pub prepared: Prepared,
     pub probes: Option<SocketAddr>,
+    /// The addresses of all ports.
+    pub listeners: Vec<Option<SocketAddr>>,
     pub warnings: Vec<Problem>,
     pub reload: Reload,
     pub tracing: config::Tracing,
@@ -43,7 +45,7 @@ pub(crate) struct Start {
 
 /// The entries of the newest dated defaults that a provider has neither selected nor set.
 pub(crate) struct MissedDefaults {
-    node: Vec<&'static str>,
+    pub node: Vec<&'static str>,
     game: Vec<&'static str>,
 }
 
@@ -123,6 +125,25 @@ impl Builder {
         Ok(Configuration { loaded, http: extra.http, key })
     }
 
+    /// Like [`load`](Self::load), for a process that brings its own global cache and has a default data directory.
+    #[cfg(feature = "serve")]
+    pub(crate) fn load_with_services(
+        &mut self,
+        mut sources: Sources,
+        more: &[(&'static str, Schema)],
+    ) -> Result<Configuration, StartError> {
+        sources.set.push("provider.records.global_cache=service_manager".to_owned());
+        let lacks_dir = |problem: &Problem| matches!(problem, Problem::BadValue { key, .. } if key == "provider.records.data_dir");
+
+        match self.load(&sources, more) {
+            Err(StartError::Config(problems)) if problems.iter().any(lacks_dir) => {
+                sources.set.push(format!("provider.records.data_dir={}", game_program::sources::DATA_DIR));
+                self.load(&sources, more)
+            }
+            loaded => loaded,
+        }
+    }
+
     /// Reads the configuration without checking its values, for a command that needs only one section. Its user may
     /// lack the secrets of the others.
     pub(crate) fn load_unchecked(&self, sources: &SourceArgs) -> Result<Loaded<Root>, StartError> {
@@ -198,7 +219,18 @@ impl Builder {
     /// Loads the configuration and runs every check that needs no other node. A start and `check-config` both
     /// use it.
     pub(crate) fn prepare(&mut self, args: &SourceArgs) -> Result<Start, StartError> {
-        let Configuration { mut loaded, http, key } = self.load(&args.sources(), &[])?;
+        let configuration = self.load(&args.sources(), &[])?;
+        self.check_start(configuration, args, &[])
+    }
+
+    /// `more_listeners` has the keys and addresses of the process's other ports.
+    pub(super) fn check_start(
+        &self,
+        configuration: Configuration,
+        args: &SourceArgs,
+        more_listeners: &[(&str, Option<SocketAddr>)],
+    ) -> Result<Start, StartError> {
+        let Configuration { mut loaded, http, key } = configuration;
         if self.modules.is_empty() {
             return Err(StartError::NoModules);
         }
@@ -216,6 +248,7 @@ impl Builder {
             ("node.ops", Some(node.ops_or(OPS_PORT))),
             ("node.probes", probes),
         ];
+        let listeners = [&listeners, more_listeners].concat();
 
         let bad = provider.check_start(node);
         match startup::prepare(node, Role::Provider, &node.id, &listeners) {
@@ -234,6 +267,7 @@ impl Builder {
                     http,
                     prepared,
                     probes,
+                    listeners: listeners.iter().map(|(_, addr)| *addr).collect(),
                     warnings,
                     reload,
                     tracing,

@@ -7,7 +7,8 @@
 //! | `load` | reads and checks the configuration |
 //! | `settings` | the game's own settings |
 //! | `production` | the checks for a live game |
-//! | `serve` | telemetry, the ops port and signal handling |
+//! | `process` | telemetry, the ops port and signal handling |
+//! | `serve` | the same process with a gateway and the console in it |
 //! | `exit_report` | ends the leases of a provider whose process has exited |
 //! | `before_main` | sends that report without the game's `main` |
 //! | `reload` | reloads the overload thresholds |
@@ -21,9 +22,11 @@ mod exit_report;
 pub(crate) mod http;
 pub(crate) mod load;
 mod matches;
+pub(crate) mod process;
 mod production;
 mod reload;
-pub(crate) mod serve;
+#[cfg(feature = "serve")]
+mod serve;
 mod settings;
 mod types;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use node::config::BadSetting;
 use node::production;
 use node::task::Boxed;
-use tables::backend::{BackendError, Database, DatabaseSettings};
+use tables::backend::{BackendError, Database, DatabaseSettings, Purpose};
 
 use super::load::Start;
 use crate::runtime::start::Builder;
@@ -34,9 +34,7 @@ impl Builder {
 
     pub(crate) async fn production_findings(self, start: &Start) -> Vec<BadSetting> {
         let provider = &start.root.provider;
-        let http = self.program.has_routes.then_some(start.http.listen);
-        let listeners = [provider.mesh_listen(), http, start.root.node.ops, start.probes];
-        let mut found = production::check(&start.root.node, &listeners);
+        let mut found = production::check(&start.root.node, &start.listeners);
 
         found.extend(self.program.production_checks.iter().filter_map(|check| check(&self.game.settings)));
         found.extend(check_records(provider).await);
@@ -71,7 +69,7 @@ async fn record_findings(config: &Config) -> Vec<BadSetting> {
 }
 
 async fn check_database(settings: &DatabaseSettings) -> Result<Vec<BadSetting>, BackendError> {
-    let database = Database::open(settings).await?;
+    let database = Database::open_for(settings, Purpose::Read).await?;
     let warnings =
         database.warnings().await?.into_iter().map(|why| BadSetting::new("database", "settings", why));
     let standby = database.standby_warning().await?.map(|why| BadSetting::new("database", "standby", why));

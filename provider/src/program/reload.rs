@@ -48,7 +48,7 @@ impl Reload {
     }
 
     /// Reloads the thresholds on each SIGHUP. Never returns.
-    pub async fn follow(&self, mut trigger: ReloadTrigger, running: &Running) {
+    pub async fn follow(&self, trigger: &mut ReloadTrigger, running: &Running) {
         loop {
             if !trigger.next().await {
                 continue;

@@ -1,205 +1,203 @@
-//! Runs a provider as a process: telemetry, the ops port, readiness and signal handling.
+//! The `serve` subcommand: a provider's process that also has the gateway and the console, and is its storage's only
+//! user. The crate `linkstead-serve` has the parts that need no provider.
 
-use std::io;
-use std::sync::Arc;
-use std::time::Duration;
-
-use base::NodeId;
-use net::InOrder;
-use net::hello::Role;
-use node::config::BadSetting;
-use node::startup::{self, Prepared};
-use node::watchdog::{Runs, watch_pool, watch_thread};
-use node::{Clock, Join, Shutdown, ops, output, signal, telemetry};
-use tokio_util::sync::CancellationToken;
+use game_program::output::{exit, print_line, usable};
+use game_program::production::ProductionArgs;
+use game_program::sources::{DATA_DIR, SourceArgs};
+use game_program::traces::start_tracing;
+use net::Security;
+use node::config::{Loaded, NodeConfig, Problem, Time};
+use node::startup::print_warnings;
+use serve::{Services, Storage};
+use tables::backend::{self, LocalKind, LocalOptions, Purpose};
 
 use super::exit_report::Watcher;
-use super::load::{OPS_PORT, Start};
-use super::reload::Reload;
-use crate::runtime::handle::Running;
+use super::load::Start;
+use super::process::needs_a_fix;
+use crate::records;
 use crate::runtime::operator::Operator;
-use crate::runtime::parts::Parts;
-use crate::runtime::start::{Builder, Env, Linkds};
-use crate::runtime::unsaved::{self, UnsavedCommits};
+use crate::runtime::program::Root;
+use crate::runtime::start::Builder;
+use crate::runtime::unsaved::UnsavedCommits;
 use crate::shared::error::Result;
+use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
 
-/// The target by which operators' filters select these log lines.
-const LOG_TARGET: &str = "linkstead::runtime::program::serve";
-/// If startup takes longer than this, the provider logs what it is waiting for.
-const LINKDS_EXPECTED: Duration = Duration::from_secs(1);
-/// Nodes that start together wait for each other, so waiting is a warning only after this long.
-const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
+type Process = super::process::Process<serve::Operator<Operator>>;
+
+/// The findings of `check-config --production` that concern only the traffic between processes.
+const CLUSTER_FINDINGS: [&str; 2] = ["node.insecure", "node.stop.propagation"];
 
 impl Builder {
-    /// Joins the cluster and serves until a signal or an operator stops the provider. Returns the commits that
-    /// call for an exit code of their own.
-    pub(crate) async fn serve(self, start: Start) -> Result<Option<UnsavedCommits>> {
-        let Start { root, http, prepared, probes, warnings, reload, watchdog, .. } = start;
-        let settings = &root.node;
-        let Prepared { node, security: proven, .. } = prepared;
-        startup::begin(settings, &warnings).map_err(StartError::from)?;
-        let metrics = telemetry::metrics().map_err(StartError::from)?;
+    /// Waits for the storage, and serves until a signal, an operator or a takeover ends the process.
+    pub(super) async fn run_serve(
+        mut self,
+        sources: &SourceArgs,
+        recover: bool,
+    ) -> Result<Option<UnsavedCommits>> {
+        let (start, config) = usable(self.prepare_serve(sources));
+        usable(start_tracing(&start.tracing, &self.name, start.prepared.node.as_str()));
+        let mut process = Process::open(start)?;
+        process.readiness.unmet("linkds", "the gateway has not started");
 
-        let security = proven.security.clone();
-        let taken = |error: io::Error| StartError::from(BadSetting::new("node", "ops", error.to_string()));
-        let listener = net::Tcp::listen(settings.ops_or(OPS_PORT)).map_err(taken)?;
-        let ops_address = startup::ops_address(settings, listener.local_addr().map_err(StartError::from)?);
+        let stopping = process.shutdown.stopping();
+        let opening = open_storage(&process, self.game.records.local_options());
+        let Some(opened) = stopping.run_until_cancelled(Box::pin(opening)).await else { return Ok(None) };
+        let storage = opened.unwrap_or_else(|error| fail(&error));
 
-        let shutdown = Shutdown::new(settings.budgets(), Clock::start()).map_err(StartError::from)?;
-        // Installed before anything advertises the process, so that the first signal always stops it
-        // gracefully.
-        signal::take_over(shutdown.clone()).map_err(StartError::from)?;
-        node::watchdog::start(&watchdog, shutdown.clone()).map_err(StartError::from)?;
-        let hangups = Reload::trigger();
-
-        let cancel = CancellationToken::new();
-        let service_manager = node::discovery::join(
-            Join::new(settings, node.clone(), "provider", ops_address, security.clone()),
-            cancel.clone(),
-        );
-        let mut env = Env::new(&settings.cluster, node.clone(), Linkds::Directory(service_manager.clone()));
-        env.budgets = settings.budgets();
-        env.reconnect = settings.backoff(&node);
-        env.security = security.clone();
-
-        let readiness = ops::Readiness::new(&["linkds"]);
-        readiness.unmet("linkds", "the service manager has not admitted this node yet");
-        let keeping = proven.keep(readiness.clone());
-        let shown =
-            ops::Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics: Some(metrics) };
-        let late = Arc::new(ops::RoleSlot::new(node.clone(), Role::Provider, shutdown.clone()));
-        startup::show_warnings(&warnings, &readiness);
-        startup::open_probes(probes, &shown, &cancel).map_err(StartError::from)?;
-        let serving =
-            node::task::spawn(ops::serve_secured(listener, shown, late.clone(), security, cancel.clone()));
-
-        let watcher = Watcher::start(&self, &root, &node, &service_manager);
-        let starting = self.program.starting.clone();
-        let running = tokio::select! {
+        let mut watcher = None;
+        let ended = tokio::select! {
             biased;
-            () = shutdown.stopping().cancelled_owned() => {
-                let unsaved = save_abandoned_start(starting.get(), settings.stop.save.0 / 2).await;
-                service_manager.leave().await;
-                cancel.cancel();
-                return Ok(unsaved);
-            }
-            () = show_admission(&service_manager, &readiness) => return Ok(None),
-            running = self.begin_boxed(root.provider, env, shutdown.clone(), cancel.clone()) => running?,
+            // The storage rejects this process's writes, so a graceful stop could save nothing.
+            error = storage.lost() => fail(&error),
+            ended = Box::pin(self.serve_on(&storage, &mut process, &config, recover, &mut watcher)) => ended,
         };
 
-        super::http::serve(&running, &http).map_err(StartError::from)?;
-        late.serve(Operator { status: running.reader(), directory: service_manager });
-        // Only now, since the start opens a local store on this thread.
-        let _pool = watch_pool("main", Runs::GameCode, &tokio::runtime::Handle::current());
-        let stopped = tokio::select! {
-            biased;
-            stopped = watch_thread("main", Runs::GameCode, running.stopped()) => stopped,
-            () = follow(&node, &running, &readiness) => Ok(()),
-            () = reload.follow(hangups, &running) => Ok(()),
-        };
-
-        cancel.cancel();
-        if let Some(watcher) = watcher.filter(|_| stopped.is_ok() && running.unsaved_for_exit().is_none()) {
+        if storage.release().await
+            && let Some(watcher) = watcher
+        {
             watcher.stop().await;
         }
-        if let Some(keeping) = keeping {
-            keeping.abort();
-        }
-        if let Ok(Err(error)) = serving.await {
-            tracing::warn!(target: LOG_TARGET, %error, "the ops port failed");
-        }
-        running.unsaved_for_exit().map_or(stopped.map(|()| None), |unsaved| Ok(Some(unsaved)))
+        process.close().await;
+        ended.unwrap_or_else(|error| fail(&error))
     }
-}
 
-/// Stops blaming the service manager for the rest of a slow start. Never returns.
-async fn show_admission(service_manager: &node::Directory, readiness: &ops::Readiness) {
-    if service_manager.epoch().await.is_ok() {
-        readiness.unmet(
-            "linkds",
-            "this provider is still starting; its log shows whether it waits for its storage",
-        );
-    }
-    std::future::pending().await
-}
+    /// Returns the provider's result, or why the services did not start. `watcher` must outlast the claim.
+    async fn serve_on(
+        mut self,
+        storage: &Storage,
+        process: &mut Process,
+        config: &serve::Config,
+        recover: bool,
+        watcher: &mut Option<Watcher>,
+    ) -> Result<Result<Option<UnsavedCommits>>, serve::Error> {
+        let Process { root, ops_address, readiness, shutdown, .. } = &*process;
+        let env =
+            serve::Env::new(root.node.clone(), ops_address.clone(), readiness.clone(), shutdown.clone());
+        let started =
+            shutdown.stopping().run_until_cancelled(Services::start(config, env, storage, recover)).await;
+        let Some(services) = started.transpose()? else { return Ok(Ok(None)) };
 
-/// Writes the commits that `#[on_start]` hooks have made before a stop interrupted the start.
-async fn save_abandoned_start(parts: Option<&Arc<Parts>>, timeout: Duration) -> Option<UnsavedCommits> {
-    let parts = parts?;
-    let lost_before = unsaved::lost_commits(parts);
-    // The report has the result.
-    let _ = tokio::time::timeout(timeout, parts.records.get()?.end()).await;
-    unsaved::report(parts, lost_before);
-    parts.unsaved.get().copied()
-}
-
-/// Updates the readiness condition and prints the ready line once. Never returns.
-async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
-    let mut changes = running.changes();
-    let mut printed = false;
-    let mut logged = 0;
-    let patience = tokio::time::sleep(LINKDS_EXPECTED);
-    tokio::pin!(patience);
-    let mut had_records = true;
-
-    loop {
-        let unavailable = running.records_unavailable();
-        if !std::mem::replace(&mut had_records, unavailable.is_none()) && had_records {
-            // A rolling restart stops the next provider as soon as this one is ready.
-            running.confirm_report(LINKDS_EXPECTED).await;
-            continue;
+        let service_manager = services.join(process.node.clone());
+        self.game.claim.clone_from(&storage.claim);
+        if storage.claim.is_some() {
+            *watcher = Watcher::start(&self, root, &process.node, &service_manager);
         }
 
-        let conditions = [("records", unavailable), ("linkds", running.waits_for())];
-        for (name, unmet) in &conditions {
-            match unmet {
-                Some(why) => readiness.unmet(name, why),
-                None => readiness.met(name),
-            }
-        }
-        if conditions.iter().all(|(_, unmet)| unmet.is_none()) && !std::mem::replace(&mut printed, true) {
-            output::print_line(&format!("{node} ready"));
-        }
-
-        tokio::select! {
+        // Named services need a mesh. A certificate is only for the ops port.
+        process.root.provider.mesh =
+            mesh::Config { listen: Some(net::in_process::reserve()), ..Default::default() };
+        process.security = Security::Insecure;
+        let backend = Some(storage.backend.clone());
+        let ended = tokio::select! {
             biased;
-            changed = changes.changed().in_order() => if changed.is_err() { return std::future::pending().await },
-            () = &mut patience, if !printed && logged < 2 => {
-                logged += 1;
-                log_wait(node, running, logged == 2);
-                patience.set(tokio::time::sleep(LINKDS_OVERDUE - LINKDS_EXPECTED));
-            }
+            never = services.admit_clients() => match never {},
+            ended = process.run(self, service_manager, backend, |provider| services.operator(provider)) => ended,
+        };
+
+        services.stop().await;
+        Ok(ended)
+    }
+
+    /// `check-config --serve`. Exits the process after a finding.
+    pub(super) async fn check_serve(mut self, sources: &SourceArgs, args: &ProductionArgs) {
+        let (start, config) = usable(self.prepare_serve(sources));
+        print_warnings(&start.warnings);
+        print_warnings(&config.warnings);
+
+        if args.production {
+            start.missed.advise();
+            let mut found = self.production_findings(&start).await;
+            found.retain(|finding| !CLUSTER_FINDINGS.contains(&finding.key.as_str()));
+            found.extend(config.check_production());
+            usable(node::production::verdict(&found, &args.allow));
         }
+        print_line("the configuration is valid for serve");
+    }
+
+    fn prepare_serve(&mut self, args: &SourceArgs) -> Result<(Start, serve::Config), StartError> {
+        let mut configuration = self.load_with_services(args.sources(), &serve::Config::sections())?;
+        let defaults = configuration.key.selected();
+        let loaded = &mut configuration.loaded;
+        self.choose_storage(loaded).map_err(|problem| StartError::Config(vec![problem]))?;
+        drop_cluster_settings(loaded);
+
+        let url = &loaded.config.provider.records.url;
+        let config = serve::Config::read(loaded, defaults, self.authenticator.is_some(), url);
+        let config = config.map_err(StartError::Config)?;
+        let missed = serve::linkd_entries().missed(defaults, &|key| loaded.is_set(key));
+        if !loaded.is_set("provider.control.heartbeat") {
+            // This connection cannot break, so its heartbeats only bring the load to the console.
+            self.game.control.heartbeat = Time::secs(10);
+        }
+        self.game.control.connect_to(config.agent_addr(), &self.name, &loaded.config.node.cluster);
+        self.game.control.scope(&self.name, &loaded.config.node.cluster)?;
+
+        let mut start = self.check_start(configuration, args, &config.listeners())?;
+        start.missed.node.extend(missed);
+        Ok((start, config))
+    }
+
+    /// Selects the directory of `dev` if the configuration names no storage.
+    fn choose_storage(&mut self, loaded: &mut Loaded<Root>) -> Result<(), Problem> {
+        const KEY: &str = "provider.records.backend";
+        let records = &loaded.config.provider.records;
+        let is_default = records.backend == BackendKind::Memory;
+        if is_default && loaded.is_set(KEY) {
+            return Err(loaded
+                .problem(KEY, "`serve` would lose all records at its exit; use redb or a database server"));
+        }
+        if is_default && !records.url.is_empty() {
+            return Err(
+                loaded.problem("provider.records.url", format!("it needs {KEY}: postgres, mysql or mongodb"))
+            );
+        }
+
+        let records = &mut loaded.config.provider.records;
+        if is_default {
+            records.backend = BackendKind::Redb;
+        }
+        if records.data_dir.as_os_str().is_empty() {
+            records.data_dir = DATA_DIR.into();
+        }
+        if backend::is_new_local(&records.data_dir) {
+            self.game.records.journal.get_or_insert(true);
+        }
+        Ok(())
     }
 }
 
-/// Logs what a starting provider is waiting for.
-fn log_wait(node: &NodeId, running: &Running, overdue: bool) {
-    const LINKDS: &str = "waiting for linkds; no player can reach this provider until one is connected";
-    match running.waits_for() {
-        Some(why) if overdue => tracing::warn!(target: LOG_TARGET, %node, %why, "{LINKDS}"),
-        Some(why) => tracing::info!(target: LOG_TARGET, %node, %why, "{LINKDS}"),
-        None => {}
+/// Replaces the settings that exist for other nodes.
+fn drop_cluster_settings(loaded: &mut Loaded<Root>) {
+    if !loaded.is_set("provider.max_online_new") {
+        // It sends logins to other providers.
+        loaded.config.provider.max_online_new = u32::MAX;
     }
-    // The global cache's grace period is part of a healthy start.
-    if let Some(why) = running.records_unavailable() {
-        tracing::info!(target: LOG_TARGET, %node, %why, "waiting until records are available");
-    }
+
+    let Root { node, provider } = &mut loaded.config;
+    node.directory = NodeConfig::default().directory;
+    node.insecure = !node.tls.is_set();
+    node.ops = Some(node.ops_or(serve::OPS_PORT));
+    // No other node can take the players meanwhile, so the wait would only lengthen a restart.
+    node.stop.propagation = Time::millis(0);
+    provider.mesh.listen = None;
 }
 
-/// Returns whether the configuration or the game's code must change before a restart can succeed.
-pub(crate) fn needs_a_fix(error: &StartError) -> bool {
-    match error {
-        StartError::Join(error) => error.is_misconfiguration(),
-        StartError::Telemetry(error) => matches!(error, telemetry::TelemetryError::Level { .. }),
-        // The first module that asks for a table opens a local store, and passes its error on as text.
-        StartError::Module { why, .. } => {
-            why.contains("provider.records.") && why.contains("in use by another process")
-        }
-        #[cfg(feature = "cluster")]
-        StartError::Mesh(mesh::StartError::NoEpoch | mesh::StartError::Thread(_)) => false,
-        StartError::Stopped | StartError::Threads(_) => false,
-        _ => true,
-    }
+async fn open_storage(process: &Process, options: LocalOptions) -> Result<Storage, serve::Error> {
+    let config = &process.root.provider.records;
+    process.readiness.unmet(Storage::CONDITION, "it is not open yet");
+
+    let database = records::connect(config, Purpose::Claim).await;
+    let Some(database) = database.map_err(|error| serve::Error::new(&error, needs_a_fix(&error)))? else {
+        let kind = if config.backend == BackendKind::Sled { LocalKind::Sled } else { LocalKind::Redb };
+        return Storage::lock(kind, &config.data_dir, options, &process.readiness).await;
+    };
+
+    let name = format!("{} (process {} on {})", process.node, std::process::id(), process.root.node.host);
+    Storage::claim(database, &name, &process.readiness).await
+}
+
+fn fail(error: &serve::Error) -> ! {
+    node::telemetry::flush();
+    exit(error.exit_code(), error)
 }

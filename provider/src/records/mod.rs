@@ -7,6 +7,7 @@ use std::time::Duration;
 use base::Epoch;
 use node::config::BadSetting;
 use tables::arbiter::client::{self, Addresses, Client};
+use tables::backend::Claim;
 use tables::jobs::JobStatus;
 use tables::outbox::OutboxStatus;
 use tables::{Backend, Db, OpenError, Settings};
@@ -24,7 +25,7 @@ mod open;
 
 pub(crate) use defaults::apply_defaults;
 pub(crate) use discovery::global_caches;
-pub(crate) use open::shared;
+pub(crate) use open::{connect, shared};
 
 /// A provider's database and its global-cache client.
 pub(crate) struct Records {
@@ -50,9 +51,13 @@ impl Records {
             ..Settings::new(identity.node.clone())
         };
         if config.arbiter == Arbiter::Embedded {
-            let epoch = epoch_above_stored(&*backend, identity.epoch);
+            let claim = common.game.claim.as_deref();
+            let epoch = claim.map_or_else(|| epoch_above_stored(&*backend, identity.epoch), Claim::epoch);
             let weak = Arc::downgrade(&backend);
-            let db = Db::embedded(settings, backend, epoch).map_err(no_thread)?;
+            let db = Db::embedded(settings, backend.clone(), epoch).map_err(no_thread)?;
+            if let Some(claim) = claim {
+                db.follow_claim(claim, &*backend);
+            }
             db.set_game_clock(common.game.clock.clone());
             return Ok(Self { db, backend: weak, client: None, metrics: Metrics::new() });
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use node::config::BadSetting;
 use tables::Backend;
-use tables::backend::{self, BackendError, Database, FailureKind, LocalKind};
+use tables::backend::{self, BackendError, Database, FailureKind, LocalKind, Purpose};
 
 use crate::shared::records_config::{BackendKind, RecordsConfig, RecordsExtra};
 use crate::shared::start_error::StartError;
@@ -47,11 +47,19 @@ pub(crate) async fn shared(
     if given.is_some() {
         return Ok(given);
     }
+    Ok(connect(config, Purpose::Share).await?.map(|database| Arc::new(database) as Arc<dyn Backend>))
+}
+
+/// Like [`shared`], for any purpose.
+pub(crate) async fn connect(
+    config: &RecordsConfig,
+    purpose: Purpose,
+) -> Result<Option<Database>, StartError> {
     let Some(settings) = config.database()? else { return Ok(None) };
     let mut warned = false;
     loop {
-        let error = match Database::open(&settings).await {
-            Ok(database) => return Ok(Some(Arc::new(database))),
+        let error = match Database::open_for(&settings, purpose).await {
+            Ok(database) => return Ok(Some(database)),
             Err(error) => error,
         };
         match &error {

@@ -33,6 +33,7 @@ use crate::shared::common::{Common, GameInputs, Identity};
 use crate::shared::config::Config;
 use crate::shared::descriptor::{Descriptor, ModuleDetails};
 use crate::shared::error::{Error, Result};
+use crate::shared::records_config::Arbiter;
 use crate::shared::start_error::StartError;
 
 /// Capacity for connection-end notices to the supervisor thread. When it is full, diallers wait, which is
@@ -117,7 +118,7 @@ pub struct Builder {
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
     pub(crate) plugins: Vec<PluginMessages>,
-    pub(super) authenticator: Option<Make>,
+    pub(crate) authenticator: Option<Make>,
     /// Set if the game enables cluster-wide sessions.
     pub(crate) sessions: Option<MakeHooks>,
     /// The session hooks that run before those of `sessions`.
@@ -234,7 +235,7 @@ impl Builder {
         cancel: CancellationToken,
     ) -> Result<Running, StartError> {
         self.apply_defaults_once();
-        config.check()?;
+        let config = checked(config, &env)?;
         if self.makes.is_empty() {
             return Err(StartError::NoModules);
         }
@@ -294,6 +295,16 @@ impl Builder {
         home.run_watched("linkstead-control", Runs::Framework, move || supervisor::run(supervisor), after)?;
         Ok(Running::new(parts, table, shutdown, wanted_receiver, stopped_receiver))
     }
+}
+
+/// Validates the settings, and selects the embedded global cache for a storage's only user. The check refuses that one
+/// for a database, because it does not know of a claim.
+fn checked(mut config: Config, env: &Env) -> Result<Config, StartError> {
+    config.check()?;
+    if env.storage.as_ref().is_some_and(|storage| storage.is_exclusive()) {
+        config.records.arbiter = Arbiter::Embedded;
+    }
+    Ok(config)
 }
 
 /// Registers with the service manager, if there is one, and returns the linkds to dial.

@@ -59,6 +59,8 @@ pub(crate) struct GameInputs {
     pub exit_watcher: super::exit_watcher_config::ExitWatcherConfig,
     pub codes: AllCodes,
     pub storage: StorageChoices,
+    /// Only `serve` on a database server has one.
+    pub claim: Option<Arc<tables::backend::Claim>>,
     pub are_defaults_applied: bool,
     /// Only a simulation of bots has one.
     pub audit: Option<arena::host::Audit>,

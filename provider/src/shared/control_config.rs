@@ -32,6 +32,17 @@ impl Default for ControlConfig {
 }
 
 impl ControlConfig {
+    /// Selects a control instance of this process. A game whose own name is not a valid scope must still start.
+    #[cfg(feature = "serve")]
+    pub(crate) fn connect_to(&mut self, addr: std::net::SocketAddr, game: &str, cluster: &str) {
+        self.address = addr.to_string();
+        for (name, default, fallback) in [(&mut self.game, game, "game"), (&mut self.env, cluster, "dev")] {
+            if name.is_empty() && agent::protocol::check_name("name", default).is_err() {
+                fallback.clone_into(name);
+            }
+        }
+    }
+
     /// Validates the settings, and returns the scope if there is an address. `name` and `cluster` are the defaults of
     /// `game` and `env`.
     pub(crate) fn scope(&self, name: &str, cluster: &str) -> Result<Option<Scope>, BadSetting> {

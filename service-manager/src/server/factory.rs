@@ -11,7 +11,8 @@ use tokio::sync::mpsc;
 use super::dialer::Dial;
 use super::disk::Disk;
 use super::hub::Hub;
-use super::persistence::Persistence;
+use super::persistence::{ClaimStore, Persistence};
+use super::saved_state::Reading;
 use super::{Parts, ServeError};
 use crate::config::{ServiceManagerConfig, StoreKind};
 use crate::registry::{Directory, Save, Settings, Status};
@@ -51,6 +52,7 @@ impl HubFactory {
     /// Creates a hub from the saved state.
     pub fn hub(&self, saved: Vec<Save>, persistence: Persistence) -> Hub {
         let mut settings = self.settings.clone();
+        settings.remembers |= matches!(persistence, Persistence::Host(_));
         if !saved.is_empty() {
             // Continue from the saved epoch.
             settings.epoch_start = 0;
@@ -62,7 +64,15 @@ impl HubFactory {
     }
 
     /// Creates the hub of an unreplicated service manager, opening its store if it has one.
-    pub async fn open(&self) -> Result<Hub, ServeError> {
+    pub async fn open(&self, host_store: Option<Arc<dyn ClaimStore>>) -> Result<Hub, ServeError> {
+        if let Some(store) = host_store {
+            let mut reading = Reading::default();
+            let _ = store.load().await.iter().try_for_each(|(key, value)| reading.take(key, value));
+            let mut saved = reading.end().map_err(|error| StoreError::Failed(error.to_string()))?;
+            saved.extend(self.first());
+            return Ok(self.hub(saved, Persistence::Host(store)));
+        }
+
         let Some(kind) = self.store.on_disk() else {
             tracing::warn!(
                 "service_manager.store is \"memory\": state is lost on a restart, and nodes must \

@@ -38,6 +38,7 @@ use factory::HubFactory;
 use grpc::GrpcService;
 use operate::Operator;
 pub use outbox::{Answers, Outbox, outbox};
+pub use persistence::ClaimStore;
 pub use restore::restore;
 pub use session::{Input, session};
 
@@ -133,7 +134,27 @@ pub fn run_on(
     parts: Parts,
     cancel: CancellationToken,
 ) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
-    Box::pin(run_with(net::Network, consensus::join_over_network, config, listener, parts, cancel))
+    Box::pin(run_with(net::Network, consensus::join_over_network, config, listener, parts, None, cancel))
+}
+
+/// [`run_on`] for nodes that start and end with this process. `config.store` must be `memory`.
+#[inline(never)]
+pub fn run_hosted(
+    config: &ServiceManagerConfig,
+    listener: Listener,
+    parts: Parts,
+    store: Arc<dyn ClaimStore>,
+    cancel: CancellationToken,
+) -> Pin<Box<dyn Future<Output = Result<(), ServeError>> + Send + '_>> {
+    Box::pin(run_with(
+        net::Network,
+        consensus::join_over_network,
+        config,
+        listener,
+        parts,
+        Some(store),
+        cancel,
+    ))
 }
 
 /// [`run`] over another network, such as a simulated one. The ops port still uses TCP.
@@ -144,7 +165,7 @@ pub async fn run_over<N: NetIo + std::fmt::Debug>(
     parts: Parts,
     cancel: CancellationToken,
 ) -> Result<(), ServeError> {
-    run_with(net, consensus::join_over, config, listener, parts, cancel).await
+    run_with(net, consensus::join_over, config, listener, parts, None, cancel).await
 }
 
 async fn run_with<N: NetIo + std::fmt::Debug>(
@@ -153,6 +174,7 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
     config: &ServiceManagerConfig,
     listener: N::Listener,
     parts: Parts,
+    host_store: Option<Arc<dyn ClaimStore>>,
     cancel: CancellationToken,
 ) -> Result<(), ServeError> {
     config.check().map_err(ServeError::Config)?;
@@ -173,7 +195,7 @@ async fn run_with<N: NetIo + std::fmt::Debug>(
             let serves = net.local_addr(&listener)?;
             Box::pin(lead::lead(factory, group.clone(), serves, receiver, over.clone()))
         }
-        None => Box::pin(factory.open().await?.decide(receiver, over.clone())),
+        None => Box::pin(factory.open(host_store).await?.decide(receiver, over.clone())),
     };
     parts.readiness.met(STORE);
     let dialling = dialer::run(net.clone(), to_dial, inputs.clone());

@@ -1,4 +1,4 @@
-"""Runs the compose file and the Helm chart as processes, with bots, load balancers and Prometheus."""
+"""Runs the compose files and the Helm chart as processes, with bots, load balancers and Prometheus."""
 
 import json
 import re
@@ -62,6 +62,28 @@ def check_compose(machine: Machine) -> None:
         machine.start(name, [program, command], env)
     machine.wait_until_ready(nodes, 7700)
     print(run("linkstead", *[local("bots", word) for word in services["bots"]["command"]]), end="")
+
+
+def check_serve(machine: Machine) -> None:
+    config = machine.directory / "config"
+    run("linkstead", "cert", "init", "--dir", config)
+    run("linkstead", "cert", "issue", "--dir", config, "--role=linkd", "--node=play", "--name=localhost")
+    run("linkstead", "ticket", "keygen", "--kid=1", "--dir", config)
+    (config / "serve.toml").write_text(f'[linkd]\nauth = "ticket"\nticket.keys = ["{config}/ticket-1.pub"]\n')
+
+    command = ["docker-compose", "-f", str(DEPLOY / "compose.serve.yaml"), "config", "--format=json"]
+    variables = {"GAME_IMAGE": "bazaar", "POSTGRES_PASSWORD": "secret"}
+    game = json.loads(run(*command, env=variables).replace("/etc/linkstead", str(config)))["services"]["game"]
+    run("bazaar", "check-config", "--serve", *game["command"][1:], env=game["environment"])
+
+    address = machine.address("game")
+    env = {key: value.replace("0.0.0.0", address) for key, value in game["environment"].items()}
+    env["LINKSTEAD_NODE__OPS"] = f"{address}:7700"
+    env["LINKSTEAD_PROVIDER__RECORDS__URL"] = database_url("serve")
+    machine.start("game", ["bazaar", *game["command"]], env)
+    machine.wait_until_ready(["game"], 7792)
+    bots(config, [address])
+    machine.stop({"game": 45})
 
 
 def bots(certs: Path, addresses: list[str]) -> None:
@@ -160,6 +182,6 @@ def check_chart(machine: Machine) -> None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as directory:
-        for check in (check_compose, check_chart):
+        for check in (check_serve, check_compose, check_chart):
             with Machine(Path(directory) / check.__name__) as processes:
                 check(processes)

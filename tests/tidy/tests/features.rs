@@ -32,7 +32,9 @@ fn only_the_feature_data_brings_its_readers() {
 fn default_features_bring_no_optional_crate() {
     let all = crates(&["data", "dev", "otlp"]).unwrap();
     let default = crates(&["default"]).unwrap();
-    for name in ["linkstead-publishing", "linkstead-dev", "linkstead-js-client", "linkstead-otlp"] {
+    for name in
+        ["linkstead-publishing", "linkstead-dev", "linkstead-serve", "linkstead-js-client", "linkstead-otlp"]
+    {
         assert!(all.iter().any(|it| it == name) && !default.iter().any(|it| it == name), "{name}");
     }
 }

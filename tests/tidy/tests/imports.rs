@@ -73,6 +73,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "client",
             "servers",
             "dev",
+            "serve",
             "client-types",
             "program",
             "publishing",
@@ -94,6 +95,10 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
             "client-types",
             "js-client",
         ]),
+    ),
+    (
+        "serve",
+        Some(&["base", "net", "node", "store", "storage", "service-manager", "linkd", "control", "program"]),
     ),
     ("client-types", Some(&["base", "wire"])),
     ("program", Some(&["base", "net", "node", "client", "otlp"])),

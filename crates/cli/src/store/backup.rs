@@ -38,7 +38,8 @@ pub fn run(options: &Backup) -> Result<(), Failed> {
 async fn fetch(options: &Backup) -> Result<(), Failed> {
     let Backup { file, control, no_control, args } = options;
     let (main, status) = find_main(args).await?;
-    if status["control"].is_object() && control.is_none() && !no_control {
+    let has_second_store = status["control"].is_object() && status["control_in_records"] != true;
+    if has_second_store && control.is_none() && !no_control {
         return Err(Failed::Usage(format!(
             "provider {} uses a control plane; pass --control with the ops address of an instance (port 7704 by \
              default) to include its store, or --no-control",

@@ -9,10 +9,10 @@ use agent::protocol::{Failure, HeartbeatAck, Registered, Registration, Report, R
 use futures_util::future::BoxFuture;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::{self, HelloError, LocalIdentity, Role};
+use net::machine::{Listener, Stream};
 use net::tls::HANDSHAKE_TIMEOUT;
-use net::{NetIo, Peer, Secured, Tcp};
+use net::{NetIo, Network, Peer, Secured};
 use serde_json::Value;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 
@@ -38,10 +38,10 @@ impl AgentLink for Connection {
 }
 
 /// Accepts agents until the instance drains.
-pub(super) async fn serve(cluster: Cluster, listener: TcpListener, identity: LocalIdentity) {
+pub(super) async fn serve(cluster: Cluster, listener: Listener, identity: LocalIdentity) {
     let handshakes = HandshakeLimit::new(HANDSHAKES_MAX, HANDSHAKES_MAX);
     let slots = Arc::new(Semaphore::new(AGENTS_MAX + HANDSHAKES_MAX));
-    while let Some(accepted) = cluster.0.draining.run_until_cancelled(Tcp.accept(&listener)).await {
+    while let Some(accepted) = cluster.0.draining.run_until_cancelled(Network.accept(&listener)).await {
         let (stream, addr) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
@@ -68,11 +68,11 @@ pub(super) async fn serve(cluster: Cluster, listener: TcpListener, identity: Loc
 
 async fn accept(
     cluster: &Cluster,
-    stream: TcpStream,
+    stream: Stream,
     addr: SocketAddr,
     identity: &LocalIdentity,
     slot: HandshakeSlot,
-) -> Option<(Secured<TcpStream>, Peer)> {
+) -> Option<(Secured<Stream>, Peer)> {
     let handshake = async {
         let secured = cluster.security().accept(stream, addr, HANDSHAKE_TIMEOUT).await;
         let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
@@ -103,7 +103,7 @@ struct AgentConnection<'a> {
     task_reports: Arc<Semaphore>,
 }
 
-async fn serve_agent(cluster: &Cluster, stream: Secured<TcpStream>, peer: Peer) {
+async fn serve_agent(cluster: &Cluster, stream: Secured<Stream>, peer: Peer) {
     let (read, write) = tokio::io::split(stream);
     let agent = AgentConnection {
         cluster,

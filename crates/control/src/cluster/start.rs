@@ -9,7 +9,7 @@ use control_store::Store;
 use mesh::Mesh;
 use net::hello::{self, LocalIdentity, Role};
 use net::tls::is_loopback;
-use net::{Security, Tcp};
+use net::{NetIo, Network, Security, Tcp};
 use node::Placement;
 use node::config::BadSetting;
 
@@ -60,8 +60,8 @@ impl Cluster {
         metrics::counter!("linkstead_control_store_errors_total").increment(0);
         check_listen(&env.security, "agents", config.agents)?;
         let bad_port = |error: std::io::Error| BadSetting::new("control", "agents", error.to_string());
-        let listener = Tcp::listen(config.agents).map_err(bad_port)?;
-        let agents = listener.local_addr().map_err(bad_port)?;
+        let listener = Network::listen(config.agents).map_err(bad_port)?;
+        let agents = Network.local_addr(&listener).map_err(bad_port)?;
         let (node, epoch) = (env.instance_id().clone(), Epoch(next_epoch(&store).await?));
         let identity = LocalIdentity { cluster: env.cluster, node, role: Role::Control, epoch, worker: 0 };
         let mesh = match config.cluster.enabled {

@@ -2,6 +2,7 @@
 
 mod access;
 mod http;
+mod production;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

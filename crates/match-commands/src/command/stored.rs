@@ -61,10 +61,12 @@ impl StoredArgs {
 
         let location = game.location(sources)?;
         match location {
-            Location::Database(settings) => match Database::open(&settings).await {
-                Ok(database) => Ok(Stored::new(Arc::new(database), &types)),
-                Err(error) => Err(format!("failed to open the records: {error}")),
-            },
+            Location::Database(settings) => {
+                match Database::open_for(&settings, tables::backend::Purpose::Read).await {
+                    Ok(database) => Ok(Stored::new(Arc::new(database), &types)),
+                    Err(error) => Err(format!("failed to open the records: {error}")),
+                }
+            }
             Location::Local(dir) => self.open_local(&dir, &types).await,
             Location::Memory => {
                 Err("failed to open the records: they are in a provider's memory; add --ops".to_owned())

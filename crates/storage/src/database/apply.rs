@@ -4,7 +4,7 @@
 //! that were still waiting for its synchronous standby. Each such result is [confirmed](Session::confirm)
 //! with a write before it is returned.
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 
 use super::driver::{Fault, Session, switch_format};
@@ -57,9 +57,10 @@ pub(super) async fn apply<S: Session>(session: &mut S, batch: &Batch) -> Result<
 pub(super) async fn conditional<S: Session>(
     session: &mut S,
     writes: &[ConditionalWrite],
+    claim: Option<Epoch>,
     is_resent: bool,
 ) -> Result<Vec<bool>, Fault> {
-    let applied = session.conditional(writes).await?;
+    let applied = session.conditional(writes, claim).await?;
     if is_resent && applied.contains(&false) {
         session.confirm(None).await?;
     }

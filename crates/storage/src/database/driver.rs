@@ -8,14 +8,18 @@ use bytes::Bytes;
 use store::StoreId;
 
 use super::apply::Outcome;
+use super::users::{FormatSwitch, Users};
 use crate::error::FailureKind;
-use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, Order, Stored, TableId};
+use crate::{BackendError, Batch, ConditionalWrite, Csn, Granted, HAS_LOGS, Order, Stored, TableId};
 
 /// Format version of the SQL tables and the MongoDB collections.
 pub(super) const FORMAT: i32 = 1;
 
 /// The format while commit logs exist, which earlier releases refuse when they connect.
 pub(super) const FORMAT_WITH_LOGS: i32 = 2;
+
+/// The format while one process has claimed the database. Earlier releases refuse it too.
+pub(super) const FORMAT_CLAIMED: i32 = 3;
 
 /// Returns the statements that close the database to earlier releases, or open it again.
 ///
@@ -25,7 +29,7 @@ pub(super) fn switch_format(has_logs: bool) -> [String; 2] {
     let format = if has_logs { FORMAT_WITH_LOGS } else { FORMAT };
     let [from, to] = if has_logs { ["", "*"] } else { ["*", ""] };
     [
-        format!("update linkstead_storage set format = {format}"),
+        format!("update linkstead_storage set format = {format} where format < {FORMAT_CLAIMED}"),
         format!("update linkstead_writer set node = '{to}' where node = '{from}'"),
     ]
 }
@@ -80,8 +84,9 @@ pub(super) trait Session {
     /// Applies a batch atomically, unless its writer is fenced or a record has a newer grant.
     async fn transaction(&mut self, batch: &Batch, prepared: &Self::Prepared<'_>) -> Result<Outcome, Fault>;
 
-    /// Applies the writes whose guards have the expected versions, and returns which those are.
-    async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool>;
+    /// Applies the writes whose guards have the expected versions, and returns which those are. With the epoch of a
+    /// `claim`, it applies none if the global fence is beyond that, and a raise of that fence waits for it.
+    async fn conditional(&mut self, writes: &[ConditionalWrite], claim: Option<Epoch>) -> Answers<bool>;
 
     /// Creates the row of a new node, starting at the global fence. Waits for a concurrent raise of that
     /// fence.
@@ -128,6 +133,22 @@ pub(super) trait Session {
         schema: &Bytes,
         statements: &[String],
     ) -> Result<bool, Fault>;
+
+    /// Reads the current format version.
+    async fn format(&mut self) -> Result<i32, Fault>;
+
+    /// Registers the schema again, and changes the format if that succeeds.
+    async fn switch_claimed(&mut self, switch: &FormatSwitch) -> Result<bool, Fault> {
+        let shared = if switch.schema.ends_with(HAS_LOGS) { FORMAT_WITH_LOGS } else { FORMAT };
+        let format = if switch.is_claimed { FORMAT_CLAIMED } else { shared };
+        let statement = format!("update linkstead_storage set format = {format}");
+        self.register_with(switch.revision, &switch.schema, &[statement]).await
+    }
+
+    /// Keeps this connection out of [`users`](Self::users).
+    async fn mark_as_claimant(&mut self) -> Result<(), Fault>;
+
+    async fn users(&mut self) -> Result<Users, Fault>;
 
     /// Tables that hold records.
     async fn tables(&mut self) -> Answers<TableId>;
@@ -195,9 +216,9 @@ pub(super) async fn within<T, E: Into<Fault>>(
     }
 }
 
-/// Validates the format version and parses the storage id.
+/// Validates the format version and parses the storage id. `users::admit` decides about a claimed database.
 pub(super) fn identity(id: &[u8], format: i32, supported: i32) -> Result<StoreId, Fault> {
-    if format > supported {
+    if format > supported && format != FORMAT_CLAIMED {
         let text =
             format!("its tables were created by a newer release (format {format}, supported: {supported})");
         return Err(Fault::new(FailureKind::Setting, text, true));

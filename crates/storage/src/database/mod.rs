@@ -8,6 +8,7 @@
 //! | `driver` | the interface that each database implements |
 //! | `transfer` | export and import |
 //! | `apply` | applying a batch, and confirming results that are found in the database |
+//! | `claim`, `users` | one process as the database's only user |
 //! | `risks` | warnings about unsafe servers |
 //! | `work` | the connection pool, with reconnects |
 //! | `postgres`, `mysql`, `mongodb` | the drivers |
@@ -19,6 +20,7 @@
 //! own, which the first of them opens.
 
 mod apply;
+pub(crate) mod claim;
 pub(crate) mod driver;
 #[cfg(any(feature = "postgres", feature = "mysql"))]
 mod hosts;
@@ -35,6 +37,7 @@ mod tls;
 pub(crate) mod transfer;
 #[cfg(any(feature = "postgres", feature = "mysql", feature = "mongodb"))]
 mod url;
+pub(crate) mod users;
 mod work;
 
 use std::ops::{Bound, Range};
@@ -57,6 +60,7 @@ use super::{
 use crate::LOG_TARGET;
 use driver::{Driver, Writer};
 use settings::{DatabaseKind, DatabaseSettings};
+use users::Purpose;
 use work::{BackgroundWrite, Request, Write};
 
 /// Maximum number of queued reads; further ones fail with [`BackendError::Busy`]. Each cache miss queues one
@@ -80,6 +84,8 @@ pub struct Database {
     background: mpsc::Sender<BackgroundWrite>,
     write_connections: Arc<AtomicU64>,
     runtime: Handle,
+    /// The epoch of this process's claim, or 0.
+    claim_epoch: AtomicU64,
 }
 
 impl std::fmt::Debug for Database {
@@ -96,28 +102,41 @@ impl Database {
     /// [`Database`](BackendError::Database). `Setting` and `Denied`
     /// need operator action; other kinds may be transient.
     pub fn open(settings: &DatabaseSettings) -> Answer<'_, Self> {
-        // Boxed, so that the drivers are compiled here and not in each crate that opens a database.
-        Box::pin(Self::open_by_kind(settings))
+        Self::open_for(settings, Purpose::Share)
     }
 
-    async fn open_by_kind(settings: &DatabaseSettings) -> Result<Self, BackendError> {
+    /// Like [`open`](Self::open), which is for [`Purpose::Share`].
+    ///
+    /// # Errors
+    ///
+    /// As [`open`](Self::open).
+    pub fn open_for(settings: &DatabaseSettings, purpose: Purpose) -> Answer<'_, Self> {
+        // Boxed, so that the drivers are compiled here and not in each crate that opens a database.
+        Box::pin(Self::open_by_kind(settings, purpose))
+    }
+
+    async fn open_by_kind(settings: &DatabaseSettings, purpose: Purpose) -> Result<Self, BackendError> {
         if settings.is_mongodb() {
             #[cfg(not(feature = "mongodb"))]
             return Err(settings.not_built("mongodb"));
             #[cfg(feature = "mongodb")]
-            return Self::over(mongodb::Mongodb::new(settings)?, settings).await;
+            return Self::over(mongodb::Mongodb::new(settings)?, settings, purpose).await;
         }
         match settings.kind()? {
             #[cfg(feature = "postgres")]
-            DatabaseKind::Postgres => Self::over(postgres::Postgres::new(settings)?, settings).await,
+            DatabaseKind::Postgres => Self::over(postgres::Postgres::new(settings)?, settings, purpose).await,
             #[cfg(feature = "mysql")]
-            DatabaseKind::Mysql => Self::over(mysql::Mysql::new(settings)?, settings).await,
+            DatabaseKind::Mysql => Self::over(mysql::Mysql::new(settings)?, settings, purpose).await,
             #[cfg(not(all(feature = "postgres", feature = "mysql")))]
             other => Err(settings.not_built(other.as_str())),
         }
     }
 
-    async fn over<D: Driver>(driver: D, settings: &DatabaseSettings) -> Result<Self, BackendError> {
+    async fn over<D: Driver>(
+        driver: D,
+        settings: &DatabaseSettings,
+        purpose: Purpose,
+    ) -> Result<Self, BackendError> {
         let (reads, asked) = mpsc::channel(READS_MAX);
         let (writes, written) = mpsc::channel(WRITES_MAX);
         let (background, in_background) = mpsc::channel(WRITES_MAX);
@@ -128,7 +147,7 @@ impl Database {
         let thread = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => {
                 let all = tokio::task::LocalSet::new();
-                let work = work::run(driver, connections, asked, written, in_background, opened);
+                let work = work::run(driver, purpose, connections, asked, written, in_background, opened);
                 all.block_on(
                     &runtime,
                     node::watchdog::watch_thread(D::NAME, node::watchdog::Runs::Framework, work),
@@ -152,6 +171,7 @@ impl Database {
             background,
             write_connections,
             runtime,
+            claim_epoch: AtomicU64::new(0),
         };
         // A server that hides its variables is still usable.
         for warning in database.warnings().await.unwrap_or_default() {
@@ -202,7 +222,10 @@ impl Database {
 
     /// The tables that hold records.
     pub async fn tables(&self) -> Result<Vec<TableId>, BackendError> {
-        self.ask(|reply| Request::Tables { reply }).await
+        let mut tables = self.ask(|reply| Request::Tables { reply }).await?;
+        // The claim is not data: an export must not carry it into another database.
+        tables.retain(|table| *table != claim::TABLE);
+        Ok(tables)
     }
 }
 
@@ -235,6 +258,10 @@ impl Backend for Database {
     /// The same for all processes of a cluster, since they share the database.
     fn id(&self) -> Option<StoreId> {
         Some(self.id)
+    }
+
+    fn is_exclusive(&self) -> bool {
+        self.claim_epoch.load(Ordering::Acquire) > 0
     }
 
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {
@@ -279,7 +306,9 @@ impl Backend for Database {
     }
 
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
-        self.write(conditional::check(&writes), |reply| Write::Conditional(writes, reply))
+        let claim =
+            Some(Epoch(self.claim_epoch.load(Ordering::Acquire))).filter(|epoch| *epoch != Epoch::NONE);
+        self.write(conditional::check(&writes), |reply| Write::Conditional(writes, claim, reply))
     }
 
     fn raise_fence(&self, node: Option<NodeId>, below: Fence) -> Answer<'_, ()> {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
 use tokio::runtime::Handle;
@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::apply::{self, apply};
 use super::driver::{Answers, Driver, Fault, IfEmpty, Session, Writer};
+use super::users::{self, FormatSwitch, Purpose, Users};
 use crate::error::FailureKind;
 use crate::{Applied, BackendError, Batch, ConditionalWrite, LOG_TARGET, Order, Stored, TableId, Then};
 
@@ -89,6 +90,13 @@ pub(super) enum Request {
         schema: Bytes,
         reply: Reply<bool>,
     },
+    SwitchFormat {
+        switch: FormatSwitch,
+        reply: Reply<bool>,
+    },
+    Users {
+        reply: Reply<Users>,
+    },
     Tables {
         reply: Reply<Vec<TableId>>,
     },
@@ -100,7 +108,8 @@ pub(super) enum Request {
 /// A request for the single write connection, which applies them in order.
 pub(super) enum Write {
     Batch(Batch, Reply<Applied>),
-    Conditional(Vec<ConditionalWrite>, Reply<Vec<bool>>),
+    /// With the epoch of the writer's claim, if it has one.
+    Conditional(Vec<ConditionalWrite>, Option<Epoch>, Reply<Vec<bool>>),
 }
 
 /// A request for the background connection.
@@ -112,13 +121,14 @@ pub(super) struct BackgroundWrite {
 /// Connects, reports the storage id and this runtime, and serves requests until all senders are dropped.
 pub(super) async fn run<D: Driver>(
     driver: D,
+    purpose: Purpose,
     connections: usize,
     asked: mpsc::Receiver<Request>,
     (mut written, write_connections): (mpsc::Receiver<Write>, Arc<AtomicU64>),
     background: mpsc::Receiver<BackgroundWrite>,
     opened: Reply<(StoreId, Handle)>,
 ) {
-    let first = match driver.connect(IfEmpty::Create).await {
+    let first = match users::connect(&driver, purpose, IfEmpty::Create).await {
         Ok(first) => first,
         // The opener may have stopped waiting.
         Err(fault) => return drop(opened.send(Err(fault.error))),
@@ -127,7 +137,8 @@ pub(super) async fn run<D: Driver>(
     if opened.send(Ok((id, Handle::current()))).is_err() {
         return;
     }
-    let connection = |session| Connection { driver: driver.clone(), id, session, failed: None, opened: 0 };
+    let connection =
+        |session| Connection { driver: driver.clone(), purpose, id, session, failed: None, opened: 0 };
     let idle = Rc::new(Idle::default());
     let mut readers = tokio::task::JoinSet::new();
     let mut first = Some(first);
@@ -145,11 +156,11 @@ pub(super) async fn run<D: Driver>(
                 write_connections.store(writer.opened, Ordering::Release);
                 let _ = reply.send(applied);
             }
-            Write::Conditional(writes, reply) => {
+            Write::Conditional(writes, claim, reply) => {
                 let mut attempts = 0;
                 let attempt = async |session: &mut D::Session| {
                     attempts += 1;
-                    apply::conditional(session, &writes, attempts > 1).await
+                    apply::conditional(session, &writes, claim, attempts > 1).await
                 };
                 let applied = writer.ask(attempt).await;
                 write_connections.store(writer.opened, Ordering::Release);
@@ -181,6 +192,7 @@ async fn write_in_background<D: Driver>(
 /// A connection that reconnects on demand.
 struct Connection<D: Driver> {
     driver: D,
+    purpose: Purpose,
     id: StoreId,
     session: Option<D::Session>,
     failed: Option<(Instant, BackendError)>,
@@ -231,7 +243,8 @@ impl<D: Driver> Connection<D> {
         {
             return Err(error.clone().into());
         }
-        let connected = self.driver.connect(IfEmpty::Refuse).await.and_then(|session| match session.id() {
+        let connected = users::connect(&self.driver, self.purpose, IfEmpty::Refuse).await;
+        let connected = connected.and_then(|session| match session.id() {
             id if id == self.id => Ok(session),
             id => {
                 let text = format!(
@@ -350,9 +363,13 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
     match ask {
         Request::Load { table, key, then } => load(connection, &[(table, key)], vec![then]).await,
         Request::Raise { node, below, reply } => {
-            let raised =
-                connection.ask(async |session| apply::raise(session, node.as_ref(), below).await).await;
-            let _ = reply.send(raised);
+            let purpose = connection.purpose;
+            let raise = async |session: &mut D::Session| {
+                // The connection may be older than a claim, and every session of a provider begins with a raise.
+                users::admit(session, purpose).await?;
+                apply::raise(session, node.as_ref(), below).await
+            };
+            let _ = reply.send(connection.ask(raise).await);
         }
         Request::Writers { only, reply } => {
             let found = connection.ask(async |session| session.writers(only.as_ref()).await).await;
@@ -377,6 +394,12 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
             let registered =
                 connection.ask(async |session| apply::register(session, before, &schema).await).await;
             let _ = reply.send(registered);
+        }
+        Request::SwitchFormat { switch, reply } => {
+            let _ = reply.send(connection.ask(async |session| users::switch(session, &switch).await).await);
+        }
+        Request::Users { reply } => {
+            let _ = reply.send(connection.ask(async |session| session.users().await).await);
         }
         Request::Variables { reply } => {
             let found = connection.ask(async |session| session.variables().await).await;

@@ -1,4 +1,4 @@
-//! The lease deadline and session number: two atomics that every commit reads.
+//! The lease deadline and session number: atomics that every commit reads.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -9,6 +9,8 @@ use base::Mono;
 pub struct AtomicLease {
     until: AtomicU64,
     term: AtomicU64,
+    /// A further deadline, which outlasts sessions; 0 if there is none.
+    limit: AtomicU64,
 }
 
 impl AtomicLease {
@@ -18,7 +20,8 @@ impl AtomicLease {
         // reads from an earlier session are rejected.
         let until = self.until.load(Ordering::Acquire);
         let term = self.term.load(Ordering::Acquire);
-        (now.0 < until).then_some(term)
+        let limit = self.limit.load(Ordering::Acquire);
+        (now.0 < until && (limit == 0 || now.0 < limit)).then_some(term)
     }
 
     /// The current session, whether or not its lease is valid.
@@ -39,6 +42,10 @@ impl AtomicLease {
 
     pub fn extend(&self, until: Mono) {
         self.until.store(until.0, Ordering::Release);
+    }
+
+    pub(crate) fn set_limit(&self, limit: Mono) {
+        self.limit.store(limit.0.max(1), Ordering::Release);
     }
 
     pub fn until(&self) -> Mono {

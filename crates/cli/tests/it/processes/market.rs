@@ -1,6 +1,8 @@
 //! The bazaar as processes on one database: two providers, a global cache, a gateway and a service manager.
 //! Bots trade across providers, and providers are killed while parcels are in transit.
 
+mod serve;
+
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -44,7 +46,10 @@ struct Market {
 impl Market {
     /// Starts them on a new database of this server.
     fn open(server: &Server, cluster: Deployment) -> Self {
-        let url = server.create("bazaar").unwrap();
+        Self::on(server.create("bazaar").unwrap(), cluster)
+    }
+
+    fn on(url: String, cluster: Deployment) -> Self {
         let services = [cluster.service_manager(), cluster.global_cache(&[]), cluster.linkd()];
         let games = (1..=2).map(|number| cluster.provider(number, &url).ready()).collect();
         Self { url, cluster, services, games }
@@ -160,9 +165,14 @@ impl Pair {
         loop {
             if self.clients[who].is_none() {
                 let options = Options { reconnect: None, ..Options::new(&self.addrs, &self.names[who]) };
-                self.clients[who] = Client::connect(options).await.ok();
+                self.clients[who] =
+                    Client::connect(options.token(serve::ticket(&self.names[who]))).await.ok();
             }
-            let Some(client) = &self.clients[who] else { continue };
+            let Some(client) = &self.clients[who] else {
+                // Sleep: a closed port gives no time at which it opens.
+                tokio::time::sleep(Duration::from_millis(20)).await;
+                continue;
+            };
             match client.request(rpc, message.clone()).await {
                 Ok(answer) => return answer,
                 Err(error @ Error::Refused { .. }) => {
@@ -256,7 +266,8 @@ async fn parcels_survive_kills(kind: Kind, cluster: Deployment) {
     let defers = !cluster.game_environment.is_empty();
     let mut market = Market::open(&server, cluster);
     let progress = Arc::new(Progress::default());
-    let playing = start_pairs(&market, &progress, |error| error.retry() != Retry::Never).await;
+    let playing =
+        start_pairs(&market.cluster.players, &progress, |error| error.retry() != Retry::Never).await;
     let mut owed = 0;
     for kill in 0..KILLS {
         // Some more than the time before, so that the kills come at different steps.
@@ -284,7 +295,7 @@ async fn parcels_survive_cluster_faults_needs_mongodb() {
     let game_environment = &[("LINKSTEAD_PROVIDER__RECORDS__WRITE_BACK", r#"["account"]"#)];
     let mut market = Market::open(&server, Deployment { game_environment, ..Deployment::new() });
     let progress = Arc::new(Progress::default());
-    let playing = start_pairs(&market, &progress, is_temporary).await;
+    let playing = start_pairs(&market.cluster.players, &progress, is_temporary).await;
     progress.wait_for_more(20).await;
     market.games[0].kill();
     market.games[0] = market.cluster.provider(1, &market.url).ready();
@@ -304,20 +315,20 @@ async fn parcels_survive_cluster_faults_needs_mongodb() {
 }
 
 async fn start_pairs(
-    market: &Market,
+    addrs: &str,
     progress: &Arc<Progress>,
     may_retry: MayRetry,
 ) -> Vec<JoinHandle<(Pair, u64)>> {
     let mut playing = Vec::new();
     for index in 0..PAIRS {
-        let pair = Pair::new(&market.cluster.players, index, may_retry).await;
+        let pair = Pair::new(addrs, index, may_retry).await;
         playing.push(tokio::spawn(pair.play(progress.clone())));
     }
     playing
 }
 
-/// Stops the pairs, compares their balances with their replies, and audits the storage.
-async fn check_pairs(market: Market, progress: &Progress, playing: Vec<JoinHandle<(Pair, u64)>>) {
+/// Stops the pairs, and compares their balances with their replies.
+async fn check_balances(progress: &Progress, playing: Vec<JoinHandle<(Pair, u64)>>) {
     progress.stop.store(true, Ordering::SeqCst);
     let mut sent = 0;
     for pair in playing {
@@ -326,6 +337,11 @@ async fn check_pairs(market: Market, progress: &Progress, playing: Vec<JoinHandl
         sent += count;
     }
     assert_eq!(sent, progress.ended.load(Ordering::SeqCst));
+}
+
+/// Like [`check_balances`], and audits the storage.
+async fn check_pairs(market: Market, progress: &Progress, playing: Vec<JoinHandle<(Pair, u64)>>) {
+    check_balances(progress, playing).await;
     let books = market.close().await;
     assert!(books.accounts == 2 * PAIRS as u64 && books.parcels == 0 && books.wrong.is_empty(), "{books:?}");
 }

@@ -100,7 +100,7 @@ async fn with_status(context: &Context, scope: &Scope, node: Node) -> Node {
         "provider" => inspect(context, scope, "provider.status", Some(&node.node)).await,
         _ => within_round(async { connect(context, &node).await?.status().await }).await,
     };
-    match status {
+    match status.map(|all| node::admin::status_of_role(all, &node.role)) {
         Ok(status) => Node {
             node: status["node"].as_str().map_or(node.node, str::to_owned),
             version: status["app_version"]

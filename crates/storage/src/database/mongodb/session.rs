@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use mongodb::bson::{doc, rawdoc};
 use store::StoreId;
 
 use super::super::apply::Outcome;
-use super::super::driver::{Answers, Fault, Session, Writer, signed};
+use super::super::driver::{Answers, FORMAT, FORMAT_CLAIMED, Fault, Session, Writer, signed};
+use super::super::users::{FormatSwitch, Users};
 use super::commands::{Commands, Writes};
 use super::documents::{
     AFTER_DIGITS, RECORDS, STORAGE, WRITERS, binary, collection_of, read_id, read_record, record_id,
@@ -55,8 +56,8 @@ impl Session for MongodbSession {
         Box::pin(transaction::batch(&self.commands, batch, statements)).await
     }
 
-    async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool> {
-        Box::pin(transaction::conditional(&self.commands, writes)).await
+    async fn conditional(&mut self, writes: &[ConditionalWrite], claim: Option<Epoch>) -> Answers<bool> {
+        Box::pin(transaction::conditional(&self.commands, writes, claim)).await
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {
@@ -139,6 +140,33 @@ impl Session for MongodbSession {
         }
         tables.sort();
         Ok(tables)
+    }
+
+    async fn format(&mut self) -> Result<i32, Fault> {
+        let found = self.commands.find_one(STORAGE, doc! { "_id": "storage" }).await?.unwrap_or_default();
+        Ok(found.get_i32("format")?)
+    }
+
+    /// The format keeps the revision of its last switch, so that a late one changes nothing.
+    async fn switch_claimed(&mut self, switch: &FormatSwitch) -> Result<bool, Fault> {
+        let revision = signed(switch.revision)?;
+        let format = if switch.is_claimed { FORMAT_CLAIMED } else { FORMAT };
+        let mut writes = Writes::default();
+        writes.update(
+            rawdoc! { "_id": "storage", "switched": { "$not": { "$gt": revision } } },
+            rawdoc! { "$set": { "format": format, "switched": revision } },
+        );
+
+        Ok(self.register(switch.revision, &switch.schema).await?
+            && self.commands.write(STORAGE, &writes, None).await?)
+    }
+
+    async fn mark_as_claimant(&mut self) -> Result<(), Fault> {
+        Ok(())
+    }
+
+    async fn users(&mut self) -> Result<Users, Fault> {
+        Ok(Users { writer_reads: writers::count_reads(&self.commands).await?, ..Users::default() })
     }
 
     async fn variables(&mut self) -> Answers<(String, String)> {

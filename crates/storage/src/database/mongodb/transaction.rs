@@ -1,7 +1,7 @@
 //! Applies batches and conditional writes, each call as one transaction.
 
-use base::Span;
 use base::backoff::Exponential;
+use base::{Epoch, Span};
 use mongodb::ClientSession;
 use mongodb::options::{ReadConcern, WriteConcern};
 use tokio::time::Instant;
@@ -80,9 +80,22 @@ pub(super) async fn batch(
 }
 
 /// A write always changes its guard's version, so two writes with one guard conflict.
-pub(super) async fn conditional(commands: &Commands, writes: &[ConditionalWrite]) -> Answers<bool> {
+pub(super) async fn conditional(
+    commands: &Commands,
+    writes: &[ConditionalWrite],
+    claim: Option<Epoch>,
+) -> Answers<bool> {
     let ids: Vec<_> = writes.iter().map(|write| record_id(write.guard.table, &write.guard.key)).collect();
+    let mut fence = Writes::default();
+    if let Some(claim) = claim {
+        writers::add_claim_guard(&mut fence, claim);
+    }
+
     run(commands, async |session| {
+        if !commands.write(WRITERS, &fence, Some(session)).await? {
+            return Ok(End::Abort(vec![false; writes.len()]));
+        }
+
         let heads = commands.find_heads(&ids, session).await?;
         let mut statements = Statements::default();
         let mut applied = Vec::new();

@@ -4,7 +4,7 @@
 //! A new node inserts its document and then reads the global fence. A global raise writes that fence and then lists
 //! the documents. At least one of them therefore sees the other. A document is `ready` once it has the fence.
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use mongodb::bson::{RawDocument, RawDocumentBuf, doc, rawdoc};
 
 use super::super::driver::{Answers, Fault, Writer, signed};
@@ -38,6 +38,26 @@ pub(super) fn add_guard(writes: &mut Writes, batch: &Batch) -> Result<(), Backen
     };
     writes.update(filter, rawdoc! { "$set": { "fence": fence, "csn": signed(batch.last.0)? } });
     Ok(())
+}
+
+/// Adds the update that matches only if the global fence admits a claim. Only a change makes a raise wait.
+pub(super) fn add_claim_guard(writes: &mut Writes, claim: Epoch) {
+    let beyond = write_fence(Fence::new(claim.next(), 0));
+    let filter = rawdoc! { "_id": id(GLOBAL), "node": GLOBAL, "below": { "$lt": beyond } };
+    writes.update(filter, rawdoc! { "$inc": { "guarded": 1_i64 } });
+}
+
+/// Returns how often the writers have been read, on all shards.
+pub(super) async fn count_reads(commands: &Commands) -> Result<i64, Fault> {
+    let collection = commands.database.collection::<RawDocumentBuf>(WRITERS);
+    let mut shards =
+        commands.call(collection.aggregate([doc! { "$collStats": { "latencyStats": {} } }])).await?;
+
+    let mut reads = 0;
+    while commands.call(shards.advance()).await? {
+        reads += shards.current().get_document("latencyStats")?.get_document("reads")?.get_i64("ops")?;
+    }
+    Ok(reads)
 }
 
 /// Raises a node's fence to `below` and to the global fence.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use base::Epoch;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Params, Value};
 
@@ -20,10 +21,14 @@ const ROW: &str = "(?, ?, ?, ?, ?, ?)";
 /// The version of each guard, by table and key.
 type Versions = BTreeMap<(u32, Vec<u8>), u64>;
 
-pub(super) async fn apply(session: &mut MysqlSession, writes: &[ConditionalWrite]) -> Answers<bool> {
+pub(super) async fn apply(
+    session: &mut MysqlSession,
+    writes: &[ConditionalWrite],
+    claim: Option<Epoch>,
+) -> Answers<bool> {
     for _ in 0..TRIES {
         session.begin().await?;
-        match attempt(session, writes).await {
+        match attempt(session, writes, claim).await {
             Ok(Some(applied)) => return session.commit().await.map(|()| applied),
             failed => session.roll_back(failed).await?,
         };
@@ -35,7 +40,18 @@ pub(super) async fn apply(session: &mut MysqlSession, writes: &[ConditionalWrite
 async fn attempt(
     session: &mut MysqlSession,
     writes: &[ConditionalWrite],
+    claim_epoch: Option<Epoch>,
 ) -> Result<Option<Vec<bool>>, Fault> {
+    if let Some(epoch) = claim_epoch {
+        let fence = "select below_epoch from linkstead_writer where node in ('', '*') for update";
+        match typed::<u64>(within(session.timeout, session.conn.query(fence)).await?)?.pop() {
+            // The row was renamed while the statement waited for it.
+            None => return Ok(None),
+            Some(below) if below > epoch.0 => return Ok(Some(vec![false; writes.len()])),
+            Some(_) => {}
+        }
+    }
+
     let versions = lock(session, writes).await?;
     let mut expected = Vec::new();
     let (mut applied, mut changes) = (vec![false; writes.len()], Vec::new());

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
 use std::time::Duration;
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Params, Value};
@@ -15,6 +15,7 @@ use super::super::apply::{Outcome, parted};
 use super::super::driver::{
     Answers, Fault, Session, Writer, confirmed, row_names, signed, stored, table_of, within,
 };
+use super::super::users::Users;
 use super::conditional;
 use super::rows::{check_fits, keys_per_load, list, padded, typed};
 use crate::{BackendError, Batch, Change, ConditionalWrite, FailureKind, Order, Stored, TableId};
@@ -155,8 +156,8 @@ impl Session for MysqlSession {
         self.committed(batch, puts, removes).await
     }
 
-    async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool> {
-        conditional::apply(self, writes).await
+    async fn conditional(&mut self, writes: &[ConditionalWrite], claim: Option<Epoch>) -> Answers<bool> {
+        conditional::apply(self, writes, claim).await
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {
@@ -259,6 +260,23 @@ impl Session for MysqlSession {
             Ok(true) => self.commit().await.map(|()| true),
             failed => self.roll_back(failed).await,
         }
+    }
+
+    async fn format(&mut self) -> Result<i32, Fault> {
+        let rows = within(self.timeout, self.conn.query("select format from linkstead_storage")).await?;
+        Ok(typed(rows)?.pop().unwrap_or_default())
+    }
+
+    /// The process list shows no name of a program, but every user can see a named lock.
+    async fn mark_as_claimant(&mut self) -> Result<(), Fault> {
+        self.execute_batch("do get_lock(concat('linkstead-serve-', connection_id()), 0)").await
+    }
+
+    async fn users(&mut self) -> Result<Users, Fault> {
+        let list = "select concat(user, '@', host) from information_schema.processlist
+            where db = database() and is_used_lock(concat('linkstead-serve-', id)) is null limit 8";
+        let connections = typed(within(self.timeout, self.conn.query(list)).await?)?;
+        Ok(Users { connections, ..Users::default() })
     }
 
     async fn variables(&mut self) -> Answers<(String, String)> {

@@ -1,15 +1,18 @@
 //! Conditional writes as one statement. It needs one round trip, and a frozen client can hold no lock.
 
+use base::Epoch;
+
 use super::super::driver::{Answers, signed};
 use super::session::{Params, PostgresSession};
 use crate::conditional::lock_order;
 use crate::{ConditionalWrite, RecordWrite};
 
 /// `n` is the position of a write in the call. A null value removes its record. `is true` makes the planner hash
-/// the winners; the session has disabled hash joins.
+/// the winners; the session has disabled hash joins. `$12` is the epoch of the writer's claim, or 0.
 pub(super) const STATEMENT: &str = "with
+    fence as (select 1 from linkstead_writer where $12::bigint > 0 and node in ('', '*') and below_epoch <= $12 for share),
     guard as (select * from unnest($1::bigint[], $2::bigint[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bigint[])
-        as g (n, tbl, key, value, version, expected)),
+        as g (n, tbl, key, value, version, expected) where $12 = 0 or exists (select 1 from fence)),
     updated as (update linkstead_record r set version = g.version, value = g.value from guard g
         where g.value is not null and g.expected > 0 and r.tbl = g.tbl and r.key = g.key and r.version = g.expected
         returning g.n),
@@ -50,7 +53,11 @@ impl<'a> Columns<'a> {
     }
 }
 
-pub(super) async fn apply(session: &PostgresSession, writes: &[ConditionalWrite]) -> Answers<bool> {
+pub(super) async fn apply(
+    session: &PostgresSession,
+    writes: &[ConditionalWrite],
+    claim: Option<Epoch>,
+) -> Answers<bool> {
     let (mut guards, mut others, mut expected) = (Columns::default(), Columns::default(), Vec::new());
     for at in lock_order(writes) {
         let (write, position) = (&writes[at], signed(at as u64)?);
@@ -60,7 +67,9 @@ pub(super) async fn apply(session: &PostgresSession, writes: &[ConditionalWrite]
         write.others.iter().for_each(|record| others.add(position, record, version));
     }
     let expected: &Params<'_> = &[&expected];
-    let params = [&guards.params()[..], expected, &others.params()[..]].concat();
+    let claim = signed(claim.unwrap_or_default().0)?;
+    let claim: &Params<'_> = &[&claim];
+    let params = [&guards.params()[..], expected, &others.params()[..], claim].concat();
     let mut applied = vec![false; writes.len()];
     for row in session.replicated(session.rows(&session.statements.conditional, &params).await)? {
         let position: i64 = row.try_get(0)?;

@@ -5,7 +5,7 @@ use std::ops::{Bound, Range};
 use std::rc::Rc;
 use std::time::Duration;
 
-use base::{Fence, NodeId};
+use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
 use tokio_postgres::types::ToSql;
@@ -15,6 +15,7 @@ use super::super::apply::Outcome;
 use super::super::driver::{
     Answers, Fault, Session, Writer, confirmed, row_names, signed, stored, table_of, within,
 };
+use super::super::users::Users;
 use super::apply::Prepared;
 use super::conditional;
 use crate::error::FailureKind;
@@ -95,6 +96,11 @@ const CONFIRM: &str = "update linkstead_writer set csn = csn where node in ($1, 
 
 const VARIABLES: &str = "select 'version', version() union all select name, setting from pg_settings \
     where name in ('fsync', 'synchronous_standby_names', 'synchronous_commit')";
+/// A URL may set another application name, so a connection also counts by its last statement.
+const USERS: &str =
+    "select distinct coalesce(host(client_addr), 'a local or hidden address') from pg_stat_activity
+    where datname = current_database() and application_name <> 'linkstead-serve'
+    and (application_name = 'linkstead' or query like '%linkstead_%$%') limit 8";
 const SCHEMA: &str = "select revision, tables from linkstead_schema";
 const REGISTER: &str =
     "update linkstead_schema set revision = $1::bigint + 1, tables = $2 where revision = $1";
@@ -271,8 +277,8 @@ impl Session for PostgresSession {
         self.committed(batch, prepared).await
     }
 
-    async fn conditional(&mut self, writes: &[ConditionalWrite]) -> Answers<bool> {
-        conditional::apply(self, writes).await
+    async fn conditional(&mut self, writes: &[ConditionalWrite], claim: Option<Epoch>) -> Answers<bool> {
+        conditional::apply(self, writes, claim).await
     }
 
     async fn ensure(&mut self, node: &NodeId) -> Result<(), Fault> {
@@ -369,6 +375,22 @@ impl Session for PostgresSession {
         };
         // Closing the connection rolls back.
         transaction.await.map_err(|fault| Fault { broken: true, ..fault })
+    }
+
+    async fn format(&mut self) -> Result<i32, Fault> {
+        let row =
+            within(self.timeout, self.client.query_one("select format from linkstead_storage", &[])).await?;
+        Ok(row.try_get(0)?)
+    }
+
+    async fn mark_as_claimant(&mut self) -> Result<(), Fault> {
+        self.execute_batch("set application_name = 'linkstead-serve'").await
+    }
+
+    async fn users(&mut self) -> Result<Users, Fault> {
+        let rows = within(self.timeout, self.client.query(USERS, &[])).await?;
+        let connections = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
+        Ok(Users { connections, ..Users::default() })
     }
 
     async fn variables(&mut self) -> Answers<(String, String)> {

@@ -1,5 +1,6 @@
 //! Backend contract tests, and behaviour when servers die, stall, fill up or are partitioned.
 
+mod claim;
 mod commit_log;
 mod conditional;
 mod connect;

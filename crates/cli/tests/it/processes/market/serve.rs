@@ -1,0 +1,262 @@
+//! The bazaar under `serve`: kills, takeovers, the move to a cluster and back, and the operators' commands.
+
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bazaar::Bank;
+use bazaar::audit::audit;
+use bazaar::messages::Open;
+use client::{Client, Options};
+use servers::cluster::get;
+use servers::{Kind, Server};
+use tables::backend::{Database, DatabaseSettings};
+use tempfile::TempDir;
+
+use super::{Market, Progress, check_balances, start_pairs};
+use crate::process::{Process, free_addr, output};
+use crate::processes::deployment::{Deployment, is_temporary, open_with_retry};
+use crate::processes::world::game;
+use crate::tickets::{signer, ticket_for};
+
+const READY: &str = "bazaar-1 ready";
+const STANDBY: &str = "waiting to take over";
+
+/// A gateway with open logins ignores it.
+pub fn ticket(account: &str) -> String {
+    static ISSUED: AtomicU64 = AtomicU64::new(0);
+    ticket_for("linkstead", ISSUED.fetch_add(1, Ordering::Relaxed), account)
+}
+
+/// A working directory and the settings of its storage.
+struct Site {
+    dir: TempDir,
+    settings: Vec<String>,
+}
+
+impl Site {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("ticket-1.pub"), signer().public().to_string()).unwrap();
+        let settings = [
+            "linkd.auth=ticket",
+            "linkd.ticket.keys=[\"ticket-1.pub\"]",
+            "linkd.ws_listen=off",
+            "control.http.listen=127.0.0.1:0",
+            "node.ops=127.0.0.1:0",
+        ];
+        Self { dir, settings: settings.map(str::to_owned).into() }
+    }
+
+    fn on(url: &str) -> Self {
+        let mut site = Self::new();
+        site.settings.extend([
+            format!("provider.records.backend={}", url.split(':').next().unwrap()),
+            format!("provider.records.url={url}"),
+            "provider.records.write_back=[\"account\"]".to_owned(),
+        ]);
+        site
+    }
+
+    fn command(&self, words: &[&str], settings: &[&str]) -> Command {
+        let mut command = Command::new(game("bazaar"));
+        command.current_dir(&self.dir).args(words);
+        for setting in self.settings.iter().map(String::as_str).chain(settings.iter().copied()) {
+            command.args(["--set", setting]);
+        }
+        command
+    }
+
+    fn serve(&self, players: &str, settings: &[&str], until: &str) -> Process {
+        let mut command = self.command(&["serve"], settings);
+        command.arg(format!("--set=linkd.listen={players}"));
+        let mut process = Process::spawn_with_log(command);
+        process.wait_for(until);
+        process
+    }
+}
+
+fn stop(mut process: Process) {
+    process.signal("TERM");
+    assert!(process.end().success(), "{:#?}", process.seen);
+}
+
+async fn log_in(players: &str, ticket: &str) -> Result<Client, client::Error> {
+    Client::connect(Options { reconnect: None, ..Options::new(players, "ada") }.token(ticket.to_owned()))
+        .await
+}
+
+/// The players compare each reply and their final balances with the replies from before each fault.
+async fn commits_survive_takeovers(kind: Kind) {
+    let server = Server::start(kind).unwrap();
+    let site = Site::on(&server.create("bazaar").unwrap());
+    let addrs = [free_addr(), free_addr()];
+    let mut first = site.serve(&addrs[0], &[], READY);
+    let progress = Arc::new(Progress::default());
+    let playing = start_pairs(&addrs.join(","), &progress, is_temporary).await;
+
+    for kill in 0..3 {
+        progress.wait_for_more(20 + 7 * kill).await;
+        first.kill();
+        first = site.serve(&addrs[0], &[], READY);
+    }
+
+    let mut second = site.serve(&addrs[1], &[], STANDBY);
+    progress.wait_for_more(20).await;
+    first.signal("STOP");
+    second.wait_for(READY);
+    first.signal("CONT");
+    first.wait_for("lost the claim on the database");
+    assert_eq!(first.end().code(), Some(1));
+
+    let mut third = site.serve(&addrs[1], &[], STANDBY);
+    progress.wait_for_more(20).await;
+    stop(second);
+    third.wait_for(READY);
+    progress.wait_for_more(20).await;
+    check_balances(&progress, playing).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn commits_survive_takeovers_on_postgres() {
+    commits_survive_takeovers(Kind::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn commits_survive_takeovers_on_mariadb() {
+    commits_survive_takeovers(Kind::Mariadb).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn game_moves_to_a_cluster_and_back() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("bazaar").unwrap();
+    let site = Site::on(&url);
+    let players = free_addr();
+    let game_environment = &[("LINKSTEAD_PROVIDER__RECORDS__WRITE_BACK", r#"["account"]"#)];
+    let cluster = Deployment { game_environment, ..Deployment::new() };
+    let single = site.serve(&players, &[], READY);
+    let progress = Arc::new(Progress::default());
+    let playing = start_pairs(&format!("{players},{}", cluster.players), &progress, is_temporary).await;
+
+    let early = Deployment::new();
+    let _service_manager = early.service_manager();
+    assert_eq!(early.provider(1, &url).process.end().code(), Some(2));
+    progress.wait_for_more(20).await;
+    stop(single);
+
+    let market = Market::on(url, cluster);
+    let mut refused = site.serve(&players, &[], "a cluster or another program uses it");
+    assert_eq!(refused.end().code(), Some(2));
+    progress.wait_for_more(20).await;
+    // This kills all its processes, and leaves their commit logs.
+    drop(market);
+
+    let _single = site.serve(&players, &[], READY);
+    progress.wait_for_more(20).await;
+    check_balances(&progress, playing).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn standby_on_files_keeps_commits_and_tickets() {
+    let site = Site::new();
+    let players = free_addr();
+    let probes = free_addr();
+    let mut first = site.serve(&players, &[], READY);
+    let mut standby = site.serve(&players, &[&format!("node.probes={probes}")], STANDBY);
+    assert!(get(&probes, "/readyz").await.unwrap().0.contains("503"));
+
+    let used = ticket("ada");
+    log_in(&players, &used).await.unwrap();
+    let progress = Arc::new(Progress::default());
+    let playing = start_pairs(&players, &progress, is_temporary).await;
+    progress.wait_for_more(20).await;
+
+    first.kill();
+    standby.wait_for(READY);
+    assert!(get(&probes, "/readyz").await.unwrap().0.contains("200"));
+    assert!(log_in(&players, &used).await.is_err_and(|error| error.to_string().contains("TICKET_REPLAYED")));
+    progress.wait_for_more(20).await;
+    check_balances(&progress, playing).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_ops_port_serves_the_operators_commands() {
+    let site = Site::new();
+    let players = free_addr();
+    let ops = free_addr();
+    let mut process = site.serve(&players, &[&format!("node.ops={ops}")], READY);
+    let client = log_in(&players, &ticket("ada")).await.unwrap();
+    assert!(client.request(Bank::OPEN, Open {}).await.unwrap().fresh);
+
+    let sockets = String::from_utf8(Command::new("ss").arg("-Hltnp").output().unwrap().stdout).unwrap();
+    let own = sockets.matches(&format!("pid={},", process.id())).count();
+    assert_eq!(own, 3, "only clients, the console and operators have a port: {sockets}");
+
+    let backup = site.dir.path().join("game.backup");
+    for (words, printed) in [
+        (&["status"][..], "authed"),
+        (&["lookup", "ada"], "at serve-linkd"),
+        (&["kick", "ada"], "1 sessions ended"),
+        (&["store", "backup", backup.to_str().unwrap()], "backed up"),
+        (&["stop", "--all"], "bazaar-1 has stopped"),
+    ] {
+        let (code, out, err) = output(&[words, &["--ops", &ops]].concat());
+        assert!(code == 0 && out.contains(printed), "{words:?}: {out}{err}");
+    }
+    assert!(process.end().success(), "{:#?}", process.seen);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn v3_fixture_opens_and_returns_to_format_1() {
+    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/compat/v3/claimed-postgres.sql.tar.gz");
+    let dump = Command::new("tar").args(["-xzOf", archive]).output().unwrap().stdout;
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("bazaar").unwrap();
+    server.sql("bazaar", &String::from_utf8(dump).unwrap()).unwrap();
+    let format = || server.sql("bazaar", "select format from linkstead_storage").unwrap();
+    assert_eq!(format().trim(), "3");
+    let used_tickets =
+        || server.sql("bazaar", "select count(*) from linkstead_record where key like 'cticket/%'");
+
+    let site = Site::on(&url);
+    let players = free_addr();
+    let mut process = site.serve(&players, &[], STANDBY);
+    process.wait_for(READY);
+    // A load waits until the fixture's commit log is applied.
+    assert!(open_with_retry(&log_in(&players, &ticket("ada")).await.unwrap()).await);
+    stop(process);
+
+    assert_eq!(format().trim(), "1");
+    assert_eq!(used_tickets().unwrap().trim(), "3");
+    let books = audit(&Database::open(&DatabaseSettings::new(&url)).await.unwrap()).await.unwrap();
+    assert!(books.accounts == 3 && books.wrong.is_empty(), "{books:?}");
+}
+
+#[test]
+fn unsafe_settings_are_refused_by_key() {
+    let site = Site::new();
+    let refusal = |words: &[&str], setting| {
+        let output = site.command(words, &[setting]).output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{setting}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+
+    for (setting, cause) in [
+        ("linkd.auth=open", "no open login"),
+        ("linkd.auth=module", "no authenticator"),
+        ("linkd.listen=0.0.0.0:7710", "linkd.tls"),
+        ("provider.records.backend=memory", "lose all records"),
+        ("provider.records.url=postgres://db/game", "needs provider.records.backend"),
+        ("control.http.listen=127.0.0.1:7710", "also uses port 7710"),
+    ] {
+        let text = refusal(&["check-config", "--serve"], setting);
+        assert!(text.contains(cause), "{setting}: {text}");
+    }
+
+    let findings = refusal(&["check-config", "--serve", "--production"], "linkd.frames_per_second=0");
+    assert!(
+        findings.contains("linkd.frames_per_second") && !findings.contains("node.insecure"),
+        "{findings}"
+    );
+}

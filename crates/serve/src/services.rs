@@ -1,0 +1,213 @@
+//! Starts and stops the service manager, the gateway and the console. They reach each other and the provider through
+//! in-process ports.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{Epoch, NodeId};
+use control::{Instance, Store};
+use linkd::Linkd;
+use net::hello::Role;
+use net::{Network, Security};
+use node::admin::Operate;
+use node::config::{NodeConfig, Time};
+use node::ops::Readiness;
+use node::task::Boxed;
+use node::{Directory, Join, Shutdown, descriptors, output};
+use service_manager::ServiceManagerConfig;
+use service_manager::server::{Parts, STORE, run_hosted};
+use tokio_util::sync::CancellationToken;
+
+use crate::used_tickets::UsedTickets;
+use crate::{Config, Error, Operator, Storage};
+
+/// The names are the same in every process, so a successor's higher epoch ends the predecessor's sessions and leases.
+const GATEWAY: &str = "serve-linkd";
+const CONSOLE: &str = "serve-control";
+/// How long a stop waits for the console's requests.
+const CONSOLE_DRAIN_MAX: Duration = Duration::from_secs(2);
+
+/// The parts of the process that the services use.
+#[derive(Clone)]
+pub struct Env {
+    node: NodeConfig,
+    ops_address: String,
+    readiness: Readiness,
+    shutdown: Shutdown,
+    /// Ends the service manager and the sessions with it.
+    cancel: CancellationToken,
+}
+
+impl Env {
+    pub fn new(node: NodeConfig, ops_address: String, readiness: Readiness, shutdown: Shutdown) -> Self {
+        Self { node, ops_address, readiness, shutdown, cancel: CancellationToken::new() }
+    }
+
+    fn join(&self, node: NodeId, role: Role) -> Directory {
+        let join = Join::new(&self.node, node, role.as_str(), self.ops_address.clone(), Security::Insecure);
+        node::discovery::join(join, self.cancel.clone())
+    }
+}
+
+/// The running services.
+pub struct Services {
+    env: Env,
+    linkd: Arc<Linkd>,
+    linkd_session: Directory,
+    console: Instance,
+    shares_storage: bool,
+}
+
+impl Services {
+    /// Excludes the storage's other users, starts the services and prints their addresses. Clients wait until
+    /// [`admit_clients`](Self::admit_clients). `recover` prints a link that resets an administrator.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a cluster uses the storage, a port is in use or a file is unusable.
+    pub fn start<'a>(
+        config: &'a Config,
+        mut env: Env,
+        storage: &'a Storage,
+        recover: bool,
+    ) -> Boxed<'a, Result<Self, Error>> {
+        Box::pin(async move {
+            env.readiness.unmet(Storage::CONDITION, "checking that no other process uses it");
+            let epoch = storage.exclude_others().await?;
+            env.readiness.met(Storage::CONDITION);
+
+            env.node.directory = vec![start_service_manager(&env, storage, epoch).await?.to_string()];
+            let linkd_session = env.join(name(GATEWAY)?, Role::Linkd);
+            let linkd = Arc::new(start_gateway(config, &env, linkd_session.clone()).await?);
+            let console = start_console(config, &env, storage).await?;
+
+            let link = if recover { Some(console.recovery_link().await?) } else { console.setup_link() };
+            if let Some(link) = link {
+                output::print_line(&format!("set-up link: {link}"));
+            }
+            let websocket = linkd.ws_addr.map_or(String::new(), |addr| format!(", WebSocket on {addr}"));
+            output::print_line(&format!(
+                "clients on {}{websocket}, console on http://{}, ops on {}",
+                linkd.client_addr,
+                console.http_addr(),
+                env.ops_address
+            ));
+            Ok(Self { env, linkd, linkd_session, console, shares_storage: config.shares_storage })
+        })
+    }
+
+    /// Joins the provider to the service manager.
+    pub fn join(&self, provider: NodeId) -> Directory {
+        self.env.join(provider, Role::Provider)
+    }
+
+    /// Returns the handler of the ops port.
+    pub fn operator<P>(&self, provider: P) -> Operator<P> {
+        Operator { provider, gateway: self.gateway_operator(), shares_storage: self.shares_storage }
+    }
+
+    fn gateway_operator(&self) -> linkd::Operator {
+        let shutdown = self.env.shutdown.clone();
+        linkd::Operator { linkd: self.linkd.clone(), directory: self.linkd_session.clone(), shutdown }
+    }
+
+    /// Accepts clients from the process's readiness until its stop begins. Never returns.
+    pub async fn admit_clients(&self) -> std::convert::Infallible {
+        let stopping = self.env.shutdown.stopping();
+        if stopping.run_until_cancelled(self.env.readiness.ready()).await.is_some() {
+            self.linkd.open_ports();
+        }
+
+        stopping.cancelled().await;
+        self.gateway_operator().announce_stop().await;
+        self.console.set_not_ready();
+        std::future::pending().await
+    }
+
+    /// Closes the clients' connections and all ports. Call it after the provider's stop.
+    pub fn stop(&self) -> Boxed<'_, ()> {
+        let stop_console = async {
+            // `close` cuts the requests that are left.
+            let _ = tokio::time::timeout(CONSOLE_DRAIN_MAX, self.console.drain()).await;
+            if let Err(error) = self.console.close().await {
+                tracing::error!(%error, "failed to save the last audit entries");
+            }
+        };
+
+        Box::pin(async {
+            tokio::join!(self.linkd.stop(), stop_console);
+            self.env.cancel.cancel();
+        })
+    }
+}
+
+fn name(text: &str) -> Result<NodeId, Error> {
+    NodeId::new(text).map_err(|error| Error::new(error, true))
+}
+
+async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Result<SocketAddr, Error> {
+    let failed = |error: &dyn std::fmt::Display| {
+        Error::new(format!("failed to start the service manager: {error}"), false)
+    };
+    let addr = net::in_process::reserve();
+    let listener = Network::listen(addr).map_err(|error| failed(&error))?;
+
+    let node = NodeConfig { id: String::new(), ..env.node.clone() };
+    let mut parts = Parts::new(&node, None, None).map_err(|error| failed(&error))?;
+    parts.epoch_start = epoch.0;
+    let readiness = parts.readiness.clone();
+
+    // Its nodes end with it, so a pause of the process or of the storage must not expire them.
+    let config = ServiceManagerConfig {
+        heartbeat: Time::secs(600),
+        ttl: Time::secs(24 * 3_600),
+        warming: Some(Time::millis(0)),
+        ..ServiceManagerConfig::default()
+    };
+    let tickets = Arc::new(UsedTickets::new(storage.backend.clone()));
+    let cancel = env.cancel.clone();
+    let running = async move { run_hosted(&config, listener, parts, tickets, cancel).await };
+    let running = node::task::spawn(node::watchdog::essential("the service manager", running));
+
+    tokio::select! {
+        biased;
+        () = readiness.until_met(STORE) => Ok(addr),
+        Ok(Err(error)) = running => Err(failed(&error)),
+    }
+}
+
+async fn start_gateway(config: &Config, env: &Env, session: Directory) -> Result<Linkd, Error> {
+    descriptors::raise_for("linkd.connections_max", config.linkd.connections_max, &env.readiness);
+
+    // Only now, because a standby may have waited for months.
+    let certificate = config.linkd.tls.load().map_err(|bad| Error::new(bad, true))?;
+    let linkd_env = linkd::Env {
+        tls: certificate.as_ref().map(|certificate| certificate.tls.clone()),
+        ..linkd::Env::insecure(&env.node.cluster, name(GATEWAY)?, session)
+    };
+    // The reload task runs until the process exits.
+    drop(certificate.map(|certificate| certificate.keep(env.readiness.clone())));
+
+    // A port may be in use by a frozen predecessor, so a restart can succeed.
+    let started = linkd::start_closed(&config.linkd, &config.linkd_extra, linkd_env).await;
+    started.map_err(|error| Error::new(&error, matches!(error, linkd::StartError::Setting(_))))
+}
+
+async fn start_console(config: &Config, env: &Env, storage: &Storage) -> Result<Instance, Error> {
+    let store = match config.shares_storage {
+        true => Store::over(storage.backend.clone()).checked().await.map_err(control::StartError::from)?,
+        false => config.control.open_store().await?,
+    };
+
+    let cluster = env.node.cluster.clone();
+    let env = control::cluster::Env { cluster, node: Some(name(CONSOLE)?), security: Security::Insecure };
+    Ok(Instance::start_on(&config.control, env, store).await?)
+}
+
+/// The settings were checked, so the cause is a port or a store that a predecessor may still hold.
+impl From<control::StartError> for Error {
+    fn from(error: control::StartError) -> Self {
+        Self::new(error, false)
+    }
+}

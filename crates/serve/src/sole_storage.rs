@@ -1,0 +1,122 @@
+//! Makes this process the only user of its storage: by the lock of a directory, or by a claim on a database.
+
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::Epoch;
+use node::ops::Readiness;
+use storage::{Backend, Claim, ClaimError, Database, LocalError, LocalKind, LocalOptions, StoreError};
+
+use crate::Error;
+
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A storage that this process has locked or claimed.
+#[non_exhaustive]
+pub struct Storage {
+    pub backend: Arc<dyn Backend>,
+    /// `None` for a directory.
+    pub claim: Option<Arc<Claim>>,
+}
+
+impl Storage {
+    /// The readiness condition that a standby fails.
+    pub const CONDITION: &str = "storage";
+
+    /// Opens a directory as soon as no other process has it open.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the directory is unusable.
+    pub async fn lock(
+        kind: LocalKind,
+        dir: &Path,
+        mut options: LocalOptions,
+        readiness: &Readiness,
+    ) -> Result<Self, Error> {
+        // It will hold password hashes. If this fails, opening the store reports the cause.
+        let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
+
+        options.is_exclusive = true;
+        let mut is_standby = false;
+        loop {
+            match storage::open_with(kind, dir, &options) {
+                Ok(backend) => return Ok(Self { backend, claim: None }),
+                Err(LocalError::Store(StoreError::InUse { .. })) => {}
+                Err(error) => {
+                    let may_pass =
+                        matches!(error, LocalError::System(_) | LocalError::Store(StoreError::Full { .. }));
+                    return Err(Error::new(format!("provider.records.data_dir: {error}"), !may_pass));
+                }
+            }
+
+            if !std::mem::replace(&mut is_standby, true) {
+                announce_standby(readiness, &format!("another process has {} open", dir.display()));
+            }
+            tokio::time::sleep(LOCK_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Claims a database as soon as no other process renews its claim. `name` appears in the messages of the others.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the database denies access.
+    pub async fn claim(database: Database, name: &str, readiness: &Readiness) -> Result<Self, Error> {
+        let database = Arc::new(database);
+        let on_wait =
+            |holder: &str| announce_standby(readiness, &format!("{holder} has claimed the database"));
+
+        let claim = Claim::take(database.clone(), name, &on_wait).await?;
+        Ok(Self { backend: database, claim: Some(claim) })
+    }
+
+    /// Fences the earlier users, and returns an epoch above theirs.
+    pub(crate) async fn exclude_others(&self) -> Result<Epoch, ClaimError> {
+        match &self.claim {
+            Some(claim) => claim.exclude_others().await.map(|()| claim.epoch()),
+            None => Ok(Claim::epoch_after(self.backend.newest_epoch().await?.unwrap_or_default())),
+        }
+    }
+
+    /// Waits until another process has taken over.
+    pub async fn lost(&self) -> Error {
+        match &self.claim {
+            Some(claim) => claim.lost().await.into(),
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Leaves a database to a standby or a cluster, and returns whether that succeeded.
+    pub async fn release(&self) -> bool {
+        let Some(claim) = &self.claim else { return true };
+        let cause = match tokio::time::timeout(RELEASE_TIMEOUT, claim.release()).await {
+            Ok(Ok(())) => return true,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "the database is unavailable".to_owned(),
+        };
+
+        tracing::warn!(
+            cause,
+            "failed to release the claim on the database; the next `serve` waits until it expires, and a cluster can \
+             start only after a clean stop of `serve`"
+        );
+        false
+    }
+}
+
+fn announce_standby(readiness: &Readiness, why: &str) {
+    let text = format!("standby: {why}; waiting to take over");
+    node::output::print_line(&text);
+    readiness.unmet(Storage::CONDITION, text);
+}
+
+impl From<ClaimError> for Error {
+    fn from(error: ClaimError) -> Self {
+        // A supervisor that kept restarting this process would take the database during the cluster's next stop.
+        Self::new(&error, matches!(error, ClaimError::InUse(_)))
+    }
+}

@@ -1,0 +1,175 @@
+//! The claim of one process on a database: standbys, clusters, lost replies and a holder that returns too late.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::{Fence, Span};
+use servers::proxy::Way;
+use servers::{Kind, Poll, Proxy, Server};
+use tables::backend::{
+    Batch, Claim, ClaimError, ConditionalWrite, Database, DatabaseSettings, Purpose, RecordWrite,
+};
+use tables::{Backend, BackendError, Db, Options, Record, Settings, TableId};
+use tokio::sync::Notify;
+
+use super::contract::{batch, fence, node, put, value};
+
+const TABLE: TableId = TableId(7);
+
+async fn open(url: &str, purpose: Purpose) -> Result<Arc<Database>, BackendError> {
+    Database::open_for(&DatabaseSettings::new(url), purpose).await.map(Arc::new)
+}
+
+struct Holder {
+    database: Arc<Database>,
+    claim: Arc<Claim>,
+}
+
+impl Holder {
+    async fn take(url: &str, on_wait: &(dyn Fn(&str) + Sync)) -> Self {
+        let database = open(url, Purpose::Claim).await.unwrap();
+        Self { claim: Claim::take(database.clone(), "a holder", on_wait).await.unwrap(), database }
+    }
+
+    async fn start(url: &str) -> Self {
+        let holder = Self::take(url, &|_| {}).await;
+        holder.claim.exclude_others().await.unwrap();
+        holder
+    }
+
+    async fn insert(&self, key: &'static str) -> bool {
+        let write = ConditionalWrite::new(RecordWrite::put(TABLE, key, "x"), 0, 1, Vec::new());
+        self.database.apply_conditional(vec![write]).await.unwrap()[0]
+    }
+
+    async fn commit(&self, csn: u64) -> Result<(), BackendError> {
+        let fence = Fence::new(self.claim.epoch(), 1);
+        self.database.apply(Batch { fence, ..batch(1, csn, csn, Vec::new()) }).await.map(drop)
+    }
+}
+
+async fn assert_closed_to_clusters(url: &str) {
+    let refusal = open(url, Purpose::Share).await.unwrap_err().to_string();
+    assert!(refusal.contains("`serve` process has claimed it"), "{refusal}");
+}
+
+/// The first holder keeps its connections, as a frozen process does.
+async fn takeover_fences_every_write(url: &str) {
+    let old = Holder::start(url).await;
+    assert!(old.insert("early").await && old.commit(1).await.is_ok());
+
+    let waits = Notify::new();
+    let on_wait = |_: &str| waits.notify_one();
+    let report = async {
+        waits.notified().await;
+        Claim::report_exit(&open(url, Purpose::Claim).await.unwrap(), old.claim.token()).await.unwrap();
+    };
+    let (new, ()) = tokio::join!(Holder::take(url, &on_wait), report);
+    new.claim.exclude_others().await.unwrap();
+
+    assert!(!old.insert("late").await);
+    assert!(matches!(old.commit(2).await, Err(BackendError::Fenced { .. })));
+    assert!(matches!(old.claim.release().await, Err(ClaimError::Lost(_))));
+    assert_closed_to_clusters(url).await;
+
+    Claim::report_exit(&new.database, old.claim.token()).await.unwrap();
+    assert!(new.insert("late").await && new.commit(1).await.is_ok());
+    new.claim.release().await.unwrap();
+}
+
+async fn cluster_and_holder_exclude_each_other(url: &str) {
+    let provider = open(url, Purpose::Share).await.unwrap();
+    provider.apply(batch(1, 1, 1, vec![put(TABLE, "a", 1, "cluster")])).await.unwrap();
+
+    let refused = Holder::take(url, &|_| {}).await;
+    let probe = async {
+        let mut ticks = tokio::time::interval(Duration::from_secs(1));
+        while provider.durable(node("idle")).await.is_ok() {
+            ticks.tick().await;
+        }
+    };
+    tokio::select! {
+        excluded = refused.claim.exclude_others() => assert!(matches!(excluded, Err(ClaimError::InUse(_))), "{excluded:?}"),
+        () = probe => panic!("the provider has lost its database"),
+    }
+    refused.claim.release().await.unwrap();
+    provider.apply(batch(1, 2, 2, Vec::new())).await.unwrap();
+    drop(provider);
+
+    let holder = Holder::start(url).await;
+    assert_closed_to_clusters(url).await;
+    let reader = open(url, Purpose::Read).await.unwrap();
+    assert_eq!(value(&*reader, TABLE, "a").await.unwrap(), "cluster");
+    assert_eq!(reader.tables().await.unwrap(), [TABLE]);
+    holder.claim.release().await.unwrap();
+
+    // This one connects during a restart of the holder.
+    let provider = open(url, Purpose::Share).await.unwrap();
+    let _holder = Holder::start(url).await;
+    assert!(provider.raise_fence(Some(node("late")), fence(2)).await.is_err());
+}
+
+async fn claim_is_exclusive(kind: Kind) {
+    let server = Server::start(kind).unwrap();
+    takeover_fences_every_write(&server.create("takeover").unwrap()).await;
+    cluster_and_holder_exclude_each_other(&server.create("moved").unwrap()).await;
+}
+
+#[tokio::test]
+async fn claim_is_exclusive_on_postgres() {
+    claim_is_exclusive(Kind::Postgres).await;
+}
+
+#[tokio::test]
+async fn claim_is_exclusive_on_mariadb() {
+    claim_is_exclusive(Kind::Mariadb).await;
+}
+
+#[tokio::test]
+async fn claim_is_exclusive_needs_mongodb() {
+    claim_is_exclusive(Kind::REPLICA_SET).await;
+}
+
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "counter", id = 1, key = u64, durability = "grouped")]
+struct Counter {
+    #[prost(uint64, tag = "1")]
+    count: u64,
+}
+
+/// A renewal is applied but not acknowledged. The cached record needs no database, so only the lease stops its commit.
+#[tokio::test]
+async fn commits_pause_without_renewals_on_postgres() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    server.create("game").unwrap();
+    let proxy = Proxy::start(server.port).unwrap();
+    let holder = Holder::start(&server.url_at(proxy.port, "game")).await;
+    let db =
+        Db::embedded(Settings::new(node("game-1")), holder.database.clone(), holder.claim.epoch()).unwrap();
+    db.follow_claim(&holder.claim, &*holder.database);
+    let counters = db.table::<u64, Counter>().unwrap();
+    let count = async || {
+        let options = Options { timeout: Span::millis(200), ..Options::default() };
+        db.run_with(options, |tx| counters.get_or_default(tx, &1).map(|counter| counter.count += 1)).await
+    };
+    Poll::every_ms(20).until("the first commit", count).await;
+    Poll::every_ms(20).until("its flush", async || db.unsaved().pending == 0).await;
+
+    proxy.set(Way::Deaf);
+    Poll::every_ms(20).until("the lease ends", async || !db.status().leased).await;
+    assert!(count().await.is_err());
+
+    proxy.set(Way::Open);
+    proxy.break_all();
+    Poll::every_ms(20).until("commits continue", count).await;
+    assert_eq!(db.status().losses, 0);
+}
+
+#[tokio::test]
+async fn holder_notices_lost_commits_on_postgres() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let holder = Holder::start(&server.create("game").unwrap()).await;
+
+    server.sql("game", "update linkstead_record set version = 1").unwrap();
+    assert!(holder.claim.lost().await.to_string().contains("has lost commits"));
+}

@@ -1,0 +1,284 @@
+//! Runs a provider as a process: telemetry, the ops port, readiness and signal handling.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::NodeId;
+use net::hello::Role;
+use net::{InOrder, Security};
+use node::admin::Operate;
+use node::config::BadSetting;
+use node::signal::ReloadTrigger;
+use node::startup::{self, Prepared};
+use node::watchdog::{Runs, watch_pool, watch_thread};
+use node::{Clock, Directory, Join, Shutdown, ops, output, signal, telemetry};
+use tables::Backend;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+use super::exit_report::Watcher;
+use super::load::{OPS_PORT, Start};
+use super::reload::Reload;
+use crate::runtime::handle::Running;
+use crate::runtime::operator::Operator;
+use crate::runtime::parts::Parts;
+use crate::runtime::program::Root;
+use crate::runtime::start::{Builder, Env, Linkds};
+use crate::runtime::unsaved::{self, UnsavedCommits};
+use crate::shared::error::Result;
+use crate::shared::http_config::HttpConfig;
+use crate::shared::start_error::StartError;
+
+/// The target by which operators' filters select these log lines.
+const LOG_TARGET: &str = "linkstead::runtime::program::serve";
+/// If startup takes longer than this, the provider logs what it is waiting for.
+const LINKDS_EXPECTED: Duration = Duration::from_secs(1);
+/// Nodes that start together wait for each other, so waiting is a warning only after this long.
+const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
+
+impl Builder {
+    /// Joins the cluster and serves until a signal or an operator stops the provider. Returns the commits that
+    /// call for an exit code of their own.
+    pub(crate) async fn run_in_cluster(self, start: Start) -> Result<Option<UnsavedCommits>> {
+        let mut process = Process::open(start)?;
+        let settings = &process.root.node;
+        let security = process.security.clone();
+        let join =
+            Join::new(settings, process.node.clone(), "provider", process.ops_address.clone(), security);
+        let service_manager = node::discovery::join(join, process.cancel.clone());
+
+        let watcher = Watcher::start(&self, &process.root, &process.node, &service_manager);
+        let ended = process.run(self, service_manager, None, |operator| operator).await;
+        if let Some(watcher) = watcher.filter(|_| matches!(ended, Ok(None)) && process.has_served) {
+            watcher.stop().await;
+        }
+
+        process.close().await;
+        ended
+    }
+}
+
+/// The parts of a process that exist before its provider. `O` handles the operators' requests.
+pub(super) struct Process<O> {
+    pub root: Root,
+    pub node: NodeId,
+    /// How the provider and other nodes authenticate each other.
+    pub security: Security,
+    pub ops_address: String,
+    pub shutdown: Shutdown,
+    pub readiness: ops::Readiness,
+    has_served: bool,
+    http: HttpConfig,
+    reload: Reload,
+    hangups: ReloadTrigger,
+    role: Arc<ops::RoleSlot<O>>,
+    cancel: CancellationToken,
+    ops_port: JoinHandle<io::Result<()>>,
+    certificate_reload: Option<JoinHandle<()>>,
+}
+
+impl<O: Operate> Process<O> {
+    /// Starts the log, the watchdog and the signal handlers, and opens the ops and probe ports.
+    pub fn open(start: Start) -> Result<Self, StartError> {
+        let Start { root, http, prepared, probes, warnings, reload, watchdog, .. } = start;
+        let settings = &root.node;
+        let Prepared { node, security: proven, .. } = prepared;
+        startup::begin(settings, &warnings)?;
+        let metrics = telemetry::metrics()?;
+
+        let security = proven.security.clone();
+        let taken = |error: io::Error| BadSetting::new("node", "ops", error.to_string());
+        let listener = net::Tcp::listen(settings.ops_or(OPS_PORT)).map_err(taken)?;
+        let ops_address = startup::ops_address(settings, listener.local_addr()?);
+
+        let shutdown = Shutdown::new(settings.budgets(), Clock::start())?;
+        // Installed before anything advertises the process, so that the first signal always stops it
+        // gracefully.
+        signal::take_over(shutdown.clone())?;
+        node::watchdog::start(&watchdog, shutdown.clone())?;
+        let hangups = Reload::trigger();
+
+        let readiness = ops::Readiness::new(&["linkds"]);
+        readiness.unmet("linkds", "the service manager has not admitted this node yet");
+        let certificate_reload = proven.keep(readiness.clone());
+        startup::show_warnings(&warnings, &readiness);
+
+        let cancel = CancellationToken::new();
+        let shown =
+            ops::Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics: Some(metrics) };
+        let role = Arc::new(ops::RoleSlot::new(node.clone(), Role::Provider, shutdown.clone()));
+        startup::open_probes(probes, &shown, &cancel)?;
+        let ops_port = node::task::spawn(ops::serve_secured(
+            listener,
+            shown,
+            role.clone(),
+            security.clone(),
+            cancel.clone(),
+        ));
+
+        Ok(Self {
+            root,
+            node,
+            security,
+            ops_address,
+            shutdown,
+            readiness,
+            has_served: false,
+            http,
+            reload,
+            hangups,
+            role,
+            cancel,
+            ops_port,
+            certificate_reload,
+        })
+    }
+
+    /// Starts the provider, and serves until it has stopped.
+    pub async fn run(
+        &mut self,
+        game: Builder,
+        service_manager: Directory,
+        storage: Option<Arc<dyn Backend>>,
+        operator: impl FnOnce(Operator) -> O,
+    ) -> Result<Option<UnsavedCommits>> {
+        let settings = &self.root.node;
+        let env = Env {
+            budgets: settings.budgets(),
+            reconnect: settings.backoff(&self.node),
+            security: self.security.clone(),
+            storage,
+            ..Env::new(&settings.cluster, self.node.clone(), Linkds::Directory(service_manager.clone()))
+        };
+
+        let starting = game.program.starting.clone();
+        let config = self.root.provider.clone();
+        let running = tokio::select! {
+            biased;
+            () = self.shutdown.stopping().cancelled_owned() => {
+                let unsaved = save_abandoned_start(starting.get(), settings.stop.save.0 / 2).await;
+                service_manager.leave().await;
+                return Ok(unsaved);
+            }
+            () = show_admission(&service_manager, &self.readiness) => return Ok(None),
+            running = game.begin_boxed(config, env, self.shutdown.clone(), self.cancel.clone()) => running?,
+        };
+
+        super::http::serve(&running, &self.http).map_err(StartError::from)?;
+        self.role.serve(operator(Operator { status: running.reader(), directory: service_manager }));
+        self.has_served = true;
+        // Only now, since the start opens a local store on this thread.
+        let _pool = watch_pool("main", Runs::GameCode, &tokio::runtime::Handle::current());
+        let stopped = tokio::select! {
+            biased;
+            stopped = watch_thread("main", Runs::GameCode, running.stopped()) => stopped,
+            () = follow(&self.node, &running, &self.readiness) => Ok(()),
+            () = self.reload.follow(&mut self.hangups, &running) => Ok(()),
+        };
+
+        running.unsaved_for_exit().map_or(stopped.map(|()| None), |unsaved| Ok(Some(unsaved)))
+    }
+
+    /// Closes the ops port. It ends last, so that the stop can be watched.
+    pub async fn close(self) {
+        self.cancel.cancel();
+        if let Some(reloading) = self.certificate_reload {
+            reloading.abort();
+        }
+        if let Ok(Err(error)) = self.ops_port.await {
+            tracing::warn!(target: LOG_TARGET, %error, "the ops port failed");
+        }
+    }
+}
+
+/// Stops blaming the service manager for the rest of a slow start. Never returns.
+async fn show_admission(service_manager: &Directory, readiness: &ops::Readiness) {
+    if service_manager.epoch().await.is_ok() {
+        readiness.unmet(
+            "linkds",
+            "this provider is still starting; its log shows whether it waits for its storage",
+        );
+    }
+    std::future::pending().await
+}
+
+/// Writes the commits that `#[on_start]` hooks have made before a stop interrupted the start.
+async fn save_abandoned_start(parts: Option<&Arc<Parts>>, timeout: Duration) -> Option<UnsavedCommits> {
+    let parts = parts?;
+    let lost_before = unsaved::lost_commits(parts);
+    // The report has the result.
+    let _ = tokio::time::timeout(timeout, parts.records.get()?.end()).await;
+    unsaved::report(parts, lost_before);
+    parts.unsaved.get().copied()
+}
+
+/// Updates the readiness condition and prints the ready line once. Never returns.
+async fn follow(node: &NodeId, running: &Running, readiness: &ops::Readiness) {
+    let mut changes = running.changes();
+    let mut printed = false;
+    let mut logged = 0;
+    let patience = tokio::time::sleep(LINKDS_EXPECTED);
+    tokio::pin!(patience);
+    let mut had_records = true;
+
+    loop {
+        let unavailable = running.records_unavailable();
+        if !std::mem::replace(&mut had_records, unavailable.is_none()) && had_records {
+            // A rolling restart stops the next provider as soon as this one is ready.
+            running.confirm_report(LINKDS_EXPECTED).await;
+            continue;
+        }
+
+        let conditions = [("records", unavailable), ("linkds", running.waits_for())];
+        for (name, unmet) in &conditions {
+            match unmet {
+                Some(why) => readiness.unmet(name, why),
+                None => readiness.met(name),
+            }
+        }
+        if conditions.iter().all(|(_, unmet)| unmet.is_none()) && !std::mem::replace(&mut printed, true) {
+            output::print_line(&format!("{node} ready"));
+        }
+
+        tokio::select! {
+            biased;
+            changed = changes.changed().in_order() => if changed.is_err() { return std::future::pending().await },
+            () = &mut patience, if !printed && logged < 2 => {
+                logged += 1;
+                log_wait(node, running, logged == 2);
+                patience.set(tokio::time::sleep(LINKDS_OVERDUE - LINKDS_EXPECTED));
+            }
+        }
+    }
+}
+
+/// Logs what a starting provider is waiting for.
+fn log_wait(node: &NodeId, running: &Running, overdue: bool) {
+    const LINKDS: &str = "waiting for linkds; no player can reach this provider until one is connected";
+    match running.waits_for() {
+        Some(why) if overdue => tracing::warn!(target: LOG_TARGET, %node, %why, "{LINKDS}"),
+        Some(why) => tracing::info!(target: LOG_TARGET, %node, %why, "{LINKDS}"),
+        None => {}
+    }
+    // The global cache's grace period is part of a healthy start.
+    if let Some(why) = running.records_unavailable() {
+        tracing::info!(target: LOG_TARGET, %node, %why, "waiting until records are available");
+    }
+}
+
+/// Returns whether the configuration or the game's code must change before a restart can succeed.
+pub(crate) fn needs_a_fix(error: &StartError) -> bool {
+    match error {
+        StartError::Join(error) => error.is_misconfiguration(),
+        StartError::Telemetry(error) => matches!(error, telemetry::TelemetryError::Level { .. }),
+        // The first module that asks for a table opens a local store, and passes its error on as text.
+        StartError::Module { why, .. } => {
+            why.contains("provider.records.") && why.contains("in use by another process")
+        }
+        #[cfg(feature = "cluster")]
+        StartError::Mesh(mesh::StartError::NoEpoch | mesh::StartError::Thread(_)) => false,
+        StartError::Stopped | StartError::Threads(_) => false,
+        _ => true,
+    }
+}
