@@ -154,6 +154,21 @@ impl CacheIo for IoHandle {
         }
     }
 
+    /// The backend's own thread queues them, so it sends none before it has all.
+    fn load_all(&self, loads: Vec<Load>) {
+        let runtime =
+            self.backend.upgrade().filter(|_| loads.len() > 1).and_then(|backend| backend.runtime());
+        let Some((runtime, cache)) = runtime.zip(self.cache.get().cloned()) else {
+            return loads.into_iter().for_each(|load| self.load(load));
+        };
+
+        runtime.spawn(async move {
+            if let Some(cache) = cache.upgrade() {
+                loads.into_iter().for_each(|load| cache.io.load(load));
+            }
+        });
+    }
+
     fn raise(&self, evicted: Vec<Evicted>) {
         self.job(Job::Raise(evicted));
     }

@@ -38,3 +38,21 @@ pub struct Counts {
     /// Records evicted from memory.
     pub evicted: Count,
 }
+
+/// The counters of [`Db::costs`](crate::Db::costs) that [`Counts`] lacks.
+#[derive(Debug, Default)]
+pub(crate) struct CostCounts {
+    pub reruns: Count,
+    pub batches: Count,
+    pub rows: Count,
+    pub bytes: Count,
+}
+
+impl CostCounts {
+    pub fn add_batch(&self, changes: &[storage::Change]) {
+        let bytes = changes.iter().map(|it| it.key.len() + it.value.as_ref().map_or(0, |value| value.len()));
+        self.batches.add(1);
+        self.rows.add(changes.len() as u64);
+        self.bytes.add(bytes.sum::<usize>() as u64);
+    }
+}

@@ -51,6 +51,10 @@ pub struct Count {
 pub trait CacheIo: Send + Sync {
     /// Loads the record and calls [`Cache::loaded`](super::Cache::loaded). After a stale read it waits first.
     fn load(&self, load: Load);
+    /// Like [`load`](Self::load) for each, if possible in one request to the storage.
+    fn load_all(&self, loads: Vec<Load>) {
+        loads.into_iter().for_each(|load| self.load(load));
+    }
     /// Raises these fences and applies the commit logs below them, retrying as long as necessary, then calls
     /// [`Cache::raised`](super::Cache::raised).
     fn raise(&self, evicted: Vec<Evicted>);

@@ -9,6 +9,7 @@
 //! | `hold` | records as distributed locks |
 //! | `fence_barrier` | delays loads until evicted providers are fenced |
 //! | `loading`, `passing` | obtain a value from the storage or from the previous holder |
+//! | `load_groups` | starts the loads of one round together |
 //! | `dependents` | the cells of records that their parents' grants cover |
 //! | `eviction` | evicts unused records |
 //! | `session` | handles global-cache messages and session events |
@@ -31,6 +32,7 @@ mod hold;
 mod index;
 pub(crate) mod io;
 pub mod lease;
+mod load_groups;
 mod loading;
 mod passing;
 pub(crate) mod queue;
@@ -87,6 +89,7 @@ pub struct Cache {
     pub(crate) log: write_back::CommitLog,
     pub(crate) survey: Survey,
     pub(crate) counts: Counts,
+    pub(crate) costs: counts::CostCounts,
     pub(crate) health: timeouts::StorageHealth,
     index: Index,
     pub(crate) global_cache: Arc<dyn Arbiter>,
@@ -94,6 +97,7 @@ pub struct Cache {
     asked: Mutex<std::collections::BTreeMap<u64, CellRef>>,
     requests: AtomicU64,
     fence_barrier: Mutex<FenceBarrier>,
+    load_groups: Mutex<load_groups::LoadGroups>,
     /// Records to recheck after a flush or a timer.
     reducing: Mutex<Vec<CellRef>>,
     evictor: Mutex<Evictor>,
@@ -139,6 +143,7 @@ impl Cache {
             log: write_back::CommitLog::default(),
             survey: Survey::default(),
             counts: Counts::default(),
+            costs: counts::CostCounts::default(),
             health: timeouts::StorageHealth::default(),
             index: Index::default(),
             global_cache,
@@ -146,6 +151,7 @@ impl Cache {
             asked: Mutex::default(),
             requests: AtomicU64::new(1),
             fence_barrier: Mutex::default(),
+            load_groups: Mutex::default(),
             reducing: Mutex::default(),
             evictor: Mutex::new(Evictor::new(bytes_max)),
             young_dependents: Mutex::default(),
@@ -326,7 +332,7 @@ impl Cache {
         self.counts.loads.add(1);
         let passed = self.fence_barrier.lock().pass(load);
         if let Some(load) = passed {
-            self.io.load(load);
+            self.start_load(load);
         }
     }
 

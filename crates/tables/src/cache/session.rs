@@ -113,6 +113,8 @@ impl ArbiterListener for Cache {
     }
 
     fn receive_with_values(&self, messages: &mut Vec<FromArbiter>, mut values: BTreeMap<usize, Bytes>) {
+        // An embedded global cache delivers single messages, within the group of the transaction that has asked.
+        let _loads = (messages.len() > 1).then(|| self.group_loads());
         for (position, message) in messages.drain(..).enumerate() {
             let value = values.remove(&position);
             let grows = value.is_some();

@@ -16,10 +16,16 @@ impl Cache {
     /// evicted cell is replaced by the record's current cell; otherwise a transaction larger than the cache
     /// would lose one record for each that it waits for, and never finish.
     pub(crate) fn want(&self, wants: &mut [(CellRef, Mode)], waiter: &Arc<Waiter>) {
+        let _loads = self.group_loads();
+        self.want_without_send(wants, waiter);
+        self.global_cache.send_soon();
+    }
+
+    /// Like [`want`](Self::want), whose next call sends the acquires.
+    pub(crate) fn want_without_send(&self, wants: &mut [(CellRef, Mode)], waiter: &Arc<Waiter>) {
         for (cell, mode) in wants {
             self.want_one(cell, *mode, waiter);
         }
-        self.global_cache.send_soon();
     }
 
     /// Extends the pins of a transaction that acquires its records in order.

@@ -11,6 +11,9 @@ const FORMAT: u32 = 1;
 /// PostgreSQL compresses a row.
 const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 8 * 1024;
+/// Each push rewrites a queue's last leaf, so that is split earlier: once it exceeds both of these.
+const TAIL_ENTRIES_MAX: usize = 16;
+const TAIL_BYTES_MAX: usize = 1_536;
 
 /// A leaf, whose values are entries, or a branch, whose values are page numbers. A branch's child has the keys
 /// from its own key up to the next one. The first key of a branch is ignored.
@@ -134,6 +137,10 @@ impl Page {
 
     pub fn is_overfull(&self) -> bool {
         self.count() > ENTRIES_MAX || self.count() > 1 && self.data.len() > BYTES_MAX
+    }
+
+    pub fn is_overfull_tail(&self) -> bool {
+        self.level == 0 && self.count() > TAIL_ENTRIES_MAX && self.data.len() > TAIL_BYTES_MAX
     }
 
     pub fn is_sparse(&self) -> bool {

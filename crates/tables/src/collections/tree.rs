@@ -10,7 +10,7 @@ use storage::KEY_BYTES_MAX;
 
 use super::ENTRY_BYTES_MAX;
 use super::page::Page;
-use super::table::Collection;
+use super::table::{Collection, Kind};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
 use crate::schema::keep;
@@ -112,6 +112,13 @@ impl<'a> Tree<'a> {
         let totals = self.page_mut(tx, totals)?;
         totals.total = totals.total.saturating_sub(1);
         self.page_mut(tx, leaf.slot)?.remove(leaf.position);
+
+        // A queue's first leaf drains by itself. After a merge, each further pop would rewrite a larger page.
+        let is_front = !path.is_empty() && path.iter().chain([&leaf]).all(|step| step.position == 0);
+        if self.collection.kind == Kind::Queue && is_front && page(tx, leaf.slot).count() > 0 {
+            return Ok(());
+        }
+
         let mut child = leaf.slot;
         for parent in path.into_iter().rev() {
             if page(tx, child).count() == 0 {
@@ -227,9 +234,10 @@ impl<'a> Tree<'a> {
         let is_last = |step: &Step| step.position + 1 == page(tx, step.slot).count();
         // Ascending keys leave full pages behind.
         let is_append = is_last(&leaf) && path.iter().all(is_last);
+        let is_tail = is_append && self.collection.kind == Kind::Queue;
         let mut parents = path.iter().rev();
         let mut slot = leaf.slot;
-        while page(tx, slot).is_overfull() {
+        while page(tx, slot).is_overfull() || is_tail && page(tx, slot).is_overfull_tail() {
             let left = self.page_mut(tx, slot)?;
             let right = left.split_off(if is_append { left.count() - 1 } else { left.middle() });
             let separator = right.key(0).to_vec();

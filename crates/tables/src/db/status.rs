@@ -62,6 +62,21 @@ impl Db {
         failing.or_else(|| (!self.shared.cache.is_leased()).then(unleased))
     }
 
+    /// Returns the totals that make up the cost of an operation, by name. The bytes are those of the written keys and
+    /// values, and the reruns are those after a cache miss.
+    #[doc(hidden)]
+    pub fn costs(&self) -> Vec<(&'static str, u64)> {
+        let cache = &self.shared.cache;
+        vec![
+            ("batches", cache.costs.batches.get()),
+            ("rows", cache.costs.rows.get()),
+            ("bytes", cache.costs.bytes.get()),
+            ("grants", cache.counts.asked.get()),
+            ("loads", cache.counts.loads.get()),
+            ("reruns", cache.costs.reruns.get()),
+        ]
+    }
+
     /// Returns the current statistics.
     pub fn status(&self) -> Status {
         let Shared { cache, work, .. } = &*self.shared;

@@ -93,6 +93,21 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         Ok(found.and_then(decoded))
     }
 
+    /// Prefetches a value of a unique index that the transaction will give to a record or take away. After a
+    /// [`find`](Self::find) alone, the commit needs a second grant.
+    #[doc(hidden)]
+    pub fn prefetch_value_mut<I: Key>(
+        &self,
+        tx: &mut Tx,
+        index: Index<V, I, true>,
+        value: &I,
+    ) -> Result<(), Error> {
+        let indexes = self.indexes(tx)?;
+        let spec = &V::INDEXES[index.position];
+        let key = indexes.entry_key(spec, &encoded(spec, value), &[]);
+        if key.fits() { indexes.stored.entries.prefetch_mut(tx, &[key]) } else { Ok(()) }
+    }
+
     /// Begins a range read of an index, outside any transaction or [in a view](Query::live_page).
     ///
     /// Each returned record is read in a transaction and still has the value that selected it. A record that keeps

@@ -68,6 +68,8 @@ pub(super) async fn flush(
 async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: SealedBatch) {
     let batch = sealed.batch(node::clock::unix_micros() / 1_000);
     let Some(batch) = write_back::admit(cache, &sealed, batch).await else { return };
+    cache.costs.add_batch(&batch.changes);
+
     let mut backoff = BACKOFF;
     loop {
         let began = cache.now();

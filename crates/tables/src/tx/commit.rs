@@ -280,7 +280,7 @@ impl Tx {
 
     /// Installs all writes and adds the persistent ones to the open batch.
     fn install(&mut self, locked: &mut [&mut Cell], shared: bool) -> u64 {
-        let Self { cache, set, durability, recorded, history_forced, by, .. } = self;
+        let Self { cache, set, durability, recorded, history_forced, by, joins_later_batch, .. } = self;
         let mut joined = shared.then(|| cache.pipeline.open.join());
         let mut first = false;
         for (cell, entry) in locked.iter_mut().zip(&mut set.entries) {
@@ -320,8 +320,9 @@ impl Tx {
             joined.acknowledge();
         }
         drop(joined);
-        if first || sync {
-            cache.flush(sync);
+        let is_urgent = sync && !*joins_later_batch;
+        if first || is_urgent {
+            cache.flush(is_urgent);
         }
         batch
     }

@@ -24,6 +24,8 @@ pub(crate) struct Inputs {
     pub carried: VecDeque<Arc<Taken>>,
     /// The index ranges that any attempt of a view has requested.
     pub ranges: BTreeMap<RangeId, RangeResult>,
+    /// An ID that no record's key contains.
+    pub fresh_id: Option<Box<[u8]>>,
     /// Each attempt has its own.
     pub refresh: Refresh,
 }

@@ -5,6 +5,7 @@
 //! | `set` | the read and write set |
 //! | `savepoint` | partial rollback |
 //! | `dependents` | records that need no grant or no load |
+//! | `fresh` | the records of an ID that the transaction has just drawn |
 //! | `hooks` | further writes that a table derives from the attempt's |
 //! | `commit` | validation and atomic commit |
 //! | `inputs` | the time and the IDs that retries share |
@@ -22,6 +23,7 @@ mod commit;
 mod dependents;
 mod effects;
 mod fast_path;
+mod fresh;
 mod hooks;
 mod inputs;
 mod options;
@@ -128,6 +130,8 @@ pub struct Tx {
     durability: Durability,
     /// The part of `durability` that [`require`](Self::require) has set.
     required: Durability,
+    /// Whether its commit leaves the start of the flush to another one, or to the flush interval.
+    joins_later_batch: bool,
     calls: calls::Registered,
     effects: Vec<calls::Call>,
     /// The hooks of the tables that it has used.
@@ -168,6 +172,7 @@ impl Tx {
             prerequisites: Vec::new(),
             durability: Durability::Memory,
             required: Durability::Memory,
+            joins_later_batch: false,
             calls: calls::Registered::default(),
             effects: Vec::new(),
             hooks: Vec::new(),
@@ -297,8 +302,7 @@ impl Tx {
         let mut locked = cell.locked();
         if locked.usable() == Mode::Invalid {
             drop(locked);
-            self.wants.push((cell, want));
-            return Err(Error::NotYet);
+            return self.miss(cell, want);
         }
         locked.touched = true;
         let (stamp, value) = (locked.stamp, locked.value.clone());
@@ -374,6 +378,7 @@ impl Tx {
             if locked.gone { Mode::Invalid } else { locked.permit.usable() }
         };
         if usable < mode {
+            let mode = if self.has_fresh_key(&cell) { Mode::Modify } else { mode };
             self.wants.push((cell, mode));
         }
     }
@@ -386,7 +391,8 @@ impl Tx {
     ) -> Result<(), Error> {
         let before = self.wants.len();
         want(self)?;
-        if self.wants.len() == before { Ok(()) } else { Err(Error::NotYet) }
+        let can_continue = self.wants[before..].iter().all(|(cell, _)| self.has_fresh_key(cell));
+        if can_continue { Ok(()) } else { Err(Error::NotYet) }
     }
 
     pub(crate) fn all_cached(&self) -> Result<(), Error> {

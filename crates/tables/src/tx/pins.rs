@@ -71,9 +71,14 @@ impl Needed {
         cell.own || cell.gone && cell.permit.is_dependent() || cell.usable() >= self.mode
     }
 
+    /// Pins the record. Its acquire, if it needs one, is only queued.
     fn request(&mut self, cache: &Arc<Cache>) -> &RecordPins {
         self.pin = None;
-        let pin = RecordPins::take(cache, vec![(self.cell.clone(), self.mode)]);
+        let mut wants = vec![(self.cell.clone(), self.mode)];
+        let waiter = Arc::new(Waiter::new(1));
+        cache.want_without_send(&mut wants, &waiter);
+
+        let pin = RecordPins { cache: cache.clone(), wants, waiter };
         // The cache replaces an evicted cell.
         (self.cell, self.extended) = (pin.wants[0].0.clone(), false);
         self.pin.insert(pin)
@@ -163,9 +168,8 @@ impl Pins {
                 }
                 later.iter_mut().for_each(|later| later.pin = None);
                 missed.retain(|(cell, _)| !Arc::ptr_eq(cell, &pin.wants[0].0));
-                if !missed.is_empty() {
-                    drop(RecordPins::take(cache, std::mem::take(&mut missed)));
-                }
+                // Also without further records, since it sends the queued acquire.
+                drop(RecordPins::take(cache, std::mem::take(&mut missed)));
                 pin.acquired().await?;
             }
             if let Some(pin) = needed.pin.as_ref().filter(|_| contended && !needed.extended) {

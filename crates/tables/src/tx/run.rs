@@ -10,6 +10,7 @@ use node::lock::Mutex;
 
 use super::aborts::Aborts;
 use super::fast_path::abort;
+use super::fresh::FreshMarks;
 use super::inputs::Inputs;
 use super::pins::Pins;
 use super::{CacheHandle, Committed, Finish, Options, Prerequisite, Tx};
@@ -261,6 +262,12 @@ impl Attempt {
 
     async fn wait(&mut self, again: RetryAfter, left: Span) -> Result<(), Error> {
         let (cache, contended) = (self.cache.cache(), self.setbacks >= SETBACKS_BEFORE_LONG_PINS);
+        let mut _marks = None;
+        if let RetryAfter::Records(wants) = &again {
+            cache.costs.reruns.add(1);
+            _marks = self.inputs.get_mut().as_deref().map(|inputs| FreshMarks::set(inputs, wants));
+        }
+
         match again {
             RetryAfter::Records(wants) if !contended && self.is_large => {
                 self.pins.acquire_unordered(cache, wants).await?;
@@ -345,7 +352,8 @@ impl Attempt {
     }
 
     /// Runs `code` until it commits or returns an error, without waiting for durability.
-    pub(crate) async fn run_to_commit<T, E: From<Error>>(
+    #[doc(hidden)]
+    pub async fn run_to_commit<T, E: From<Error>>(
         &mut self,
         mut code: impl FnMut(&mut Tx) -> Result<T, E>,
     ) -> Result<(Committed, Result<T, E>), E> {

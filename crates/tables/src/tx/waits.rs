@@ -13,6 +13,11 @@ use crate::error::Error;
 use crate::schema::registration::Registration;
 
 impl Tx {
+    /// Makes the commit start no flush. It is as durable as otherwise, and is written within the flush interval.
+    pub(crate) fn join_later_batch(&mut self) {
+        self.joins_later_batch = true;
+    }
+
     #[inline]
     pub(crate) fn check_registered(&mut self, registration: &Arc<Registration>) -> Result<(), Error> {
         if registration.is_open() { Ok(()) } else { Err(self.wait_for_registration(registration)) }

@@ -15,6 +15,7 @@ mod delayed;
 mod effects;
 mod faults;
 mod faulty;
+mod fresh;
 mod groups;
 mod history;
 mod holds;
