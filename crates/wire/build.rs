@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let hidden = [
         "linkstead.link.Authenticate",
         "linkstead.login.Credential",
+        "linkstead.login.EarlyAttach",
         "linkstead.login.Issued",
         "linkstead.session.LoginResult",
         "linkstead.session.Resume",

@@ -69,6 +69,8 @@ pub mod authentication {
     pub use wire::login::{Credential, Issued};
 
     pub use crate::gateway::auth::{AuthRequest, Authenticator, Issuer, Login};
+    #[doc(hidden)]
+    pub use crate::gateway::login_commit::LoginCommit;
 }
 
 /// Interceptors, plugins, the details of errors, and the items that [`#[module]`](macro@crate::module) generates.

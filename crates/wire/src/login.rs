@@ -9,7 +9,7 @@ use prost::{DecodeError, Message};
 use crate::hello::Refusal;
 use crate::link::message::Authenticated;
 use crate::{Push, code, session};
-use message::AuthenticatedOptions;
+use message::{AuthenticatedOptions, EarlyAttach};
 pub use message::{Credential, Issued};
 
 mod message {
@@ -81,6 +81,16 @@ pub fn decode_authenticated(body: &[u8]) -> Result<(String, Option<Issued>), Dec
     Ok((Authenticated::decode(body)?.account, AuthenticatedOptions::decode(body)?.issued))
 }
 
+/// Appends an Attach to an Authenticate, or an Attached to its reply. An earlier release skips it.
+pub fn append_early_attach(body: &mut Vec<u8>, message: &impl Message) {
+    body.extend(EarlyAttach { message: Some(message.encode_to_vec().into()) }.encode_to_vec());
+}
+
+/// Returns the message that [`append_early_attach`] has appended, if any.
+pub fn decode_early_attach<M: Message + Default>(body: &[u8]) -> Result<Option<M>, DecodeError> {
+    EarlyAttach::decode(body)?.message.map(M::decode).transpose()
+}
+
 /// The game's own error for a login.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -127,6 +137,21 @@ mod tests {
         let new = encode_authenticated("ann".into(), Some(Issued::new("token")));
         assert_eq!(Authenticated::decode(&new[..]), Ok(old));
         assert_eq!(decode_authenticated(&new), Ok(("ann".into(), Some(Issued::new("token")))));
+    }
+
+    #[test]
+    fn earlier_releases_skip_an_early_attach() {
+        use crate::link::message::Authenticate;
+        use crate::session::message::Attach;
+
+        let request = Authenticate { account: "ann".into(), ..Authenticate::default() };
+        let mut body = request.encode_to_vec();
+        assert_eq!(decode_early_attach::<Attach>(&body), Ok(None));
+
+        let attach = Attach { link_sid: 7, ..Attach::default() };
+        append_early_attach(&mut body, &attach);
+        assert!(Authenticate::decode(&body[..]) == Ok(request));
+        assert_eq!(decode_early_attach(&body), Ok(Some(attach)));
     }
 
     /// With module 0, the client would read the result as a code of the framework.

@@ -21,6 +21,7 @@ use node::Clock;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use wire::code::{self, Code};
+use wire::session::message::Attach;
 
 use crate::router::{Proof, Verifier};
 use attempts::Attempts;
@@ -96,7 +97,7 @@ impl Authenticator {
             AuthMode::Ticket(tickets) => tickets.begin(sid, &proof),
             AuthMode::Jwt(tokens) => tokens.begin(sid, &proof),
             AuthMode::Module { .. } => {
-                return match self.call_provider(proof, provider) {
+                return match self.call_provider(proof, provider, None) {
                     Ok(call) => AuthStep::Waits(Box::pin(async { call.await.into_result() })),
                     Err(code) => code.into(),
                 };
@@ -114,12 +115,13 @@ impl Authenticator {
         &self,
         proof: Proof,
         provider: Option<Link>,
+        attach: Option<Box<Attach>>,
     ) -> Result<impl Future<Output = Outcome> + use<>, &'static Code> {
         let AuthMode::Module { timeout } = self.mode else { return Err(&code::AUTH_REFUSED) };
         if !self.allows(proof.addr.ip()) {
             return Err(&code::TOO_MANY_ATTEMPTS);
         }
-        self.limited(module::call(provider.ok_or(&code::NO_PROVIDER)?, proof, timeout))
+        self.limited(module::call(provider.ok_or(&code::NO_PROVIDER)?, proof, attach, timeout))
     }
 
     /// Counts `pending` against `auths_max` until it ends.

@@ -100,8 +100,16 @@ pub(super) struct Call {
     /// `None` if the connection is already logged in.
     pub login: Option<Login>,
     pub held: Held,
-    /// False while it waits for the provider's login rate.
-    pub is_sent: bool,
+    pub stage: CallStage,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum CallStage {
+    /// It is a part of an Authenticate, so its login is not verified yet.
+    Early,
+    /// It waits for the provider's login rate.
+    Delayed,
+    Sent,
 }
 
 /// One worker's logins and attachments in progress.
@@ -188,7 +196,7 @@ impl Router {
     }
 
     /// Moves ordinary actions behind the session actions emitted so far.
-    fn defer(&mut self, actions: &mut Vec<Action>) {
+    pub(super) fn defer(&mut self, actions: &mut Vec<Action>) {
         self.attachments.actions.extend(actions.drain(..).map(SessionAction::Ordinary));
     }
 
@@ -231,9 +239,8 @@ impl Router {
         }
 
         let is_sent = purpose == ChoicePurpose::Request || !self.is_at_login_limit(to);
-        self.attachments
-            .calls
-            .insert(sid, Call { to, login: login.cloned(), held: Held::default(), is_sent });
+        let stage = if is_sent { CallStage::Sent } else { CallStage::Delayed };
+        self.attachments.calls.insert(sid, Call { to, login: login.cloned(), held: Held::default(), stage });
         if is_sent {
             self.emit(SessionAction::Attach { to, attach, addr });
         } else {
@@ -251,7 +258,7 @@ impl Router {
         is_attaching
     }
 
-    fn take_call(&mut self, sid: LinkSid) -> Option<Call> {
+    pub(super) fn take_call(&mut self, sid: LinkSid) -> Option<Call> {
         let call = self.attachments.calls.remove(&sid)?;
         self.attachments.moves -= usize::from(call.login.is_none());
         self.attachments.held_bytes -= call.held.bytes;

@@ -7,7 +7,7 @@ use wire::code::{self, Code};
 use wire::session::MODULE;
 use wire::session::message::LoginOptions;
 
-use super::attach::{AttachError, Attachments, SessionAction};
+use super::attach::{AttachError, Attachments, CallStage, SessionAction};
 use super::auth::PendingAuth;
 use super::queue::{Applicant, LoginKind};
 use super::session::{Player, Session};
@@ -56,7 +56,11 @@ impl Router {
     pub(crate) fn homes_are_behind(&self, kind: LoginKind) -> bool {
         let is_ahead = |login: &Login| kind == LoginKind::Login || login.options.resume.is_some();
         let backlog = |home| {
-            let calls = self.attachments.calls.values().filter(|call| call.to == home);
+            let calls = self
+                .attachments
+                .calls
+                .values()
+                .filter(|call| call.to == home && call.stage != CallStage::Early);
             calls.filter(|call| call.login.as_ref().is_some_and(is_ahead)).count()
         };
 
@@ -72,7 +76,8 @@ impl Router {
 
     /// Returns whether a login waits for the server, in which case the login timeout does not apply.
     pub(super) fn login_is_waiting(&self, sid: LinkSid) -> bool {
-        self.attachments.queued.contains_key(&sid) || self.attachments.calls.contains_key(&sid)
+        self.attachments.queued.contains_key(&sid)
+            || self.attachments.calls.get(&sid).is_some_and(|call| call.stage != CallStage::Early)
     }
 
     /// Returns whether a provider is attaching the connection for its login or resume.

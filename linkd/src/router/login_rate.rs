@@ -7,7 +7,7 @@ use base::{LinkSid, Mono, Span};
 use wire::code;
 use wire::session::message::Attach;
 
-use super::attach::SessionAction;
+use super::attach::{CallStage, SessionAction};
 use super::{Action, ProviderRef, Router};
 
 /// A login gets BUSY after this long, which is before the SDKs' default timeouts.
@@ -36,7 +36,7 @@ impl Router {
 
         // A login counts at its provider only once its Attach has succeeded.
         let mut attaching = BTreeMap::<ProviderRef, u32>::new();
-        for call in self.attachments.calls.values().filter(|call| call.is_sent) {
+        for call in self.attachments.calls.values().filter(|call| call.stage == CallStage::Sent) {
             *attaching.entry(call.to).or_default() += 1;
         }
 
@@ -51,7 +51,7 @@ impl Router {
             match delayed.attach {
                 Some(attach) if is_admitted => {
                     *attaching += 1;
-                    self.attachments.calls.entry(sid).and_modify(|call| call.is_sent = true);
+                    self.attachments.calls.entry(sid).and_modify(|call| call.stage = CallStage::Sent);
                     self.emit(SessionAction::Attach { to, attach, addr });
                 }
                 None if is_admitted => {

@@ -18,6 +18,7 @@ mod choice;
 mod clash;
 mod client;
 pub(crate) mod drain;
+mod early_attach;
 mod guard;
 mod health;
 mod held;

@@ -164,6 +164,16 @@ impl LoginQueue {
                 || !notices && wait > queue.limits.silent_wait_max)
     }
 
+    /// Returns whether clients of this kind have a rate, and so may have to wait.
+    pub fn is_limited(&self, kind: LoginKind) -> bool {
+        self.kinds[kind as usize].limits.per_second != 0
+    }
+
+    /// Counts a client of a kind without a rate that has not entered the queue.
+    pub fn count_admitted(&mut self, kind: LoginKind) {
+        self.kinds[kind as usize].admitted += 1;
+    }
+
     pub fn enter(&mut self, now: Mono, applicant: Applicant) -> Entry {
         if !applicant.prechecked && self.is_full(now, applicant.kind, applicant.notices) {
             return Entry::Full;

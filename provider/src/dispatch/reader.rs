@@ -103,7 +103,9 @@ impl Handler for RequestReader {
             link::LINK_BROKEN => self.broken(frame.head),
             link::RELEASE => self.conn.release(frame.body),
             link::AUTHENTICATE => {
-                auth::authenticate(&self.conn.gateways, &self.conn.link, &frame);
+                let session =
+                    self.table.presence.as_ref().and_then(|it| it.early_attach(&self.conn, frame.body));
+                auth::authenticate(&self.conn.gateways, &self.conn.link, &frame, session);
                 Ok(())
             }
             wire::session::ATTACH if self.table.presence.is_some() => {

@@ -13,9 +13,13 @@ use tokio::sync::Semaphore;
 use wire::code::{self, Code};
 use wire::hello::Refusal;
 use wire::link::message;
-use wire::login::{GameRefusal, ISSUED_BYTES_MAX, Issued, OUTCOME_UNKNOWN, PANICKED, encode_authenticated};
+use wire::login::{
+    GameRefusal, ISSUED_BYTES_MAX, Issued, OUTCOME_UNKNOWN, PANICKED, append_early_attach,
+    encode_authenticated,
+};
 use wire::node::Frame;
 
+use super::login_commit::{EarlySession, LoginCommit};
 use super::state::Gateways;
 use crate::shared::error::{Error, Result};
 use crate::shared::game_codes::{AllCodes, GameCodes};
@@ -123,6 +127,16 @@ pub trait Issuer: Send + Sync + 'static {
     /// the future is dropped at any `.await`.
     fn log_in(&self, request: AuthRequest) -> impl Future<Output = Result<Login>> + Send;
 
+    /// Like [`log_in`](Self::log_in), for an issuer that lets the session share its last transaction.
+    #[doc(hidden)]
+    fn log_in_with_commit(
+        &self,
+        request: AuthRequest,
+        _commit: LoginCommit,
+    ) -> impl Future<Output = Result<Login>> + Send {
+        self.log_in(request)
+    }
+
     /// Returns the ID of a module of this provider that lists the issuer's codes in `errors(…)`. With
     /// one, the client receives the number and name of an [`Error::Game`], but never its text.
     fn error_module(&self) -> Option<i32> {
@@ -144,7 +158,7 @@ type AuthFuture = Pin<Box<dyn Future<Output = Result<Login>> + Send>>;
 
 /// A type-erased authenticator with its concurrency limit.
 pub(crate) struct AuthHandler {
-    auth_handler: Box<dyn Fn(AuthRequest) -> AuthFuture + Send + Sync>,
+    auth_handler: Box<dyn Fn(AuthRequest, LoginCommit) -> AuthFuture + Send + Sync>,
     running: Arc<Semaphore>,
     errors: Option<Arc<ErrorModule>>,
 }
@@ -168,16 +182,21 @@ impl ErrorModule {
 impl AuthHandler {
     pub fn new(authenticator: impl Issuer, errors: Option<Arc<ErrorModule>>) -> Self {
         let authenticator = Arc::new(authenticator);
-        let auth_handler = move |request| -> AuthFuture {
+        let auth_handler = move |request, commit| -> AuthFuture {
             let authenticator = authenticator.clone();
-            Box::pin(async move { authenticator.log_in(request).await })
+            Box::pin(async move { authenticator.log_in_with_commit(request, commit).await })
         };
         Self { auth_handler: Box::new(auth_handler), running: Arc::new(Semaphore::new(RUNNING_MAX)), errors }
     }
 }
 
 /// Replies to an Authenticate exactly once, unless the connection ends first.
-pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<'_>) {
+pub(crate) fn authenticate(
+    gateways: &Arc<Gateways>,
+    link: &Link,
+    frame: &Frame<'_>,
+    session: Option<Box<dyn EarlySession>>,
+) {
     let call = frame.meta.call;
     let refuse = |code: &'static Code, text: &str| {
         // Queueing fails only on a closing connection, which the gateway notices.
@@ -199,8 +218,12 @@ pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<
         0 => DEADLINE,
         ms => Duration::from_millis(ms.into()),
     };
-    let (authenticating, link, pool) =
-        ((auth_handler.auth_handler)(request), link.clone(), gateways.common.pool().clone());
+
+    // Most of the time stays for a transaction without the session.
+    let commit = LoginCommit::new(session, deadline / 10);
+    let authenticating = (auth_handler.auth_handler)(request, commit.clone());
+    let link = link.clone();
+    let pool = gateways.common.pool().clone();
     let errors = auth_handler.errors.clone();
     let span = Span::under(frame.meta.trace.and_then(Context::from_bytes), "authenticate", Kind::Server);
     gateways.common.spawn(async move {
@@ -214,8 +237,8 @@ pub(crate) fn authenticate(gateways: &Arc<Gateways>, link: &Link, frame: &Frame<
                 );
                 Error::framework(&code::REPLY_TOO_LARGE, "")
             }
-            Ok(Ok(Ok(Login { account, issued }))) => {
-                let _ = link.reply_bytes(call, &encode_authenticated(account.as_str().to_owned(), issued));
+            Ok(Ok(Ok(login))) => {
+                let _ = link.reply_bytes(call, &acceptance(login, &commit));
                 return;
             }
             Ok(Ok(Err(error))) => {
@@ -252,6 +275,14 @@ fn read(body: &[u8]) -> Option<AuthRequest> {
         app_version: AppVersion(app_version),
         client_addr,
     })
+}
+
+fn acceptance(login: Login, commit: &LoginCommit) -> Vec<u8> {
+    let mut body = encode_authenticated(login.account.to_string(), login.issued);
+    if let Some(attached) = commit.attached(&login.account) {
+        append_early_attach(&mut body, attached);
+    }
+    body
 }
 
 /// Omits the error's text, which may reveal something about the credential.

@@ -16,6 +16,7 @@ pub(crate) mod kick_sender;
 pub mod kick_tracker;
 pub(crate) mod link_ref;
 pub mod load;
+pub(crate) mod login_commit;
 pub(crate) mod moves;
 pub(crate) mod online;
 pub(crate) mod registry;

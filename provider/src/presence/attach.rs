@@ -18,7 +18,7 @@ use super::hooks::LogoutReason;
 use super::machine::{Attachment, Digest, Loss, Machine};
 use super::pacer::Change;
 use super::records::Bind;
-use super::service::{Service, TxStore, count, kick};
+use super::service::{Flush, Service, TxStore, count, kick};
 use super::watch::Cause;
 use crate::gateway::connection::Conn;
 use crate::gateway::kick_sender::Notice;
@@ -31,10 +31,32 @@ use crate::shared::error::{Error, Result};
 const CONFIRMATIONS_MAX: usize = 64;
 
 /// The operation that an Attach requests.
-enum Request {
+pub(super) enum Request {
     Login { device: String, follows: u64, secret: Option<[u8; SECRET_BYTES]>, version: AppVersion },
     Resume { id: u64, offered: Vec<Digest>, next: Digest, received: u64 },
     Reattach { id: u64 },
+}
+
+impl Request {
+    pub fn of(attach: Attach) -> Result<Self, &'static Code> {
+        let LoginOptions { resumable, device, resume, follows, .. } = attach.options.unwrap_or_default();
+        let request = match resume {
+            _ if attach.session != 0 => Self::Reattach { id: attach.session },
+            Some(resume)
+                if resume.secrets.len() <= SECRETS_MAX && resume.next_secret.len() == SECRET_BYTES =>
+            {
+                let offered = resume.secrets.iter().map(|secret| digest(secret)).collect();
+                let next = digest(&resume.next_secret);
+                Self::Resume { id: resume.session, offered, next, received: resume.received }
+            }
+            None if device.len() <= DEVICE_BYTES_MAX => {
+                let secret = resumable.then(net::machine::random);
+                Self::Login { device, follows, secret, version: AppVersion(attach.app_version) }
+            }
+            _ => return Err(&code::DECODE_ERROR),
+        };
+        Ok(request)
+    }
 }
 
 impl Service {
@@ -92,7 +114,7 @@ impl Service {
             let durability = if is_only_login { self.login_durability } else { Durability::Sync };
 
             let mut ban = None;
-            let transition = self.transition_with(durability, |machine| {
+            let transition = self.transition_with(durability, Flush::Now, |machine| {
                 ban = self.ban(machine, to, request)?;
                 match &ban {
                     Some(ban) => Err(Error::framework(&code::KICKED, ban.notice())),
@@ -123,27 +145,11 @@ impl Service {
     fn read(&self, conn: &Conn, body: &[u8]) -> Result<(Attachment, Request), &'static Code> {
         let attach = Attach::decode(body).map_err(|_| &code::DECODE_ERROR)?;
         let account = Account::new(&attach.account).map_err(|_| &code::DECODE_ERROR)?;
-        let LoginOptions { resumable, device, resume, follows, .. } = attach.options.unwrap_or_default();
-        let request = match resume {
-            _ if attach.session != 0 => Request::Reattach { id: attach.session },
-            Some(resume)
-                if resume.secrets.len() <= SECRETS_MAX && resume.next_secret.len() == SECRET_BYTES =>
-            {
-                let offered = resume.secrets.iter().map(|secret| digest(secret)).collect();
-                let next = digest(&resume.next_secret);
-                Request::Resume { id: resume.session, offered, next, received: resume.received }
-            }
-            None if device.len() <= DEVICE_BYTES_MAX => {
-                let secret = resumable.then(net::machine::random);
-                Request::Login { device, follows, secret, version: AppVersion(attach.app_version) }
-            }
-            _ => return Err(&code::DECODE_ERROR),
-        };
-        Ok((self.here(account, conn.link_ref(LinkSid(attach.link_sid))), request))
+        Ok((self.here(account, conn.link_ref(LinkSid(attach.link_sid))), Request::of(attach)?))
     }
 
     /// Returns the ban that refuses a login. A ban ends the account's sessions, so there is none to resume.
-    fn ban(
+    pub(super) fn ban(
         &self,
         machine: &mut Machine<TxStore<'_>>,
         to: &Attachment,
@@ -159,7 +165,7 @@ impl Service {
     }
 
     /// Applies the request, or returns the result of [`Machine::possibly_newer`] for a login.
-    fn apply(
+    pub(super) fn apply(
         self: &Arc<Self>,
         machine: &mut Machine<TxStore<'_>>,
         to: &Attachment,

@@ -10,6 +10,7 @@
 //! | `service` | runs transitions in transactions |
 //! | `admission` | makes transitions wait for the pacer |
 //! | `attach` | logins, resumes and the client's own requests |
+//! | `early_attach` | a login's session in the authenticator's transaction |
 //! | `duties` | which sessions a provider's departure affects |
 //! | `monitor` | ends lost and expired sessions, also those of dead providers |
 //! | `delivery` | sends reliable pushes and channel messages to linkds |
@@ -20,6 +21,7 @@ mod admission;
 pub(crate) mod attach;
 mod delivery;
 mod duties;
+mod early_attach;
 pub(crate) mod handle;
 pub(crate) mod hooks;
 mod machine;

@@ -127,7 +127,7 @@ impl Service {
                 if service.is_superseded(&due) {
                     return;
                 }
-                let settled = service.transition(|machine| {
+                let settled = service.background_transition(|machine| {
                     machine.store.is_orphaned = loss.is_some() && due.of.home != service.home;
                     let remaining = machine.settle(&due.of, loss)?;
                     if remaining == Remaining::Nothing && due.of.home != service.home {

@@ -77,6 +77,14 @@ pub(super) struct TxStore<'a> {
     pub is_orphaned: bool,
 }
 
+/// The time at which a durable transition is written.
+#[derive(Clone, Copy)]
+pub(super) enum Flush {
+    Now,
+    /// With the next commit that starts a flush, or after the flush interval.
+    Later,
+}
+
 /// Separates a failure to commit from an error of the transaction's code.
 enum Failure {
     Commit(tables::Error),
@@ -180,12 +188,23 @@ impl Service {
         &self,
         code: impl FnMut(&mut Machine<TxStore<'_>>) -> Result<T>,
     ) -> Result<T> {
-        self.transition_with(Durability::Sync, code).await
+        self.transition_with(Durability::Sync, Flush::Now, code).await
+    }
+
+    /// Like [`transition`](Self::transition), for a change that no client waits for. It joins a later batch, unless
+    /// so many are running that their waits would hold up others.
+    pub(super) async fn background_transition<T>(
+        &self,
+        code: impl FnMut(&mut Machine<TxStore<'_>>) -> Result<T>,
+    ) -> Result<T> {
+        let flush = if self.background.available_permits() == 0 { Flush::Now } else { Flush::Later };
+        self.transition_with(Durability::Sync, flush, code).await
     }
 
     pub(super) async fn transition_with<T>(
         &self,
         durability: Durability,
+        flush: Flush,
         mut code: impl FnMut(&mut Machine<TxStore<'_>>) -> Result<T>,
     ) -> Result<T> {
         let options = Options { durability, ..Options::default() };
@@ -196,7 +215,11 @@ impl Service {
                 machine.store.skips_hooks = skips_hooks;
                 code(&mut machine).map_err(Failure::Code)
             };
-            match self.db.run_with(options, attempt).await {
+            let result = match flush {
+                Flush::Now => self.db.run_with(options, attempt).await,
+                Flush::Later => self.db.run_in_later_batch(options, attempt).await,
+            };
+            match result {
                 Ok(result) => return Ok(result),
                 Err(Failure::Commit(error)) if !skips_hooks && is_permanent(&error) => {
                     count("hook_failed");

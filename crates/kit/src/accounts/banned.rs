@@ -10,7 +10,7 @@ use linkstead::scheduling::{Fired, Timer};
 use super::records::{BannedIdentity, StoredIdentity};
 use super::secrets;
 use crate::common::account;
-use crate::common::error::{KitError, ensure};
+use crate::common::error::{KitError, continue_after_miss, ensure};
 
 /// The time between checks of a ban, and so the longest that the hashes outlast it.
 const CHECK_INTERVAL: Duration = Duration::from_secs(86_400);
@@ -70,7 +70,7 @@ impl BannedIdentities {
     /// Refuses an identity whose ban is in force. An unverified address yields to its verified owner, as it did
     /// before the erasure.
     pub fn check(&self, tx: &mut DbTx, new: &StoredIdentity) -> Result<()> {
-        let Some(banned) = self.table.get(tx, &key(new))? else { return Ok(()) };
+        let Some(banned) = continue_after_miss(self.table.get(tx, &key(new)))? else { return Ok(()) };
         let yields = new.identity.is_verified && !banned.is_verified;
         ensure(
             yields || self.framework.ban(tx, &account(&banned.account)?)?.is_none(),

@@ -16,7 +16,7 @@ impl Accounts {
         let secret = secrets::new_secret(&account);
         let identity = StoredIdentity::new(GUEST, "", secrets::hash(&secret));
         let mut admitted =
-            self.common.db.transact(|tx| self.sign_up(tx, attempt, &account, &identity)).await?;
+            self.complete(attempt, &|tx| self.sign_up(tx, attempt, &account, &identity)).await?;
         admitted.issued.device_secret = secret;
         Ok(admitted)
     }
@@ -28,7 +28,7 @@ impl Accounts {
             Some(account) => self.add_device(tx, attempt, &account, GUEST).map(Some),
             None => Ok(None),
         };
-        if let Some(admitted) = self.common.db.transact(log_in).await? {
+        if let Some(admitted) = self.try_complete(attempt, &log_in).await? {
             return Ok(admitted);
         }
 
@@ -43,7 +43,7 @@ impl Accounts {
             self.owners.put(tx, &identity.key(), Owner { account: account.to_string() })?;
             self.sign_up(tx, attempt, &account, &identity)
         };
-        self.common.db.transact(renew).await
+        self.complete(attempt, &renew).await
     }
 
     /// Returns `None` if the secret's account is gone and may be replaced.

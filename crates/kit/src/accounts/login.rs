@@ -1,6 +1,6 @@
 //! The provider's authenticator: selects a login method and validates its credential.
 
-use linkstead::authentication::{AuthRequest, Credential, Issuer, Login};
+use linkstead::authentication::{AuthRequest, Credential, Issuer, Login, LoginCommit};
 use linkstead::prelude::*;
 use linkstead::requests::Module;
 
@@ -74,7 +74,7 @@ impl Logins {
 
     async fn refresh(&self, attempt: &Attempt) -> Result<Admitted> {
         let accounts = &self.accounts;
-        let admitted = accounts.common.db.transact(|tx| accounts.refresh(tx, attempt)).await?;
+        let admitted = accounts.try_complete(attempt, &|tx| accounts.refresh(tx, attempt)).await?;
         if admitted.is_none() {
             accounts.reuses.increment(1);
         }
@@ -94,13 +94,17 @@ impl Logins {
             Some(account) => accounts.add_device(tx, attempt, &account, method),
             None => accounts.sign_up(tx, attempt, &new_account, &identity),
         };
-        accounts.common.db.transact(admit).await
+        accounts.complete(attempt, &admit).await
     }
 }
 
 impl Issuer for Logins {
     async fn log_in(&self, request: AuthRequest) -> Result<Login> {
-        Ok(self.admit(&Attempt::read(&request)?).await?.into())
+        self.log_in_with_commit(request, LoginCommit::default()).await
+    }
+
+    async fn log_in_with_commit(&self, request: AuthRequest, commit: LoginCommit) -> Result<Login> {
+        Ok(self.admit(&Attempt::read(&request, commit)?).await?.into())
     }
 
     fn error_module(&self) -> Option<i32> {

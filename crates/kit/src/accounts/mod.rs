@@ -29,7 +29,7 @@ pub use self::passwords::{CodePurpose, EmailCode, PasswordRequests};
 use self::records::{AccountRecord, Owner, StoredIdentity};
 pub use self::requests::AccountRequests;
 pub use self::verifier::Verifier;
-use crate::common::error::ensure;
+use crate::common::error::{continue_after_miss, ensure};
 use crate::common::names::Spellings;
 use crate::common::throttle::Throttle;
 use crate::common::{Common, PlayerData, account};
@@ -157,6 +157,7 @@ impl Accounts {
     fn store_identity(&self, tx: &mut DbTx, account: &Account, new: &StoredIdentity) -> Result<()> {
         let method = &new.identity.method;
         if method != GUEST {
+            continue_after_miss(self.owners.prefetch_mut(tx, &[new.key()]))?;
             self.claim_spelling(tx, account, new)?;
             let owner = self.owners.get_or_default(tx, &new.key())?;
             ensure(

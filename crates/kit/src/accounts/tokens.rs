@@ -2,9 +2,8 @@
 
 use std::cmp::Reverse;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::slice;
 
-use linkstead::authentication::{AuthRequest, Credential, Issued, Login};
+use linkstead::authentication::{AuthRequest, Credential, Issued, Login, LoginCommit};
 use linkstead::prelude::*;
 
 use super::records::{StoredDevice, StoredIdentity};
@@ -26,6 +25,7 @@ pub(super) struct Attempt {
     pub saved_token: String,
     address: Option<IpAddr>,
     client_version: String,
+    commit: LoginCommit,
 }
 
 /// The field that an SDK appends to a credential.
@@ -43,7 +43,7 @@ pub(super) struct Admitted {
 }
 
 impl Attempt {
-    pub fn read(request: &AuthRequest) -> Result<Self> {
+    pub fn read(request: &AuthRequest, commit: LoginCommit) -> Result<Self> {
         let bytes = request.token.expose();
         let credential = prost::Message::decode(bytes).map_err(|_| AccountError::UnknownMethod)?;
         let saved: SavedToken = prost::Message::decode(bytes).map_err(|_| AccountError::UnknownMethod)?;
@@ -52,6 +52,7 @@ impl Attempt {
             saved_token: if saved.token.len() <= TOKEN_BYTES_MAX { saved.token } else { String::new() },
             address: ip(&request.client_addr),
             client_version: request.app_version.to_string(),
+            commit,
         })
     }
 
@@ -75,7 +76,32 @@ impl Accounts {
         }
     }
 
-    /// `account` is drawn before the transaction, so that every retry needs the same records.
+    /// Runs a transaction that completes the login unless it returns `None`. It may also begin the session.
+    pub(super) async fn try_complete(
+        &self,
+        attempt: &Attempt,
+        admit: &(dyn Fn(&mut DbTx) -> Result<Option<Admitted>> + Sync),
+    ) -> Result<Option<Admitted>> {
+        let mut admitted = None;
+        let mut code = |tx: &mut DbTx| {
+            admitted = admit(tx)?;
+            Ok(admitted.as_ref().map(|it| it.account.clone()))
+        };
+        attempt.commit.run(&self.common.db, &mut code).await?;
+        Ok(admitted)
+    }
+
+    /// Like [`try_complete`](Self::try_complete), for a transaction that admits an account or fails.
+    pub(super) async fn complete(
+        &self,
+        attempt: &Attempt,
+        admit: &(dyn Fn(&mut DbTx) -> Result<Admitted> + Sync),
+    ) -> Result<Admitted> {
+        let admitted = self.try_complete(attempt, &|tx| admit(tx).map(Some)).await?;
+        Ok(admitted.expect("the last attempt has succeeded"))
+    }
+
+    /// `account` must be a new random ID. It is drawn before the transaction, so that every retry needs the same records.
     pub(super) fn sign_up(
         &self,
         tx: &mut DbTx,
@@ -83,10 +109,7 @@ impl Accounts {
         account: &Account,
         identity: &StoredIdentity,
     ) -> Result<Admitted> {
-        // No `?` in between, so that the cache misses are fetched together.
-        let fetched = self.table.prefetch_mut(tx, slice::from_ref(account));
-        self.profiles.prefetch_new(tx, account)?;
-        fetched?;
+        tx.declare_fresh(account.as_str());
         self.profiles.create(tx, account)?;
         self.add_identity(tx, account, identity)?;
         let mut admitted = self.add_device(tx, attempt, account, &identity.identity.method)?;

@@ -25,7 +25,7 @@ pub use self::records::Report;
 use self::records::{Authorship, Bookmark, Line, Log, LogKey, MuteRecord};
 pub use self::requests::ChatRequests;
 use self::retention::Sweep;
-use crate::common::error::{KitError, ensure};
+use crate::common::error::{KitError, continue_after_miss, ensure};
 use crate::common::{Common, account, known, millis, now_ms, paging, text};
 use crate::hooks::{Action, TextKind};
 use crate::messages::{ChatHistory, ChatKind, ChatLine, Conversation, LineId, LineSent, ReadHistory};
@@ -160,7 +160,11 @@ impl Chat {
         let limits = &self.common.settings.chat;
         self.profiles.require(tx, author)?;
         let number = self.lines.push_capped(tx, &log.key(), line.clone(), limits.lines_kept)?;
-        if self.authors.insert(tx, author, &log.key(), Authorship { last_number: number })?.is_none() {
+
+        // An author that is not cached counts as new in this attempt, so that the timer's grant comes in the same round.
+        continue_after_miss(self.authors.prefetch_owners_mut(tx, std::slice::from_ref(author)))?;
+        let before = self.authors.insert(tx, author, &log.key(), Authorship { last_number: number });
+        if continue_after_miss(before)?.is_none() {
             self.sweep.schedule(
                 tx,
                 limits.retention.0,

@@ -2,6 +2,7 @@
 
 use linkstead::embedding::{BadSetting, StartError};
 use linkstead::prelude::*;
+use linkstead::transactions::DbError;
 
 /// The errors of all parts. Clients find them under the module `Profiles`.
 ///
@@ -56,6 +57,15 @@ pub enum KitError {
 /// Returns `error` unless the condition holds.
 pub(crate) fn ensure(condition: bool, error: impl Into<Error>) -> Result<()> {
     if condition { Ok(()) } else { Err(error.into()) }
+}
+
+/// Turns a cache miss into the default value. The attempt cannot commit after a miss, so it only continues to find its
+/// other misses, which are then fetched in the same round.
+pub(crate) fn continue_after_miss<T: Default>(result: Result<T, DbError>) -> Result<T> {
+    match result {
+        Err(DbError::NotYet) => Ok(T::default()),
+        result => Ok(result?),
+    }
 }
 
 /// Returns an error that fails the provider's start.

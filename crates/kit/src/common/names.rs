@@ -9,7 +9,7 @@ use linkstead::prelude::*;
 use linkstead::transactions::Index;
 
 use super::Common;
-use super::error::{KitError, ensure};
+use super::error::{KitError, continue_after_miss, ensure};
 use super::paging::query_error;
 use super::spelling::key;
 use super::text::{self, fold};
@@ -121,12 +121,23 @@ impl<V: Named> Names<V> {
 
     /// Prepares the change of a record's name from `old`, which is empty for a new record.
     pub fn claim(&self, tx: &mut DbTx, id: &V::Key, old: &str, name: &str) -> Result<()> {
+        self.prefetch_mut(tx, old)?;
+        self.prefetch_mut(tx, name)?;
         if let Some((owner, record)) = self.find(tx, name)? {
             let is_shared = key(old) == key(name) && fold(record.name()) != fold(name);
             ensure(owner == *id || is_shared, KitError::NameTaken)?;
         }
         self.release(tx, id, old)?;
         self.spellings.add(tx, name, id.to_string())
+    }
+
+    /// Requests the records that change when a name is taken or freed, and continues without them.
+    pub fn prefetch_mut(&self, tx: &mut DbTx, name: &str) -> Result<()> {
+        if name.is_empty() {
+            return Ok(());
+        }
+        continue_after_miss(self.table.prefetch_value_mut(tx, V::INDEX, &name.to_owned()))?;
+        continue_after_miss(self.spellings.table.prefetch_mut(tx, self.spellings.key_of(name).as_slice()))
     }
 
     /// Prepares the removal of a record or of its name.

@@ -202,7 +202,7 @@ impl Mail {
         let content = self.content(draft)?;
         let has_attachments = !content.attachments.is_empty();
         let id = self.ids.next(tx)?;
-        self.contents.put(tx, &id, content)?;
+        self.contents.put_new(tx, &id, content)?;
         self.expiry.schedule(tx, life, id)?;
         Ok(Entry {
             id,

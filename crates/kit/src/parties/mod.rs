@@ -268,6 +268,14 @@ impl PartySessions {
 }
 
 impl SessionHooks for PartySessions {
+    fn login(&self, tx: &mut DbTx, session: &SessionInfo) -> Result<()> {
+        // The logout reads this record, which now costs no load and no round of its own.
+        if tx.is_fresh(session.account.as_str()) {
+            self.0.players.prefetch_mut(tx, std::slice::from_ref(&session.account))?;
+        }
+        Ok(())
+    }
+
     fn logout(&self, tx: &mut DbTx, session: &SessionInfo, _: LogoutReason) -> Result<()> {
         let sessions = self.0.common.presence.sessions(tx, &session.account)?;
         if sessions.iter().all(|other| other.id == session.id) {

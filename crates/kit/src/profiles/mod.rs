@@ -15,7 +15,7 @@ use ring::digest::{SHA256, digest};
 use self::former_names::FormerName;
 use self::records::{Block, ProfileRecord, is_active};
 pub use self::requests::ProfileRequests;
-use crate::common::error::{KitError, ensure};
+use crate::common::error::{KitError, continue_after_miss, ensure};
 use crate::common::names::Names;
 use crate::common::{Common, millis, now_ms, text};
 use crate::hooks::{Action, TextKind};
@@ -126,7 +126,8 @@ impl Profiles {
             return ensure(is_active(&record), KitError::BeingErased).map(|()| false);
         }
         let mut name = generated_name(account.as_str());
-        while self.table.find(tx, ProfileRecord::BY_NAME, &name)?.is_some() {
+        self.names.prefetch_mut(tx, &name)?;
+        while continue_after_miss(self.table.find(tx, ProfileRecord::BY_NAME, &name))?.is_some() {
             name = generated_name(&format!("{name}{account}"));
         }
         self.table.put(tx, account, ProfileRecord { name, created_ms: now_ms(tx), ..Default::default() })?;
@@ -141,13 +142,6 @@ impl Profiles {
     /// Fails with `PLAYER_BANNED` while a ban applies to the account.
     pub fn require_not_banned(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
         self.common.require_not_banned(tx, account)
-    }
-
-    /// Fetches the records that [`create`](Self::create) needs for a new account, in one batch.
-    pub(crate) fn prefetch_new(&self, tx: &mut DbTx, account: &Account) -> Result<()> {
-        let fetched = self.table.prefetch_mut(tx, std::slice::from_ref(account));
-        self.table.find(tx, ProfileRecord::BY_NAME, &generated_name(account.as_str()))?;
-        Ok(fetched?)
     }
 
     /// Every transaction that stores data of an account calls this, and so conflicts with the start of its erasure.

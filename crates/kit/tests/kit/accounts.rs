@@ -3,6 +3,7 @@
 mod limits;
 mod recovery;
 mod saved_logins;
+mod shared_commit;
 
 use linkstead::authentication::Credential;
 use linkstead::testing::{Player, Result, simulated};

@@ -1,5 +1,6 @@
 //! The game's own rules. `clients/js/browser/cards.test.js` plays the page.
 
+mod costs;
 mod duels;
 mod next_build;
 mod production;

@@ -79,7 +79,7 @@ impl Passwords {
         let identity = StoredIdentity::new(PASSWORD, name, self.hash_new(&attempt.credential.secret).await?);
         self.accounts.count_signup(attempt)?;
         let account = secrets::new_account();
-        self.db().transact(|tx| self.accounts.sign_up(tx, attempt, &account, &identity)).await
+        self.accounts.complete(attempt, &|tx| self.accounts.sign_up(tx, attempt, &account, &identity)).await
     }
 
     async fn log_in(&self, attempt: &Attempt, name: &str, refusal: AccountError) -> Result<Admitted> {
@@ -90,7 +90,7 @@ impl Passwords {
             let unchanged = self.find(tx, name)?.filter(|(_, stored)| hash == Some(&stored.secret_hash));
             self.accounts.add_device(tx, attempt, &unchanged.ok_or(refusal)?.0, PASSWORD)
         };
-        self.db().transact(admit).await
+        self.accounts.complete(attempt, &admit).await
     }
 
     pub async fn link(&self, cx: &Cx, credential: &Credential) -> Result<()> {

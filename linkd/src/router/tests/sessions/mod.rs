@@ -3,6 +3,7 @@
 
 mod channels;
 mod drains;
+mod early_attach;
 mod homes;
 mod login_rate;
 mod logins;
@@ -56,6 +57,9 @@ impl Game {
                 self.finish(sid, Err(AttachError { code: &code::AUTH_REFUSED, game: game.parse().unwrap() }))
             }
             ["refused", _, name] => self.finish(sid, Err(code_named(name).into())),
+            ["early", _, node] => return vec![self.begin_early(sid, node)],
+            ["early-accepted", _, account] => self.accept_early(sid, account),
+            ["early-cancelled", _] => self.cancel_early(sid),
             ["admit", _] => self.step(SessionEvent::Admitted { sid, result: Ok(()) }),
             ["full", _] => self.step(SessionEvent::Admitted { sid, result: Err(&code::LOGIN_QUEUE_FULL) }),
             [verb @ ("join" | "leave"), _, channel] => {
