@@ -1,4 +1,4 @@
-//! Exports the workers' counters as metrics once a second.
+//! Exports the workers' counters as metrics once a second, and less often while they stay the same.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,19 +13,23 @@ use crate::pool::WorkerPool;
 use crate::worker::AnyTransport;
 
 const EVERY: Duration = Duration::from_secs(1);
+const IDLE_EVERY: Duration = Duration::from_secs(3);
 const TRANSPORTS: [(AnyTransport, &str); 3] =
     [(AnyTransport::Tcp, "tcp"), (AnyTransport::WebSocket, "websocket"), (AnyTransport::Quic, "quic")];
 
 /// Exports until the task is dropped.
 pub async fn run<N: NetIo>(pool: Arc<WorkerPool<N>>, limits: AdmissionControl) {
     let mut exporter = Exporter::default();
+    let clock = node::Clock::start();
     loop {
+        let totals = pool.totals();
+        let interval = if totals == exporter.totals { IDLE_EVERY } else { EVERY };
         exporter.export_transports(&pool);
-        exporter.export(pool.totals(), limits.rejections());
+        exporter.export(totals, limits.rejections());
         if let Some(queue) = &pool.login_queue {
             queue.export();
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(clock.until_multiple(interval)).await;
     }
 }
 

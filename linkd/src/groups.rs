@@ -11,8 +11,10 @@ use tokio::sync::watch;
 
 use crate::worker::Shared;
 
-/// Poll interval. There is no notification when a list becomes complete or a new group connects.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The shortest time between two updates.
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// There is no notification when a new group connects.
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// Maximum tracked provider groups. With more, no module is reported as unknown.
 const GROUPS_MAX: usize = 64;
 
@@ -51,7 +53,9 @@ fn module(prefix: &str, name: &str) -> Option<ModuleId> {
 pub async fn watch(service_manager: Directory, prefixes: Vec<String>, shared: Shared) {
     let mut known: BTreeSet<String> = prefixes.into_iter().collect();
     let mut groups: BTreeMap<String, Group> = BTreeMap::new();
+    let clock = node::Clock::start();
     loop {
+        let changed = service_manager.next_change();
         for summary in shared.summaries.iter() {
             let room = (GROUPS_MAX + 1).saturating_sub(known.len());
             let summary = summary.load();
@@ -74,7 +78,7 @@ pub async fn watch(service_manager: Directory, prefixes: Vec<String>, shared: Sh
         if shared.registered.load().as_deref() != ids.as_ref() {
             shared.registered.store(ids.map(Arc::new));
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        node::ticker::pause(INTERVAL_MIN, clock.until_multiple(POLL_INTERVAL), changed).await;
     }
 }
 

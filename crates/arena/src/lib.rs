@@ -27,6 +27,7 @@ mod allocation;
 mod api;
 mod config;
 mod data;
+mod dormancy;
 mod environment;
 mod error;
 mod game;

@@ -28,6 +28,13 @@ impl Clock {
         }
     }
 
+    /// Returns the time until this clock shows the next multiple of `period`. Loops that sleep for it share one
+    /// wake-up of their thread.
+    pub fn until_multiple(&self, period: Duration) -> Duration {
+        let period_us = base::Span::from(period).0.max(1);
+        Duration::from_micros(period_us - self.now().0 % period_us)
+    }
+
     /// Returns tokio's time on the machine that started this clock. A simulated test may call from another one.
     pub fn own_now(&self) -> Instant {
         self.zero + self.now().since(Mono::ZERO).into()

@@ -50,6 +50,8 @@ pub mod startup;
 pub mod stub;
 pub mod task;
 pub mod telemetry;
+#[doc(hidden)]
+pub mod ticker;
 pub mod tickets;
 pub mod tls;
 pub mod trace;

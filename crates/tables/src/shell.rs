@@ -1,6 +1,7 @@
 //! The cache's I/O shell: a thread that reads and writes the storage.
 
 mod flusher;
+mod probe;
 mod survey;
 mod write_back;
 
@@ -13,6 +14,7 @@ use base::backoff::Exponential;
 use base::{Mono, Span};
 use futures_util::FutureExt;
 use node::lock::Mutex;
+use node::ticker::Ticker;
 use node::watchdog::essential;
 use storage::{Answer, Backend, BackendError, StoreError};
 use tokio::runtime::Handle;
@@ -32,10 +34,8 @@ const RAISES_MAX: usize = 16;
 const STALE: Duration = Duration::from_millis(5);
 /// Interval of the periodic recheck and eviction.
 const LOOK: Duration = Duration::from_millis(50);
-
-/// Interval of the read that checks whether the storage responds, and how long it may take.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same without a backlog, until the cache requests any I/O.
+const IDLE_LOOK: Duration = Duration::from_secs(4);
 
 /// The cache's handle for requesting I/O.
 pub(crate) struct IoHandle {
@@ -56,6 +56,11 @@ pub(crate) struct Shared {
     wakeup: Notify,
     /// The next recheck time by the cache's clock, or `u64::MAX` for none.
     look_at: AtomicU64,
+    looks: Ticker,
+    /// Notified when the storage begins to fail.
+    pub failed: Notify,
+    /// See [`Backend::is_exclusive`].
+    pub is_exclusive: bool,
     flush: Notify,
     soon: AtomicBool,
     /// Failed writes of the storage, since the start.
@@ -137,6 +142,7 @@ impl IoHandle {
 
 impl CacheIo for IoHandle {
     fn load(&self, load: Load) {
+        self.shared.looks.wake();
         // A first load goes straight to the backend, which saves a thread hop. A stale one is retried after a
         // delay.
         let cache = self.cache.get().filter(|_| load.stale == 0).cloned();
@@ -190,12 +196,14 @@ impl CacheIo for IoHandle {
     }
 
     fn look_at(&self, at: Mono) {
+        self.shared.looks.wake();
         if self.shared.look_at.fetch_min(at.0, Ordering::AcqRel) > at.0 {
             self.shared.wakeup.notify_one();
         }
     }
 
     fn flush(&self, soon: bool) {
+        self.shared.looks.wake();
         if soon && self.shared.soon.swap(true, Ordering::AcqRel) {
             // An earlier caller has notified the flusher, which has yet to seal the batch.
             return;
@@ -215,7 +223,11 @@ pub(crate) struct Work {
 
 /// Creates both sides.
 pub(crate) fn pair(global_cache: Arc<dyn Arbiter>, backend: &Arc<dyn Backend>) -> (IoHandle, Work) {
-    let shared = Arc::new(Shared { look_at: AtomicU64::new(u64::MAX), ..Shared::default() });
+    let shared = Arc::new(Shared {
+        look_at: AtomicU64::new(u64::MAX),
+        is_exclusive: backend.is_exclusive(),
+        ..Shared::default()
+    });
     (
         IoHandle {
             shared: shared.clone(),
@@ -243,9 +255,9 @@ impl Work {
         tokio::pin!(flusher);
         // Both end with the runtime.
         tokio::spawn(survey::respond(cache.clone(), backend.clone()));
-        tokio::spawn(probe(cache.clone(), backend.clone(), shared.clone()));
-        let mut looks = tokio::time::interval(LOOK);
-        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let clock = node::Clock::start();
+        tokio::spawn(probe::run(cache.clone(), backend.clone(), shared.clone(), clock));
+        let mut look = std::pin::pin!(shared.looks.tick(LOOK, LOOK));
         loop {
             tokio::select! {
                 biased;
@@ -258,9 +270,11 @@ impl Work {
                     shared.look_at.store(u64::MAX, Ordering::Release);
                     cache.look();
                 }
-                _ = looks.tick() => {
+                () = &mut look => {
                     cache.look();
                     cache.evict_backlog();
+                    let idle_time = if cache.has_backlog() { LOOK } else { clock.until_multiple(IDLE_LOOK) };
+                    look.set(shared.looks.tick(LOOK, idle_time));
                 }
             }
         }
@@ -272,27 +286,6 @@ async fn run_on(runtime: Option<Handle>, flusher: impl Future<Output = ()> + Sen
     let Some(runtime) = runtime else { return flusher.await };
     if let Err(error) = runtime.spawn(node::task::boxed(flusher)).await {
         tracing::error!(%error, "failed to flush commits: the storage's thread has failed; restart the provider");
-    }
-}
-
-/// Reads from the storage periodically, so that an outage is noticed without waiting for a write to time out.
-async fn probe(cache: Arc<Cache>, backend: Arc<dyn Backend>, shared: Arc<Shared>) {
-    let publish = |error: Option<String>| {
-        error.iter().for_each(|error| cache.note_storage_error(error));
-        *shared.unresponsive.lock() = error;
-    };
-    loop {
-        tokio::time::sleep(PROBE_INTERVAL).await;
-        let mut read = backend.durable(cache.pipeline.node().clone());
-        let result = match tokio::time::timeout(PROBE_TIMEOUT, &mut read).await {
-            Ok(result) => result,
-            Err(_) => {
-                publish(Some(format!("the storage did not respond within {PROBE_TIMEOUT:?}")));
-                // A new probe would only queue behind this one.
-                read.await
-            }
-        };
-        publish(result.err().map(|error| error.to_string()));
     }
 }
 

@@ -197,6 +197,14 @@ impl Arbiter {
         self.sessions.is_living(session)
     }
 
+    /// Returns whether ticks have no work until `at`, unless another event comes. A core that saves its state or
+    /// follows another shard is never idle.
+    pub fn is_idle_until(&self, at: Mono) -> bool {
+        let is_standalone = self.settings.saves == Saves::Nothing && !self.settings.follows;
+        let has_waiters = self.status().waited_for > 0;
+        is_standalone && self.open && !has_waiters && self.sessions.is_idle_until(at)
+    }
+
     pub fn status(&self) -> Status {
         Status {
             sessions: self.sessions.alive(),

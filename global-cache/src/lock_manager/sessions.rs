@@ -204,6 +204,11 @@ impl Sessions {
         marked
     }
 
+    /// Returns whether no lease expires until `at`, and no ended session awaits its sweep.
+    pub fn is_idle_until(&self, at: Mono) -> bool {
+        self.sweep.is_none() && self.dead.is_empty() && self.expired(at).is_empty()
+    }
+
     pub fn expired(&self, now: Mono) -> Vec<u16> {
         let expired = |slot: &u16| self.living(*slot).is_some_and(|session| session.lease.expired(now));
         self.by_node.values().copied().filter(expired).collect()

@@ -16,6 +16,7 @@ use base::lease::Terms;
 use base::{Epoch, Generation, Mono, Span};
 use net::link::Link;
 use node::Clock;
+use node::ticker::Ticker;
 use prost::Message;
 use tokio::sync::{Notify, watch};
 use wire::cache::{self, message, mode};
@@ -24,6 +25,7 @@ use wire::node::Meta;
 
 use super::pending::{PENDING_MAX, PendingBatch, PendingItem};
 use super::storage_check::StorageChecks;
+use super::{IDLE_TICK, TICK};
 use crate::hot::Hot;
 use crate::lock_manager::{
     AcquireRequest, Action, Arbiter, Denied, Event, Key, SessionId, SlotTransfer, Status,
@@ -43,6 +45,7 @@ pub(super) struct Hub {
     gone: Notify,
     /// Signalled when actions are waiting to be saved or confirmed.
     decided: Notify,
+    ticker: Ticker,
     moving: Moving,
     pub checks: StorageChecks,
     /// The epoch to restart with, once a provider has shown that the current one is too low.
@@ -109,6 +112,7 @@ impl Hub {
             generations: Cell::new(0),
             gone,
             decided,
+            ticker: Ticker::default(),
             moving: Moving::default(),
             checks: StorageChecks::new(clock.now()),
             restart: watch::Sender::default(),
@@ -212,6 +216,13 @@ impl Hub {
         inner.asking = None;
     }
 
+    /// Waits until a tick is due.
+    pub async fn next_tick(&self) {
+        let is_idle = self.inner.borrow().core.is_idle_until(self.clock.now() + IDLE_TICK.into());
+        self.ticker.reset();
+        self.ticker.tick(TICK, if is_idle { IDLE_TICK } else { TICK }).await;
+    }
+
     pub fn tick(&self) {
         let mut inner = self.inner.borrow_mut();
         inner.step(self.clock.now(), Event::Tick);
@@ -223,6 +234,7 @@ impl Hub {
     pub fn flush(&self) {
         self.inner.borrow_mut().flush();
         self.decided.notify_one();
+        self.ticker.wake();
     }
 }
 

@@ -37,6 +37,14 @@ impl LeaderState {
         self.hub.borrow().clone()
     }
 
+    /// Waits until a tick is due. The hub of a Raft member may be replaced at any time, so that member never sleeps.
+    pub async fn next_tick(&self, is_replicated: bool) {
+        match self.hub().filter(|_| !is_replicated) {
+            Some(hub) => hub.next_tick().await,
+            None => tokio::time::sleep(super::TICK).await,
+        }
+    }
+
     /// Runs the timers and returns the status, which is empty on a follower.
     pub fn tick(&self) -> Status {
         let Some(hub) = self.hub() else { return Status::default() };

@@ -27,7 +27,6 @@ use node::ops::Readiness;
 use node::{Clock, Directory, Placement, Service};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{Config, Mode, RAFT_PORT};
@@ -48,6 +47,8 @@ use wire::code;
 pub const SERVICE: &str = "arbiter";
 /// The check interval of leases and waiting requests.
 const TICK: Duration = Duration::from_millis(50);
+/// The same while no request waits and no lease is about to expire. Any message ends it.
+const IDLE_TICK: Duration = Duration::from_secs(2);
 /// Backoff after an accept error.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -342,13 +343,13 @@ async fn run<N: NetIo>(net: N, config: Config, env: Env, parts: Parts) {
     };
     tokio::pin!(leading);
     let mut exported = Metrics::default();
-    let mut ticks = tokio::time::interval(TICK);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut tick = node::task::boxed_local(async {});
     loop {
         tokio::select! {
             biased;
             () = stop.cancelled() => break,
-            _ = ticks.tick() => {
+            () = &mut tick => {
+                tick = node::task::boxed_local(state.next_tick(group.is_some()));
                 let now = state.tick();
                 show_slots(&state, shown.borrow().slots != now.slots, &has);
                 if shown.send_if_modified(|last| std::mem::replace(last, now) != now) {

@@ -135,6 +135,12 @@ pub(super) struct Attachments {
     pub actions: VecDeque<SessionAction>,
 }
 
+impl Attachments {
+    pub fn is_idle(&self) -> bool {
+        self.due.is_empty() && self.failed.is_empty()
+    }
+}
+
 impl Router {
     /// Handles one event. All resulting actions come from [`next_session_action`](Self::next_session_action).
     pub(crate) fn step_session(&mut self, now: Mono, event: SessionEvent) {

@@ -452,6 +452,20 @@ impl Router {
         }
     }
 
+    /// Returns the time for which ticks have no work unless another event comes, up to `max`.
+    pub(crate) fn idle_time(&self, now: Mono, max: Span) -> Span {
+        let is_idle = self.delayed.is_empty()
+            && self.attachments.is_idle()
+            && self.moves.is_idle()
+            && self.providers.iter().all(|provider| provider.is_steady());
+        if !is_idle {
+            return Span::ZERO;
+        }
+
+        let deadlines = self.unauthed.first().into_iter().chain(self.idle_deadlines.first());
+        deadlines.map(|(due, _)| due.since(now)).fold(max, Span::min)
+    }
+
     pub(super) fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         self.held_loads(now);
         self.hot.tick(now);

@@ -65,6 +65,11 @@ impl Router {
 }
 
 impl Provider {
+    /// Returns whether time alone changes neither its load nor the sessions that it keeps.
+    pub(super) fn is_steady(&self) -> bool {
+        self.held_load.is_none() && !self.health.unavailable && self.leaving.is_none()
+    }
+
     /// Returns whether linkd has to shed for this provider, because it is overloaded and of an older release.
     pub(super) fn needs_shedding(&self) -> bool {
         self.load.overload >= OVERLOAD && !self.health.sheds_requests

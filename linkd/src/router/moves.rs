@@ -92,6 +92,10 @@ pub(super) struct Moves {
 }
 
 impl Moves {
+    pub fn is_idle(&self) -> bool {
+        self.active.is_empty() && self.unhealthy.is_empty()
+    }
+
     pub fn contains(&self, sid: LinkSid) -> bool {
         self.active.contains_key(&sid)
     }

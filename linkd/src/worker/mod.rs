@@ -31,7 +31,6 @@ use net::ws::{Origins, forwarded};
 use net::{NetIo, Security, ServerTls};
 use node::Directory;
 use tokio::sync::oneshot;
-use tokio::time::MissedTickBehavior;
 use wire::code::Code;
 
 use crate::admission::{Admission, Rejection};
@@ -48,6 +47,8 @@ use state::Worker;
 
 /// How often deadlines are checked.
 const TICK: Duration = Duration::from_millis(250);
+/// The longest time between two ticks of a worker without events.
+const IDLE_TICK: Duration = Duration::from_secs(4);
 /// In a burst of new connections, the established ones get a turn after this many.
 const ARRIVALS_PER_TURN: u64 = 8;
 
@@ -243,7 +244,7 @@ pub(crate) async fn run_with<N: NetIo>(
     counters: Arc<Counters>,
     mailbox: Mailbox<Command<N>>,
 ) {
-    let worker = Worker::new(settings, options, counters, shared.gate.clone());
+    let worker = Worker::new(settings, options, counters, &shared);
     let relay = node::task::spawn_local(node::watchdog::essential(
         "the relay of a worker",
         relay::receive(worker.clone()),
@@ -259,10 +260,8 @@ pub(crate) async fn run_with<N: NetIo>(
 
 /// The worker's loop.
 async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: Mailbox<Command<N>>) {
-    let mut tick = tokio::time::interval(TICK);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut tick = std::pin::pin!(worker.ticker.tick(Duration::ZERO, Duration::ZERO));
     let fan = worker.with(|state| state.fan.clone());
-    let mut registered: Option<Arc<BTreeSet<ModuleId>>> = None;
     let mut stopping = Vec::new();
     let mut arrivals = 0_u64;
 
@@ -298,17 +297,19 @@ async fn receive<N: NetIo>(io: N, worker: Rc<Worker>, shared: Shared, mailbox: M
                     stopping.push(done);
                 }
             },
-            _ = tick.tick() => {
-                let now = shared.registered.load_full();
-                if now.as_ref().map(Arc::as_ptr) != registered.as_ref().map(Arc::as_ptr) {
-                    registered = now.clone();
-                    worker.step(Event::Registered { modules: now });
-                }
+            () = &mut tick => {
+                // The tick's own accesses must not cause another tick.
+                worker.ticker.reset();
+                worker.apply_registered();
                 worker.step(Event::Tick);
                 worker.publish_refusals();
                 if let Some(summary) = shared.summaries.get(worker.index()) {
                     summary.store(Arc::new(worker.summary()));
                 }
+
+                let idle_time = worker.with(|state| state.router.idle_time(worker.now(), IDLE_TICK.into()));
+                worker.ticker.reset();
+                tick.set(worker.ticker.tick(TICK, if stopping.is_empty() { idle_time.into() } else { TICK }));
             }
             // Last, because a steady stream of publishes keeps it ready.
             () = fan.notified() => {

@@ -1,17 +1,19 @@
 //! A worker's shared state: the router and the sending halves of its connections.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::task::{Context, Waker};
 
-use base::{Generation, LinkSid, Mono};
+use arc_swap::ArcSwapOption;
+use base::{Generation, LinkSid, ModuleId, Mono};
 use bytes::Bytes;
 use net::Outbox;
 use net::inbox::SharedScratch;
 use net::link::Link;
+use node::ticker::Ticker;
 use node::trace::Sampler;
 use tokio::sync::Notify;
 use tokio::task::coop;
@@ -21,7 +23,7 @@ use wire::code;
 
 use super::bursts::Bursts;
 use super::trace::PendingTraces;
-use super::{AnyTransport, Options, Settings};
+use super::{AnyTransport, Options, Settings, Shared};
 use crate::admission::Admission;
 use crate::auth::{AuthResult, Authenticator};
 use crate::counters::Counters;
@@ -40,6 +42,11 @@ pub struct Worker {
     /// Connections between accept and session. Bounded by admission control.
     entering: Cell<usize>,
     zero: Instant,
+    /// Every access to the state wakes it.
+    pub ticker: Ticker,
+    /// The modules at the service manager, and the list that the router has.
+    registered: Arc<ArcSwapOption<BTreeSet<ModuleId>>>,
+    applied: RefCell<Option<Arc<BTreeSet<ModuleId>>>>,
     state: RefCell<State>,
 }
 
@@ -113,17 +120,23 @@ pub struct State {
 }
 
 impl Worker {
-    pub fn new(
-        settings: Settings,
-        options: Options,
-        counters: Arc<Counters>,
-        gate: Arc<Authenticator>,
-    ) -> Rc<Self> {
+    pub fn new(settings: Settings, options: Options, counters: Arc<Counters>, shared: &Shared) -> Rc<Self> {
         Rc::new_cyclic(|worker| {
-            let state = State::new(&settings, &options, counters, gate, worker.clone());
+            let state = State::new(&settings, &options, counters, shared.gate.clone(), worker.clone());
             let (scratch, zero) = (SharedScratch::default(), Instant::now());
             let (closing, entering) = (CancellationToken::new(), Cell::new(0));
-            Self { settings, options, scratch, closing, entering, zero, state: RefCell::new(state) }
+            Self {
+                settings,
+                options,
+                scratch,
+                closing,
+                entering,
+                zero,
+                ticker: Ticker::default(),
+                registered: shared.registered.clone(),
+                applied: RefCell::default(),
+                state: RefCell::new(state),
+            }
         })
     }
 
@@ -133,7 +146,21 @@ impl Worker {
 
     /// Lends the state to a closure that must not await.
     pub fn with<R>(&self, f: impl FnOnce(&mut State) -> R) -> R {
+        if self.ticker.wake() {
+            // The list may have changed while no tick ran.
+            self.apply_registered();
+        }
         f(&mut self.state.borrow_mut())
+    }
+
+    /// Passes the registered modules to the router, if they have changed.
+    #[cold]
+    pub fn apply_registered(&self) {
+        let modules = self.registered.load_full();
+        let before = self.applied.replace(modules.clone());
+        if modules.as_ref().map(Arc::as_ptr) != before.as_ref().map(Arc::as_ptr) {
+            self.step(Event::Registered { modules });
+        }
     }
 
     /// Counts a connection that is not a session yet, until the guard is dropped.

@@ -94,6 +94,7 @@ impl Handler for RequestReader {
             self.longest = Span::ZERO;
             self.allowance = Span::ZERO;
             self.conn.batch_begin();
+            self.conn.gateways.load_ticker.wake();
         }
 
         match frame.meta.kind {

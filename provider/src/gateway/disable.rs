@@ -27,6 +27,8 @@ pub(crate) async fn set(gateways: &Arc<Gateways>, disabled: bool, timeout: Durat
     if !disabled && !gateways.stopping.load(Ordering::SeqCst) {
         gateways.moves.scope.send_replace(Scope::None);
     }
+    gateways.connections_changed();
+
     let mut acks = Acknowledged::default();
     let mut asked = Vec::new();
     for conn in gateways.conns.announced() {

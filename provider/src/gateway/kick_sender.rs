@@ -127,6 +127,9 @@ impl State {
         let (mut actions, mut to_send) = (Vec::new(), Vec::new());
         self.core.step(gateways.common.clock.now(), event, &mut actions);
         gateways.kicks.none.store(self.core.is_empty(), Ordering::Release);
+        if !self.core.is_empty() {
+            gateways.load_ticker.wake();
+        }
         for action in actions {
             match action {
                 Action::Ask(link) => {

@@ -87,6 +87,19 @@ impl Load {
         self.last.map_or_else(Report::default, |(_, report)| report)
     }
 
+    /// Returns whether the linkds know this sample, and the last second had no login.
+    pub(crate) fn is_settled(&self, sample: Sample) -> bool {
+        let report = Report { online: sample.online, online_new: 0, overload: sample.overload };
+        self.last() == report && self.samples.front().is_some_and(|(_, logins)| *logins == sample.logins)
+    }
+
+    /// Ends a pause in the samples. The logins since the last one have ended the pause, so they count as new.
+    pub(crate) fn resume(&mut self, now: Mono) {
+        if let Some((at, _)) = self.samples.back_mut() {
+            *at = now;
+        }
+    }
+
     /// Applies an event and appends the resulting actions.
     pub fn step(&mut self, now: Mono, event: Event, actions: &mut Vec<Action>) {
         let Event::Look(sample) = event;

@@ -4,6 +4,7 @@ use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
+use node::ticker::Ticker;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use wire::link::message;
@@ -40,13 +41,15 @@ pub(crate) struct Gateways {
     pub superseded: CancellationToken,
     /// The last load report.
     pub report: watch::Sender<Report>,
+    /// Paces the samples of the load. Requests and kicks wake it.
+    pub load_ticker: Ticker,
     /// Why this provider cannot use its records.
     pub records_unavailable: watch::Sender<Option<String>>,
     /// Why it cannot serve: its records, or a cut in the network. Linkds then prefer other providers.
     pub obstacle: watch::Sender<Option<String>>,
     /// It has been unable to serve for a while beside a healthy provider, so it gives up its work.
     pub is_replaced: AtomicBool,
-    /// Counts connections that became ready or ended, and changes of `records_unavailable`.
+    /// Counts connections that became ready or ended, and changes of `closed` and `records_unavailable`.
     pub changed: watch::Sender<u64>,
 }
 
@@ -65,6 +68,7 @@ impl Gateways {
             goodbye: CancellationToken::new(),
             superseded: CancellationToken::new(),
             report: watch::Sender::default(),
+            load_ticker: Ticker::default(),
             records_unavailable: watch::Sender::default(),
             obstacle: watch::Sender::default(),
             is_replaced: AtomicBool::new(false),

@@ -29,6 +29,8 @@ use crate::shared::error::{Error, Result};
 /// The time between two scans while there are jobs, and otherwise.
 const SCAN_INTERVAL: Duration = Duration::from_millis(500);
 const IDLE_SCAN_INTERVAL: Duration = Duration::from_secs(2);
+/// The same for the storage's only user, which is notified of every new job.
+const EXCLUSIVE_SCAN_INTERVAL: Duration = Duration::from_secs(60);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// Another provider's job is taken over once its record has not changed for this long.
 const TAKEOVER: Duration = Duration::from_secs(3);
@@ -151,7 +153,9 @@ impl Runner {
         let mut tasks = JoinSet::new();
         while !self.is_stopping() {
             let began = Instant::now();
-            let found = self.scan().await.inspect(|found| self.list(found)).unwrap_or_else(|error| {
+            let scanned = self.scan().await;
+            let pause = self.pause_after(&scanned);
+            let found = scanned.inspect(|found| self.list(found)).unwrap_or_else(|error| {
                 if !self.is_stopping() {
                     tracing::warn!(%error, "failed to scan jobs; retrying");
                 }
@@ -160,7 +164,7 @@ impl Runner {
             let mut due = self.find_due(found, &mut seen);
             due.retain(|(key, _)| !running.contains(key));
             let earliest = Instant::now() + began.elapsed();
-            let latest = earliest + if seen.is_empty() { IDLE_SCAN_INTERVAL } else { SCAN_INTERVAL };
+            let latest = Instant::now() + pause;
 
             loop {
                 while running.len() < RUNNING_MAX
@@ -184,6 +188,14 @@ impl Runner {
             }
             // However many jobs start and end, scans take at most half of the time.
             sleep_until(earliest).await;
+        }
+    }
+
+    fn pause_after(&self, scanned: &Result<Found>) -> Duration {
+        match scanned {
+            Ok(found) if !found.is_empty() => SCAN_INTERVAL,
+            Ok(_) if self.db.is_exclusive() => EXCLUSIVE_SCAN_INTERVAL,
+            _ => self.common.clock.until_multiple(IDLE_SCAN_INTERVAL),
         }
     }
 

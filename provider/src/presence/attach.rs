@@ -235,6 +235,7 @@ impl Service {
             _ => Cause::Doubtful,
         };
         self.watches.lock().insert(self.now(), self.here(account, link), cause, None);
+        self.watch_ticker.wake();
     }
 
     /// Serves a Sync.

@@ -169,6 +169,7 @@ impl Service {
                     self.now(),
                     Attachment { account: account.clone(), link: link.clone(), home: home.clone() },
                 );
+                self.watch_ticker.wake();
                 self.resend_soon(account, link);
             }
         }

@@ -25,7 +25,8 @@ use crate::shared::error::{Error, Result};
 
 /// Interval between checks for due watches.
 const TICK: Duration = Duration::from_millis(100);
-const TICKS_PER_RESEND: u64 = 10;
+/// Interval between resends.
+const RESEND_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval between scans while no provider leaves. They find a session that a provider attached after it was
 /// removed from the list.
 const SCAN_INTERVAL: Duration = Duration::from_secs(60);
@@ -68,8 +69,13 @@ impl Service {
 
     async fn follow_watches(self: Arc<Self>, homes: watch::Receiver<Homes>) {
         let watched = gauge!("linkstead_sessions_watched");
-        for tick in 0u64.. {
-            sleep(TICK).await;
+        let clock = self.gateways.common.clock;
+        let mut resend_due = clock.now();
+        loop {
+            let has_watches = self.watches.lock().len() > 0;
+            let idle_time = if has_watches { TICK } else { self.gateways.common.until_idle_tick() };
+            self.watch_ticker.tick(TICK, idle_time).await;
+
             let due = {
                 let mut watches = self.watches.lock();
                 watched.set(watches.len() as f64);
@@ -80,7 +86,8 @@ impl Service {
             for batch in [doubtful, known].into_iter().filter(|batch| !batch.is_empty()) {
                 self.spawn(self.clone().review(batch, homes.clone()));
             }
-            if tick % TICKS_PER_RESEND == 0 {
+            if clock.now() >= resend_due {
+                resend_due = clock.now() + clock.until_multiple(RESEND_INTERVAL).into();
                 for (key, sent) in self.take_failed() {
                     let service = self.clone();
                     self.spawn_bounded(async move { service.resend(key, sent).await }).await;
@@ -250,6 +257,7 @@ impl Service {
                 self.resend_soon(orphan.account.clone(), orphan.link.clone());
             }
             self.watches.lock().adopt(self.now(), orphan);
+            self.watch_ticker.wake();
         };
         find_orphans(&self.accounts, from, homes, || self.game_now(), adopt).await
     }

@@ -59,6 +59,8 @@ pub(crate) struct Service {
     pub(super) limits: Limits,
     pub(super) grace_ms: u64,
     pub(super) watches: Mutex<Watches>,
+    /// Paces the checks of `watches`. A new watch that is due at once must wake it.
+    pub(super) watch_ticker: node::ticker::Ticker,
     pub(super) unconfirmed: Mutex<Unconfirmed>,
     pub(super) pacer: Mutex<Pacer<oneshot::Sender<()>>, { lock_order::SESSION_TASKS }>,
     pub(super) attaching: Arc<Semaphore>,
@@ -126,6 +128,7 @@ impl Service {
             limits: Limits { count: config.reliable_max, bytes: config.reliable_bytes_max.0 as usize },
             grace_ms: millis(&config.link_grace),
             watches: Mutex::default(),
+            watch_ticker: node::ticker::Ticker::default(),
             unconfirmed: Mutex::default(),
             pacer: Mutex::new(Pacer::new()),
             attaching: Arc::new(Semaphore::new(ATTACHING_MAX)),

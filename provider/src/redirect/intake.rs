@@ -76,6 +76,7 @@ impl Handler for CallReader {
             return Err(Closed::Refused { code: &code::STALE_EPOCH, text });
         };
         let redirects = self.redirects.clone();
+        self.from.gateways.load_ticker.wake();
         let (began, at) = self.clocked(&redirects);
         let until = at + left(frame.meta.deadline_ms);
         let body = Bytes::copy_from_slice(frame.body);

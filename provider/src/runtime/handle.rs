@@ -236,6 +236,7 @@ impl Status {
         let gateways = &self.parts.gateways;
         gateways.closed.store(true, Ordering::SeqCst);
         gateways.moves.scope.send_modify(|scope| *scope = Scope::Movable.max(*scope));
+        gateways.connections_changed();
         disable::set(gateways, true, timeout).await
     }
 

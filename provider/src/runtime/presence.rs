@@ -30,8 +30,8 @@ use crate::shared::start_error::StartError;
 const EXTRA_PRIVATE: &str = "private_records";
 /// Metadata key of a provider that lists the sessions which depend on it. Release 0.1.2 does not.
 const EXTRA_DUTIES: &str = "lists_duties";
-/// Interval between looks at the list of providers.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The shortest interval between reads of the list of providers.
+const UPDATE_INTERVAL_MIN: Duration = Duration::from_millis(200);
 
 pub(crate) type BuildHooks = Box<dyn FnOnce(&Setup) -> Result<Box<dyn SessionHooks>> + Send>;
 
@@ -217,6 +217,7 @@ async fn follow(
     let config = &parts.common.config;
     let services = service_manager.subscribe(&service_name(config));
     loop {
+        let changed = service_manager.next_change();
         let listed = services.borrow().clone();
         // Two providers that started together have both passed `check_peers`. The later one stops.
         let is_earlier = |other: &&node::Instance| (other.epoch, &other.node) < (own.epoch, &own.node);
@@ -238,7 +239,8 @@ async fn follow(
         let known = (service_manager.connected() && !service_manager.warming() && live.contains(&own))
             .then_some(live);
         homes.send_if_modified(|last| std::mem::replace(last, known.clone()) != known);
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(UPDATE_INTERVAL_MIN).await;
+        changed.await;
     }
 }
 

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use base::Mono;
 use net::InOrder;
 use node::watchdog::essential;
 use node::{Directory, Pass, Service, Shutdown};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
-use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use super::dial::Target;
@@ -27,8 +27,8 @@ use crate::gateway::{disable, kick_sender, kick_tracker};
 
 /// Interval between load samples.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Samples between two probes of the pool.
-const SAMPLES_PER_PROBE: u32 = 5;
+/// Interval between probes of the pool.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a linkd has to acknowledge a Disable.
 const DISABLE: Duration = Duration::from_millis(500);
 
@@ -75,7 +75,8 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
     let following = spawn_loop("the dialler of linkds", following);
     let measuring = spawn_loop("the load report", measure(parts.clone(), service_manager.clone()));
     let leaving = spawn_loop("the drain", leave::watch(parts.clone(), services.clone(), shutdown.clone()));
-    // Ends when the shutdown begins.
+    // Both end when the shutdown begins.
+    spawn_loop("the waking of match hosts", wake_hosts(parts.clone(), shutdown.stopping()));
     spawn_loop("the health check", health::watch(parts.clone(), services, shutdown.clone()));
     let hurrying = node::task::spawn_local(hurry(shutdown.clone(), cancel));
     let ending = node::task::spawn_local(stop_when_superseded(
@@ -248,13 +249,14 @@ async fn follow(
 /// Samples the load a few times a second and reports it, when due, to linkds and to the service manager.
 async fn measure(parts: Arc<Parts>, service_manager: Option<Directory>) {
     let mut load = Load::new(&parts.common.config);
-    let mut ticks = tokio::time::interval(POLL_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    for tick in 0u32.. {
-        ticks.tick().await;
-        let now = parts.common.clock.now();
+    let clock = parts.common.clock;
+    let idle_time_max = parts.common.config.load_report_max.0;
+    let mut probe_due = Mono::ZERO;
+    loop {
+        let now = clock.now();
         kick_sender::step(&parts.gateways, kick_tracker::Event::Tick);
-        if tick % SAMPLES_PER_PROBE == 0 && parts.common.gauge.probe(now) {
+        if now >= probe_due && parts.common.gauge.probe(now) {
+            probe_due = now + clock.until_multiple(PROBE_INTERVAL).into();
             let probed = parts.common.clone();
             parts.common.pool().spawn(async move { probed.gauge.probed(probed.clock.now()) });
         }
@@ -278,6 +280,34 @@ async fn measure(parts: Arc<Parts>, service_manager: Option<Directory>) {
             }
             conns.iter().filter(|conn| conn.is_introduced()).for_each(|conn| conn.report(&report));
         }
+
+        let is_idle = sample.overload == 0 && parts.gateways.in_flight() == 0 && load.is_settled(sample);
+        let idle_time =
+            if is_idle { parts.common.until_idle_tick().min(idle_time_max) } else { Duration::ZERO };
+        parts.gateways.load_ticker.tick(POLL_INTERVAL, idle_time).await;
+        if is_idle {
+            load.resume(clock.now());
+        }
+    }
+}
+
+/// Wakes the match hosts when this provider's condition or the list of nodes changes.
+async fn wake_hosts(parts: Arc<Parts>, stopping: CancellationToken) {
+    let mut conditions = parts.gateways.changed.subscribe();
+    while !stopping.is_cancelled() {
+        let relisted = async {
+            match &parts.common.service_manager {
+                Some(service_manager) => service_manager.next_change().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = stopping.cancelled() => {}
+            _ = conditions.changed().in_order() => {}
+            () = relisted => {}
+        }
+        parts.matches.hosts().iter().for_each(arena::host::Host::wake);
     }
 }
 

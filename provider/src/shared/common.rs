@@ -147,6 +147,12 @@ impl Common {
         })
     }
 
+    /// Returns the time until the slow tick that idle loops share. It comes less often if no other provider can exist.
+    pub fn until_idle_tick(&self) -> std::time::Duration {
+        let seconds = if self.db.get().is_some_and(Db::is_exclusive) { 2 } else { 1 };
+        self.clock.until_multiple(std::time::Duration::from_secs(seconds))
+    }
+
     pub fn pool(&self) -> &Handle {
         &self.pool
     }

@@ -33,6 +33,7 @@ pub struct ClusterBuilder {
     linkds: u16,
     sources: SourceArgs,
     is_trial: bool,
+    is_exclusive: bool,
 }
 
 impl ClusterBuilder {
@@ -41,12 +42,18 @@ impl ClusterBuilder {
     }
 
     pub(super) fn with_sources(game: Factory, sources: SourceArgs) -> Self {
-        Self { game, providers: 1, linkds: 1, sources, is_trial: false }
+        Self { game, providers: 1, linkds: 1, sources, is_trial: false, is_exclusive: false }
     }
 
     /// Checks the rules of matches, and makes a game with guests verify logins unless `linkd.auth` is set, as `dev` does.
     pub(super) fn for_trial(self) -> Self {
         Self { is_trial: true, ..self }
+    }
+
+    /// Makes the one provider its storage's only user, as under `serve`.
+    #[doc(hidden)]
+    pub fn exclusive_storage(self) -> Self {
+        Self { providers: 1, is_exclusive: true, ..self }
     }
 
     /// Sets the number of providers, from 1 (the default) to 256.
@@ -121,7 +128,7 @@ impl ClusterBuilder {
                 first.game.audit = Some(audit_of(&first));
             }
 
-            boxed_local(Cluster::launch(self.game, first, config, self.providers)).await
+            boxed_local(Cluster::launch(self.game, first, config, self.providers, self.is_exclusive)).await
         })
     }
 }

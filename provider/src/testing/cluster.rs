@@ -86,6 +86,7 @@ impl Cluster {
         first: Builder,
         config: ClusterConfig,
         count: usize,
+        is_exclusive: bool,
     ) -> Result<Self> {
         let background = Background::start(config.services.simulation.is_some())?;
         let services = background.1.spawn(Services::start(config.services)).await??;
@@ -94,7 +95,10 @@ impl Cluster {
             inputs: first.game.clone(),
             bots: first.program.bots.clone(),
             plan: config.providers,
-            storage: Arc::new(Local::memory(StoreId(u128::from_le_bytes(net::machine::random())))?),
+            storage: Arc::new(
+                Local::memory(StoreId(u128::from_le_bytes(net::machine::random())))?
+                    .with_exclusive(is_exclusive),
+            ),
             paused: watch::Sender::new(false),
             providers: Vec::new(),
             services: Arc::new(services),

@@ -169,6 +169,13 @@ impl Cluster {
         Ok(Box::pin(self.services().start_again(name)).await?)
     }
 
+    /// Returns how often the running providers have called the storage: first to read, and then to write.
+    #[doc(hidden)]
+    pub fn storage_calls(&self) -> [u64; 2] {
+        let databases = || self.running().map(|host| &host.database);
+        [databases().map(|it| it.reads_sent()).sum(), databases().map(|it| it.writes_sent()).sum()]
+    }
+
     /// Returns for each running provider how many rows of each table it has read from the storage.
     #[doc(hidden)]
     pub fn rows_read(&self) -> Vec<std::collections::BTreeMap<tables::TableId, u64>> {

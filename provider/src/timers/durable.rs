@@ -3,6 +3,7 @@
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use base::NodeId;
@@ -10,7 +11,7 @@ use node::lock::Mutex;
 use prost::Message;
 use tables::tx::RUN_TIMEOUT;
 use tables::{AutoKey, Db, Dependents, OpenError, Record, Shape, Table};
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use wire::code;
 
 use super::agenda::{HORIZON_MS, QUEUED_MAX};
@@ -114,6 +115,10 @@ pub(crate) struct Kind {
     /// Committed timers that may be due before the next scan would find them.
     soon: mpsc::Sender<TimerId>,
     pub(super) soon_receiver: Mutex<Option<mpsc::Receiver<TimerId>>>,
+    /// Makes its task scan.
+    pub(super) hurry: Notify,
+    /// The earliest due time that the last idle scan has found, or that the storage's only user has scheduled since.
+    pub(super) earliest_ms: AtomicU64,
 }
 
 impl<T> Clone for Timer<T> {
@@ -150,7 +155,19 @@ impl<T: Message + Default + 'static> Timer<T> {
         let (soon, receiver) = mpsc::channel(QUEUED_MAX);
         let soon_receiver = Mutex::new(Some(receiver));
         let Tables { db, pending, owned, numbers } = tables;
-        let kind = Arc::new(Kind { name, node, pending, owned, db, numbers, handler, soon, soon_receiver });
+        let kind = Arc::new(Kind {
+            name,
+            node,
+            pending,
+            owned,
+            db,
+            numbers,
+            handler,
+            soon,
+            soon_receiver,
+            hurry: Notify::new(),
+            earliest_ms: AtomicU64::new(0),
+        });
         Ok((Self { kind: kind.clone(), message: PhantomData }, kind))
     }
 
@@ -187,6 +204,10 @@ impl<T: Message + Default + 'static> Timer<T> {
             let soon = kind.soon.clone();
             // If the channel is full, a scan finds the timer.
             tx.on_commit(move || _ = soon.try_send(id));
+        }
+        if kind.db.is_exclusive() {
+            let kind = kind.clone();
+            tx.on_commit(move || _ = kind.earliest_ms.fetch_min(due_ms, Ordering::AcqRel));
         }
         Ok(id)
     }

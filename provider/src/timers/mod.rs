@@ -6,6 +6,7 @@
 //! | `durable` | timers that a transaction schedules |
 //! | `agenda` | which of those to fire next (a core) |
 //! | `pump` | the task that finds and fires them |
+//! | `idle_scan` | one scan for all kinds that have no timer due soon |
 //! | `recurring` | `#[every]` methods |
 //! | `schedule` | intervals, cron expressions and catch-up |
 //! | `calendar` | cron expressions for the game |
@@ -14,6 +15,7 @@
 mod agenda;
 pub(crate) mod calendar;
 pub(crate) mod durable;
+mod idle_scan;
 mod pump;
 pub(crate) mod recurring;
 mod scan;
@@ -60,7 +62,12 @@ impl Timers {
     /// Starts firing, until the provider drains.
     pub fn start(&self, cx: &Cx) {
         let pool = cx.common().pool();
-        for kind in self.kinds.lock().iter() {
+        let kinds = self.kinds.lock().clone();
+        pool.spawn(node::watchdog::essential(
+            "the scan of durable timers",
+            idle_scan::run(kinds.clone(), cx.clone()),
+        ));
+        for kind in &kinds {
             failures(kind.name).increment(0);
             pool.spawn(node::watchdog::essential(
                 "the scheduler of durable timers",

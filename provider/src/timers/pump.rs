@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::agenda::{Agenda, HORIZON_MS, IDLE_SCAN_INTERVAL_MS, SCAN_INTERVAL_MS};
+use super::agenda::{Agenda, HORIZON_MS, SCAN_INTERVAL_MS};
 use super::durable::Kind;
 use super::scan::{self, Found, is_near};
 use super::{SLEEP_MAX, failures, is_stopping, now_millis};
@@ -14,14 +14,17 @@ use crate::api::cx::Cx;
 use crate::shared::common::Common;
 use crate::shared::error::Result;
 
+/// A kind without a timer that is due soon waits this long, unless the scan of all kinds finds one.
+const IDLE_PAUSE_MS: u64 = 3_600_000;
+
 /// Runs until the provider drains.
 pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
     let Some(mut soon) = kind.soon_receiver.lock().take() else { return };
     let (common, mut agenda) = (cx.common(), Agenda::default());
     let failed_scans = metrics::counter!("linkstead_timer_scan_failures_total", "timer" => kind.name);
     let mut running = JoinSet::new();
-    let hurry = Notify::new();
-    let scan_after = |delay_ms, absent| Box::pin(scan_after(&kind, common, delay_ms, absent, &hurry));
+    let hurry = &kind.hurry;
+    let scan_after = |delay_ms, absent| Box::pin(scan_after(&kind, common, delay_ms, absent, hurry));
     let mut scanning = scan_after(0, Vec::new());
     let mut advanced = Box::pin(common.game.clock.advanced());
     while !is_stopping(common) {
@@ -32,7 +35,8 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
             let firing = common.spawn(async move { kind.fire(&cx, id).await });
             running.spawn(async move { (id, firing.await.ok().and_then(Result::ok)) });
         }
-        let wait = agenda.wake_at().map_or(SLEEP_MAX, |at| Duration::from_millis(at - now).min(SLEEP_MAX));
+        let wait_max = common.clock.until_multiple(SLEEP_MAX);
+        let wait = agenda.wake_at().map_or(wait_max, |at| Duration::from_millis(at - now).min(wait_max));
         tokio::select! {
             biased;
             Some(Ok((id, fired))) = running.join_next() => match fired {
@@ -53,7 +57,7 @@ pub(super) async fn run(kind: Arc<Kind>, cx: Cx) {
                 for (id, node) in found.into_iter().flatten().filter(|(id, _)| is_near(*id, now)) {
                     agenda.found(now, id, Some(node.as_str()).filter(|node| *node != kind.node.as_str()));
                 }
-                let delay_ms = if is_idle { IDLE_SCAN_INTERVAL_MS } else { SCAN_INTERVAL_MS };
+                let delay_ms = if is_idle { IDLE_PAUSE_MS } else { SCAN_INTERVAL_MS };
                 scanning = scan_after(delay_ms, agenda.absent(now));
             }
             () = &mut advanced => {
@@ -106,6 +110,7 @@ pub(super) async fn fire_due(kind: &Arc<Kind>, cx: &Cx) -> Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::timers::agenda::IDLE_SCAN_INTERVAL_MS;
 
     /// A commit during a scan notifies before the next pause begins.
     #[tokio::test(start_paused = true)]

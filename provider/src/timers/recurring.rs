@@ -68,7 +68,7 @@ impl Recurring {
                 (wait, failures) = (CATCH_UP_PAUSE, 0);
             }
             // Either way, the clock is read again.
-            let _ = tokio::time::timeout(wait.min(SLEEP_MAX), advanced).await;
+            let _ = tokio::time::timeout(wait.min(common.clock.until_multiple(SLEEP_MAX)), advanced).await;
         }
     }
 

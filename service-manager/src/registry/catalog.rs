@@ -182,6 +182,10 @@ impl Catalog {
         }
     }
 
+    pub fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty()
+    }
+
     /// Publishes the deferred changes.
     pub fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {
         for pattern in std::mem::take(&mut self.deferred) {

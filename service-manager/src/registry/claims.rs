@@ -137,6 +137,10 @@ impl Claims {
         self.of_node.keys()
     }
 
+    pub fn next_due(&self) -> Option<Mono> {
+        self.due.first().map(|(until, _)| *until)
+    }
+
     /// Removes expired claims, calling `save` for each.
     pub fn tick(&mut self, now: Mono, mut save: impl FnMut(Save)) {
         for _ in 0..EXPIRED_PER_TICK_MAX {

@@ -39,6 +39,8 @@ pub use save::Save;
 
 /// A gap between ticks of more than the lease divided by this means that the process itself was paused.
 const PAUSES_PER_TTL: u64 = 3;
+/// Ticks are frequent while a deadline is this near, however long the leases are.
+const IDLE_TIME_MAX: Span = Span::secs(4);
 
 /// The service manager's state machine.
 #[derive(Debug)]
@@ -406,6 +408,21 @@ impl Directory {
             self.claims.node_gone(node, |save| actions.push(Action::save(save)));
             self.catalog.replace(now, node, Epoch::NONE, Set::new(), actions);
         }
+    }
+
+    /// Returns a time after a tick in which further ticks have no work, unless another event comes. It may be zero.
+    pub(crate) fn idle_time(&self, now: Mono) -> Span {
+        // A longer gap between two ticks could count as a pause of the process.
+        let span = Span(self.settings.terms.ttl.0 / PAUSES_PER_TTL / 2).min(IDLE_TIME_MAX);
+        let until = now + span;
+
+        let deadlines =
+            [self.warm_at, self.claims.next_due(), self.offline.next_due(), self.reach.next_due()];
+        let has_work = deadlines.into_iter().flatten().any(|due| due <= until)
+            || self.catalog.has_deferred()
+            || self.sessions.values().any(|session| matches!(session.stage, Stage::AwaitingHello))
+            || self.nodes.iter().any(|(_, _, node)| node.probe.is_some() || node.lease.expired(until));
+        if has_work { Span::ZERO } else { span }
     }
 
     fn tick(&mut self, now: Mono, actions: &mut Vec<Action>) {

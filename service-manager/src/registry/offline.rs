@@ -39,6 +39,10 @@ struct Orphan {
 }
 
 impl Offline {
+    pub fn next_due(&self) -> Option<Mono> {
+        self.left.values().map(|left| left.due).min()
+    }
+
     pub fn names(&self, node: &NodeId) -> impl Iterator<Item = &String> {
         self.named.get(node).into_iter().flatten()
     }

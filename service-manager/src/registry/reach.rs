@@ -37,6 +37,10 @@ impl Reachability {
         self.of.remove(node);
     }
 
+    pub fn next_due(&self) -> Option<Mono> {
+        self.due.first().map(|(due, ..)| *due)
+    }
+
     pub fn unreachable(&self) -> usize {
         self.of.values().flat_map(BTreeMap::values).filter(|tried| tried.unreachable).count()
     }

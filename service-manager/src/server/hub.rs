@@ -13,7 +13,7 @@ use bytes::Bytes;
 use node::Clock;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use wire::code;
 use wire::directory::from_directory::Kind;
@@ -25,10 +25,10 @@ use super::persistence::{CommitError, Persistence};
 use super::session::Input;
 use crate::registry::{Action, Cause, Directory, Event, Refusal, Save, Status};
 
-/// The check interval of leases and probes.
+/// The check interval of leases and probes, while inputs come or a deadline is near.
 const TICK: Duration = Duration::from_millis(100);
-/// Ticks between measurements of the store's size, which query the file system.
-const TICKS_PER_SIZE: u32 = 100;
+/// The interval between measurements of the store's size, which query the file system.
+const SIZE_INTERVAL: Duration = Duration::from_secs(10);
 /// Maximum inputs per iteration. They share one disk write.
 const INPUTS_PER_BATCH: usize = 256;
 /// Pending output above this size is committed and sent mid-iteration.
@@ -86,25 +86,35 @@ impl Hub {
         inputs: &mut mpsc::Receiver<Input>,
         over: CancellationToken,
     ) -> Result<(), CommitError> {
-        let mut tick = tokio::time::interval(TICK);
-        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut busy_tick_at = Instant::now();
+        let mut size_due = busy_tick_at;
+        let mut tick = std::pin::pin!(sleep_until(busy_tick_at));
         let mut batch = Vec::with_capacity(INPUTS_PER_BATCH);
-        let mut ticks = 0u32;
         loop {
             tokio::select! {
                 biased;
                 () = over.cancelled() => return Ok(()),
-                _ = tick.tick() => {
+                () = &mut tick => {
                     self.step(Event::Tick);
                     self.publish();
-                    if ticks.is_multiple_of(TICKS_PER_SIZE) {
+                    let now = Instant::now();
+                    if now >= size_due {
                         self.publish_size();
+                        size_due = now + SIZE_INTERVAL;
                     }
-                    ticks = ticks.wrapping_add(1);
+
+                    // Sending may close a slow session, which is further work for a tick.
+                    self.commit_and_send().await?;
+                    busy_tick_at = Instant::now() + TICK;
+                    let idle_time = Duration::from(self.core.idle_time(self.clock.now()));
+                    tick.as_mut().reset(busy_tick_at.max(now + idle_time));
                 }
                 count = inputs.recv_many(&mut batch, INPUTS_PER_BATCH) => match count {
                     0 => return Ok(()),
                     _ => for input in batch.drain(..) {
+                        if tick.deadline() > busy_tick_at {
+                            tick.as_mut().reset(busy_tick_at);
+                        }
                         self.take(input);
                         if self.output_bytes > OUTPUT_BYTES {
                             self.commit_and_send().await?;

@@ -27,7 +27,7 @@ const TABLES: Layers = &[
 ];
 
 const ARENA: Layers = &[
-    &["lock_order", "config", "error", "abort", "stats", "data", "view", "game"],
+    &["lock_order", "config", "error", "abort", "stats", "dormancy", "data", "view", "game"],
     &["storage", "simulation", "environment", "state", "recording"],
     &["ticket", "allocation", "matchmaking", "hooks"],
     &["shared", "zones", "running", "host"],

@@ -25,6 +25,7 @@ use tables::{AutoKey, Db, OpenError, Table, Tx};
 use wire::arena::Refusal;
 
 use crate::config::{CommitMode, Config};
+use crate::dormancy::Dormancy;
 use crate::error::Error;
 use crate::simulation::{Identity, MatchType};
 use crate::storage::records::{Head, HostRecord, Spec};
@@ -101,6 +102,7 @@ pub(crate) struct Allocator {
     pub retention: Duration,
     /// Cleared at the stop, because a hook may hold a handle to the host.
     pub hooks: Mutex<Option<EntryHooks>>,
+    pub dormancy: Dormancy,
 }
 
 impl Allocator {
@@ -284,6 +286,7 @@ impl Allocator {
         id: u64,
         state: Option<AllocationState>,
     ) -> Result<(), Error> {
+        self.dormancy.wake_on_commit(tx);
         let key = (self.module, host.to_owned());
         let matches = &mut self.tables.reservations.get_or_default(tx, &key)?.matches;
         matches.retain(|reservation| reservation.match_id != id);

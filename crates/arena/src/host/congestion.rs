@@ -66,6 +66,10 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
         shared.load.state_share.store(thinning.share, Ordering::Relaxed);
         shared.load.is_saturated.store(thinning.is_saturated(), Ordering::Relaxed);
         shared.stats.reply_delay.set(delay);
+
+        if members.is_empty() && delay.is_zero() && thinning.share == ALL_STATES {
+            shared.until_hosting().await;
+        }
     }
 }
 

@@ -34,6 +34,7 @@ const TRIAL_BACKOFF: Duration = Duration::from_secs(30);
 /// Hands the matches over while the provider is leaving, or cannot serve beside a healthy host.
 pub(super) async fn drain(shared: Arc<Shared>) {
     loop {
+        shared.until_hosting().await;
         tokio::time::sleep(POLL_INTERVAL).await;
         let condition = shared.condition();
         // A zone would never finish.

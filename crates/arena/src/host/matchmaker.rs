@@ -51,10 +51,11 @@ pub(super) async fn run(shared: Arc<Shared>) {
     let Some(hooks) = shared.hooks().ok().filter(|hooks| !hooks.queues.is_empty()) else { return };
     let mut absences = Absences::default();
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        shared.dormancy().next_poll(INTERVAL).await;
         if shared.is_leader()
             && let Err(error) = Box::pin(round(&shared, &hooks, &mut absences)).await
         {
+            shared.dormancy().wake();
             tracing::debug!(%error, "failed to match waiting parties; retrying");
         }
     }
@@ -62,6 +63,10 @@ pub(super) async fn run(shared: Arc<Shared>) {
 
 async fn round(shared: &Arc<Shared>, hooks: &ErasedHooks, absences: &mut Absences) -> Result<(), Error> {
     let parties = shared.scan_parties().await?;
+    if !parties.is_empty() {
+        shared.dormancy().wake();
+    }
+
     absences.update(shared, &parties.iter().map(|(id, party)| (*id, &**party)).collect::<Vec<_>>()).await?;
     let now = shared.now_ms();
     let mut pools = BTreeMap::<PoolKey, Pool<'_>>::new();

@@ -29,7 +29,7 @@ use crate::hooks::Hooks;
 pub use crate::recording::Archive;
 pub use crate::shared::Resources;
 pub use crate::shared::membership::report_exit;
-use crate::shared::{Shared, membership};
+use crate::shared::{Shared, heartbeat, membership};
 pub use crate::simulation::MatchType;
 pub use crate::simulation::audit::Audit;
 pub use crate::simulation::process::{serve as serve_process, serve_with as serve_process_with};
@@ -74,7 +74,7 @@ impl Host {
     /// Starts the heartbeat and the background work.
     pub fn start(&self) {
         let shared = &self.0;
-        shared.spawn(essential("the heartbeat of a match host", membership::heartbeats(shared.clone())));
+        shared.spawn(essential("the heartbeat of a match host", heartbeat::run(shared.clone())));
         shared.spawn(congestion::watch(shared.clone()));
         shared.spawn_restarting("the takeover of matches", takeover::watch);
         shared.spawn_restarting("the handover of matches", handover::drain);
@@ -91,6 +91,12 @@ impl Host {
         if shared.game.is_event_driven || shared.game.is_zone() {
             shared.spawn_restarting("the loading of due matches", waking::watch);
         }
+    }
+
+    /// Reports that the provider's condition or the other providers may have changed. An idle host would otherwise
+    /// notice that up to two seconds later.
+    pub fn wake(&self) {
+        self.0.dormancy().wake();
     }
 
     /// Returns the number of matches that run here, or are being started or recovered.

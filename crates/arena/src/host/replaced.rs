@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::{Condition, Shared};
 use crate::storage::records::HostRecord;
@@ -13,7 +13,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) async fn watch(shared: Arc<Shared>) {
     let mut has_unbound = false;
     loop {
-        sleep(POLL_INTERVAL).await;
+        shared.dormancy().next_poll(POLL_INTERVAL).await;
         let is_replaced = shared.env.is_replaced() && shared.condition() != Condition::Serving;
         if is_replaced {
             abandon_if_expired(&shared);

@@ -36,7 +36,18 @@ pub(super) async fn watch(shared: Arc<Shared>) {
     let (lease, mut has_overdue) = (duration(shared.config.lease), false);
     let mut known_stranded = 0;
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        if !orphans.is_empty() {
+            shared.dormancy().wake();
+        }
+        shared.dormancy().next_poll(Duration::ZERO).await;
+        // Only a read of the hosts makes a scan due earlier.
+        node::ticker::pause(
+            POLL_INTERVAL,
+            due.saturating_duration_since(Instant::now()),
+            shared.hosts_read.notified(),
+        )
+        .await;
+
         let (alive, has_dead) = {
             let membership = shared.membership.lock();
             (membership.alive_ids(), !membership.dead().is_empty())

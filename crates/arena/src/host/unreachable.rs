@@ -15,6 +15,7 @@ const GRACE: Duration = Duration::from_secs(1);
 
 pub(super) async fn watch(shared: Arc<Shared>) {
     loop {
+        shared.until_hosting().await;
         sleep(POLL_INTERVAL).await;
         if shared.condition() == Condition::Unreachable && shared.hosted() > 0 {
             tracing::warn!(

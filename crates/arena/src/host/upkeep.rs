@@ -60,7 +60,7 @@ impl Shared {
 
 pub(super) async fn clean_up(shared: Arc<Shared>) {
     loop {
-        tokio::time::sleep(duration(shared.config.lease).min(Duration::from_secs(2)) / 2).await;
+        shared.dormancy().next_poll(duration(shared.config.lease).min(Duration::from_secs(2)) / 2).await;
         let cleaning = async {
             fail_lost_starts(&shared).await?;
             while shared.store.remove_expired(shared.now_ms()).await? {}
@@ -69,6 +69,7 @@ pub(super) async fn clean_up(shared: Arc<Shared>) {
         if shared.is_leader()
             && let Err(error) = Box::pin(cleaning).await
         {
+            shared.dormancy().wake();
             tracing::debug!(%error, "failed to clean up after matches; retrying");
         }
     }

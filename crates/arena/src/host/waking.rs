@@ -2,6 +2,7 @@
 //! decides if several hosts try.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -30,13 +31,17 @@ const CANDIDATES_MAX: usize = 3;
 pub(super) async fn watch(shared: Arc<Shared>) {
     let mut cursor = None;
     let mut warned_at: Option<Instant> = None;
+    let interval = if shared.game.is_zone() { ZONE_POLL_INTERVAL } else { POLL_INTERVAL };
     loop {
-        tokio::time::sleep(if shared.game.is_zone() { ZONE_POLL_INTERVAL } else { POLL_INTERVAL }).await;
-        if shared.is_leader()
-            && let Err(error) = Box::pin(wake_due(&shared, &mut cursor))
-                .await
-                .and(Box::pin(pass_on_cancellations(&shared)).await)
-        {
+        shared.dormancy().next_poll(interval).await;
+        if !shared.is_leader() {
+            shared.next_wake_ms.store(u64::MAX, Ordering::Relaxed);
+            continue;
+        }
+
+        let woken = Box::pin(wake_due(&shared, &mut cursor)).await;
+        if let Err(error) = woken.and(Box::pin(pass_on_cancellations(&shared)).await) {
+            shared.dormancy().wake();
             shared.stats.failed_wakeups.increment(1);
             if warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
                 warned_at = Some(Instant::now());
@@ -55,6 +60,10 @@ async fn wake_due(shared: &Arc<Shared>, cursor: &mut Option<Bytes>) -> Result<()
     loop {
         let count = budget.min(CONCURRENT_MAX);
         let mut due = store.page(WAKEUPS, &store.key(&[]), cursor.as_deref(), count).await?;
+        if cursor.is_none() {
+            let next_ms = due.first().map_or(u64::MAX, |(key, _)| deadline_ms(key));
+            shared.next_wake_ms.store(next_ms, Ordering::Relaxed);
+        }
         due.retain(|(key, _)| key[..] < end[..]);
         *cursor = due.get(count - 1).map(|(key, _)| key.clone());
         budget -= count;
@@ -66,6 +75,11 @@ async fn wake_due(shared: &Arc<Shared>, cursor: &mut Option<Bytes>) -> Result<()
             return Ok(());
         }
     }
+}
+
+/// Returns the time in the key of a wake-up, which precedes the match's id.
+fn deadline_ms(key: &[u8]) -> u64 {
+    key.split_last_chunk::<8>().map_or(0, |(rest, _)| last_number(rest))
 }
 
 /// Returns the zones that one poll may wake. Many with the same deadline must leave capacity for those of players.
@@ -108,6 +122,7 @@ async fn pass_on_cancellations(shared: &Arc<Shared>) -> Result<(), Error> {
         shared.db().run(|tx| allocator.tables.reservations.get(tx, &key)).await?.unwrap_or_default();
     for id in cancelled.matches.iter().map(|it| it.match_id) {
         // After any other outcome, the next poll repeats it.
+        shared.dormancy().wake();
         if let Ok(_) | Err(Error::Refused(Refusal::Ended | Refusal::NoMatch, _)) =
             shared.route(id, PeerAction::Cancel).await
         {

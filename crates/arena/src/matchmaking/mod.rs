@@ -66,6 +66,7 @@ impl Allocator {
         let id = self.tables.party_ids.next(tx)?;
         self.update_players(tx, &record.accounts, |player| player.party = id)?;
         self.tables.parties.put(tx, &(self.module, id), record)?;
+        self.dormancy.wake_on_commit(tx);
         Ok(id)
     }
 

@@ -65,6 +65,9 @@ pub(crate) fn spawn(shared: &Arc<Shared>, id: u64, beginning: Beginning) {
         std::collections::btree_map::Entry::Vacant(entry) => entry.insert(Arc::default()).clone(),
         std::collections::btree_map::Entry::Occupied(_) => return,
     };
+    shared.match_added.notify_waiters();
+    shared.dormancy().wake();
+
     let (listing, host) = (Listing(shared.clone(), id, inbox), shared.clone());
     let _scope = Scope { match_id: Some(id), ..Scope::NONE }.enter();
     shared.spawn(Box::pin(async move {

@@ -13,7 +13,6 @@ use tables::backend::{ConditionalWrite, RecordWrite};
 use tokio::time::Instant;
 
 use super::Shared;
-use super::ring::Ring;
 use crate::config::{duration, millis};
 use crate::environment::Condition;
 use crate::storage::records::HostRecord;
@@ -79,6 +78,16 @@ impl Membership {
         let has_gap = self.written_at.replace(now).is_some_and(|last| now > last + self.lease / 2);
         self.hosts.values_mut().filter(|_| has_gap).for_each(|seen| seen.changed_at = now);
         has_gap
+    }
+
+    /// Counts a round in which the only host has left out its scan.
+    pub fn renew_alone(&mut self, now: Instant) {
+        self.written_at = Some(now);
+        self.scanned_at = Some(now);
+        if let Some(own) = self.hosts.get_mut(&self.own) {
+            own.changed_at = now;
+            own.read_at = now;
+        }
     }
 
     pub fn observe(&mut self, began: Instant, now: Instant, rows: Vec<(HostRecord, u64)>) {
@@ -173,7 +182,7 @@ impl Membership {
         dead.map(|(id, seen)| (id.clone(), seen.version)).collect()
     }
 
-    fn interval(&self) -> Duration {
+    pub(super) fn interval(&self) -> Duration {
         INTERVAL_MIN.max(INTERVAL_PER_HOST * self.hosts.len() as u32).min(self.lease / 5)
     }
 }
@@ -223,47 +232,12 @@ impl Shared {
     }
 }
 
-pub(crate) async fn heartbeats(shared: Arc<Shared>) {
-    let (mut version, mut is_failing, mut was_late) = (0, false, false);
-    let mut ring = Ring::default();
-    loop {
-        let (began, record) = (Instant::now(), shared.record());
-        shared.stats.running.set(record.matches);
-        shared.stats.slow.set(u8::from(record.slow));
-        // The provider logs it if the cause is its records.
-        let is_late = record.slow && shared.condition() != Condition::WithoutRecords;
-        let reply_delay = shared.reply_delay();
-        let path_delay = *shared.load.path_delay.lock();
-        let is_saturated = shared.load.is_saturated.load(Ordering::Relaxed);
-        match (std::mem::replace(&mut was_late, is_late), is_late, &shared.node) {
-            (false, true, node) => tracing::warn!(
-                %node, ?reply_delay, ?path_delay, is_saturated, limit = %shared.config.tick_delay_max,
-                "match replies are too late for provider.matches.tick_delay_max; this host takes no new matches"
-            ),
-            (true, false, node) if !record.slow => tracing::info!(%node, "match replies are on time again"),
-            _ => {}
-        }
-        let beat = async {
-            write(&shared.store, &record, &mut version).await?;
-            shared.count_uptime(&record);
-            let has_gap = shared.membership.lock().written(Instant::now());
-            shared.pauses.fetch_add(has_gap.into(), Ordering::Relaxed);
-            ring.read(&shared, &record).await
-        };
-        match (beat.await, is_failing) {
-            (Err(error), false) => {
-                is_failing = true;
-                tracing::warn!(%error, "failed to write the heartbeat of this match host; retrying");
-            }
-            (beat, _) => is_failing = beat.is_err(),
-        }
-        let interval = shared.membership.lock().interval();
-        tokio::time::sleep_until(began + interval).await;
-    }
-}
-
 /// Writes this host's record. Another host may have removed it, so `version` is only a guess.
-async fn write(store: &MatchStore, record: &HostRecord, version: &mut u64) -> Result<(), BackendError> {
+pub(super) async fn write(
+    store: &MatchStore,
+    record: &HostRecord,
+    version: &mut u64,
+) -> Result<(), BackendError> {
     let (key, mut expected) = (key(store, &record.id()), *version);
     loop {
         *version = expected.max(*version) + 1;

@@ -2,6 +2,7 @@
 //! here, and `running` runs each.
 
 mod failed_restore;
+pub(crate) mod heartbeat;
 pub(crate) mod inbox;
 mod lag;
 pub(crate) mod load;
@@ -22,7 +23,7 @@ use node::lock::Mutex;
 use node::trace::Scope;
 use tables::{Db, GameClock, Tx};
 use tokio::runtime::Handle;
-use tokio::sync::broadcast;
+use tokio::sync::{Notify, broadcast};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -30,6 +31,7 @@ use crate::abort::{Abort, AbortCause};
 use crate::allocation::{Allocator, Tables};
 use crate::config::{Config, duration, unix_millis};
 use crate::data::DataError;
+use crate::dormancy::Dormancy;
 use crate::environment::{Condition, Environment};
 use crate::error::Error;
 use crate::hooks::ErasedHooks;
@@ -93,9 +95,14 @@ pub(crate) struct Shared {
     pub load: Load,
     /// The matches that have a task here.
     pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>, { lock_order::MATCHES }>,
+    pub match_added: Notify,
+    /// The earliest deadline of an unloaded match in game time, or `u64::MAX`, as of this host's last poll.
+    pub next_wake_ms: AtomicU64,
     /// The zones that this provider's transactions have made due.
     pub due_zones: broadcast::Sender<String>,
     pub membership: Mutex<Membership>,
+    /// Notified when the heartbeat has read the other hosts.
+    pub hosts_read: Notify,
     uptime: Mutex<UptimeCounter>,
     /// The orphans that this host has failed to restore.
     pub failed_restores: Mutex<BTreeMap<u64, FailedRestore>>,
@@ -129,10 +136,20 @@ impl Shared {
             config,
             env,
             store: MatchStore { storage, module, unloads: game.unloads() },
-            allocator: Allocator { tables, module, game, retention, hooks: Mutex::default() },
+            allocator: Allocator {
+                tables,
+                module,
+                game,
+                retention,
+                hooks: Mutex::default(),
+                dormancy: Dormancy::default(),
+            },
             stats: Stats::new(game.name),
             load: Load::default(),
             matches: Mutex::default(),
+            match_added: Notify::new(),
+            next_wake_ms: AtomicU64::new(u64::MAX),
+            hosts_read: Notify::new(),
             due_zones: broadcast::Sender::new(if game.is_zone() { DUE_ZONES_MAX } else { 1 }),
             failed_restores: Mutex::default(),
             pauses: AtomicU64::new(0),
@@ -148,6 +165,10 @@ impl Shared {
 
     pub fn db(&self) -> &Db {
         &self.allocator.tables.db
+    }
+
+    pub fn dormancy(&self) -> &Dormancy {
+        &self.allocator.dormancy
     }
 
     pub fn hooks(&self) -> Result<Arc<ErasedHooks>, Error> {
@@ -230,6 +251,14 @@ impl Shared {
 
     pub fn inboxes(&self) -> Vec<(u64, Arc<Inbox>)> {
         self.matches.lock().iter().map(|(id, inbox)| (*id, inbox.clone())).collect()
+    }
+
+    /// Waits until a match has a task here.
+    pub async fn until_hosting(&self) {
+        let added = self.match_added.notified();
+        if self.matches.lock().is_empty() {
+            added.await;
+        }
     }
 
     pub fn hosted(&self) -> u32 {

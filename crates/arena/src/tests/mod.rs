@@ -5,6 +5,7 @@ mod attendance;
 mod crashes;
 mod data;
 mod determinism;
+mod dormancy;
 mod downtime;
 mod duel;
 mod event_driven;

@@ -4,6 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use control_store::{Error, Write};
+use node::ticker::pause;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::registry::{OWNERS, Owner, SNAPSHOTS, Snapshot};
@@ -16,15 +18,18 @@ use crate::now_ms;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
 /// An agent without a claim stays listed for this many times `owner_ttl`.
 const SNAPSHOT_TTLS: u32 = 5;
+/// The interval of a job without work in an exclusive store, where no other instance writes or reads.
+const EXCLUSIVE_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Runs all jobs. It never returns.
 pub(super) async fn run(cluster: &Cluster) {
+    let reported = Notify::new();
     tokio::join!(
         renew_lease(cluster),
         poll_members(cluster),
         release_agents_if_isolated(cluster),
-        publish_report(cluster),
-        detect_drift(cluster),
+        publish_report(cluster, &reported),
+        detect_drift(cluster, &reported),
         reconcile_agents(cluster),
         reconcile_tasks(cluster),
         sweep(cluster),
@@ -36,23 +41,30 @@ fn poll_interval(cluster: &Cluster) -> Duration {
     (cluster.0.config.cluster.heartbeat.0 / 5).min(Duration::from_secs(1))
 }
 
-/// Logs an error of a job that runs again anyway. The membership poll reports an outage.
-fn ignore(job: &str, result: Result<(), Error>) {
-    match result {
+/// Returns the time until a job's next run. A job `is_settled` if it has succeeded and awaits no expiry.
+fn next_run(cluster: &Cluster, usual: Duration, is_settled: bool) -> Duration {
+    if is_settled && cluster.0.store.is_exclusive() { usual.max(EXCLUSIVE_INTERVAL) } else { usual }
+}
+
+/// Logs an error of a job that runs again anyway. The membership poll reports an outage. Returns whether the
+/// job has succeeded.
+fn check(job: &str, result: Result<(), Error>) -> bool {
+    match &result {
         Ok(()) => {}
         Err(Error::Unavailable(cause)) => tracing::debug!(job, cause, "the control store is unavailable"),
         Err(error) => tracing::error!(job, %error, "failed to maintain the control store; retrying"),
     }
+    result.is_ok()
 }
 
 async fn renew_lease(cluster: &Cluster) {
-    let mut due = Instant::now() + cluster.0.config.cluster.heartbeat.0;
+    let interval = next_run(cluster, cluster.0.config.cluster.heartbeat.0, true);
+    let mut due = Instant::now() + interval;
     loop {
         sleep_until(due).await;
         let began = Instant::now();
         let renewed = cluster.renew_lease().await;
-        due = began
-            + if renewed.is_ok() { cluster.0.config.cluster.heartbeat.0 } else { poll_interval(cluster) };
+        due = began + if renewed.is_ok() { interval } else { poll_interval(cluster) };
         let before = std::mem::replace(&mut *cluster.0.lease_error.lock(), renewed.clone().err());
         match (before, renewed) {
             (None, Err(error)) => {
@@ -83,7 +95,7 @@ async fn poll_members(cluster: &Cluster) {
             (true, Ok(())) => tracing::info!("the control store is available again"),
             _ => {}
         }
-        sleep(poll_interval(cluster)).await;
+        sleep(next_run(cluster, poll_interval(cluster), cluster.has_store() && staleness.rows() == 1)).await;
     }
 }
 
@@ -92,7 +104,7 @@ async fn poll_members(cluster: &Cluster) {
 async fn release_agents_if_isolated(cluster: &Cluster) {
     let mut strikes = 0;
     loop {
-        sleep(cluster.0.config.cluster.heartbeat.0).await;
+        sleep(next_run(cluster, cluster.0.config.cluster.heartbeat.0, true)).await;
         let sessions = cluster.sessions();
         let isolated = !cluster.has_store() && !sessions.is_empty() && cluster.is_isolated().await;
         // At the beginning and the end of an outage, instances briefly disagree.
@@ -106,28 +118,33 @@ async fn release_agents_if_isolated(cluster: &Cluster) {
     }
 }
 
-async fn publish_report(cluster: &Cluster) {
+async fn publish_report(cluster: &Cluster, reported: &Notify) {
     loop {
-        ignore("claims", cluster.touch_claims().await);
-        ignore("report", cluster.publish_report().await);
+        let has_touched = check("claims", cluster.touch_claims().await);
+        let has_published = check("report", cluster.publish_report().await);
+        reported.notify_one();
+
         // The pause limits the write rate when many agents connect at once.
         sleep(poll_interval(cluster) / 10).await;
-        let _ = timeout(poll_interval(cluster), cluster.0.sessions_changed.notified()).await;
+        let wait = next_run(cluster, poll_interval(cluster), has_touched && has_published);
+        let _ = timeout(wait, cluster.0.sessions_changed.notified()).await;
     }
 }
 
 /// It also keeps the registry's cache warm, which no call relies on.
-async fn detect_drift(cluster: &Cluster) {
+async fn detect_drift(cluster: &Cluster, reported: &Notify) {
     loop {
         let drifting = cluster
             .read_topology()
             .await
             .map(|found| found.agents.iter().filter(|agent| agent.drift).count());
-        ignore(
+        let is_settled = matches!(drifting, Ok(0));
+        check(
             "drift",
             drifting.map(|count| metrics::gauge!("linkstead_control_ownership_drift").set(count as f64)),
         );
-        sleep(poll_interval(cluster) * 2).await;
+        let usual = poll_interval(cluster) * 2;
+        pause(usual, next_run(cluster, usual, is_settled), reported.notified()).await;
     }
 }
 
@@ -135,8 +152,10 @@ async fn reconcile_agents(cluster: &Cluster) {
     let mut reconciler = AgentReconciler::default();
     loop {
         reset_if_unwritable(cluster, &mut reconciler.claims);
-        ignore("agents", reconciler.run(cluster).await);
-        sleep(cluster.0.config.cluster.owner_ttl.0 / TOUCHES_PER_TTL).await;
+        let is_settled = check("agents", reconciler.run(cluster).await)
+            && reconciler.unclaimed.is_empty()
+            && reconciler.claims.rows() == cluster.sessions().len();
+        sleep(next_run(cluster, cluster.0.config.cluster.owner_ttl.0 / TOUCHES_PER_TTL, is_settled)).await;
     }
 }
 
@@ -144,16 +163,18 @@ async fn reconcile_tasks(cluster: &Cluster) {
     let mut staleness = Staleness::default();
     loop {
         reset_if_unwritable(cluster, &mut staleness);
-        ignore("tasks", cluster.reconcile_tasks(&mut staleness).await);
-        sleep(poll_interval(cluster)).await;
+        let is_settled =
+            check("tasks", cluster.reconcile_tasks(&mut staleness).await) && staleness.rows() == 0;
+        let usual = poll_interval(cluster);
+        pause(usual, next_run(cluster, usual, is_settled), cluster.0.task_started.notified()).await;
     }
 }
 
 async fn sweep(cluster: &Cluster) {
     let (store, retention) = (&cluster.0.store, cluster.0.config.task_retention.0);
     loop {
-        ignore("sweep", tasks::sweep(store, now_ms().saturating_sub(millis(retention))).await);
-        ignore("sweep", idempotency::sweep(store, now_ms()).await);
+        check("sweep", tasks::sweep(store, now_ms().saturating_sub(millis(retention))).await);
+        check("sweep", idempotency::sweep(store, now_ms()).await);
         sleep(SWEEP_INTERVAL.min(retention.max(poll_interval(cluster)))).await;
     }
 }
@@ -171,7 +192,9 @@ impl AgentReconciler {
         let (store, ttl) = (&cluster.0.store, cluster.0.config.cluster.owner_ttl.0);
         let mut claims = Vec::new();
         for (row, unchanged) in self.claims.scan::<Owner>(store, OWNERS).await? {
-            if unchanged < ttl || !store.commit(Write::delete(&row.key, row.version)).await? {
+            // In an exclusive store, this instance renews its claims too seldom for them to expire by age.
+            let is_kept = unchanged < ttl || store.is_exclusive() && cluster.is_own(&row.value);
+            if is_kept || !store.commit(Write::delete(&row.key, row.version)).await? {
                 claims.push(row.value);
             }
         }

@@ -13,6 +13,11 @@ use tokio::time::Instant;
 pub(super) struct Staleness(BTreeMap<String, (u64, Instant)>);
 
 impl Staleness {
+    /// Returns the number of rows that the last scan has found.
+    pub fn rows(&self) -> usize {
+        self.0.len()
+    }
+
     /// Returns the rows under `prefix`, each with the time for which it has certainly not changed.
     pub async fn scan<T: DeserializeOwned>(
         &mut self,

@@ -25,6 +25,8 @@ const FUNCTION: &str = "support.erasure.list";
 const PREFIX: &str = "erased/";
 /// The rounds after which the lists are read from their beginning: an hour by default.
 const ROUNDS_PER_RESET: u32 = 720;
+/// In an exclusive store, one round stands for this many, since each reads the game's storage.
+const EXCLUSIVE_ROUND_FACTOR: u32 = 6;
 /// A round stops reading a list after this many pages, or once it has this many new accounts.
 const PAGES_MAX: usize = 100;
 const ACCOUNTS_MAX: usize = 10_000;
@@ -54,10 +56,11 @@ pub(super) fn select_scopes(app: &Arc<App>) {
 
 /// Runs a round after each `interval`. It never returns.
 pub(super) async fn follow(app: Arc<App>, interval: Duration) {
+    let factor = if app.store.is_exclusive() { EXCLUSIVE_ROUND_FACTOR } else { 1 };
     loop {
         let mut positions = BTreeMap::new();
-        for _ in 0..ROUNDS_PER_RESET {
-            sleep(interval).await;
+        for _ in 0..ROUNDS_PER_RESET / factor {
+            sleep(interval * factor).await;
             for (scope, agent, function) in app.cluster.first_agents(FUNCTION) {
                 if function.risk != Risk::Read {
                     continue;

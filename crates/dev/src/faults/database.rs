@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Fence, NodeId};
 use bytes::Bytes;
@@ -29,6 +30,8 @@ pub struct Connection {
     /// Only in a simulation.
     link: Option<StorageLink>,
     rows_read: Mutex<BTreeMap<TableId, u64>>,
+    reads_sent: AtomicU64,
+    writes_sent: AtomicU64,
 }
 
 impl Connection {
@@ -45,6 +48,8 @@ impl Connection {
             writes: RwLock::new(()),
             link,
             rows_read: Mutex::default(),
+            reads_sent: AtomicU64::new(0),
+            writes_sent: AtomicU64::new(0),
         })
     }
 
@@ -55,6 +60,16 @@ impl Connection {
     /// Returns the rows of each table that were read so far. A read that finds nothing counts as one.
     pub fn rows_read(&self) -> BTreeMap<TableId, u64> {
         self.rows_read.lock().clone()
+    }
+
+    /// Returns the number of simulated calls other than batches and conditional writes.
+    pub fn reads_sent(&self) -> u64 {
+        self.reads_sent.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of batches and groups of conditional writes.
+    pub fn writes_sent(&self) -> u64 {
+        self.writes_sent.load(Ordering::Relaxed)
     }
 
     fn count_rows(&self, table: TableId, rows: usize) {
@@ -82,7 +97,10 @@ impl Connection {
         Box::pin(async move {
             self.resumed().await;
             match &self.link {
-                Some(link) => link.call(call).await,
+                Some(link) => {
+                    self.reads_sent.fetch_add(1, Ordering::Relaxed);
+                    link.call(call).await
+                }
                 None => call().await,
             }
         })
@@ -122,6 +140,7 @@ impl Over for Connection {
     }
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
+        self.writes_sent.fetch_add(1, Ordering::Relaxed);
         if let Some(link) = &self.link {
             return Box::pin(async move {
                 self.resumed().await;
@@ -157,6 +176,7 @@ impl Over for Connection {
     }
 
     fn apply_conditional(&self, writes: Vec<ConditionalWrite>) -> Answer<'_, Vec<bool>> {
+        self.writes_sent.fetch_add(1, Ordering::Relaxed);
         if let Some(link) = &self.link {
             return self.send(link, |storage| storage.apply_conditional(writes));
         }

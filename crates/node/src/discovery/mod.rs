@@ -285,6 +285,14 @@ impl Directory {
         receiver
     }
 
+    /// Completes when a subscribed list, [`connected`](Self::connected) or [`warming`](Self::warming) changes after
+    /// this call.
+    pub fn next_change(&self) -> impl Future<Output = ()> + '_ {
+        let mut state = self.shared.state.subscribe();
+        // The sender lives as long as `self`.
+        async move { _ = state.changed().in_order().await }
+    }
+
     /// Returns whether a session is established.
     pub fn connected(&self) -> bool {
         self.shared.state.borrow().connected

@@ -343,6 +343,8 @@ impl Session {
                     && let Some(watch) = known.watches.get(name)
                 {
                     watch.send_replace(known.view.services(name));
+                    // For `Directory::next_change`.
+                    self.shared.state.send_modify(|_| {});
                 }
             }
             let less =

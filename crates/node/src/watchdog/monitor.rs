@@ -11,6 +11,9 @@ use super::probe::Probe;
 use super::{Runs, Watched};
 use crate::config;
 
+/// How often per timeout a probe wakes a thread that keeps responding.
+const WAKEUPS_PER_TIMEOUT: u32 = 10;
+
 /// Everything that is watched: one entry per thread or essential loop.
 pub(super) struct Registry(Mutex<Entries>);
 
@@ -26,6 +29,7 @@ struct Entry {
     runs: Runs,
     probe: Probe,
     stalled_for: Duration,
+    unprobed_for: Duration,
 }
 
 impl Registry {
@@ -37,7 +41,10 @@ impl Registry {
         let mut entries = self.0.lock();
         entries.next_id += 1;
         let id = entries.next_id;
-        entries.by_id.insert(id, Entry { name, runs, probe, stalled_for: Duration::ZERO });
+        entries.by_id.insert(
+            id,
+            Entry { name, runs, probe, stalled_for: Duration::ZERO, unprobed_for: Duration::ZERO },
+        );
         Watched { registry: self, id }
     }
 
@@ -98,8 +105,15 @@ impl Monitor {
     fn probe(&self, interval: Duration) -> BTreeMap<u64, Stall> {
         let mut stalls = BTreeMap::new();
         for (id, entry) in &mut self.registry.0.lock().by_id {
+            entry.unprobed_for += interval;
+            let is_early = entry.unprobed_for < self.config.timeout.0 / WAKEUPS_PER_TIMEOUT;
+            if is_early && entry.stalled_for.is_zero() && entry.probe.wakes_thread() {
+                continue;
+            }
+
+            let elapsed = std::mem::take(&mut entry.unprobed_for);
             let has_progressed = entry.probe.has_progressed();
-            entry.stalled_for = if has_progressed { Duration::ZERO } else { entry.stalled_for + interval };
+            entry.stalled_for = if has_progressed { Duration::ZERO } else { entry.stalled_for + elapsed };
             if entry.stalled_for >= self.config.timeout.0 {
                 let runs = if entry.probe.is_in_game_code() { Runs::GameCode } else { entry.runs };
                 stalls.insert(*id, Stall { name: entry.name.clone(), runs });

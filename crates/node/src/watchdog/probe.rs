@@ -129,6 +129,10 @@ impl Probe {
         }
     }
 
+    pub fn wakes_thread(&self) -> bool {
+        matches!(self, Self::Thread(_) | Self::Timers { .. })
+    }
+
     pub fn is_in_game_code(&self) -> bool {
         matches!(self, Self::Thread(pulse) if pulse.is_in(Activity::GameCode))
     }

@@ -69,6 +69,15 @@ fn silent_thread_fails_liveness_until_it_resumes() {
     assert_eq!(world.check(), None);
 }
 
+/// The thread is first woken by the third check, and the timeout counts from there.
+#[test]
+fn rare_probes_keep_the_default_timeout() {
+    let mut world = World::new(false);
+    world.monitor = Monitor::new(world.registry, config::Watchdog::default(), SECOND);
+    let _thread = world.thread(Runs::Framework);
+    assert_eq!((1..100).find(|_| world.check().is_some()), Some(33));
+}
+
 #[test]
 fn stuck_game_code_fails_liveness_only_by_the_setting() {
     for include_game_code in [false, true] {

@@ -61,6 +61,14 @@ impl Cache {
         self.evict_up_to(STEPS);
     }
 
+    /// Returns whether [`look`](Self::look) or [`evict_backlog`](Self::evict_backlog) has work.
+    pub(crate) fn has_backlog(&self) -> bool {
+        let is_reducing = !self.reducing.lock().is_empty();
+        let has_young = !self.young_dependents.lock().is_empty();
+        let evictor = self.evictor.lock();
+        is_reducing || has_young || evictor.bytes > evictor.bytes_max
+    }
+
     /// Catches up after records have grown without any load.
     pub(crate) fn evict_backlog(&self) {
         self.evict_written_dependents();

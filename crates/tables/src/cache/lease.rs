@@ -3,12 +3,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::Mono;
+use tokio::sync::Notify;
 
 /// Written only by the session task, and read by any thread.
 #[derive(Debug, Default)]
 pub struct AtomicLease {
     until: AtomicU64,
     term: AtomicU64,
+    pub(crate) closed: Notify,
     /// A further deadline, which outlasts sessions; 0 if there is none.
     limit: AtomicU64,
 }
@@ -32,6 +34,7 @@ impl AtomicLease {
     /// No commits from now on.
     pub fn close(&self) {
         self.until.store(0, Ordering::Release);
+        self.closed.notify_one();
     }
 
     /// Starts the next session. Commits stay blocked until [`extend`](Self::extend).
@@ -46,6 +49,14 @@ impl AtomicLease {
 
     pub(crate) fn set_limit(&self, limit: Mono) {
         self.limit.store(limit.0.max(1), Ordering::Release);
+    }
+
+    /// Returns the earlier of the two deadlines.
+    pub(crate) fn valid_until(&self) -> Mono {
+        match self.limit.load(Ordering::Acquire) {
+            0 => self.until(),
+            limit => self.until().min(Mono(limit)),
+        }
     }
 
     pub fn until(&self) -> Mono {

@@ -77,6 +77,25 @@ impl Db {
         ]
     }
 
+    /// Waits until the storage fails or the lease may have ended, so that one task can poll
+    /// [`unavailable`](Self::unavailable) less often.
+    #[doc(hidden)]
+    pub async fn possible_outage(&self) {
+        let Shared { cache, work, .. } = &*self.shared;
+        tokio::select! {
+            biased;
+            () = work.failed.notified() => {}
+            () = cache.lease.closed.notified() => {}
+            () = tokio::time::sleep(cache.lease.valid_until().since(cache.now()).into()) => {}
+        }
+    }
+
+    /// Returns whether no other process writes to the storage.
+    #[doc(hidden)]
+    pub fn is_exclusive(&self) -> bool {
+        self.shared.work.is_exclusive
+    }
+
     /// Returns the current statistics.
     pub fn status(&self) -> Status {
         let Shared { cache, work, .. } = &*self.shared;

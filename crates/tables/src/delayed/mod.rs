@@ -105,6 +105,8 @@ pub(crate) struct Delayed {
     totals: Mutex<Totals>,
     game_clock_set: Notify,
     removed_by_game_clock: AtomicU64,
+    /// No removal is due before this reading of the clock. Only the storage's only user can know that.
+    none_due_before: Option<Arc<AtomicU64>>,
 }
 
 impl Delayed {
@@ -132,6 +134,7 @@ impl Delayed {
             totals: Mutex::default(),
             game_clock_set: Notify::new(),
             removed_by_game_clock: AtomicU64::new(0),
+            none_due_before: registrar.is_exclusive().then(Arc::default),
         })
     }
 
@@ -180,6 +183,9 @@ impl RemovalSchedule for Delayed {
         let before = std::mem::replace(&mut scheduled.due, due);
         if before > 0 && before != due {
             self.due.remove(tx, &(before, record))?;
+        }
+        if let Some(bound) = self.none_due_before.clone() {
+            tx.on_commit(move || _ = bound.fetch_min(due, Ordering::AcqRel));
         }
         self.due.put(tx, &(due, record), DueRow { table: table.0, key, game_unix_micros })
     }

@@ -19,6 +19,8 @@ pub(super) const PAGE: usize = 256;
 const AT_ONCE: usize = 16;
 /// While idle, the number of intervals between polls for removals scheduled by other providers.
 const LOOK: u64 = 6;
+/// The intervals for which the storage's only user relies on one read of the earliest removal.
+const EXCLUSIVE_LOOK: u64 = 30;
 /// The key of the clock record.
 const COUNTER: u8 = 0;
 
@@ -140,6 +142,10 @@ impl Delayed {
     }
 
     async fn page(&self, after: Option<(u64, u128)>, upto: u64) -> Event {
+        if !self.may_have_due(upto).await {
+            return Event::Page { rows: Vec::new(), is_last: true };
+        }
+
         let from = after.map_or(std::ops::Bound::Unbounded, std::ops::Bound::Excluded);
         let rows = match self.due.scan((from, std::ops::Bound::Included((upto, u128::MAX))), PAGE).await {
             Ok(rows) => rows,
@@ -150,6 +156,23 @@ impl Delayed {
         };
         let is_last = rows.len() < PAGE;
         Event::Page { rows: rows.iter().map(|(key, what)| self.row(*key, what)).collect(), is_last }
+    }
+
+    async fn may_have_due(&self, upto: u64) -> bool {
+        let Some(bound) = &self.none_due_before else { return true };
+        if bound.load(Ordering::Acquire) <= upto {
+            // Before the read, so that the time of a removal that is committed meanwhile stays.
+            bound.store(
+                upto.saturating_add(self.interval.times(EXCLUSIVE_LOOK).as_millis()),
+                Ordering::Release,
+            );
+            let earliest = match self.due.scan(.., 1).await {
+                Ok(rows) => rows.first().map_or(u64::MAX, |((due, _), _)| *due),
+                Err(_) => 0,
+            };
+            bound.fetch_min(earliest, Ordering::AcqRel);
+        }
+        bound.load(Ordering::Acquire) <= upto
     }
 
     pub(super) fn row(&self, (due, record): (u64, u128), what: &DueRow) -> Row {

@@ -17,6 +17,8 @@ use crate::table::Table;
 const PAGE: usize = 1_000;
 /// Maximum number of entries per scan. Later ones are reached once some of these are delivered.
 const LOOK_MAX: usize = 100_000;
+/// The intervals that the storage's only user skips after an empty scan. No other provider can leave entries.
+const EXCLUSIVE_SKIPS: u32 = 5;
 
 /// Scans periodically until the database is closed or dropped.
 pub(super) async fn watch(outboxes: Arc<Outboxes>) {
@@ -28,8 +30,15 @@ pub(super) async fn watch(outboxes: Arc<Outboxes>) {
             if !outboxes.cache_handle.turns.is_due(outboxes.interval) {
                 // Others scan all entries, so each outbox scans only for its own.
                 outboxes.named.lock().values().for_each(|named| named.behind.notify_one());
-            } else if let Err(error) = look(&outboxes).await {
-                tracing::debug!(%error, "failed to scan outbox entries; retrying");
+                continue;
+            }
+
+            match look(&outboxes).await {
+                Ok(0) if outboxes.is_exclusive => {
+                    tokio::time::sleep(outboxes.interval * EXCLUSIVE_SKIPS).await
+                }
+                Ok(_) => {}
+                Err(error) => tracing::debug!(%error, "failed to scan outbox entries; retrying"),
             }
         }
     };
@@ -41,8 +50,8 @@ pub(super) async fn watch(outboxes: Arc<Outboxes>) {
     }
 }
 
-/// Scans the entries of all outboxes.
-async fn look(outboxes: &Outboxes) -> Result<(), Error> {
+/// Scans the entries of all outboxes, and returns their number.
+async fn look(outboxes: &Outboxes) -> Result<usize, Error> {
     let mut found: BTreeMap<String, Vec<(u64, Name)>> = BTreeMap::new();
     let (mut from, mut read) = (Bound::Unbounded, 0);
     while read < LOOK_MAX {
@@ -72,7 +81,7 @@ async fn look(outboxes: &Outboxes) -> Result<(), Error> {
         );
     }
     outboxes.unclaimed.store(unclaimed as u64, Ordering::Relaxed);
-    Ok(())
+    Ok(read)
 }
 
 /// Reads this provider's entries of one outbox, up to about the queue size. Returns `None` on error.

@@ -98,6 +98,7 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: Se
             BackendError::Storage(_) | BackendError::Database { .. } | BackendError::Damaged { .. } => {
                 shared.write_errors.fetch_add(1, Ordering::Relaxed);
                 if shared.failing.lock().replace(error.to_string()).is_none() {
+                    shared.failed.notify_one();
                     tracing::error!(%error, "failed to write to the storage; keeping the commits in memory and retrying");
                 }
             }

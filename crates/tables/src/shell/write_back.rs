@@ -50,6 +50,7 @@ async fn maintain(cache: Arc<Cache>, backend: Arc<dyn Backend>, shared: Arc<Shar
             cache.note_storage_error(&error);
             shared.write_errors.fetch_add(1, Ordering::Relaxed);
             if shared.log_failing.lock().replace(error.to_string()).is_none() {
+                shared.failed.notify_one();
                 tracing::error!(%error, "failed to write back the commit log; retrying");
             }
             tokio::time::sleep(backoff.next_delay().into()).await;

@@ -31,6 +31,10 @@ impl Registrar {
         Self { cache, work, registrations: Arc::default(), catalog: Arc::default() }
     }
 
+    pub fn is_exclusive(&self) -> bool {
+        self.work.is_exclusive
+    }
+
     /// Returns every table that was created.
     pub fn catalog(&self) -> &Arc<Catalog> {
         &self.catalog

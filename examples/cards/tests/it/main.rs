@@ -2,6 +2,7 @@
 
 mod costs;
 mod duels;
+mod idle;
 mod next_build;
 mod production;
 mod rules;

@@ -21,6 +21,7 @@ use crate::gateway::state::Gateways;
 use peers::Peers;
 use standing::Standing;
 
+/// The interval of the checks while the provider cannot serve.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Follows the provider's state, and stops it if its storage is a diverged copy. `services` are its entries at the
@@ -58,7 +59,18 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
             );
         }
 
-        if let Ok(error) = tokio::time::timeout(POLL_INTERVAL, &mut diverged).await {
+        let idle_time = match peers.next_due() {
+            _ if verdict.obstacle.is_some() => Duration::ZERO,
+            Some(due) => due.since(now).into(),
+            None => parts.common.until_idle_tick(),
+        };
+        let event = shutdown.stopping().run_until_cancelled_owned(records.db().possible_outage());
+        let divergence = tokio::select! {
+            biased;
+            error = &mut diverged => Some(error),
+            () = node::ticker::pause(POLL_INTERVAL, idle_time, event) => None,
+        };
+        if let Some(error) = divergence {
             tracing::error!(%error, "failed to join the cluster's storage; stopping");
             // Set only here.
             let _ = parts.fatal.set(error);

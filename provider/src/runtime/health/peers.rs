@@ -30,6 +30,7 @@ pub(super) struct Peers {
     /// Otherwise no other provider can take over its work.
     shares_records: bool,
     due: Mono,
+    has_peers: bool,
     seen: Surroundings,
     /// Since when each node has not been reached.
     unreached: BTreeMap<NodeId, Mono>,
@@ -47,6 +48,7 @@ impl Peers {
             services,
             shares_records,
             due: Mono::ZERO,
+            has_peers: false,
             seen: Surroundings::default(),
             unreached: BTreeMap::new(),
             report: String::new(),
@@ -63,9 +65,15 @@ impl Peers {
         {
             self.due = now + INTERVAL;
             let providers = service_manager.subscribe(&service.name).borrow().clone();
+            self.has_peers = providers.values().any(|other| other.node != parts.common.identity.node);
             self.seen = self.look(now, service_manager, &providers);
         }
         &self.seen
+    }
+
+    /// Returns when the next observation is due, if there are other providers.
+    pub fn next_due(&self) -> Option<Mono> {
+        self.has_peers.then_some(self.due)
     }
 
     fn look(&mut self, now: Mono, service_manager: &Directory, providers: &Services) -> Surroundings {

@@ -125,6 +125,59 @@ async fn timer_fires_only_if_committed_and_not_cancelled() -> testing::Result {
     Ok(())
 }
 
+/// The timer is too far off for its commit to notify the scheduler, and an earlier kind fills several pages of a scan.
+async fn distant_timer_fires_on_time(is_exclusive: bool) -> testing::Result {
+    const DELAY: Duration = Duration::from_secs(45);
+    let game = || clock().module(|setup| Ok(Crowd(setup.timer("a_crowd", |_, _| Ok(()))?)));
+    let builder = Cluster::builder(game);
+    let cluster = if is_exclusive { builder.exclusive_storage() } else { builder }.start().await?;
+    let ann = cluster.player("ann").await?;
+    ann.request(Crowd::FILL, ()).await?;
+    // Sleep: virtual time, until after the first scans.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+
+    ann.request(Clock::SET, alarm(DELAY, 1)).await?;
+    // Sleep: virtual time, since advancing the clock would cause a scan.
+    tokio::time::sleep(DELAY + Duration::from_millis(100)).await;
+    assert_eq!(entries(&cluster, "rung").await?, [1]);
+    Ok(())
+}
+
+struct Crowd(Timer<()>);
+
+#[module(id = 9)]
+impl Crowd {
+    #[handler]
+    async fn fill(&self, tx: &mut Tx, _request: ()) -> Result<()> {
+        (0..40).try_for_each(|_| tx.schedule(&self.0, HOUR, ()).map(drop))
+    }
+}
+
+#[simulated]
+async fn idle_provider_fires_a_timer_on_time() -> testing::Result {
+    distant_timer_fires_on_time(false).await
+}
+
+#[simulated]
+async fn only_user_of_a_storage_fires_a_timer_on_time() -> testing::Result {
+    distant_timer_fires_on_time(true).await
+}
+
+/// The second removal is scheduled after the sweeper has found none.
+#[simulated]
+async fn only_user_of_a_storage_removes_records_on_time() -> testing::Result {
+    let cluster = Cluster::builder(clock).exclusive_storage().start().await?;
+    let logs = cluster.table::<Log>()?;
+    for key in ["first", "second"] {
+        cluster.put_record(key, Log::default()).await?;
+        cluster.db()?.run(|tx| logs.remove_later(tx, &key.to_owned(), Duration::from_secs(20))).await?;
+        // Sleep: virtual time, since advancing the clock would cause a scan.
+        tokio::time::sleep(Duration::from_secs(40)).await;
+        assert_eq!(cluster.record::<Log>(key).await?, None);
+    }
+    Ok(())
+}
+
 /// Providers are killed while the timers become due, and the last one stays dead.
 #[tokio::test]
 async fn each_timer_commits_once_despite_kills() -> testing::Result {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use prost::Message;
 use tables::Tx;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 use crate::allocation::zone_records::ZoneRecord;
 use crate::error::Error;
@@ -28,7 +28,7 @@ pub(in crate::host) async fn watch(shared: Arc<Shared>) {
     let mut tasks = JoinSet::new();
     let mut started = BTreeSet::new();
     let mut cursor = None;
-    let mut scan_at = Instant::now();
+    let mut scan_due = Box::pin(shared.dormancy().next_poll(Duration::ZERO));
     let mut warned_at: Option<Instant> = None;
 
     loop {
@@ -49,15 +49,18 @@ pub(in crate::host) async fn watch(shared: Arc<Shared>) {
                 }
                 continue;
             }
-            () = sleep_until(scan_at), if has_space => {
+            () = &mut scan_due, if has_space => {
                 // The provider reports unavailable records.
-                let names = scan(&shared, &mut cursor).await.unwrap_or_default();
-                scan_at = Instant::now() + SCAN_INTERVAL;
-                names
+                let names = scan(&shared, &mut cursor).await.inspect_err(|_| shared.dormancy().wake());
+                scan_due.set(shared.dormancy().next_poll(SCAN_INTERVAL));
+                names.unwrap_or_default()
             }
             name = due.recv(), if has_space => name.into_iter().collect(),
         };
 
+        if !names.is_empty() {
+            shared.dormancy().wake();
+        }
         for name in names.into_iter().filter(|name| started.insert(name.clone())) {
             let shared = shared.clone();
             tasks.spawn(async move { (name.clone(), Box::pin(attend(&shared, &name)).await) });

@@ -252,6 +252,7 @@ impl Cluster {
     /// Delivers the current attempt. If no agent accepts the `first` one, the caller gets the error, and the task is
     /// neither retried nor listed as a dead letter.
     async fn start_attempt(&self, record: &Record, first: bool) -> Result<Task, CallError> {
+        self.0.task_started.notify_one();
         let Task { scope, id, attempt, .. } = &record.task;
         let request = request(record, millis(self.0.config.call_timeout.0).min(record.lease_ms / 2));
         let started =

@@ -260,3 +260,29 @@ async fn lost_claim_shows_as_drift_and_is_restored() {
     wait(32).await;
     assert!(!drift().await);
 }
+
+/// The claim of its agent outlasts `owner_ttl`, and a task without reports still times out after its lease.
+#[tokio::test(start_paused = true)]
+async fn idle_instance_seldom_calls_an_exclusive_store() {
+    let world = World::new(0);
+    *world.database.is_exclusive.lock() = true;
+    let instance = world.start("a").await;
+    wait(10).await;
+    let session = world.connect("game-1", &instance).await;
+    instance.cluster.heartbeat(&session, heartbeat("a")).await;
+    wait(10).await;
+    assert_eq!(instance.cluster.first_agents("grant").len(), 1);
+
+    *world.database.calls.lock() = 0;
+    wait(3_600).await;
+    assert_eq!(*world.database.calls.lock(), 83);
+    assert!(world.database.claim_changes.lock().iter().all(|(_, new)| new.is_some()));
+
+    let mut call = invocation(1);
+    call.function.task = true;
+    let task = instance.cluster.start_task(call).await.unwrap();
+    let stored = async || instance.cluster.task(&task.scope, &task.id).await.unwrap();
+    let before = stored().await;
+    advance(instance.cluster.0.config.task_lease.0 * 2).await;
+    assert_ne!(stored().await, before);
+}

@@ -39,6 +39,8 @@ pub struct Database {
     pub rows: Mutex<BTreeMap<Bytes, Stored>>,
     /// Every change of a claim, as the old and the new value.
     pub claim_changes: Mutex<Vec<(Option<Owner>, Option<Owner>)>>,
+    pub is_exclusive: Mutex<bool>,
+    pub calls: Mutex<u64>,
 }
 
 impl Database {
@@ -94,6 +96,7 @@ impl Path {
         &self,
         operation: impl FnOnce(&Database) -> T + Send + 'static,
     ) -> Answer<'_, T> {
+        *self.database.calls.lock() += 1;
         let Faults { slow_ms, down, .. } = *self.faults.lock();
         self.faults.lock().has_failed |= down;
         let (there, back, database) =
@@ -111,6 +114,10 @@ impl Path {
 impl Backend for Path {
     fn name(&self) -> &'static str {
         "simulated"
+    }
+
+    fn is_exclusive(&self) -> bool {
+        *self.database.is_exclusive.lock()
     }
 
     fn id(&self) -> Option<StoreId> {

@@ -1,0 +1,157 @@
+//! The loop that writes a host's record and reads the others'. `membership` draws the conclusions.
+//!
+//! | the host | writes | reads |
+//! |---|---|---|
+//! | has work | every round | every round |
+//! | is idle beside others | once a second | every round, so that it takes their matches over as soon |
+//! | is idle and alone | once a second | every other second |
+//! | is also the storage's only user | only while the clock of an unloaded match runs | never |
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tables::BackendError;
+use tokio::time::Instant;
+
+use super::Shared;
+use super::membership::{HostId, write};
+use super::ring::Ring;
+use crate::config::{duration, millis};
+use crate::environment::Condition;
+use crate::storage::records::HostRecord;
+
+/// The interval of an idle host's heartbeats, unless a fifth of its lease is less.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+struct Heartbeat {
+    version: u64,
+    ring: Ring,
+    /// When the last successful write began.
+    written_at: Option<Instant>,
+    /// The live hosts as of the last round.
+    alive: BTreeSet<HostId>,
+    was_late: bool,
+    is_failing: bool,
+    has_skipped_read: bool,
+}
+
+pub(crate) async fn run(shared: Arc<Shared>) {
+    let mut heartbeat = Heartbeat::default();
+    loop {
+        let began = Instant::now();
+        let advanced = shared.clock.advanced();
+        heartbeat.round(&shared).await;
+
+        let woken = async {
+            tokio::select! {
+                biased;
+                () = advanced => shared.dormancy().wake(),
+                () = shared.dormancy().awake() => {}
+            }
+        };
+        let _ = tokio::time::timeout_at(began + idle_interval(&shared), woken).await;
+        let interval = shared.membership.lock().interval();
+        tokio::time::sleep_until(began + interval).await;
+    }
+}
+
+impl Heartbeat {
+    async fn round(&mut self, shared: &Shared) {
+        let record = shared.record();
+        self.report_load(shared, &record);
+        if has_work(shared, &record) {
+            shared.dormancy().wake();
+        }
+
+        let exchanged = self.exchange(shared, &record).await;
+        let was_failing = std::mem::replace(&mut self.is_failing, exchanged.is_err());
+        if let Err(error) = exchanged
+            && !was_failing
+        {
+            tracing::warn!(%error, "failed to write the heartbeat of this match host; retrying");
+        }
+
+        // A new host counts this one only once it has seen a heartbeat.
+        let alive = shared.membership.lock().alive_ids();
+        if self.is_failing || alive != self.alive {
+            shared.dormancy().wake();
+        }
+        self.alive = alive;
+
+        let is_alone = shared.membership.lock().count() == 1;
+        shared.dormancy().count_round(is_alone);
+        shared.hosts_read.notify_one();
+    }
+
+    fn report_load(&mut self, shared: &Shared, record: &HostRecord) {
+        shared.stats.running.set(record.matches);
+        shared.stats.slow.set(u8::from(record.slow));
+
+        // The provider logs it if the cause is its records.
+        let is_late = record.slow && shared.condition() != Condition::WithoutRecords;
+        let reply_delay = shared.reply_delay();
+        let path_delay = *shared.load.path_delay.lock();
+        let is_saturated = shared.load.is_saturated.load(Ordering::Relaxed);
+        match (std::mem::replace(&mut self.was_late, is_late), is_late, &shared.node) {
+            (false, true, node) => tracing::warn!(
+                %node, ?reply_delay, ?path_delay, is_saturated, limit = %shared.config.tick_delay_max,
+                "match replies are too late for provider.matches.tick_delay_max; this host takes no new matches"
+            ),
+            (true, false, node) if !record.slow => tracing::info!(%node, "match replies are on time again"),
+            _ => {}
+        }
+    }
+
+    /// Writes and reads the records, as far as that is due.
+    async fn exchange(&mut self, shared: &Shared, record: &HostRecord) -> Result<(), BackendError> {
+        let is_dormant = shared.dormancy().is_dormant();
+        let is_exclusive = is_dormant && shared.db().is_exclusive();
+
+        // Only durable heartbeats may count towards a match's clock.
+        let has_clock = shared.game.stops_clock && shared.next_wake_ms.load(Ordering::Relaxed) != u64::MAX;
+        if is_exclusive && !has_clock {
+            shared.count_uptime(record);
+        } else {
+            self.write_if_due(shared, record).await?;
+        }
+
+        self.has_skipped_read = is_exclusive || is_dormant && !self.has_skipped_read;
+        if !self.has_skipped_read {
+            return self.ring.read(shared, record).await;
+        }
+        shared.membership.lock().renew_alone(Instant::now());
+        Ok(())
+    }
+
+    async fn write_if_due(&mut self, shared: &Shared, record: &HostRecord) -> Result<(), BackendError> {
+        // An idle host writes in the round that is nearest to the end of its interval.
+        let began = Instant::now();
+        let half_round = shared.membership.lock().interval() / 2;
+        let is_early = self.written_at.is_some_and(|at| began + half_round < at + idle_interval(shared));
+        if is_early && shared.dormancy().is_idle() {
+            return Ok(());
+        }
+
+        write(&shared.store, record, &mut self.version).await?;
+        self.written_at = Some(began);
+        shared.count_uptime(record);
+        let has_gap = shared.membership.lock().written(Instant::now());
+        shared.pauses.fetch_add(has_gap.into(), Ordering::Relaxed);
+        Ok(())
+    }
+}
+
+/// Returns whether the host has a match, must soon load one, or is not healthy. Otherwise its record stays the same.
+fn has_work(shared: &Shared, record: &HostRecord) -> bool {
+    let has_matches = !shared.matches.lock().is_empty();
+    let is_wake_near =
+        shared.next_wake_ms.load(Ordering::Relaxed) <= shared.now_ms() + millis(2 * IDLE_INTERVAL);
+    has_matches || is_wake_near || !record.can_substitute()
+}
+
+fn idle_interval(shared: &Shared) -> Duration {
+    IDLE_INTERVAL.min(duration(shared.config.lease) / 5)
+}
