@@ -205,6 +205,7 @@ async fn session_without_a_reply_ends() -> Result {
     Ok(())
 }
 
+/// The storage stops at each stage of a first login, and the provider crashes soon afterwards.
 #[simulated]
 async fn received_secret_survives_a_crash_at_any_time() -> Result {
     let (mut cluster, _hook) = start(0).await?;
@@ -214,7 +215,12 @@ async fn received_secret_survives_a_crash_at_any_time() -> Result {
         cluster
             .simulation()?
             .set_storage_fault(PROVIDER, Some(StorageFault::Slow(Duration::from_millis(20))))?;
-        let _login = tokio::time::timeout(Duration::from_millis(millis), log_in(&cluster, &device)).await;
+        let outage = async {
+            pass(millis).await;
+            cluster.pause_database();
+        };
+        let login = tokio::time::timeout(Duration::from_millis(millis + 100), log_in(&cluster, &device));
+        let _login = tokio::join!(login, outage);
         crash(&mut cluster).await?;
 
         let has_secret = device.load()?.is_some();
