@@ -64,7 +64,7 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Fails if the database denies access.
+    /// Fails if the stored claim is damaged.
     pub async fn claim(database: Database, name: &str, readiness: &Readiness) -> Result<Self, Error> {
         let database = Arc::new(database);
         let on_wait =

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use base::{Epoch, Fence, Retry};
+use base::{Epoch, Fence};
 use net::InOrder;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep};
 
 use super::Database;
+use super::driver::FORMAT_CLAIMED;
 use super::users::{FormatSwitch, Users};
 use super::work::Request;
 use crate::{Backend, BackendError, LOG_TARGET, UNFINISHED};
@@ -72,7 +73,7 @@ impl Claim {
     ///
     /// # Errors
     ///
-    /// Fails on an error of the database that needs an operator. It waits through an outage.
+    /// Fails if the stored claim is damaged. It waits through an outage.
     pub async fn take(
         database: Arc<Database>,
         name: &str,
@@ -135,14 +136,13 @@ impl Claim {
     ///
     /// [`InUse`](ClaimError::InUse) if a cluster is running. [Release](Self::release) the claim then.
     pub async fn exclude_others(&self) -> Result<(), ClaimError> {
-        match self.last_user {
-            LastUser::Cluster => retry(|| self.check_unused(CLUSTER_WATCH)).await?,
-            LastUser::None => retry(|| self.check_unused(Duration::ZERO)).await?,
-            LastUser::Holder => {}
+        let watch = retry(|| self.cluster_watch()).await?;
+        if let Some(watch) = watch {
+            retry(|| self.check_unused(watch)).await?;
         }
 
         retry(|| self.switch_format(true)).await?;
-        if self.last_user != LastUser::Holder {
+        if watch.is_some() {
             // A provider may have connected just before the switch.
             retry(|| self.check_unused(Duration::ZERO)).await?;
         }
@@ -260,6 +260,20 @@ impl Claim {
         }
     }
 
+    /// Returns how long to look for a cluster, or `None` not to look.
+    async fn cluster_watch(&self) -> Result<Option<Duration>, ClaimError> {
+        Ok(match self.last_user {
+            LastUser::Cluster => Some(CLUSTER_WATCH),
+            LastUser::None => Some(Duration::ZERO),
+            // Other servers cannot distinguish a cluster from an operator's client, which must not block a restart.
+            LastUser::Holder if self.database.name() != "postgres" => None,
+            LastUser::Holder => {
+                let format = self.database.ask(|reply| Request::Format { reply }).await?;
+                (format != FORMAT_CLAIMED).then_some(Duration::ZERO)
+            }
+        })
+    }
+
     /// Looks twice, because a standby's new connection and one that is closing are both visible for a moment.
     async fn check_unused(&self, watch: Duration) -> Result<(), ClaimError> {
         if self.find_user(watch).await?.is_none() {
@@ -305,6 +319,9 @@ async fn wait_until_free(
             on_wait(holder);
         }
 
+        if version == seen_version && unchanged_since.elapsed() > COMMIT_LEASE {
+            record::probe_writes(database).await?;
+        }
         // A stalled database has also kept the holder from renewing.
         if std::mem::replace(&mut seen_version, version) != version || began.elapsed() > RENEW_INTERVAL {
             unchanged_since = Instant::now();
@@ -316,13 +333,14 @@ async fn wait_until_free(
     }
 }
 
-/// Repeats a step for as long as the database is unavailable. The process serves nothing meanwhile.
+/// Repeats a step for as long as the database is unavailable or denies access, as the flusher does. An exit would
+/// lose the commits that are not written yet, and the lease already stops new ones.
 async fn retry<T, F: Future<Output = Result<T, ClaimError>>>(step: impl Fn() -> F) -> Result<T, ClaimError> {
-    let mut has_warned = false;
+    let mut last_warning = None;
     loop {
         match step().await {
-            Err(ClaimError::Backend(error)) if error.retry() != Retry::Never => {
-                if !std::mem::replace(&mut has_warned, true) {
+            Err(ClaimError::Backend(error @ (BackendError::Database { .. } | BackendError::Busy { .. }))) => {
+                if last_warning.replace(error.clone()).as_ref() != Some(&error) {
                     tracing::warn!(target: LOG_TARGET, %error, "failed to access the claim on the database; retrying");
                 }
             }

@@ -146,7 +146,7 @@ pub(super) trait Session {
     }
 
     /// Keeps this connection out of [`users`](Self::users).
-    async fn mark_as_claimant(&mut self) -> Result<(), Fault>;
+    async fn mark_as_standalone(&mut self) -> Result<(), Fault>;
 
     async fn users(&mut self) -> Result<Users, Fault>;
 

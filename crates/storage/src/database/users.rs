@@ -40,13 +40,15 @@ pub(super) async fn connect<D: Driver>(
 /// Checks that a connection may be used for its purpose.
 pub(super) async fn admit<S: Session>(session: &mut S, purpose: Purpose) -> Result<(), Fault> {
     match purpose {
-        Purpose::Claim => session.mark_as_claimant().await,
+        Purpose::Claim => session.mark_as_standalone().await,
         Purpose::Share if session.format().await? == FORMAT_CLAIMED => {
             let text = "a `serve` process has claimed it; stop that process and its standbys first, or after a crash \
                         start `serve` once and stop it";
             Err(Fault::new(FailureKind::Denied, text, true))
         }
-        Purpose::Share | Purpose::Read => Ok(()),
+        // A reader must not block a restart of `serve`, and must also work on a server that refuses the mark.
+        Purpose::Read => session.mark_as_standalone().await.or(Ok(())),
+        Purpose::Share => Ok(()),
     }
 }
 

@@ -90,6 +90,9 @@ pub(super) enum Request {
         schema: Bytes,
         reply: Reply<bool>,
     },
+    Format {
+        reply: Reply<i32>,
+    },
     SwitchFormat {
         switch: FormatSwitch,
         reply: Reply<bool>,
@@ -397,6 +400,9 @@ async fn one<D: Driver>(connection: &mut Connection<D>, ask: Request) {
         }
         Request::SwitchFormat { switch, reply } => {
             let _ = reply.send(connection.ask(async |session| users::switch(session, &switch).await).await);
+        }
+        Request::Format { reply } => {
+            let _ = reply.send(connection.ask(async |session| session.format().await).await);
         }
         Request::Users { reply } => {
             let _ = reply.send(connection.ask(async |session| session.users().await).await);

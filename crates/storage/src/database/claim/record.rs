@@ -6,6 +6,7 @@ use crate::{Backend, BackendError, ConditionalWrite, Database, RecordWrite, Tabl
 
 pub const TABLE: TableId = TableId(0xF000_00D0);
 const KEY: &[u8] = b"claim";
+const PROBE_KEY: &[u8] = b"probe";
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Record {
@@ -41,4 +42,12 @@ impl Record {
             ConditionalWrite::new(RecordWrite::put(TABLE, KEY, text), expected, expected + 1, Vec::new());
         Ok(database.apply_conditional(vec![write]).await? == [true])
     }
+}
+
+/// Writes a row beside the claim. A database may serve reads while it blocks the holder's renewals.
+pub(super) async fn probe_writes(database: &Database) -> Result<(), BackendError> {
+    let version = database.load(TABLE, PROBE_KEY).await?.map_or(0, |stored| stored.version);
+    let write =
+        ConditionalWrite::new(RecordWrite::put(TABLE, PROBE_KEY, ""), version, version + 1, Vec::new());
+    database.apply_conditional(vec![write]).await.map(drop)
 }

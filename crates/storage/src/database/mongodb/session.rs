@@ -161,7 +161,7 @@ impl Session for MongodbSession {
             && self.commands.write(STORAGE, &writes, None).await?)
     }
 
-    async fn mark_as_claimant(&mut self) -> Result<(), Fault> {
+    async fn mark_as_standalone(&mut self) -> Result<(), Fault> {
         Ok(())
     }
 

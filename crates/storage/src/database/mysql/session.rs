@@ -268,13 +268,13 @@ impl Session for MysqlSession {
     }
 
     /// The process list shows no name of a program, but every user can see a named lock.
-    async fn mark_as_claimant(&mut self) -> Result<(), Fault> {
-        self.execute_batch("do get_lock(concat('linkstead-serve-', connection_id()), 0)").await
+    async fn mark_as_standalone(&mut self) -> Result<(), Fault> {
+        self.execute_batch("do get_lock(concat('linkstead-standalone-', connection_id()), 0)").await
     }
 
     async fn users(&mut self) -> Result<Users, Fault> {
         let list = "select concat(user, '@', host) from information_schema.processlist
-            where db = database() and is_used_lock(concat('linkstead-serve-', id)) is null limit 8";
+            where db = database() and is_used_lock(concat('linkstead-standalone-', id)) is null limit 8";
         let connections = typed(within(self.timeout, self.conn.query(list)).await?)?;
         Ok(Users { connections, ..Users::default() })
     }

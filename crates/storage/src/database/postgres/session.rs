@@ -99,8 +99,8 @@ const VARIABLES: &str = "select 'version', version() union all select name, sett
 /// A URL may set another application name, so a connection also counts by its last statement.
 const USERS: &str =
     "select distinct coalesce(host(client_addr), 'a local or hidden address') from pg_stat_activity
-    where datname = current_database() and application_name <> 'linkstead-serve'
-    and (application_name = 'linkstead' or query like '%linkstead_%$%') limit 8";
+    where datname = current_database() and application_name <> 'linkstead-standalone'
+    and (application_name = 'linkstead' or query like '%linkstead_writer%$%') limit 8";
 const SCHEMA: &str = "select revision, tables from linkstead_schema";
 const REGISTER: &str =
     "update linkstead_schema set revision = $1::bigint + 1, tables = $2 where revision = $1";
@@ -383,8 +383,8 @@ impl Session for PostgresSession {
         Ok(row.try_get(0)?)
     }
 
-    async fn mark_as_claimant(&mut self) -> Result<(), Fault> {
-        self.execute_batch("set application_name = 'linkstead-serve'").await
+    async fn mark_as_standalone(&mut self) -> Result<(), Fault> {
+        self.execute_batch("set application_name = 'linkstead-standalone'").await
     }
 
     async fn users(&mut self) -> Result<Users, Fault> {

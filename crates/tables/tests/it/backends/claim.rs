@@ -105,8 +105,10 @@ async fn cluster_and_holder_exclude_each_other(url: &str) {
 
     // This one connects during a restart of the holder.
     let provider = open(url, Purpose::Share).await.unwrap();
-    let _holder = Holder::start(url).await;
-    assert!(provider.raise_fence(Some(node("late")), fence(2)).await.is_err());
+    let restarted = Holder::take(url, &|_| {}).await;
+    let is_found = restarted.claim.exclude_others().await.is_err();
+    assert_eq!(is_found, url.starts_with("postgres"));
+    assert_eq!(provider.raise_fence(Some(node("late")), fence(2)).await.is_ok(), is_found);
 }
 
 async fn claim_is_exclusive(kind: Kind) {
@@ -159,8 +161,13 @@ async fn commits_pause_without_renewals_on_postgres() {
     Poll::every_ms(20).until("the lease ends", async || !db.status().leased).await;
     assert!(count().await.is_err());
 
+    // Each new connection is then denied, as after a change of the password.
+    server.sql("game", "alter table linkstead_storage rename to hidden").unwrap();
     proxy.set(Way::Open);
     proxy.break_all();
+    assert!(tokio::time::timeout(Duration::from_secs(2), holder.claim.lost()).await.is_err());
+
+    server.sql("game", "alter table hidden rename to linkstead_storage").unwrap();
     Poll::every_ms(20).until("commits continue", count).await;
     assert_eq!(db.status().losses, 0);
 }
