@@ -39,7 +39,6 @@ pub(super) async fn watch(shared: Arc<Shared>) {
         if !orphans.is_empty() {
             shared.dormancy().wake();
         }
-        shared.dormancy().next_poll(Duration::ZERO).await;
         // Only a read of the hosts makes a scan due earlier.
         node::ticker::pause(
             POLL_INTERVAL,
@@ -63,6 +62,7 @@ pub(super) async fn watch(shared: Arc<Shared>) {
             known.extend(alive);
             continue;
         }
+        let was_dormant = shared.dormancy().is_dormant();
         match scan(&shared, &mut orphans).await {
             Ok(true) => {}
             // The heartbeat logs a storage outage.
@@ -92,6 +92,11 @@ pub(super) async fn watch(shared: Arc<Shared>) {
                 None => lease * alive.len() as u32,
             };
         known = alive;
+
+        // The last match may have left its head since an earlier scan.
+        if was_dormant && orphans.is_empty() {
+            shared.dormancy().next_poll(Duration::ZERO).await;
+        }
     }
 }
 

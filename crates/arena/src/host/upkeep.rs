@@ -97,6 +97,7 @@ async fn fail_lost_starts(shared: &Shared) -> Result<(), Error> {
             match shared.db().run(fail).await {
                 // The game's refund hook has failed, which must not hold back the others.
                 Err(Error::Unavailable(error)) => {
+                    shared.dormancy().wake();
                     tracing::warn!(match_id = id, error, "failed to release a reservation; retrying")
                 }
                 outcome => outcome?,

@@ -35,6 +35,10 @@ pub(super) async fn watch(shared: Arc<Shared>) {
     loop {
         shared.dormancy().next_poll(interval).await;
         if !shared.is_leader() {
+            // A dormant host is alone, so only its heartbeat is late.
+            if shared.dormancy().is_dormant() {
+                shared.dormancy().wake();
+            }
             shared.next_wake_ms.store(u64::MAX, Ordering::Relaxed);
             continue;
         }

@@ -70,3 +70,20 @@ fn idle_hosts_stay_placeable_for_each_other() {
         assert!(first.0.dormancy().is_idle());
     });
 }
+
+/// With this lease, the next scan for orphans is due after the host has become dormant.
+#[test]
+fn dormant_host_adopts_its_last_orphan() {
+    paused(async {
+        let world = World::new(|config| config.lease = node::config::Time::secs(30));
+        let host = start::<1>(&world, "a");
+        let (id, _) = open(&world, &host, "r").await;
+        unloaded(&world, &host, id, 0).await;
+
+        let store = &host.0.store;
+        let before = store.find_head(id).await.unwrap().unwrap();
+        crate::storage::journal::Journal::orphan(store, &before).await.unwrap();
+        wait_ms(35_000).await;
+        assert!(store.find_head(id).await.unwrap().unwrap().head.epoch > before.head.epoch);
+    });
+}
