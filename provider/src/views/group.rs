@@ -1,7 +1,7 @@
 //! Sends the values of a feed to the subscribers of one linkd from one task. Those that are in step get the same update,
 //! which is encoded and sent once. A subscriber that must wait for its client returns to its own task.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -103,7 +103,7 @@ async fn run(state: Arc<State>, mut snapshots: Snapshots) {
             due.append(&mut members);
         }
         match latest {
-            Some(Ok(value)) => members.append(&mut send(&state.conn, due, &value).await),
+            Some(Ok(value)) => members.append(&mut send(&state.conn, due, value, &snapshots).await),
             _ => due.into_iter().for_each(Member::leave),
         }
 
@@ -132,27 +132,48 @@ async fn run(state: Arc<State>, mut snapshots: Snapshots) {
     }
 }
 
-/// Sends a value to the members that lack it, and returns those that stay in the group.
-async fn send(conn: &Conn, members: Vec<Member>, value: &Value) -> Vec<Member> {
+/// Gives each member that lacks `value` one turn, and returns those that stay in the group.
+///
+/// A round over many members can outlast several values. They keep their order, and each batch takes the latest value,
+/// so that a write reaches all of them within the time of one round.
+async fn send(
+    conn: &Conn,
+    members: Vec<Member>,
+    mut value: Arc<Value>,
+    snapshots: &Snapshots,
+) -> Vec<Member> {
     let mut staying = Vec::with_capacity(members.len());
-    let mut steps = BTreeMap::<_, Vec<Member>>::new();
-    for member in members {
+    let mut positions = BTreeMap::new();
+    let mut steps = BTreeMap::<usize, VecDeque<Member>>::new();
+    for (position, member) in members.into_iter().enumerate() {
         match &member.updates {
             updates if !updates.is_new(&value.bytes) => staying.push(member),
-            updates if updates.is_ready() => steps.entry(updates.step(value)).or_default().push(member),
+            updates if updates.is_ready() => {
+                let first = *positions.entry(updates.step(&value)).or_insert(position);
+                steps.entry(first).or_default().push_back(member);
+            }
             _ => member.leave(),
         }
     }
 
     for mut in_step in steps.into_values() {
-        while let Some(first) = in_step.last() {
+        while let Some(first) = in_step.front() {
             let mut slots = vec![first.updates.reserve(conn).await];
             slots.extend(std::iter::from_fn(|| conn.window.try_reserve()).take(in_step.len() - 1));
 
-            let mut batch = in_step.split_off(in_step.len() - slots.len());
-            batch.retain(|member| !member.has_ended());
+            // The snapshot stays unseen, so the next round serves the earlier batches, or reports an error.
+            if let Some(Ok(latest)) = snapshots.borrow().as_ref().map(|snapshot| &snapshot.value) {
+                value = latest.clone();
+            }
+            if !first.updates.is_new(&value.bytes) {
+                staying.extend(in_step);
+                break;
+            }
+
+            let mut batch: Vec<_> =
+                in_step.drain(..slots.len()).filter(|member| !member.has_ended()).collect();
             let all = batch.iter_mut().map(|member| &mut member.updates).collect();
-            updates::send_in_step(all, value).await;
+            updates::send_in_step(all, &value).await;
             slots.into_iter().take(batch.len()).for_each(|slot| slot.consume());
             staying.append(&mut batch);
         }

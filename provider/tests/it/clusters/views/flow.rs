@@ -1,5 +1,7 @@
 //! The updates on the wire, as a client without the SDK's subscriptions receives them.
 
+use std::collections::BTreeSet;
+
 use base::{ProtocolId, TypeId};
 use linkstead::client::Event;
 use linkstead::testing::{self, PATIENCE, Player, eventually, expect_value, simulated};
@@ -93,4 +95,44 @@ async fn waiting_views_do_not_stop_other_updates() -> testing::Result {
     assert_eq!(players[0].subscribe(Town::ROLE, ()).await?.current()?, 0);
     cluster.resume_database();
     expect_value(&mut waiting[0], |seen| *seen == board(&["new"])).await.map(drop)
+}
+
+/// The subscriptions fill the window 24 times, so a round over all of them outlasts several writes.
+#[simulated]
+async fn crowded_view_sends_each_turn_the_latest_value() -> testing::Result {
+    const WRITES: i64 = 40;
+    let (cluster, _) = start(1).await?;
+    let mut players = Vec::new();
+    let mut pairs = Vec::new();
+    for number in 0..24 {
+        let player = cluster.player(&format!("player-{number}")).await?;
+        for _ in 0..64 {
+            pairs.push(player.subscribe(Town::PAIR, ()).await?);
+        }
+        players.push(player);
+    }
+
+    let mut followers = tokio::task::JoinSet::new();
+    for mut pair in pairs {
+        followers.spawn(async move {
+            let mut seen = vec![0];
+            while seen.last() != Some(&WRITES) {
+                seen.push(expect_value(&mut pair, |new| Some(&new.right) != seen.last()).await?.right);
+            }
+            Ok(seen)
+        });
+    }
+
+    let mut ticks = tokio::time::interval(std::time::Duration::from_millis(20));
+    for _ in 0..WRITES {
+        ticks.tick().await;
+        players[0].request(Town::SHIFT, ()).await?;
+    }
+
+    let seen = followers.join_all().await.into_iter().collect::<testing::Result<Vec<_>>>()?;
+    assert!(seen.iter().all(|values| values.is_sorted()), "a value went back");
+    let rounds = seen.iter().map(Vec::len).max().unwrap();
+    let sent = BTreeSet::from_iter(seen.concat()).len();
+    assert!(sent > rounds + rounds / 2, "{rounds} rounds sent only {sent} different values");
+    Ok(())
 }
