@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::period::Period;
 use super::players::{INPUT_PERIOD, Refused, reply_times};
-use super::trial::{Setup, Trial};
+use super::trial::{Setup, Trial, WARM_UP};
 use super::{BENCH, Options};
 use crate::load::Measured;
 use crate::records::Storage;
@@ -51,7 +51,41 @@ pub async fn limit(options: &Options, storage: Storage) -> Result<()> {
     let workload = &format!("limit-{}", storage.as_str());
     let setup = Setup { storage, hosts: 1, ..Setup::new(options, 4 * MATCHES_MIN) };
     let step = step_of(&setup);
-    let mut trial = Trial::start_with(options, setup, setup.matches.min(FIRST_STEPS * step)).await?;
+    let ramp = Ramp { first: setup.matches.min(FIRST_STEPS * step), step, last: setup.matches };
+
+    let sustained = search(ramp, async |ramp| climb(options, workload, setup, ramp).await).await?;
+    options.at_least(workload, "matches", sustained.into(), MATCHES_MIN.into());
+    Ok(())
+}
+
+/// The numbers of matches that one cluster plays in turn.
+#[derive(Clone, Copy)]
+struct Ramp {
+    first: u32,
+    step: u32,
+    last: u32,
+}
+
+/// Starts again with half the matches and finer steps until one is sustained. Returns 0 if a single match is not.
+async fn search(mut ramp: Ramp, climb: impl AsyncFn(Ramp) -> Result<Option<u32>>) -> Result<u32> {
+    while ramp.first > 0 {
+        if let Some(sustained) = climb(ramp).await? {
+            return Ok(sustained);
+        }
+
+        let first = ramp.first / 2;
+        ramp = Ramp { first, step: first.div_ceil(FIRST_STEPS), last: ramp.first - 1 };
+    }
+    Ok(0)
+}
+
+/// Prints the steps of a ramp on a new cluster, and returns the highest one that was sustained.
+async fn climb(options: &Options, workload: &str, setup: Setup, ramp: Ramp) -> Result<Option<u32>> {
+    // A slow host refuses some matches of the first step too.
+    let mut trial = Trial::start_with(options, setup, 1).await?;
+    add_step(&mut trial, ramp.first - 1).await?;
+    sleep(WARM_UP).await;
+
     let mut periods = Vec::new();
     let mut failed_steps = 0;
     loop {
@@ -61,24 +95,24 @@ pub async fn limit(options: &Options, storage: Storage) -> Result<()> {
         let times = reply_times(&trial.players.all, &period.time);
         let has_passed = !times.is_empty() && is_sustained(&period, &report::percentiles(times))?;
         failed_steps = if has_passed { 0 } else { failed_steps + 1 };
-        let step = step.min(setup.matches - period.matches);
+        let step = ramp.step.min(ramp.last - period.matches);
         periods.push(period);
         if step == 0 || failed_steps == FAILED_STEPS_MAX {
             break;
         }
         add_step(&mut trial, step).await?;
     }
+
     let outcome = trial.finish().await?;
-    let mut sustained = 0;
+    let mut sustained = None;
     for period in periods {
         let measured = outcome.inputs(&period.time)?;
         if is_sustained(&period, &measured)? {
-            sustained = period.matches;
+            sustained = Some(period.matches);
         }
         outcome.print(options, [workload, setup.commit], measured, period.figures)?;
     }
-    options.at_least(workload, "matches", sustained.into(), MATCHES_MIN.into());
-    Ok(())
+    Ok(sustained)
 }
 
 fn is_sustained(period: &Period, replies: &Measured) -> Result<bool> {
@@ -120,4 +154,18 @@ async fn measure(options: &Options, workload: &str, trial: Trial) -> Result<(Mea
     let measured = outcome.inputs(&period.time)?;
     outcome.print(options, [workload, commit], measured, period.figures.clone())?;
     Ok((measured, period))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn search_finds_limits_below_its_first_step() {
+        for (limit, expected) in [(160, 150), (84, 76), (7, 6), (1, 1), (0, 0)] {
+            let climb =
+                async |ramp: Ramp| Ok((ramp.first..=ramp.last.min(limit)).step_by(ramp.step as usize).last());
+            assert_eq!(search(Ramp { first: 100, step: 25, last: 1_000 }, climb).await.unwrap(), expected);
+        }
+    }
 }

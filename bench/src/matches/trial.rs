@@ -22,7 +22,7 @@ use crate::records::Storage;
 use crate::report::{self, Row};
 
 /// Unmeasured play, which fills the caches.
-const WARM_UP: Duration = Duration::from_secs(2);
+pub const WARM_UP: Duration = Duration::from_secs(2);
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The parameters in which the workloads differ.
