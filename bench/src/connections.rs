@@ -156,7 +156,7 @@ async fn at_rest(linkd: &Part) -> Result<u64> {
 }
 
 /// Returns a process's resident bytes, with each shared page divided among its processes.
-pub fn pss(pid: u32) -> Result<u64> {
+fn pss(pid: u32) -> Result<u64> {
     let path = format!("/proc/{pid}/smaps_rollup");
     let text = std::fs::read_to_string(&path).with_context(|| path.clone())?;
     let line = text.lines().find_map(|line| line.strip_prefix("Pss:")).context("no Pss in smaps_rollup")?;

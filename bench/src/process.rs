@@ -77,17 +77,29 @@ pub async fn start_silent(mut command: Command, addr: &str) -> Result<Part> {
 
 /// Returns the CPU time that the live threads of these processes have used.
 pub fn cpu_time(pids: &[u32]) -> Result<Duration> {
-    let mut nanos = 0;
+    sum_of_threads(pids, "schedstat", |text| text.split(' ').next()).map(Duration::from_nanos)
+}
+
+/// Returns how often the live threads of these processes have slept and woken.
+pub fn wake_ups(pids: &[u32]) -> Result<u64> {
+    sum_of_threads(pids, "status", |text| {
+        text.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))
+    })
+}
+
+/// Adds up a field of a file that each thread has in `/proc`.
+fn sum_of_threads(pids: &[u32], file: &str, field: fn(&str) -> Option<&str>) -> Result<u64> {
+    let mut sum = 0;
     for pid in pids {
         // A database's worker process may have ended.
         let Ok(threads) = std::fs::read_dir(format!("/proc/{pid}/task")) else { continue };
         for thread in threads {
             // The thread may have ended.
-            let stat = std::fs::read_to_string(thread?.path().join("schedstat")).unwrap_or_default();
-            nanos += stat.split(' ').next().and_then(|first| first.parse::<u64>().ok()).unwrap_or(0);
+            let text = std::fs::read_to_string(thread?.path().join(file)).unwrap_or_default();
+            sum += field(&text).and_then(|number| number.trim().parse::<u64>().ok()).unwrap_or(0);
         }
     }
-    Ok(Duration::from_nanos(nanos))
+    Ok(sum)
 }
 
 /// Returns a process and its children.

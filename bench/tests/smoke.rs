@@ -96,8 +96,16 @@ fn reaudit_compares_incremental_audits_with_a_full_one() {
 #[test]
 fn nakama_workloads_get_right_replies_from_cards() {
     let rows = run("nakama --players 100 --seconds 0.1 --json");
-    assert_eq!(rows.len(), 12);
-    assert!(rows.iter().all(|row| row["subject"] == "linkstead" && row["server_us"].as_f64() > Some(0.0)));
+    assert_eq!(rows.len(), 24);
+
+    for (rows, subject) in rows.chunks(12).zip(["serve", "linkstead"]) {
+        assert!(rows.iter().all(|row| row["subject"] == subject), "{rows:?}");
+        assert!(rows[0]["statements"].is_f64() && rows[0]["memory_mib"].as_f64() > Some(0.0), "{}", rows[0]);
+        assert!(rows[1]["alone"]["loads"].as_f64() > Some(0.0), "{}", rows[1]);
+        for row in &rows[1..] {
+            assert!(row["server_us"].as_f64() > Some(0.0) && row["wake_ups"].as_f64() > Some(0.0), "{row}");
+        }
+    }
 }
 
 /// The workloads themselves check the counters and audit the ledger.

@@ -16,6 +16,8 @@ use crate::process::free_addr;
 use crate::records::Storage;
 
 pub const POLL: Poll = Poll::every_ms(50).within(Duration::from_secs(90));
+/// The settings of a linkd whose clients all share one address.
+pub const ONE_ADDRESS: [&str; 2] = ["linkd.per_address_max=50000", "linkd.unauthed_max=50000"];
 
 /// The contents of a cluster. Settings are `key=value`, separated by spaces.
 pub struct Plan<'a> {
@@ -84,9 +86,8 @@ impl Cluster {
 
     /// Starts a linkd on `addr`, and returns once every provider serves it.
     pub async fn linkd(&mut self, name: &str, addr: &str, more: &str) -> Result<Node> {
-        // All clients share one address.
-        let limits = ["linkd.per_address_max=50000", "linkd.unauthed_max=50000"];
-        let linkd = start(self.layout.linkd(name, addr).with(limits).with(more.split_whitespace())).await?;
+        let linkd =
+            start(self.layout.linkd(name, addr).with(ONE_ADDRESS).with(more.split_whitespace())).await?;
 
         for provider in &mut self.providers {
             provider.wait_ready().await?;

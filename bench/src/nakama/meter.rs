@@ -10,10 +10,10 @@ use serde::Serialize;
 use servers::{Rng, Server};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::product::DATABASE;
-use crate::connections::pss;
+use super::product::{DATABASE, Product};
+use crate::acquire::resident;
 use crate::load::Measured;
-use crate::process::{cpu_time, family};
+use crate::process::{cpu_time, family, wake_ups};
 use crate::report;
 
 pub const IN_FLIGHT: usize = 64;
@@ -21,19 +21,45 @@ const WARM_UP_MAX: Duration = Duration::from_secs(1);
 const SATURATION_MAX: Duration = Duration::from_secs(2);
 /// The time for the work that follows a reply, such as a logout.
 const SETTLING: Duration = Duration::from_millis(250);
+/// The pause between operations that run one at a time.
+const PAUSE: Duration = Duration::from_millis(10);
+const COUNTING_MAX: Duration = Duration::from_secs(1);
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(20);
+/// Counts the statements other than the meter's own.
+const STATEMENTS: &str = "select coalesce(sum(calls), 0) from pg_stat_statements \
+                          where query !~ 'pg_stat_statements|pg_snapshot_xmax'";
 
 pub struct Meter<'a> {
     pub servers: Vec<u32>,
     pub database: &'a Server,
 }
 
-/// The CPU time and the bytes of PostgreSQL's log, in all or for one operation. It includes the idle load.
+/// The work of the servers and the database, in all or for one operation. It includes the idle load.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Cost {
     pub server_us: f64,
     pub database_us: f64,
     pub log_bytes: f64,
+    pub commits: f64,
+    /// Those of the servers' threads.
+    pub wake_ups: f64,
+}
+
+/// The cost of a second without requests.
+#[derive(Serialize)]
+pub struct Idle {
+    #[serde(flatten)]
+    pub cost: Cost,
+    pub statements: f64,
+    pub memory_mib: f64,
+}
+
+/// The counts of an operation that shares its batches with no concurrent one.
+#[derive(Serialize)]
+pub struct Alone {
+    /// Without those of the idle load.
+    pub commits: f64,
+    pub loads: Option<f64>,
 }
 
 pub struct Outcome {
@@ -49,27 +75,70 @@ impl Cost {
     }
 
     fn since(self, before: Self, units: f64) -> Self {
-        let each = |after: f64, before: f64| ((after - before) / units).round();
+        let each = |after: f64, before: f64| hundredths((after - before) / units);
         Self {
             server_us: each(self.server_us, before.server_us),
             database_us: each(self.database_us, before.database_us),
             log_bytes: each(self.log_bytes, before.log_bytes),
+            commits: each(self.commits, before.commits),
+            wake_ups: each(self.wake_ups, before.wake_ups),
         }
     }
 }
 
 impl Meter<'_> {
-    /// Returns the cost of a second without requests.
-    pub async fn idle(&self, duration: Duration) -> Result<Cost> {
+    /// Measures a period without requests. It then ends the counting of statements, which would slow the database.
+    pub async fn idle(&self, duration: Duration) -> Result<Idle> {
+        // Not the product's database, whose schema stays as the product has made it.
+        let sql = |statement| self.database.sql("postgres", statement);
+        sql("create extension pg_stat_statements")?;
         sleep(WARM_UP_MAX).await;
+
+        sql("select pg_stat_statements_reset()")?;
         let before = self.spent()?;
         let began = Instant::now();
         sleep(duration).await;
-        Ok(self.spent()?.since(before, began.elapsed().as_secs_f64()))
+        let after = self.spent()?;
+        let seconds = began.elapsed().as_secs_f64();
+
+        let calls = sql(STATEMENTS)?;
+        sql("alter system set pg_stat_statements.track = 'none'")?;
+        sql("select pg_reload_conf()")?;
+        let statements = hundredths(calls.trim().parse::<f64>()? / seconds);
+        Ok(Idle { cost: after.since(before, seconds), statements, memory_mib: self.memory_mib()? })
     }
 
-    pub fn memory_mib(&self) -> Result<f64> {
-        let bytes = self.servers.iter().map(|pid| pss(*pid)).sum::<Result<u64>>()?;
+    /// Runs operations one at a time.
+    pub async fn count_alone(
+        &self,
+        product: &impl Product,
+        idle: &Idle,
+        duration: Duration,
+        operation: impl AsyncFn(usize) -> Result<()>,
+    ) -> Result<Alone> {
+        let count = duration.min(COUNTING_MAX).div_duration_f64(PAUSE).ceil();
+        let loads_before = product.loads().await?;
+        let before = self.spent()?;
+        let began = Instant::now();
+
+        for serial in 0..count as usize {
+            timeout(OPERATION_TIMEOUT, operation(serial)).await.context("an operation has timed out")??;
+            sleep(PAUSE).await;
+        }
+        sleep(SETTLING).await;
+
+        let idle_commits = idle.cost.commits * began.elapsed().as_secs_f64();
+        let commits = (self.spent()?.commits - before.commits - idle_commits).max(0.0);
+        let loads = product.loads().await?.zip(loads_before).map(|(after, before)| after - before);
+        Ok(Alone {
+            commits: hundredths(commits / count),
+            loads: loads.map(|loads| hundredths(loads / count)),
+        })
+    }
+
+    /// Leaves out the program's file, whose pages the other form and the players share.
+    fn memory_mib(&self) -> Result<f64> {
+        let bytes = self.servers.iter().map(|pid| resident(*pid)).sum::<Result<u64>>()?;
         Ok((bytes / (1024 * 1024)) as f64)
     }
 
@@ -96,14 +165,27 @@ impl Meter<'_> {
     }
 
     fn spent(&self) -> Result<Cost> {
-        let logged = self.database.sql(DATABASE, "select pg_current_wal_insert_lsn() - '0/0'")?;
+        // First, so that it lacks the process of the query.
         let database = family(self.database.pid().context("the database has stopped")?)?;
+
+        // Only a transaction that writes takes an ID.
+        let query = "select pg_current_wal_insert_lsn() - '0/0', pg_snapshot_xmax(pg_current_snapshot())";
+        let row = self.database.sql(DATABASE, query)?;
+        let (logged, commits) =
+            row.trim().split_once('\t').context("failed to read the database's counters")?;
+
         Ok(Cost {
             server_us: cpu_time(&self.servers)?.as_micros() as f64,
             database_us: cpu_time(&database)?.as_micros() as f64,
-            log_bytes: logged.trim().parse()?,
+            log_bytes: logged.parse()?,
+            commits: commits.parse()?,
+            wake_ups: wake_ups(&self.servers)? as f64,
         })
     }
+}
+
+fn hundredths(value: f64) -> f64 {
+    (value * 100.0).round() / 100.0
 }
 
 /// Returns the operations of a measurement, on a machine that reaches 15,000 a second.

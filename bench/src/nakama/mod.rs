@@ -4,14 +4,18 @@
 //! |---|---|
 //! | `product` | the operations that both servers offer |
 //! | `ours`, `theirs` | each server and its client |
+//! | `deployment` | the processes of `cards`, as `serve` or as a cluster |
 //! | `messages` | the parts of Nakama's API that are used |
 //! | `workloads` | the players and their requests |
 //! | `meter` | runs a workload, and measures its cost |
+//! | `targets` | compares the results with their targets |
 
+mod deployment;
 mod messages;
 mod meter;
 mod ours;
 mod product;
+mod targets;
 mod theirs;
 mod workloads;
 
@@ -22,17 +26,20 @@ use anyhow::{Context, Result, ensure};
 use clap::value_parser;
 use serde_json::{Value, json};
 use servers::{Kind, Server};
+use tokio::runtime::Runtime;
 
-use self::meter::{Cost, Meter, Outcome};
+use self::deployment::Form;
+use self::meter::{Alone, Idle, Meter, Outcome};
 pub use self::ours::{PROVIDER, provider};
 use self::product::Product;
+use self::targets::Targets;
 use self::workloads::{Population, Workload};
-use crate::report::{self, Row, Target};
+use crate::report::{self, Row};
 
 const BENCH: &str = "nakama";
-/// PostgreSQL's own defaults, and enough connections for Nakama's pool.
-const DATABASE_SETTINGS: &str =
-    "-cshared_buffers=128MB -cmax_wal_size=1GB -cmin_wal_size=80MB -cmax_connections=200";
+/// PostgreSQL's own defaults, enough connections for Nakama's pool, and a count of statements.
+const DATABASE_SETTINGS: &str = "-cshared_buffers=128MB -cmax_wal_size=1GB -cmin_wal_size=80MB -cmax_connections=200 \
+     -cshared_preload_libraries=pg_stat_statements";
 const SECONDS_MAX: f64 = 30.0;
 /// The cards that a player can buy, with coins left for packs.
 const PURCHASES_MAX: f64 = 30.0;
@@ -46,6 +53,12 @@ pub struct Options {
     /// Measured seconds of each workload at its fixed rate, up to 30.
     #[arg(long, default_value_t = 5.0)]
     seconds: f64,
+    /// Measured seconds without requests. The default is three times `--seconds`.
+    #[arg(long, value_parser = value_parser!(u64).range(1..=300))]
+    idle_seconds: Option<u64>,
+    /// Only this form of Linkstead.
+    #[arg(long)]
+    form: Option<Form>,
     /// Only this workload; may be given more than once.
     #[arg(long)]
     workload: Vec<Workload>,
@@ -59,8 +72,8 @@ pub struct Options {
 
 /// The results of one product.
 struct Results {
-    idle: Cost,
-    memory_mib: f64,
+    idle: Idle,
+    logins: Vec<(Workload, Alone)>,
     workloads: Vec<(Workload, Outcome)>,
 }
 
@@ -79,28 +92,51 @@ pub fn run(options: &Options) -> Result<()> {
     });
     let binary = binary.transpose()?;
 
-    let ours = examine(options, async |database| {
-        let cards = ours::Cards::start(database).await?;
-        if binary.is_some() {
-            ours::wait_for_daily_audit().await;
-        }
-        Ok(cards)
-    })?;
+    node::descriptors::raise();
+    let mut ours = Vec::new();
+    for cards in runtime()?.block_on(start_forms(options))? {
+        let targets = Targets::of(cards.form, options.json);
+        let results = examine(options, async { Ok(cards) })?;
+        targets.print_counts(&results);
+        ours.push((targets, results));
+    }
+
     if let Some(binary) = binary {
-        let theirs = examine(options, async |database| theirs::Nakama::start(&binary, database).await)?;
-        compare(&ours, &theirs, options.json);
+        let theirs = examine(options, theirs::Nakama::start(&binary, start_database()?))?;
+        ours.iter().for_each(|(targets, results)| targets.print_ratios(results, &theirs));
     }
     Ok(())
 }
 
-/// Each product has its own runtime, whose end also ends its players.
-fn examine<P: Product>(options: &Options, start: impl AsyncFnOnce(Server) -> Result<P>) -> Result<Results> {
+fn runtime() -> Result<Runtime> {
+    Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?)
+}
+
+/// Starts the forms together, so that they share the wait for the audit.
+async fn start_forms(options: &Options) -> Result<Vec<ours::Cards>> {
+    let mut started = Vec::new();
+    for form in options.form.map_or(vec![Form::Serve, Form::Cluster], |form| vec![form]) {
+        started.push(ours::Cards::start(form, start_database()?).await?);
+    }
+
+    if options.binary.is_some() {
+        ours::wait_for_daily_audit().await;
+    }
+    Ok(started)
+}
+
+fn start_database() -> Result<Server> {
     let mut database = Server::start(Kind::Postgres)?;
     database.restart_with(DATABASE_SETTINGS)?;
+    Ok(database)
+}
 
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let measuring = async { measure(options, &start(database).await?).await };
-    runtime.block_on(measuring).with_context(|| format!("failed to measure {}", P::NAME))
+/// Each product has its own runtime, whose end also ends its players.
+fn examine<P: Product>(options: &Options, starting: impl Future<Output = Result<P>>) -> Result<Results> {
+    runtime()?.block_on(async {
+        let product = starting.await?;
+        measure(options, &product).await.with_context(|| format!("failed to measure {}", product.name()))
+    })
 }
 
 async fn measure<P: Product>(options: &Options, product: &P) -> Result<Results> {
@@ -110,32 +146,42 @@ async fn measure<P: Product>(options: &Options, product: &P) -> Result<Results> 
     meter.database.sql(product::DATABASE, "analyze")?;
 
     // By default that is 15 s, the interval of Nakama's pings.
-    let idle = meter.idle(duration * 3).await?;
-    let memory_mib = meter.memory_mib()?;
-    let figures =
-        json!({ "server_us": idle.server_us, "database_us": idle.database_us, "memory_mib": memory_mib });
-    print_idle(P::NAME, &figures, options.json);
+    let idle = meter.idle(options.idle_seconds.map_or(duration * 3, Duration::from_secs)).await?;
+    print_idle(product.name(), &json!(idle), options.json);
 
+    let mut logins = Vec::new();
     let mut workloads = Vec::new();
     for workload in Workload::selected(&options.workload) {
         let operation = async |serial| population.perform(product, workload, serial).await;
+        // First, because the logouts of a saturated server continue for a while.
+        let mut alone = None;
+        if workload.is_login() {
+            alone = Some(meter.count_alone(product, &idle, duration, operation).await?);
+        }
+
         let outcome = meter.measure(workload.per_second(), duration, operation).await;
         let outcome = outcome.with_context(|| format!("workload {}", workload.name()))?;
+
+        let mut figures = json!(outcome.cost);
+        if let Some(alone) = alone {
+            figures["alone"] = json!(alone);
+            logins.push((workload, alone));
+        }
 
         let limits = format!("{} players; {} a second", options.players, workload.per_second());
         let measured = outcome.measured;
         let row = Row {
             bench: BENCH,
-            subject: P::NAME,
+            subject: product.name(),
             workload: &workload.name(),
             measured,
             pinned: false,
             limits: &limits,
         };
-        report::row_with(&row, &json!(outcome.cost), options.json);
+        report::row_with(&row, &figures, options.json);
         workloads.push((workload, outcome));
     }
-    Ok(Results { idle, memory_mib, workloads })
+    Ok(Results { idle, logins, workloads })
 }
 
 fn print_idle(subject: &str, figures: &Value, as_json: bool) {
@@ -148,20 +194,4 @@ fn print_idle(subject: &str, figures: &Value, as_json: bool) {
         row[key] = value.into();
     }
     println!("{row}");
-}
-
-fn compare(ours: &Results, theirs: &Results, as_json: bool) {
-    let at_most = |workload: &str, figure, measured, target| {
-        report::target(BENCH, workload, &Target { figure, least: false, measured, target }, as_json);
-    };
-    at_most("idle", "cpu_ratio", ours.idle.total_us() / theirs.idle.total_us(), 1.0);
-    at_most("idle", "memory_ratio", ours.memory_mib / theirs.memory_mib, 0.6);
-
-    for ((workload, ours), (_, theirs)) in ours.workloads.iter().zip(&theirs.workloads) {
-        at_most(&workload.name(), "cpu_ratio", ours.cost.total_us() / theirs.cost.total_us(), 0.7);
-
-        let measured = ours.measured.ops_per_s / theirs.measured.ops_per_s;
-        let target = Target { figure: "ratio_ops", least: true, measured, target: workload.rate_ratio_min() };
-        report::target(BENCH, &workload.name(), &target, as_json);
-    }
 }

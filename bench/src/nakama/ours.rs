@@ -1,4 +1,4 @@
-//! The example `cards` in four processes, and the Rust client over TCP.
+//! The example `cards`, and the Rust client over TCP.
 
 use std::time::Duration;
 
@@ -20,20 +20,18 @@ use linkstead_kit::profiles::ProfileRequests;
 use prost::Message;
 use servers::Server;
 
+use super::deployment::{Deployment, Form};
 use super::product::{BOARD, Deliveries, NEIGHBOURS, Product, TOP};
-use crate::cluster::{Cluster, Node, Plan};
 use crate::kit::RATES;
 use crate::process::free_addr;
-use crate::records::Storage;
 
 /// The program name under which this binary is a provider of `cards`.
 pub const PROVIDER: &str = "cards-provider";
 /// As in the game's table of offers.
 const EMBER_PRICE: u64 = 5;
 
-/// Those of the dated defaults, in place of the longer ones that a layout gives its providers.
-const DATED_THRESHOLDS: &str = "provider.overload.threshold=20ms provider.overload.overload=40ms";
 const RETRIES_MAX: u32 = 100;
+const LOGIN_RETRIES_MAX: u32 = 5;
 
 /// Builds the game without analytics, cloud saves and push notifications.
 pub fn provider() -> linkstead::Builder {
@@ -42,52 +40,46 @@ pub fn provider() -> linkstead::Builder {
 }
 
 pub struct Cards {
-    linkd: Node,
-    cluster: Cluster,
+    pub form: Form,
+    deployment: Deployment,
     addr: String,
     _design: tempfile::TempDir,
 }
 
 impl Cards {
-    pub async fn start(database: Server) -> Result<Self> {
+    pub async fn start(form: Form, database: Server) -> Result<Self> {
         let rates =
             RATES.iter().chain(&["edits_per_hour"]).map(|rate| format!("game.kit.rates.{rate}=1000000 "));
         let design = design_without_progression()?;
-        let plan = Plan {
-            program: PROVIDER,
-            module: "Cards",
-            providers: 1,
-            storage: Storage::Postgres,
-            node_settings: "node.log.level=error",
-            provider_settings: &(rates.collect::<String>()
-                + &format!("game.data.path={} ", design.path().display())
-                + "game.event.pack_price=1 "
-                + DATED_THRESHOLDS),
-            provider_environment: &[],
-        };
+        let game = rates.collect::<String>()
+            + &format!("game.data.path={} ", design.path().display())
+            + "game.event.pack_price=1 provider.http.listen=127.0.0.1:0";
 
-        let mut cluster = Cluster::start_on(&plan, Some(database)).await?;
         let addr = free_addr()?;
-        let linkd = cluster.linkd("linkd", &addr, "linkd.auth=module").await?;
-        Ok(Self { linkd, cluster, addr, _design: design })
+        let deployment = Deployment::start(form, database, &addr, &game).await?;
+        Ok(Self { form, deployment, addr, _design: design })
     }
 }
 
-/// Sends a request, and repeats it if it was shed. The wait counts towards its latency.
 async fn send<Q: Message + Clone, A: Message + Default>(
     player: &Client,
     rpc: Rpc<Q, A>,
     message: Q,
 ) -> Result<A> {
+    retry_shed(player, async || player.request(rpc, message.clone()).await).await
+}
+
+/// Repeats a request that was shed. The wait counts towards its latency.
+async fn retry_shed<T>(player: &Client, request: impl AsyncFn() -> Result<T, client::Error>) -> Result<T> {
     for _ in 0..RETRIES_MAX {
-        match player.request(rpc, message.clone()).await {
+        match request().await {
             Err(error) if error.code() == Some(&linkstead::code::BUSY) => {
                 tokio::time::sleep(player.retry_after(&error).unwrap_or_default()).await;
             }
             reply => return Ok(reply?),
         }
     }
-    Ok(player.request(rpc, message).await?)
+    Ok(request().await?)
 }
 
 /// Copies the game's tables, without the rows for which the game on Nakama has no counterpart.
@@ -113,28 +105,29 @@ pub async fn wait_for_daily_audit() {
 }
 
 impl Product for Cards {
-    const NAME: &str = "linkstead";
-
     type Device = MemoryStorage;
     type Player = Client;
 
+    fn name(&self) -> &'static str {
+        self.form.subject()
+    }
+
     fn pids(&self) -> Result<Vec<u32>> {
-        self.cluster
-            .services
-            .iter()
-            .chain(&self.cluster.providers)
-            .chain([&self.linkd])
-            .map(Node::pid)
-            .collect()
+        self.deployment.pids()
     }
 
     fn database(&self) -> &Server {
-        self.cluster.database.as_ref().expect("the cluster has started on one")
+        self.deployment.database()
+    }
+
+    async fn loads(&self) -> Result<Option<f64>> {
+        self.deployment.metric("linkstead_records_loads_total").await.map(Some)
     }
 
     /// The session is not resumable, because Nakama's is not.
     async fn log_in(&self, device: &MemoryStorage) -> Result<Client> {
-        Ok(Client::connect(Options::guest(&self.addr).storage(device.clone())).await?)
+        let options = Options::guest(&self.addr).storage(device.clone()).retry_first_login(LOGIN_RETRIES_MAX);
+        Ok(Client::connect(options).await?)
     }
 
     async fn log_out(&self, player: Client) {
@@ -151,8 +144,8 @@ impl Product for Cards {
         send(player, MailRequests::CLAIM, LetterId::default().with_id(letter.id)).await?;
 
         // A session reserves its request numbers once per module, which is not a cost of each request.
-        player.number(ShopRequests::BUY, &Buy::default()).await?;
-        player.number(ChatRequests::SEND, &SendLine::default()).await?;
+        retry_shed(player, async || player.number(ShopRequests::BUY, &Buy::default()).await).await?;
+        retry_shed(player, async || player.number(ChatRequests::SEND, &SendLine::default()).await).await?;
         Ok(())
     }
 

@@ -18,14 +18,16 @@ pub const TOP: u32 = 10;
 
 /// A running server with its database, and a client for it.
 pub trait Product {
-    const NAME: &str;
-
     /// The credentials that a device keeps between two logins.
     type Device: Default;
     type Player;
 
+    /// Returns the subject of its rows.
+    fn name(&self) -> &'static str;
     fn pids(&self) -> Result<Vec<u32>>;
     fn database(&self) -> &Server;
+    /// Returns the records that it has read into its cache, if it has one.
+    async fn loads(&self) -> Result<Option<f64>>;
 
     /// Returns once the player is online. The first login of a device creates its account.
     async fn log_in(&self, device: &Self::Device) -> Result<Self::Player>;

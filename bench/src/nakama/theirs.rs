@@ -115,10 +115,12 @@ fn port_with_free_predecessor() -> Result<u16> {
 }
 
 impl Product for Nakama {
-    const NAME: &str = "nakama";
-
     type Device = OnceCell<String>;
     type Player = Player;
+
+    fn name(&self) -> &'static str {
+        "nakama"
+    }
 
     fn pids(&self) -> Result<Vec<u32>> {
         Ok(vec![self.process.pid()])
@@ -126,6 +128,10 @@ impl Product for Nakama {
 
     fn database(&self) -> &Server {
         &self.database
+    }
+
+    async fn loads(&self) -> Result<Option<f64>> {
+        Ok(None)
     }
 
     async fn log_in(&self, device: &OnceCell<String>) -> Result<Player> {

@@ -49,9 +49,8 @@ impl Workload {
         }
     }
 
-    /// Returns the target for Linkstead's rate over Nakama's. It is lower where the players use much of the CPU time.
-    pub fn rate_ratio_min(self) -> f64 {
-        if matches!(self, Self::FirstLogin | Self::ReturningLogin | Self::Chat) { 1.3 } else { 2.0 }
+    pub fn is_login(self) -> bool {
+        matches!(self, Self::FirstLogin | Self::ReturningLogin)
     }
 }
 

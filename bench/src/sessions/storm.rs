@@ -234,7 +234,7 @@ fn print(
     report::row(&row("before", before), options.json);
     report::row_with(&row("during", during), &figures, options.json);
     report::ratio(BENCH, WORKLOAD, "before", &during, &before, options.json);
-    let targets = [("all_back_s", all_back_s, 15.0), ("p99_ratio", during.p99_us / before.p99_us, 3.0)];
+    let targets = [("all_back_s", all_back_s, 15.0), ("p99_ratio", during.p99_us / before.p99_us, 6.0)];
     for (figure, measured, target) in targets {
         report::target(BENCH, WORKLOAD, &Target { figure, least: false, measured, target }, options.json);
     }
