@@ -333,7 +333,7 @@ mod tests {
         AccountSessions { sessions: vec![session] }
     }
 
-    /// The benchmarks page gives this size.
+    /// `docs/design/growth.md` gives this size.
     #[test]
     fn session_record_is_small() {
         assert_eq!(record("game-100").encoded_len(), 103);

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from build_game import TARGET, built_libraries, externs
 
-# They are also in docs/benchmarks.md.
+# Lines of unoptimised LLVM IR.
 RECORDED = {"game": 40_141, "handler": 1_267, "test": 23_753}
 GROWTH_MAX = 1.2
 EXTRA_HANDLERS = 10

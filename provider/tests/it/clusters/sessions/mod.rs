@@ -304,7 +304,7 @@ async fn client_replaced_while_offline_displaces_no_login() -> testing::Result {
     cluster.stop().await
 }
 
-/// Each cached record is an entry in the global cache. The benchmarks page gives these counts.
+/// Each cached record is an entry in the global cache. `docs/design/growth.md` gives these counts.
 #[simulated]
 async fn login_acquires_one_record() -> testing::Result {
     let cluster = Cluster::start(|| provider().sessions(|_| Ok(()))).await?;
