@@ -1,11 +1,11 @@
 //! The last transaction of a login, which also begins the session if the linkd has sent its Attach early. That is only
 //! a shortcut: after any obstacle the account commits alone, and the linkd's ordinary Attach decides the session.
 
+use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::Account;
-use node::task::Boxed;
 use tables::{Db, Options, Tx};
 use wire::session::message::Attached;
 
@@ -46,7 +46,11 @@ impl LoginCommit {
     }
 
     /// Runs `admit` as [`Db::run`] does. After it has committed with an account, the issuer must accept that account.
-    pub fn run<'a>(&'a self, db: &'a Db, admit: &'a mut Admit<'_>) -> Boxed<'a, Result<()>> {
+    pub fn run<'a>(
+        &'a self,
+        db: &'a Db,
+        admit: &'a mut Admit<'_>,
+    ) -> Pin<Box<dyn Future<Output = Result<()>> + Send + 'a>> {
         Box::pin(async move {
             if let Some(shared) = &self.0
                 && let Some(result) = shared.run(db, admit).await
