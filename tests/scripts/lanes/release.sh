@@ -89,6 +89,7 @@ feature_sets() {
         record_warnings cargo clippy -p linkstead --no-default-features --features mongodb &&
         record_warnings cargo clippy -p linkstead --no-default-features --features data &&
         record_warnings cargo clippy -p linkstead --no-default-features --features quic &&
+        record_warnings cargo clippy -p linkstead --no-default-features --features serve &&
         record_warnings cargo clippy -p linkstead-c --features quic &&
         record_warnings cargo clippy -p linkstead-cli --no-default-features &&
         kit_parts &&
