@@ -172,7 +172,7 @@ async fn stop_all(stop: &Stop) -> Result<(), Failed> {
         .status()
         .await
         .map_err(unreachable)?;
-    if own.get("gateway").is_some() {
+    if own.get("gateway").is_some() || text(&own, "waiting_for") == "storage" {
         // A `serve` process stops its parts in order by itself.
         return stop_last(stop, &own, Vec::new()).await;
     }

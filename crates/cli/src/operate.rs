@@ -157,6 +157,9 @@ fn line(status: &Value) -> String {
     if status.get("disabled").and_then(Value::as_bool) == Some(true) {
         words.push("closed to new players".into());
     }
+    if text(status, "waiting_for") == "storage" {
+        words.push("waiting for its storage".into());
+    }
     if let Some(stage) = status["drain"]["stage"].as_str() {
         words.push(format!("closed to new players ({stage})"));
     }

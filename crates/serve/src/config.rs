@@ -1,13 +1,17 @@
 //! The sections that `serve` reads besides the provider's. It ignores the addresses of internal ports, so that one file
 //! also works for a cluster.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::{Path, absolute};
 
 use control::config::StoreKind;
 use game_program::defaults::{Defaults, Entries};
 use linkd::config::{Auth, Extra};
-use node::config::{BadSetting, Loaded, Problem, schema_of};
+use node::config::{BadSetting, Loaded, Problem, print_extra, schema_of};
 use schemars::Schema;
+
+use crate::services::GATEWAY;
 
 /// The valid settings of the gateway and the console.
 pub struct Config {
@@ -68,6 +72,17 @@ impl Config {
         Ok(Self { linkd, linkd_extra, control, shares_storage, warnings })
     }
 
+    /// Returns the first conflict with the provider's node ID or its data directory.
+    pub fn conflict(&self, node: &str, records_dir: &Path) -> Option<BadSetting> {
+        if node == GATEWAY {
+            return Some(BadSetting::new("node", "id", "the gateway of `serve` has this ID; choose another"));
+        }
+
+        let is_same_dir = absolute(&self.control.data_dir).ok() == absolute(records_dir).ok();
+        let why = "it is the records' directory; remove this key to store the console's data with them";
+        (is_same_dir && !self.shares_storage).then(|| BadSetting::new("control", "data_dir", why))
+    }
+
     /// Returns the value for `provider.control.address`.
     pub fn agent_addr(&self) -> SocketAddr {
         self.control.agents
@@ -80,6 +95,18 @@ impl Config {
             ("linkd.ws_listen", self.linkd.ws_listen.addr()),
             ("control.http.listen", Some(self.control.http.listen)),
         ]
+    }
+
+    /// Adds both sections to a printed configuration.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a value has no form in TOML.
+    pub fn print(&self, text: &str) -> Result<String, String> {
+        print_extra(text, &BTreeMap::from([("linkd", &self.linkd)]))
+            .and_then(|text| print_extra(&text, &BTreeMap::from([("linkd", &self.linkd_extra)])))
+            .and_then(|text| print_extra(&text, &BTreeMap::from([("control", &self.control)])))
+            .map_err(|error| error.to_string())
     }
 
     /// Returns the risks for a live game.

@@ -9,7 +9,7 @@ use base::{Epoch, NodeId};
 use control::{Instance, Store};
 use linkd::Linkd;
 use net::hello::Role;
-use net::{Network, Security};
+use net::{InOrder, Network, Security};
 use node::admin::Operate;
 use node::config::{NodeConfig, Time};
 use node::ops::Readiness;
@@ -17,14 +17,18 @@ use node::task::Boxed;
 use node::{Directory, Join, Shutdown, descriptors, output};
 use service_manager::ServiceManagerConfig;
 use service_manager::server::{Parts, STORE, run_hosted};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::used_tickets::UsedTickets;
 use crate::{Config, Error, Operator, Storage};
 
 /// The names are the same in every process, so a successor's higher epoch ends the predecessor's sessions and leases.
-const GATEWAY: &str = "serve-linkd";
+pub(crate) const GATEWAY: &str = "serve-linkd";
 const CONSOLE: &str = "serve-control";
+/// Clients leave this long after the claim's lease has ended. A standby has taken over by then, unless it also lacks the database.
+const ABANDON_DELAY: Duration = Duration::from_secs(5);
+const ABANDON_DRAIN_MAX: Duration = Duration::from_secs(1);
 /// How long a stop waits for the console's requests.
 const CONSOLE_DRAIN_MAX: Duration = Duration::from_secs(2);
 
@@ -113,16 +117,38 @@ impl Services {
     }
 
     /// Accepts clients from the process's readiness until its stop begins. Never returns.
-    pub async fn admit_clients(&self) -> std::convert::Infallible {
+    pub async fn admit_clients(&self, storage: &Storage) -> std::convert::Infallible {
         let stopping = self.env.shutdown.stopping();
         if stopping.run_until_cancelled(self.env.readiness.ready()).await.is_some() {
             self.linkd.open_ports();
+            stopping.run_until_cancelled(self.follow_claim(storage)).await;
         }
 
         stopping.cancelled().await;
         self.gateway_operator().announce_stop().await;
         self.console.set_not_ready();
         std::future::pending().await
+    }
+
+    /// Closes the gateway while the claim may have a new holder. A process that is cut off from the database cannot learn
+    /// of a takeover, and would keep its players from the standby.
+    async fn follow_claim(&self, storage: &Storage) {
+        let Some(mut lease) = storage.claim.as_ref().map(|claim| claim.lease()) else { return };
+        loop {
+            let Ok(until) = lease.borrow_and_update().clone() else { return };
+            if Instant::now() < until + ABANDON_DELAY {
+                tokio::time::sleep_until(until + ABANDON_DELAY).await;
+                continue;
+            }
+
+            tracing::error!(
+                "failed to renew the claim on the database, so a standby may have taken over; disconnecting all clients until it is renewed"
+            );
+            self.linkd.drain(Duration::ZERO, ABANDON_DRAIN_MAX);
+            // The sender lives in the claim.
+            let _ = lease.changed().in_order().await;
+            self.linkd.undrain();
+        }
     }
 
     /// Closes the clients' connections and all ports. Call it after the provider's stop.
@@ -160,7 +186,7 @@ async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Re
 
     // Its nodes end with it, so a pause of the process or of the storage must not expire them.
     let config = ServiceManagerConfig {
-        heartbeat: Time::secs(600),
+        heartbeat: Time::secs(60),
         ttl: Time::secs(24 * 3_600),
         warming: Some(Time::millis(0)),
         ..ServiceManagerConfig::default()

@@ -83,7 +83,11 @@ enum Command {
         args: ProductionArgs,
     },
     /// Print the effective configuration.
-    PrintConfig,
+    PrintConfig {
+        /// Print that of `serve` instead of `run`.
+        #[arg(long)]
+        serve: bool,
+    },
     /// Print the lines of protocols.lock.
     Protocols,
     /// Print the protocols and their messages for clients in another language.
@@ -160,7 +164,7 @@ impl Builder {
         let Cli { command, sources } = Cli::read().unwrap_or_else(|error| error.exit());
         let reads_config = matches!(
             command,
-            Some(Command::Serve { .. } | Command::CheckConfig { .. } | Command::PrintConfig)
+            Some(Command::Serve { .. } | Command::CheckConfig { .. } | Command::PrintConfig { .. })
         );
         if reads_config && sources.omits_dev_file() {
             output::error_line(&format!(
@@ -174,10 +178,12 @@ impl Builder {
             Command::Serve { recover } => return conclude(Box::pin(self.run_serve(&sources, recover)).await),
             #[cfg(feature = "serve")]
             Command::CheckConfig { serve: true, args } => self.check_serve(&sources, &args).await,
+            #[cfg(feature = "serve")]
+            Command::PrintConfig { serve: true } => self.print_serve(&sources),
             #[cfg(not(feature = "serve"))]
-            Command::Serve { .. } | Command::CheckConfig { serve: true, .. } => {
-                exit_without("serve", "serve")
-            }
+            Command::Serve { .. }
+            | Command::CheckConfig { serve: true, .. }
+            | Command::PrintConfig { serve: true } => exit_without("serve", "serve"),
             #[cfg(feature = "dev")]
             Command::Dev(args) => self.run_dev(args, sources).await,
             #[cfg(feature = "dev")]
@@ -191,7 +197,7 @@ impl Builder {
                 running.await;
             }
             Command::CheckConfig { serve: false, args } => self.check_config(&sources, &args).await,
-            Command::PrintConfig => {
+            Command::PrintConfig { serve: false } => {
                 let configuration = usable(self.load(&sources.sources(), &[]));
                 print_warnings(&self.warnings(&configuration.loaded));
                 print_line(usable(self.print_config(&configuration)).trim_end());

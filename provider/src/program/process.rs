@@ -34,6 +34,8 @@ use crate::shared::start_error::StartError;
 const LOG_TARGET: &str = "linkstead::runtime::program::serve";
 /// If startup takes longer than this, the provider logs what it is waiting for.
 const LINKDS_EXPECTED: Duration = Duration::from_secs(1);
+const HOSTS_EXPECTED: Duration = Duration::from_secs(2);
+const HOSTS_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Nodes that start together wait for each other, so waiting is a warning only after this long.
 const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
 
@@ -41,7 +43,7 @@ impl Builder {
     /// Joins the cluster and serves until a signal or an operator stops the provider. Returns the commits that
     /// call for an exit code of their own.
     pub(crate) async fn run_in_cluster(self, start: Start) -> Result<Option<UnsavedCommits>> {
-        let mut process = Process::open(start)?;
+        let mut process = Process::open(start, "directory")?;
         let settings = &process.root.node;
         let security = process.security.clone();
         let join =
@@ -79,8 +81,9 @@ pub(super) struct Process<O> {
 }
 
 impl<O: Operate> Process<O> {
-    /// Starts the log, the watchdog and the signal handlers, and opens the ops and probe ports.
-    pub fn open(start: Start) -> Result<Self, StartError> {
+    /// Starts the log, the watchdog and the signal handlers, and opens the ops and probe ports. `/status` names
+    /// `waits_for` until the provider has started.
+    pub fn open(start: Start, waits_for: &'static str) -> Result<Self, StartError> {
         let Start { root, http, prepared, probes, warnings, reload, watchdog, .. } = start;
         let settings = &root.node;
         let Prepared { node, security: proven, .. } = prepared;
@@ -107,7 +110,9 @@ impl<O: Operate> Process<O> {
         let cancel = CancellationToken::new();
         let shown =
             ops::Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics: Some(metrics) };
-        let role = Arc::new(ops::RoleSlot::new(node.clone(), Role::Provider, shutdown.clone()));
+        let role = Arc::new(
+            ops::RoleSlot::new(node.clone(), Role::Provider, shutdown.clone()).waiting_for(waits_for),
+        );
         startup::open_probes(probes, &shown, &cancel)?;
         let ops_port = node::task::spawn(ops::serve_secured(
             listener,
@@ -144,6 +149,7 @@ impl<O: Operate> Process<O> {
         operator: impl FnOnce(Operator) -> O,
     ) -> Result<Option<UnsavedCommits>> {
         let settings = &self.root.node;
+        let has_own_gateway = storage.is_some();
         let env = Env {
             budgets: settings.budgets(),
             reconnect: settings.backoff(&self.node),
@@ -168,6 +174,11 @@ impl<O: Operate> Process<O> {
         super::http::serve(&running, &self.http).map_err(StartError::from)?;
         self.role.serve(operator(Operator { status: running.reader(), directory: service_manager }));
         self.has_served = true;
+        if has_own_gateway {
+            // A host that takes no matches only delays the start.
+            let _ = tokio::time::timeout(HOSTS_EXPECTED, until_hosts_serve(&running)).await;
+        }
+
         // Only now, since the start opens a local store on this thread.
         let _pool = watch_pool("main", Runs::GameCode, &tokio::runtime::Handle::current());
         let stopped = tokio::select! {
@@ -189,6 +200,13 @@ impl<O: Operate> Process<O> {
         if let Ok(Err(error)) = self.ops_port.await {
             tracing::warn!(target: LOG_TARGET, %error, "the ops port failed");
         }
+    }
+}
+
+/// Waits for the heartbeat after the gateway has connected. The first players would otherwise get NO_CAPACITY.
+async fn until_hosts_serve(running: &Running) {
+    while running.parts.matches.hosts().iter().any(|host| host.placeable() == 0) {
+        tokio::time::sleep(HOSTS_POLL_INTERVAL).await;
     }
 }
 

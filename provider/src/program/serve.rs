@@ -12,7 +12,7 @@ use serve::{Services, Storage};
 use tables::backend::{self, LocalKind, LocalOptions, Purpose};
 
 use super::exit_report::Watcher;
-use super::load::Start;
+use super::load::{Configuration, Start};
 use super::process::needs_a_fix;
 use crate::records;
 use crate::runtime::operator::Operator;
@@ -37,7 +37,7 @@ impl Builder {
     ) -> Result<Option<UnsavedCommits>> {
         let (start, config) = usable(self.prepare_serve(sources));
         usable(start_tracing(&start.tracing, &self.name, start.prepared.node.as_str()));
-        let mut process = Process::open(start)?;
+        let mut process = Process::open(start, Storage::CONDITION)?;
         process.readiness.unmet("linkds", "the gateway has not started");
 
         let stopping = process.shutdown.stopping();
@@ -91,7 +91,7 @@ impl Builder {
         let backend = Some(storage.backend.clone());
         let ended = tokio::select! {
             biased;
-            never = services.admit_clients() => match never {},
+            never = services.admit_clients(storage) => match never {},
             ended = process.run(self, service_manager, backend, |provider| services.operator(provider)) => ended,
         };
 
@@ -116,7 +116,26 @@ impl Builder {
     }
 
     fn prepare_serve(&mut self, args: &SourceArgs) -> Result<(Start, serve::Config), StartError> {
-        let mut configuration = self.load_with_services(args.sources(), &serve::Config::sections())?;
+        let (configuration, config) = self.load_for_serve(args)?;
+        let is_set = |key: &str| configuration.loaded.is_set(key);
+        let missed = serve::linkd_entries().missed(configuration.key.selected(), &is_set);
+
+        let mut start = self.check_start(configuration, args, &config.listeners())?;
+        start.missed.node.extend(missed);
+        Ok((start, config))
+    }
+
+    /// `print-config --serve`.
+    pub(super) fn print_serve(mut self, args: &SourceArgs) {
+        let (configuration, config) = usable(self.load_for_serve(args));
+        print_line(usable(self.print_config(&configuration).and_then(|text| config.print(&text))).trim_end());
+    }
+
+    fn load_for_serve(&mut self, args: &SourceArgs) -> Result<(Configuration, serve::Config), StartError> {
+        let mut sources = args.sources();
+        // No other node can take the players meanwhile, so the wait would only lengthen a restart.
+        sources.set.push("node.stop.propagation=0s".to_owned());
+        let mut configuration = self.load_with_services(sources, &serve::Config::sections())?;
         let defaults = configuration.key.selected();
         let loaded = &mut configuration.loaded;
         self.choose_storage(loaded).map_err(|problem| StartError::Config(vec![problem]))?;
@@ -125,7 +144,10 @@ impl Builder {
         let url = &loaded.config.provider.records.url;
         let config = serve::Config::read(loaded, defaults, self.authenticator.is_some(), url);
         let config = config.map_err(StartError::Config)?;
-        let missed = serve::linkd_entries().missed(defaults, &|key| loaded.is_set(key));
+        if let Some(bad) = config.conflict(&loaded.config.node.id, &loaded.config.provider.records.data_dir) {
+            return Err(bad.into());
+        }
+
         if !loaded.is_set("provider.control.heartbeat") {
             // This connection cannot break, so its heartbeats only bring the load to the console.
             self.game.control.heartbeat = Time::secs(10);
@@ -133,9 +155,7 @@ impl Builder {
         self.game.control.connect_to(config.agent_addr(), &self.name, &loaded.config.node.cluster);
         self.game.control.scope(&self.name, &loaded.config.node.cluster)?;
 
-        let mut start = self.check_start(configuration, args, &config.listeners())?;
-        start.missed.node.extend(missed);
-        Ok((start, config))
+        Ok((configuration, config))
     }
 
     /// Selects the directory of `dev` if the configuration names no storage.
@@ -174,12 +194,19 @@ fn drop_cluster_settings(loaded: &mut Loaded<Root>) {
         loaded.config.provider.max_online_new = u32::MAX;
     }
 
+    if !["node.grace", "node.stop.close", "node.stop.drain", "node.stop.save"]
+        .iter()
+        .any(|key| loaded.is_set(key))
+    {
+        // No session can move, so the time is better spent waiting for a database that restarts.
+        loaded.config.node.stop.drain = Time::secs(5);
+        loaded.config.node.stop.save = Time::secs(20);
+    }
+
     let Root { node, provider } = &mut loaded.config;
     node.directory = NodeConfig::default().directory;
     node.insecure = !node.tls.is_set();
     node.ops = Some(node.ops_or(serve::OPS_PORT));
-    // No other node can take the players meanwhile, so the wait would only lengthen a restart.
-    node.stop.propagation = Time::millis(0);
     provider.mesh.listen = None;
 }
 

@@ -189,7 +189,10 @@ fn cross_check(mut nodes: Vec<Node>) -> Vec<Node> {
                 let seen = &linkd.status["providers"][&node.name];
                 // A linkd's status dates from its last tick, which may precede the provider's announcement.
                 if text(seen, "group").is_empty() {
-                    problem = Some(format!("is not connected to {}", linkd.name));
+                    problem = Some(match linkd.status.get("gateway") {
+                        Some(_) => "runs under `serve`, which has no rolling restart".to_owned(),
+                        None => format!("is not connected to {}", linkd.name),
+                    });
                     continue;
                 }
 

@@ -30,7 +30,7 @@ const ADMISSION_TIMEOUT: Duration = Duration::from_secs(5);
 /// With several service managers, one that does not reply for this long is abandoned for the next, regardless
 /// of the lease.
 const OVERDUE: Duration = Duration::from_secs(2);
-/// Bounds for the heartbeat interval and lease that a service manager may set.
+/// Bounds for the heartbeat interval and lease that a service manager may set. A lease may always last three heartbeats.
 const HEARTBEAT_RANGE: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(60));
 
 /// Why a session ended.
@@ -117,8 +117,8 @@ impl Drop for Session {
 impl Session {
     fn begin(shared: Arc<Shared>, to: mpsc::Sender<msg::ToDirectory>, welcome: &msg::Welcome) -> Self {
         let given = Epoch(welcome.epoch);
-        let millis = |ms: u32| Duration::from_millis(ms.into()).clamp(HEARTBEAT_RANGE.0, HEARTBEAT_RANGE.1);
-        let every = millis(welcome.heartbeat_ms);
+        let millis = |ms: u32| Duration::from_millis(ms.into());
+        let every = millis(welcome.heartbeat_ms).clamp(HEARTBEAT_RANGE.0, HEARTBEAT_RANGE.1);
         let mut beat = tokio::time::interval_at(Instant::now() + every, every);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // Watchers of the state read the epoch, so the epoch is set first.
@@ -132,7 +132,7 @@ impl Session {
             state.admitted += 1;
             state.warming = welcome.warming;
         });
-        let ttl = millis(welcome.ttl_ms).max(every);
+        let ttl = millis(welcome.ttl_ms).clamp(every, HEARTBEAT_RANGE.1.max(every * 3));
         let followed = shared.known.lock().view.followed();
         let (last_received, replaying) = (Instant::now(), Some(Replay::default()));
         shared.takeovers.lock().open();

@@ -26,13 +26,20 @@ struct Waiting {
     node: NodeId,
     role: Role,
     shutdown: Shutdown,
+    waits_for: &'static str,
 }
 
 impl<O: Operate> RoleSlot<O> {
     /// Creates a slot for a role that has not started.
     pub fn new(node: NodeId, role: Role, shutdown: Shutdown) -> Self {
-        let waiting = Some(Waiting { node, role, shutdown });
+        let waiting = Some(Waiting { node, role, shutdown, waits_for: "directory" });
         Self { serving: OnceLock::new(), waiting, started_at: unix_micros() }
+    }
+
+    /// Names another cause of the wait than the service manager.
+    pub fn waiting_for(mut self, cause: &'static str) -> Self {
+        self.waiting = self.waiting.map(|waiting| Waiting { waits_for: cause, ..waiting });
+        self
     }
 
     /// Wraps a role that is already serving.
@@ -54,10 +61,10 @@ impl<O: Operate> RoleSlot<O> {
     pub fn status(&self) -> Value {
         let mut status = match (self.get(), &self.waiting) {
             (Some(role), _) => role.status(),
-            (None, Some(Waiting { node, role, shutdown })) => json!({
+            (None, Some(Waiting { node, role, shutdown, waits_for })) => json!({
                 "role": role.as_str(),
                 "node": node.as_str(),
-                "waiting_for": "directory",
+                "waiting_for": waits_for,
                 "lifecycle": lifecycle_json(shutdown.statistics()),
             }),
             (None, None) => Value::Null,

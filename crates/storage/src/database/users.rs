@@ -42,7 +42,7 @@ pub(super) async fn admit<S: Session>(session: &mut S, purpose: Purpose) -> Resu
     match purpose {
         Purpose::Claim => session.mark_as_standalone().await,
         Purpose::Share if session.format().await? == FORMAT_CLAIMED => {
-            let text = "a `serve` process has claimed it; stop that process and its standbys first, or after a crash \
+            let text = "a `serve` process has claimed it; use its console and ops port, or stop that process and its standbys first, or after a crash \
                         start `serve` once and stop it";
             Err(Fault::new(FailureKind::Denied, text, true))
         }

@@ -57,7 +57,10 @@ pub struct Status {
 impl Db {
     /// Returns why transactions cannot currently use records, or `None` if they can.
     pub fn unavailable(&self) -> Option<String> {
-        let unleased = || "no lease from the global cache".to_owned();
+        let unleased = || match self.is_exclusive() {
+            true => "the claim on the database has not been renewed".to_owned(),
+            false => "no lease from the global cache".to_owned(),
+        };
         let failing = self.shared.work.failing().or_else(|| self.shared.cache.survey.closed());
         failing.or_else(|| (!self.shared.cache.is_leased()).then(unleased))
     }

@@ -289,3 +289,13 @@ async fn replay_does_not_delay_new_claims() {
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn longest_heartbeat_leaves_time_for_its_reply() {
+    let mut peer = Peer::meet(&handle());
+    let welcome =
+        msg::Welcome { epoch: 1, heartbeat_ms: 60_000, ttl_ms: 600_000, proto: PROTO, ..Default::default() };
+    peer.say(From::Welcome(welcome)).await;
+
+    assert!(tokio::time::timeout(Duration::from_secs(61), &mut peer.end).await.is_err());
+}

@@ -9,12 +9,13 @@ use bazaar::audit::audit;
 use bazaar::messages::Open;
 use client::{Client, Options};
 use servers::cluster::get;
-use servers::{Kind, Server};
+use servers::proxy::Way;
+use servers::{Kind, Poll, Proxy, Server};
 use tables::backend::{Database, DatabaseSettings};
 use tempfile::TempDir;
 
 use super::{Market, Progress, check_balances, start_pairs};
-use crate::process::{Process, free_addr, output};
+use crate::process::{PATIENCE, Process, free_addr, output};
 use crate::processes::deployment::{Deployment, is_temporary, open_with_retry};
 use crate::processes::world::game;
 use crate::tickets::{signer, ticket_for};
@@ -233,6 +234,38 @@ async fn v3_fixture_opens_and_returns_to_format_1() {
     assert!(books.accounts == 3 && books.wrong.is_empty(), "{books:?}");
 }
 
+/// The process cannot distinguish an outage from a partition in which a standby has taken over.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn gateway_is_closed_without_the_database() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    server.create("bazaar").unwrap();
+    let proxy = Proxy::start(server.port).unwrap();
+    let site = Site::on(&server.url_at(proxy.port, "bazaar"));
+    let players = free_addr();
+    let _process = site.serve(&players, &[], READY);
+    let client = log_in(&players, &ticket("ada")).await.unwrap();
+    assert!(open_with_retry(&client).await);
+
+    let events = client.events();
+    proxy.set(Way::Partitioned);
+    let closed = async { while !matches!(events.next().await, None | Some(client::Event::Closed(_))) {} };
+    tokio::time::timeout(PATIENCE, closed).await.expect("the client is disconnected");
+
+    proxy.set(Way::Open);
+    let again = Poll::every_ms(100).until("a login", async || log_in(&players, &ticket("ada")).await).await;
+    assert!(!open_with_retry(&again).await);
+}
+
+#[test]
+fn printed_configuration_has_all_parts() {
+    let site = Site::on("postgres://game:s3cret@localhost/game");
+    let text =
+        String::from_utf8(site.command(&["print-config", "--serve"], &[]).output().unwrap().stdout).unwrap();
+    for line in ["[linkd.login_queue]", "[control.http]", "save = \"20s\"", "game:***@"] {
+        assert!(text.contains(line), "{line}: {text}");
+    }
+}
+
 #[test]
 fn unsafe_settings_are_refused_by_key() {
     let site = Site::new();
@@ -244,6 +277,8 @@ fn unsafe_settings_are_refused_by_key() {
 
     for (setting, cause) in [
         ("linkd.auth=open", "no open login"),
+        ("node.id=serve-linkd", "has this ID"),
+        ("control.data_dir=data", "records' directory"),
         ("linkd.auth=module", "no authenticator"),
         ("linkd.listen=0.0.0.0:7710", "linkd.tls"),
         ("provider.records.backend=memory", "lose all records"),
