@@ -79,7 +79,11 @@ pub(crate) async fn clients_behind<N: NetIo>(
     pool: Arc<WorkerPool<N>>,
 ) {
     let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
+    let mut accept_due = tokio::time::Instant::now();
     loop {
+        if let Some(queue) = &pool.login_queue {
+            queue.pace_accept(&mut accept_due).await;
+        }
         let Some((stream, addr)) = accept(&io, &listener).await else { continue };
 
         let admission = match port.admit(&limits, &proxies, addr) {

@@ -137,11 +137,11 @@ fn check_auth(auth: Auth, has_authenticator: bool) -> Result<(), &'static str> {
 
 /// Returns the entries of `[linkd]`. `docs/reference/defaults.md` lists them.
 pub fn linkd_entries() -> Entries<Extra> {
-    Entries::<Extra>::default().setting(
-        Defaults::V2027_01,
-        "linkd.login_queue.resumes_per_second = 1000",
-        |linkd| {
+    Entries::<Extra>::default()
+        .setting(Defaults::V2027_01, "linkd.login_queue.resumes_per_second = 1000", |linkd| {
             linkd.login_queue.resumes_per_second = 1_000;
-        },
-    )
+        })
+        .setting(Defaults::V2027_01, "linkd.login_queue.accepts_per_second = 1800", |linkd| {
+            linkd.login_queue.accepts_per_second = 1_800;
+        })
 }

@@ -75,6 +75,8 @@ pub struct LoginQueueConfig {
     pub resumes_per_second: u32,
     /// Resumes admitted at once after a quiet period.
     pub resumes_burst: u32,
+    /// Connections that each TCP port accepts per second while resumes are waiting; 0 is unlimited.
+    pub accepts_per_second: u32,
     /// Maximum waiting logins, and separately resumes. More are refused with LOGIN_QUEUE_FULL.
     pub waiting_max: usize,
     /// The longest estimated wait for a client that does not understand queue notices. Beyond it, that client
@@ -89,6 +91,7 @@ impl Default for LoginQueueConfig {
             logins_burst: 100,
             resumes_per_second: 0,
             resumes_burst: 500,
+            accepts_per_second: 0,
             waiting_max: 10_000,
             silent_wait_max: Time::secs(3),
         }
