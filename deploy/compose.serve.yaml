@@ -1,6 +1,7 @@
 # Your game in one process, on PostgreSQL; see docs/guides/serve.md.
 #   GAME_IMAGE=my-game POSTGRES_PASSWORD=... docker compose -f compose.serve.yaml up --detach
 # The folder `config` beside this file has serve.toml, and the clients' certificate as play.pem and play.key.
+# serve.toml needs at least the sites of your game: linkd.websocket.origins = ["https://game.example"]
 name: linkstead-serve
 
 services:

@@ -69,7 +69,8 @@ def check_serve(machine: Machine) -> None:
     run("linkstead", "cert", "init", "--dir", config)
     run("linkstead", "cert", "issue", "--dir", config, "--role=linkd", "--node=play", "--name=localhost")
     run("linkstead", "ticket", "keygen", "--kid=1", "--dir", config)
-    (config / "serve.toml").write_text(f'[linkd]\nauth = "ticket"\nticket.keys = ["{config}/ticket-1.pub"]\n')
+    logins = f'auth = "ticket"\nticket.keys = ["{config}/ticket-1.pub"]'
+    (config / "serve.toml").write_text(f'[linkd]\nwebsocket.origins = ["https://game.example"]\n{logins}\n')
 
     command = ["docker-compose", "-f", str(DEPLOY / "compose.serve.yaml"), "config", "--format=json"]
     variables = {"GAME_IMAGE": "bazaar", "POSTGRES_PASSWORD": "secret"}
