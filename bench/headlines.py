@@ -1,6 +1,6 @@
-"""Fills the READMEs' tables, whose templates are in bench/headlines/, from the tables of docs/benchmarks.md.
+"""Fills the tables that quote docs/benchmarks.md. Their templates are in bench/headlines/.
 
-In a template, `{ROW; N}` stands for cell N, counted from 1, of the one row that starts with the cell ROW.
+In a template, `{TABLE; ROW; N}` stands for cell N, counted from 1, of the row that starts with the cell ROW.
 """
 
 import re
@@ -8,21 +8,29 @@ import sys
 from pathlib import Path
 
 TEMPLATES = Path(__file__).with_suffix("")
+FIELD = re.compile(r"\{(.+?)\}")
 
 
-def render(page: str) -> dict[str, str]:
-    """Returns each README's table by its file name."""
-    lines = [re.sub("[*`]", "", line) for line in page.splitlines() if line.startswith("|")]
-    rows = [[cell.strip() for cell in line.split("|")] for line in lines]
+def cells(page: str) -> dict[str, str]:
+    """Returns the cells of the page by their names in a template."""
+    found: dict[str, str] = {}
+    for table, text in re.findall(r"<!-- report: (\S+) -->(.*?)<!-- end -->", page, re.DOTALL):
+        for line in re.findall(r"^\| (.*) \|$", re.sub("[*`]", "", text), re.MULTILINE):
+            row = line.split(" | ")
+            found |= {f"{table}; {row[0]}; {column}": cell for column, cell in enumerate(row, 1)}
+    return found
 
-    def figure(field: re.Match[str]) -> str:
-        column = int(field[2])
-        cells = [row[column] for row in rows if row[1] == field[1] and column < len(row) - 1]
-        if len(cells) != 1:
-            sys.exit(f"failed to write the READMEs: {len(cells)} cells of the benchmarks match {field[0]}")
-        return cells[0]
 
-    return {
-        template.stem: re.sub(r"\{(.+?); (\d+)\}", figure, template.read_text(encoding="utf-8")).strip()
-        for template in TEMPLATES.glob("*.in")
-    }
+def render(page: str) -> dict[Path, str]:
+    """Returns each table by the path of its page. A line whose figure is missing is left out."""
+    known = cells(page)
+    tables = {}
+    for template in TEMPLATES.rglob("*.in"):
+        lines = []
+        for line in template.read_text(encoding="utf-8").splitlines():
+            if missing := [name for name in FIELD.findall(line) if name not in known]:
+                print(f"{template.stem}: omitting a line; the benchmarks lack {missing[0]}", file=sys.stderr)
+            else:
+                lines.append(FIELD.sub(lambda field: known[field[1]], line))
+        tables[template.relative_to(TEMPLATES).with_suffix("")] = "\n".join(lines)
+    return tables
