@@ -24,8 +24,8 @@ pub(super) use record::TABLE;
 const RENEW_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the holder may commit after it has sent a successful renewal.
 const COMMIT_LEASE: Duration = Duration::from_secs(5);
-/// A standby takes a claim that is unchanged for this long. The time after the lease is for the holder's last flush.
-const TAKEOVER: Duration = Duration::from_secs(8);
+/// The time for the holder's last flush after its lease, or for its renewal after a statement that timed out.
+const TAKEOVER_MARGIN: Duration = Duration::from_secs(3);
 /// The interval of a standby's reads, and of all retries.
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// Longer than the interval in which an idle provider probes its database, and reconnects to it.
@@ -306,6 +306,8 @@ async fn wait_until_free(
     token: u64,
     on_wait: &(dyn Fn(&str) + Sync),
 ) -> Result<(u64, Record), BackendError> {
+    // A renewal may wait behind a slow batch, or behind a statement that an outage has left without a reply.
+    let silence_max = COMMIT_LEASE.max(database.statement_timeout);
     let mut seen_version = 0;
     let mut seen_token = token;
     let mut unchanged_since = Instant::now();
@@ -319,14 +321,14 @@ async fn wait_until_free(
             on_wait(holder);
         }
 
-        if version == seen_version && unchanged_since.elapsed() > COMMIT_LEASE {
+        if version == seen_version && unchanged_since.elapsed() > silence_max {
             record::probe_writes(database).await?;
         }
         // A stalled database has also kept the holder from renewing.
         if std::mem::replace(&mut seen_version, version) != version || began.elapsed() > RENEW_INTERVAL {
             unchanged_since = Instant::now();
         }
-        if unchanged_since.elapsed() >= TAKEOVER {
+        if unchanged_since.elapsed() >= silence_max + TAKEOVER_MARGIN {
             return Ok((version, record));
         }
         sleep(POLL_INTERVAL).await;

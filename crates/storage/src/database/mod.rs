@@ -78,6 +78,7 @@ const IDLE_MAX: Duration = Duration::from_secs(4);
 pub struct Database {
     name: &'static str,
     batch_time: Option<Duration>,
+    statement_timeout: Duration,
     id: StoreId,
     reads: mpsc::Sender<Request>,
     writes: mpsc::Sender<Write>,
@@ -165,6 +166,7 @@ impl Database {
         let database = Self {
             name: D::NAME,
             batch_time: D::BATCH_TIME,
+            statement_timeout: settings.timeout,
             id,
             reads,
             writes,

@@ -26,6 +26,8 @@ use crate::{Applied, BackendError, Batch, ConditionalWrite, LOG_TARGET, Order, S
 const LOADS_MAX: usize = 256;
 /// Minimum delay between connection attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// How long a cluster's node makes conditional writes on one check for a claim. No fence covers those writes.
+const CLAIM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The response channel of a request. The receiver may be gone.
 pub(super) type Reply<T> = oneshot::Sender<Result<T, BackendError>>;
@@ -151,6 +153,7 @@ pub(super) async fn run<D: Driver>(
     readers.spawn_local(dispatch(asked, idle));
     readers.spawn_local(write_in_background(connection(None), background, write_connections.clone()));
     let mut writer = connection(None);
+    let mut claim_checked_at = Instant::now();
     while let Some(write) = written.recv().await {
         // A caller that stopped waiting resends its write.
         match write {
@@ -162,6 +165,12 @@ pub(super) async fn run<D: Driver>(
             Write::Conditional(writes, claim, reply) => {
                 let mut attempts = 0;
                 let attempt = async |session: &mut D::Session| {
+                    let now = Instant::now();
+                    if purpose == Purpose::Share && now >= claim_checked_at + CLAIM_CHECK_INTERVAL {
+                        users::admit(session, purpose).await?;
+                        claim_checked_at = now;
+                    }
+
                     attempts += 1;
                     apply::conditional(session, &writes, claim, attempts > 1).await
                 };

@@ -111,6 +111,39 @@ async fn cluster_and_holder_exclude_each_other(url: &str) {
     assert_eq!(provider.raise_fence(Some(node("late")), fence(2)).await.is_ok(), is_found);
 }
 
+/// A control instance makes only conditional writes, so it never raises a fence. Its connections are older than the claim.
+#[tokio::test]
+async fn overlooked_cluster_node_stops_writing_on_mariadb() {
+    let server = Server::start(Kind::Mariadb).unwrap();
+    let url = server.create("game").unwrap();
+    Holder::start(&url).await.claim.release().await.unwrap();
+    let control = open(&url, Purpose::Share).await.unwrap();
+    let write = async || {
+        let write = ConditionalWrite::new(RecordWrite::put(TABLE, "lease", "x"), 0, 1, Vec::new());
+        control.apply_conditional(vec![write]).await
+    };
+    write().await.unwrap();
+
+    let _holder = Holder::start(&url).await;
+    let refusal = Poll::every_ms(200).until("a refusal", async || write().await.err()).await;
+    assert!(refusal.to_string().contains("`serve` process has claimed it"), "{refusal}");
+}
+
+/// The holder's renewals get no further, as behind a statement without a reply.
+#[tokio::test]
+async fn standby_outwaits_a_long_timeout_on_postgres() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("game").unwrap();
+    let proxy = Proxy::start(server.port).unwrap();
+    let _holder = Holder::start(&server.url_at(proxy.port, "game")).await;
+    proxy.set(Way::Partitioned);
+
+    let settings = DatabaseSettings { timeout: Duration::from_secs(30), ..DatabaseSettings::new(&url) };
+    let standby = Arc::new(Database::open_for(&settings, Purpose::Claim).await.unwrap());
+    let taken = tokio::time::timeout(Duration::from_secs(10), Claim::take(standby, "a standby", &|_| {}));
+    assert!(taken.await.is_err());
+}
+
 async fn claim_is_exclusive(kind: Kind) {
     let server = Server::start(kind).unwrap();
     takeover_fences_every_write(&server.create("takeover").unwrap()).await;
