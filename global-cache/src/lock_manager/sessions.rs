@@ -275,12 +275,18 @@ impl Sessions {
         None
     }
 
-    /// The first of `storages` that another session has under a different ID.
-    fn mismatched_storage<'a>(&self, storages: &'a [Storage]) -> Option<&'a Storage> {
+    /// The first of `storages` that a session has under a different ID, unless this incarnation continues or replaces it.
+    fn mismatched_storage<'a>(
+        &self,
+        node: &NodeId,
+        epoch: Epoch,
+        storages: &'a [Storage],
+    ) -> Option<&'a Storage> {
         let known = |new: &&Storage| {
             self.by_node
                 .values()
                 .filter_map(|slot| self.living(*slot))
+                .filter(|session| session.node != *node || session.epoch > epoch)
                 .flat_map(|session| &session.storages)
                 .any(|old| old.backend == new.backend && old.id != new.id)
         };
@@ -345,9 +351,18 @@ impl Arbiter {
         if self.settings.follows {
             return actions.push(Action::Refuse { conn, why: Refused::Follows });
         }
+
+        // Before the epochs: another cluster's provider may dial an address that this node has taken over. It must
+        // neither evict a provider of the same name, nor be stopped as its predecessor.
+        if let Some(mismatched_storage) = self.sessions.mismatched_storage(&node, epoch, &storages) {
+            let backend = mismatched_storage.backend.clone();
+            return actions.push(Action::Refuse { conn, why: Refused::Storage { backend } });
+        }
+
         if let Some(newest) = self.later_former(&node, epoch) {
             return actions.push(Action::Refuse { conn, why: Refused::Stale { newest } });
         }
+
         let known = self.sessions.by_node.get(&node).copied();
         if let Some(slot) = known
             && let Some(session) = self.sessions.living_mut(slot)
@@ -362,10 +377,7 @@ impl Arbiter {
             // A newer incarnation: void the old one's grants and fence its writes.
             self.evict(slot, actions);
         }
-        if let Some(mismatched_storage) = self.sessions.mismatched_storage(&storages) {
-            let backend = mismatched_storage.backend.clone();
-            return actions.push(Action::Refuse { conn, why: Refused::Storage { backend } });
-        }
+
         self.sessions.numbers += 1;
         let (number, lease) = (self.sessions.numbers, GrantedLease::new(now, self.settings.terms.eviction));
         let (fence, opens) = (Fence::new(self.settings.epoch, number), self.opens);

@@ -85,6 +85,24 @@ async fn stale_epoch_or_other_storage_is_refused() {
     assert!(odd.login(vec![message::Storage { backend: "main".into(), id }]).await.is_err());
 }
 
+/// Its epoch is from another service manager, so it may be lower or higher.
+#[tokio::test]
+async fn namesake_from_another_cluster_supersedes_nothing() {
+    let global_cache = global_cache(&config()).await;
+    let storage = |id: u8| vec![message::Storage { backend: "main".into(), id: vec![id; 16].into() }];
+    let own = Provider::dial(&global_cache, "game-1", 5).await;
+    own.login(storage(1)).await.unwrap();
+    Provider::dial(&global_cache, "game-2", 5).await.login(storage(1)).await.unwrap();
+
+    for epoch in [4, 6] {
+        let foreign = Provider::dial(&global_cache, "game-1", epoch).await;
+        assert_eq!(refused(foreign.login(storage(2)).await), &code::OTHER_STORAGE);
+    }
+
+    let again = Provider::dial(&global_cache, "game-1", 5).await;
+    assert!(!again.login(storage(1)).await.unwrap().fresh);
+}
+
 #[tokio::test]
 async fn oversized_login_is_refused() {
     let global_cache = global_cache(&config()).await;

@@ -9,9 +9,6 @@ use std::process::Command;
 pub use self::node::{Node, get};
 use crate::{Capture, Launcher, or_panic};
 
-/// Lets the kernel choose the port.
-const ANY: &str = "127.0.0.1:0";
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Role {
@@ -84,12 +81,12 @@ impl Layout {
 
     /// Describes an unreplicated global cache.
     pub fn global_cache(&self, name: &str) -> Spec {
-        self.node(Role::GlobalCache, name).with([format!("global_cache.listen={ANY}")])
+        self.node(Role::GlobalCache, name).with([format!("global_cache.listen={}", free_addr())])
     }
 
     /// Describes a linkd whose clients connect to `addr`.
     pub fn linkd(&self, name: &str, addr: &str) -> Spec {
-        let listen = [format!("linkd.listen={addr}"), format!("linkd.provider_listen={ANY}")];
+        let listen = [format!("linkd.listen={addr}"), format!("linkd.provider_listen={}", free_addr())];
         self.node(Role::Linkd, name).with(listen).with(["linkd.ws_listen=off"])
     }
 
@@ -181,6 +178,9 @@ impl Spec {
 }
 
 /// Returns a loopback address that stays free for a process that starts later, or starts again.
+///
+/// Without certificates, each port that other nodes dial needs one. They keep dialling a killed node, and port 0 would let a node of another
+/// test, with the same names, take its place.
 #[track_caller]
 pub fn free_addr() -> String {
     or_panic(net::port::reserve().map_err(Into::into)).to_string()

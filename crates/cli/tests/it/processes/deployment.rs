@@ -75,7 +75,7 @@ impl Deployment {
         // After a restart, providers must discover the new addresses.
         let start = |spec: Spec| {
             self.spawn(
-                spec.with(["global_cache.listen=127.0.0.1:0"]).with(sets),
+                spec.with([format!("global_cache.listen={}", free_addr())]).with(sets),
                 linkstead(&["global-cache"]),
             )
         };

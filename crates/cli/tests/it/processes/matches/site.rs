@@ -8,7 +8,7 @@ use servers::{Kind, Proxy, Server};
 
 use super::super::deployment::{Deployment, Node};
 use super::checker::BULLETS;
-use crate::process::{addr_after, output};
+use crate::process::{addr_after, free_addr, output};
 
 pub const POLL: Poll = Poll::every_ms(20);
 /// For tests that wait for a takeover. The others have the default leases, which a busy machine does not exceed.
@@ -40,7 +40,6 @@ impl Site {
             format!("provider.records.backend={}", url.split(':').next().unwrap()),
             format!("provider.records.url={url}"),
             "provider.records.arbiter=directory".to_owned(),
-            "provider.mesh.listen=127.0.0.1:0".to_owned(),
         ]);
         ["game-1", "game-2"].into_iter().for_each(|name| site.start(name));
         site.until_connected().await;
@@ -75,7 +74,8 @@ impl Site {
     /// Starts a provider, or starts it again.
     pub fn start(&mut self, name: &str) {
         let is_known = |set: &&str| self.cluster.game == "skirmish" || !set.starts_with("game.");
-        let sets: Vec<_> = self.sets.iter().map(String::as_str).filter(is_known).collect();
+        let mesh = self.server.is_some().then(|| format!("provider.mesh.listen={}", free_addr()));
+        let sets: Vec<_> = self.sets.iter().chain(&mesh).map(String::as_str).filter(is_known).collect();
         let number = name.strip_prefix("game-").unwrap().parse().unwrap();
         self.games.insert(name.to_owned(), self.cluster.provider_with(number, &sets).ready());
     }
