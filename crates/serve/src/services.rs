@@ -1,6 +1,7 @@
 //! Starts and stops the service manager, the gateway and the console. They reach each other and the provider through
 //! in-process ports.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use base::{Epoch, NodeId};
 use control::{Instance, Store};
 use linkd::Linkd;
 use net::hello::Role;
+use net::tls::ServerTls;
 use net::{InOrder, Network, Security};
 use node::admin::Operate;
 use node::config::{NodeConfig, Time};
@@ -31,6 +33,9 @@ const ABANDON_DELAY: Duration = Duration::from_secs(5);
 const ABANDON_DRAIN_MAX: Duration = Duration::from_secs(1);
 /// How long a stop waits for the console's requests.
 const CONSOLE_DRAIN_MAX: Duration = Duration::from_secs(2);
+/// How long a successor waits for the ports of a predecessor on its machine. One that was frozen exits when it wakes.
+const PORT_WAIT_MAX: Duration = Duration::from_secs(60);
+const PORT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The parts of the process that the services use.
 #[derive(Clone)]
@@ -39,13 +44,30 @@ pub struct Env {
     ops_address: String,
     readiness: Readiness,
     shutdown: Shutdown,
+    client_tls: Option<ServerTls>,
     /// Ends the service manager and the sessions with it.
     cancel: CancellationToken,
 }
 
 impl Env {
-    pub fn new(node: NodeConfig, ops_address: String, readiness: Readiness, shutdown: Shutdown) -> Self {
-        Self { node, ops_address, readiness, shutdown, cancel: CancellationToken::new() }
+    /// Call it before the wait for the storage, so that a standby follows the certificate and keeps its last good one.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the certificate for clients is unusable.
+    pub fn new(
+        config: &Config,
+        node: NodeConfig,
+        ops_address: String,
+        readiness: Readiness,
+        shutdown: Shutdown,
+    ) -> Result<Self, Error> {
+        let certificate = config.linkd.tls.load().map_err(|bad| Error::new(bad, true))?;
+        let client_tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
+        // The reload task runs until the process exits.
+        drop(certificate.map(|certificate| certificate.keep(readiness.clone())));
+
+        Ok(Self { node, ops_address, readiness, shutdown, client_tls, cancel: CancellationToken::new() })
     }
 
     fn join(&self, node: NodeId, role: Role) -> Directory {
@@ -79,6 +101,10 @@ impl Services {
         Box::pin(async move {
             env.readiness.unmet(Storage::CONDITION, "checking that no other process uses it");
             let epoch = storage.exclude_others().await?;
+            if storage.was_standby {
+                // After the timeout, the start of a service reports its port.
+                let _ = tokio::time::timeout(PORT_WAIT_MAX, until_ports_are_free(config, &env)).await;
+            }
             env.readiness.met(Storage::CONDITION);
 
             env.node.directory = vec![start_service_manager(&env, storage, epoch).await?.to_string()];
@@ -172,6 +198,23 @@ fn name(text: &str) -> Result<NodeId, Error> {
     NodeId::new(text).map_err(|error| Error::new(error, true))
 }
 
+async fn until_ports_are_free(config: &Config, env: &Env) {
+    for (key, addr) in config.listeners() {
+        let Some(addr) = addr else { continue };
+        let is_in_use = || net::Tcp::listen(addr).is_err_and(|error| error.kind() == ErrorKind::AddrInUse);
+        if !is_in_use() {
+            continue;
+        }
+
+        let text = format!("{key}: {addr} is in use; waiting for the previous process to exit");
+        tracing::warn!("{text}");
+        env.readiness.unmet(Storage::CONDITION, text);
+        while is_in_use() {
+            tokio::time::sleep(PORT_POLL_INTERVAL).await;
+        }
+    }
+}
+
 async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Result<SocketAddr, Error> {
     let failed = |error: &dyn std::fmt::Display| {
         Error::new(format!("failed to start the service manager: {error}"), false)
@@ -206,14 +249,10 @@ async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Re
 async fn start_gateway(config: &Config, env: &Env, session: Directory) -> Result<Linkd, Error> {
     descriptors::raise_for("linkd.connections_max", config.linkd.connections_max, &env.readiness);
 
-    // Only now, because a standby may have waited for months.
-    let certificate = config.linkd.tls.load().map_err(|bad| Error::new(bad, true))?;
     let linkd_env = linkd::Env {
-        tls: certificate.as_ref().map(|certificate| certificate.tls.clone()),
+        tls: env.client_tls.clone(),
         ..linkd::Env::insecure(&env.node.cluster, name(GATEWAY)?, session)
     };
-    // The reload task runs until the process exits.
-    drop(certificate.map(|certificate| certificate.keep(env.readiness.clone())));
 
     // A port may be in use by a frozen predecessor, so a restart can succeed.
     let started = linkd::start_closed(&config.linkd, &config.linkd_extra, linkd_env).await;

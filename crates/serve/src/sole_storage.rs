@@ -3,6 +3,7 @@
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::Epoch;
@@ -20,6 +21,8 @@ pub struct Storage {
     pub backend: Arc<dyn Backend>,
     /// `None` for a directory.
     pub claim: Option<Arc<Claim>>,
+    /// Whether this process has waited for a predecessor.
+    pub(crate) was_standby: bool,
 }
 
 impl Storage {
@@ -30,7 +33,7 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Fails if the directory is unusable.
+    /// Fails if the directory is unusable, or disappears meanwhile.
     pub async fn lock(
         kind: LocalKind,
         dir: &Path,
@@ -41,10 +44,22 @@ impl Storage {
         let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
 
         options.is_exclusive = true;
-        let mut is_standby = false;
+        let mut was_standby = false;
+        let mut had_store = false;
         loop {
+            // Opening it would create an empty store, while the other process still serves the moved one.
+            let has_store = !storage::is_new_local(dir);
+            if std::mem::replace(&mut had_store, has_store) && !has_store {
+                let cause = format!(
+                    "provider.records.data_dir: the store in {} was moved or removed while another process had it \
+                     open; stop that process, put a store there, and start again",
+                    dir.display()
+                );
+                return Err(Error::new(cause, true));
+            }
+
             match storage::open_with(kind, dir, &options) {
-                Ok(backend) => return Ok(Self { backend, claim: None }),
+                Ok(backend) => return Ok(Self { backend, claim: None, was_standby }),
                 Err(LocalError::Store(StoreError::InUse { .. })) => {}
                 Err(error) => {
                     let may_pass =
@@ -53,7 +68,7 @@ impl Storage {
                 }
             }
 
-            if !std::mem::replace(&mut is_standby, true) {
+            if !std::mem::replace(&mut was_standby, true) {
                 announce_standby(readiness, &format!("another process has {} open", dir.display()));
             }
             tokio::time::sleep(LOCK_POLL_INTERVAL).await;
@@ -67,11 +82,14 @@ impl Storage {
     /// Fails if the stored claim is damaged.
     pub async fn claim(database: Database, name: &str, readiness: &Readiness) -> Result<Self, Error> {
         let database = Arc::new(database);
-        let on_wait =
-            |holder: &str| announce_standby(readiness, &format!("{holder} has claimed the database"));
+        let was_standby = AtomicBool::new(false);
+        let on_wait = |holder: &str| {
+            was_standby.store(true, Ordering::Relaxed);
+            announce_standby(readiness, &format!("{holder} has claimed the database"));
+        };
 
         let claim = Claim::take(database.clone(), name, &on_wait).await?;
-        Ok(Self { backend: database, claim: Some(claim) })
+        Ok(Self { backend: database, claim: Some(claim), was_standby: was_standby.into_inner() })
     }
 
     /// Fences the earlier users, and returns an epoch above theirs.
@@ -82,11 +100,18 @@ impl Storage {
         }
     }
 
-    /// Waits until another process has taken over.
+    /// Waits until another process has taken over, or until a local store has failed, as on a full disk.
     pub async fn lost(&self) -> Error {
         match &self.claim {
             Some(claim) => claim.lost().await.into(),
-            None => std::future::pending().await,
+            None => {
+                let cause = self.backend.failure().await;
+                let text = format!(
+                    "failed to write the records: {cause}; exiting, so that a restart or a standby opens the store \
+                     again; unwritten commits are lost"
+                );
+                Error::new(text, false)
+            }
         }
     }
 

@@ -173,6 +173,11 @@ pub trait Backend: Send + Sync + std::fmt::Debug {
         false
     }
 
+    /// Waits until the storage is unusable unless it is opened again, and returns the cause. A database server never is.
+    fn failure(&self) -> node::task::Boxed<'_, StoreError> {
+        Box::pin(std::future::pending())
+    }
+
     /// The record as the last applied batch left it.
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>>;
 

@@ -10,11 +10,12 @@ use std::thread::JoinHandle;
 use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use crossbeam::channel::{Sender, TrySendError, bounded};
+use net::InOrder;
 use node::Placement;
 use node::lock::Mutex;
 use store::backup::{Source, Tracked};
 use store::{Kind, Memory, Opened, Store, StoreError, StoreId};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use super::readers::Readers;
 use super::{
@@ -35,6 +36,7 @@ pub struct Local {
     /// The same store, as the writer thread uses it.
     tracked: Arc<Tracked>,
     access: Access,
+    failure: watch::Sender<Option<StoreError>>,
     pub(crate) is_exclusive: bool,
 }
 
@@ -94,15 +96,10 @@ impl Local {
     pub fn over(name: &'static str, id: StoreId, store: Arc<dyn Store>) -> std::io::Result<Self> {
         let tracked = Tracked::new(store.clone());
         let writer = Writer::new(tracked.clone());
+        let failure = watch::Sender::default();
         if Placement::current() == Placement::Here {
-            return Ok(Self {
-                name,
-                id,
-                store,
-                tracked,
-                access: Access::Here(Mutex::new(writer)),
-                is_exclusive: false,
-            });
+            let access = Access::Here(Mutex::new(writer));
+            return Ok(Self { name, id, store, tracked, access, failure, is_exclusive: false });
         }
 
         let (jobs, receiver) = bounded(WAITING_MAX);
@@ -112,7 +109,7 @@ impl Local {
         };
         let thread = std::thread::Builder::new().name("backend-writer".into()).spawn(work)?;
         let access = Access::Threads { readers: Readers::start()?, jobs: Some(jobs), thread: Some(thread) };
-        Ok(Self { name, id, store, tracked, access, is_exclusive: false })
+        Ok(Self { name, id, store, tracked, access, failure, is_exclusive: false })
     }
 
     fn ask<T: Send + 'static>(
@@ -135,7 +132,11 @@ impl Local {
         };
         Box::pin(async move {
             sent?;
-            answer.await.unwrap_or_else(|_| Err(over()))
+            let result = answer.await.unwrap_or_else(|_| Err(over()));
+            if let Err(BackendError::Storage(error @ StoreError::Failed(_))) = &result {
+                self.failure.send_replace(Some(error.clone()));
+            }
+            result
         })
     }
 
@@ -211,6 +212,19 @@ impl Backend for Local {
 
     fn is_exclusive(&self) -> bool {
         self.is_exclusive
+    }
+
+    fn failure(&self) -> node::task::Boxed<'_, StoreError> {
+        let mut failure = self.failure.subscribe();
+        Box::pin(async move {
+            loop {
+                if let Some(error) = failure.borrow_and_update().clone() {
+                    return error;
+                }
+                // The sender lives in `self`.
+                let _ = failure.changed().in_order().await;
+            }
+        })
     }
 
     fn load<'a>(&'a self, table: TableId, key: &'a [u8]) -> Answer<'a, Option<Stored>> {

@@ -178,6 +178,21 @@ impl Builder {
         self.load_unchecked(&sources)?.section("game.data").map_err(StartError::Config)
     }
 
+    /// Only a warning, because a storage with a published version needs no files.
+    #[cfg(feature = "serve")]
+    pub(crate) fn warn_of_missing_data(&self) {
+        let Ok(files) = self.program.data.files() else { return };
+        let Some(config) = self.game.settings.get::<FilesConfig>() else { return };
+
+        let path = files.path(&config);
+        if !path.exists() {
+            node::output::error_line(&format!(
+                "warning: game.data.path: {} does not exist; the first start on a new storage needs these tables",
+                path.display()
+            ));
+        }
+    }
+
     #[cfg(feature = "dev")]
     pub(crate) fn reload_data_on_save(mut self) -> Self {
         self.program.data.reloads_on_save = true;

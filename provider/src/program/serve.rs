@@ -40,9 +40,23 @@ impl Builder {
         let mut process = Process::open(start, Storage::CONDITION)?;
         process.readiness.unmet("linkds", "the gateway has not started");
 
+        let Process { root, ops_address, readiness, shutdown, .. } = &process;
+        let env = serve::Env::new(
+            &config,
+            root.node.clone(),
+            ops_address.clone(),
+            readiness.clone(),
+            shutdown.clone(),
+        );
+        let env = env.unwrap_or_else(|error| fail(&error));
+
         let stopping = process.shutdown.stopping();
         let opening = open_storage(&process, self.game.records.local_options());
-        let Some(opened) = stopping.run_until_cancelled(Box::pin(opening)).await else { return Ok(None) };
+        let Some(opened) = stopping.run_until_cancelled(Box::pin(opening)).await else {
+            // The reply to a stop request may not have been sent yet.
+            process.close().await;
+            return Ok(None);
+        };
         let storage = opened.unwrap_or_else(|error| fail(&error));
 
         let mut watcher = None;
@@ -50,7 +64,7 @@ impl Builder {
             biased;
             // The storage rejects this process's writes, so a graceful stop could save nothing.
             error = storage.lost() => fail(&error),
-            ended = Box::pin(self.serve_on(&storage, &mut process, &config, recover, &mut watcher)) => ended,
+            ended = Box::pin(self.serve_on(&storage, &mut process, &config, env, recover, &mut watcher)) => ended,
         };
 
         if storage.release().await
@@ -68,12 +82,11 @@ impl Builder {
         storage: &Storage,
         process: &mut Process,
         config: &serve::Config,
+        env: serve::Env,
         recover: bool,
         watcher: &mut Option<Watcher>,
     ) -> Result<Result<Option<UnsavedCommits>>, serve::Error> {
-        let Process { root, ops_address, readiness, shutdown, .. } = &*process;
-        let env =
-            serve::Env::new(root.node.clone(), ops_address.clone(), readiness.clone(), shutdown.clone());
+        let Process { root, shutdown, .. } = &*process;
         let started =
             shutdown.stopping().run_until_cancelled(Services::start(config, env, storage, recover)).await;
         let Some(services) = started.transpose()? else { return Ok(Ok(None)) };
@@ -104,6 +117,8 @@ impl Builder {
         let (start, config) = usable(self.prepare_serve(sources));
         print_warnings(&start.warnings);
         print_warnings(&config.warnings);
+        #[cfg(feature = "data")]
+        self.warn_of_missing_data();
 
         if args.production {
             start.missed.advise();

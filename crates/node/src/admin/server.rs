@@ -27,9 +27,7 @@ pub(crate) struct Server<O> {
 
 impl<O: Operate> Server<O> {
     fn serving(&self) -> Result<&O, Status> {
-        self.role.get().ok_or_else(|| {
-            Status::failed_precondition("this node has not registered with the service manager yet")
-        })
+        self.role.get().ok_or_else(|| Status::failed_precondition(self.role.why_waiting()))
     }
 }
 

@@ -12,6 +12,9 @@ use crate::admin::Operate;
 use crate::clock::unix_micros;
 use crate::shutdown::Shutdown;
 
+/// The service manager's name in `waiting_for`.
+const SERVICE_MANAGER: &str = "directory";
+
 /// The role behind the ops port, set once it has started.
 pub struct RoleSlot<O> {
     serving: OnceLock<Arc<O>>,
@@ -32,7 +35,7 @@ struct Waiting {
 impl<O: Operate> RoleSlot<O> {
     /// Creates a slot for a role that has not started.
     pub fn new(node: NodeId, role: Role, shutdown: Shutdown) -> Self {
-        let waiting = Some(Waiting { node, role, shutdown, waits_for: "directory" });
+        let waiting = Some(Waiting { node, role, shutdown, waits_for: SERVICE_MANAGER });
         Self { serving: OnceLock::new(), waiting, started_at: unix_micros() }
     }
 
@@ -55,6 +58,14 @@ impl<O: Operate> RoleSlot<O> {
     /// The role, once it serves.
     pub fn get(&self) -> Option<&O> {
         self.serving.get().map(Arc::as_ref)
+    }
+
+    /// Returns the reason to refuse an operator's request before the role has started.
+    pub(crate) fn why_waiting(&self) -> String {
+        match self.waiting.as_ref().map_or(SERVICE_MANAGER, |waiting| waiting.waits_for) {
+            SERVICE_MANAGER => "this node has not registered with the service manager yet".to_owned(),
+            cause => format!("this process is a standby, or still waits for its {cause}; use the active one"),
+        }
     }
 
     /// Returns the role's status, or that the node is waiting.

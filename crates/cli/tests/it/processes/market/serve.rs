@@ -181,6 +181,79 @@ async fn standby_on_files_keeps_commits_and_tickets() {
     check_balances(&progress, playing).await;
 }
 
+#[test]
+fn standby_waits_for_the_ports_of_a_frozen_holder() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let site = Site::on(&server.create("bazaar").unwrap());
+    let players = free_addr();
+    let holder = site.serve(&players, &[], READY);
+    let mut standby = site.serve(&players, &[], STANDBY);
+
+    holder.signal("STOP");
+    standby.wait_for("waiting for the previous process to exit");
+    holder.signal("CONT");
+    standby.wait_for(READY);
+}
+
+/// A file size limit has the effect of a full disk, on this process alone.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn failed_store_is_left_to_the_standby() {
+    let site = Site::new();
+    let players = free_addr();
+    let mut first = site.serve(&players, &[], READY);
+    let mut standby = site.serve(&players, &[], STANDBY);
+    let progress = Arc::new(Progress::default());
+    let playing = start_pairs(&players, &progress, is_temporary).await;
+    progress.wait_for_more(20).await;
+
+    let pid = first.id().to_string();
+    assert!(Command::new("prlimit").args(["--fsize=0", "--pid", &pid]).status().unwrap().success());
+    first.wait_for("failed to write the records");
+    assert_eq!(first.end().code(), Some(1));
+
+    standby.wait_for(READY);
+    progress.wait_for_more(20).await;
+    check_balances(&progress, playing).await;
+}
+
+#[test]
+fn standby_creates_no_store_in_place_of_a_moved_one() {
+    let site = Site::new();
+    let _holder = site.serve(&free_addr(), &[], READY);
+    let mut standby = site.serve(&free_addr(), &[], STANDBY);
+
+    let data = site.dir.path().join("data");
+    std::fs::rename(&data, site.dir.path().join("moved")).unwrap();
+    standby.wait_for("was moved or removed");
+    assert_eq!(standby.end().code(), Some(2));
+    assert!(!data.exists());
+}
+
+#[test]
+fn standby_refuses_a_backup_and_obeys_a_stop() {
+    let site = Site::new();
+    let ops = free_addr();
+    let _holder = site.serve(&free_addr(), &[], READY);
+    let mut standby = site.serve(&free_addr(), &[&format!("node.ops={ops}")], STANDBY);
+
+    let backup = site.dir.path().join("game.backup");
+    let (_, _, err) = output(&["store", "backup", backup.to_str().unwrap(), "--ops", &ops]);
+    assert!(err.contains("is a standby"), "{err}");
+
+    let (code, out, err) = output(&["stop", "--all", "--ops", &ops]);
+    assert_eq!(code, 0, "{out}{err}");
+    assert!(standby.end().success(), "{:#?}", standby.seen);
+}
+
+#[test]
+fn check_warns_of_missing_tables() {
+    let empty = tempfile::tempdir().unwrap();
+    let mut check = Command::new(game("cards"));
+    check.current_dir(&empty).args(["check-config", "--serve", "--set", "game.data.path=tables"]);
+    let text = String::from_utf8(check.output().unwrap().stderr).unwrap();
+    assert!(text.contains("game.data.path: tables does not exist"), "{text}");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_ops_port_serves_the_operators_commands() {
     let site = Site::new();
