@@ -23,7 +23,7 @@ def workloads(names: str) -> str:
 
 
 COMMANDS = {
-    "nakama": "nakama --binary PATH --seconds 1.5 --idle-seconds 15",
+    "nakama": "nakama --binary PATH --seconds 3 --idle-seconds 15",
     "transfer": "transfer --seconds 2 " + workloads("uniform parallel-hot shared shared-hot"),
     "ledger": "kit --seconds 2 --workload transfers",
     "cold": "txn --backend postgres --seconds 0.6",
