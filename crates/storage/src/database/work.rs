@@ -1,7 +1,8 @@
 //! The database connection pool. Broken connections reconnect, and requests fail fast while that does not
 //! succeed.
 
-use std::cell::{Cell, RefCell};
+mod dispatch;
+
 use std::ops::{Bound, Range};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
@@ -13,7 +14,7 @@ use base::{Epoch, Fence, NodeId};
 use bytes::Bytes;
 use store::StoreId;
 use tokio::runtime::Handle;
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use super::apply::{self, apply};
@@ -21,9 +22,8 @@ use super::driver::{Answers, Driver, Fault, IfEmpty, Session, Writer};
 use super::users::{self, FormatSwitch, Purpose, Users};
 use crate::error::FailureKind;
 use crate::{Applied, BackendError, Batch, ConditionalWrite, LOG_TARGET, Order, Stored, TableId, Then};
+use dispatch::{Idle, dispatch};
 
-/// Maximum number of records loaded by one query.
-const LOADS_MAX: usize = 256;
 /// Minimum delay between connection attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How long a cluster's node makes conditional writes on one check for a claim. No fence covers those writes.
@@ -282,57 +282,6 @@ impl<D: Driver> Connection<D> {
         }
         connected
     }
-}
-
-/// A stack of idle connections. The most recently used one is reused first, since its caches are warm.
-#[derive(Default)]
-struct Idle {
-    free: RefCell<Vec<oneshot::Sender<Vec<Request>>>>,
-    /// Notified when a connection becomes idle.
-    wakeup: Notify,
-    /// Set once no more requests can arrive.
-    closed: Cell<bool>,
-}
-
-impl Idle {
-    async fn take(&self) -> oneshot::Sender<Vec<Request>> {
-        loop {
-            let free = self.free.borrow_mut().pop();
-            match free {
-                Some(free) => return free,
-                None => self.wakeup.notified().await,
-            }
-        }
-    }
-
-    /// Waits for the next requests. Returns `None` on shutdown.
-    async fn wait(&self) -> Option<Vec<Request>> {
-        if self.closed.get() {
-            return None;
-        }
-        let (give, given) = oneshot::channel();
-        self.free.borrow_mut().push(give);
-        self.wakeup.notify_one();
-        given.await.ok()
-    }
-}
-
-/// Dispatches queued requests to idle connections, batching consecutive loads.
-async fn dispatch(mut asked: mpsc::Receiver<Request>, idle: Rc<Idle>) {
-    while let Some(first) = asked.recv().await {
-        let free = idle.take().await;
-        let mut waiting = vec![first];
-        while waiting.len() < LOADS_MAX
-            && matches!(waiting.last(), Some(Request::Load { .. }))
-            && let Ok(next) = asked.try_recv()
-        {
-            waiting.push(next);
-        }
-        // The idle connection is waiting on this channel.
-        drop(free.send(waiting));
-    }
-    idle.closed.set(true);
-    idle.free.borrow_mut().clear();
 }
 
 /// Runs one read connection.
