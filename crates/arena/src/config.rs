@@ -119,6 +119,12 @@ impl Config {
         // A client joins again after a second without a state.
         let is_short = duration(self.state_gap_max) <= Duration::from_millis(500);
         require(is_short, "state_gap_max", "it must be at most 500 ms")?;
+        let has_launcher = cfg!(unix) || self.launcher != Launcher::Process;
+        require(
+            has_launcher,
+            "launcher",
+            "`process` needs Linux or macOS; on Windows, set it to `provider`",
+        )?;
         let program = self.command.first();
         require(program.is_none_or(|it| !it.is_empty()), "command", "its first item must name a program")?;
         let periods = [

@@ -3,7 +3,6 @@
 //! The benchmarks are a separate program so that this one links none of their baselines.
 
 use std::ffi::OsString;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -22,8 +21,10 @@ pub struct Arguments {
 
 /// Returns only if the program could not be started.
 pub fn run(arguments: &Arguments) -> Result<(), Failed> {
+    platform::require_unix("linkstead bench").map_err(|error| Failed::Usage(error.to_string()))?;
+
     let program = locate()?;
-    let error = Command::new(&program).args(&arguments.arguments).exec();
+    let error = platform::process::exec(Command::new(&program).args(&arguments.arguments));
     Err(anyhow!(error).context(format!("failed to start {}", program.display())).into())
 }
 

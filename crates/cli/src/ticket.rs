@@ -1,9 +1,7 @@
 //! `linkstead ticket`: creates signing keys and test tickets. A game's login service issues its own; the
 //! format is in docs/guides/authentication.md.
 
-use std::fs::OpenOptions;
 use std::io::{Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
@@ -84,7 +82,7 @@ fn make_keys(keygen: &Keygen) -> Result<(), Failed> {
 
 /// Never writes over a key: tickets may still be signed with it.
 fn write_new(path: &Path, mode: u32, text: &str) -> Result<(), Failed> {
-    let opened = OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
+    let opened = platform::files::options_with_mode(mode).write(true).create_new(true).open(path);
     let mut file = opened.map_err(|error| Failed::Usage(format!("{}: {error}", path.display())))?;
     file.write_all(text.as_bytes()).with_context(|| format!("failed to write {}", path.display()))?;
     Ok(())

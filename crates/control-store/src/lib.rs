@@ -14,7 +14,6 @@ mod records;
 mod redis;
 mod write;
 
-use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -109,7 +108,7 @@ impl Store {
     /// The directory is in use, is not writable, or holds another kind of store.
     pub async fn embedded(dir: &Path) -> Result<Self, Error> {
         // It will hold password hashes. If this fails, opening the store reports the cause.
-        let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
+        let _ = platform::files::private_dirs().recursive(true).create(dir);
         Self::local(LocalKind::Redb, dir)?.checked().await
     }
 

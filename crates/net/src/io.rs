@@ -56,7 +56,8 @@ impl Tcp {
     pub fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
         let bind = || {
             let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-            socket.set_reuseaddr(true)?;
+            // On Windows the option would share a busy port, and a restart does not need it.
+            socket.set_reuseaddr(cfg!(unix))?;
             socket.bind(addr)?;
             socket.listen(BACKLOG)
         };
@@ -164,9 +165,22 @@ impl NetIo for Tcp {
 /// error means that the listener is broken.
 pub fn is_transient(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted, OutOfMemory, WouldBlock};
-    let out_of_files = matches!(error.raw_os_error(), Some(23 | 24 | 105));
+    const NO_BUFFERS: i32 = cfg_select! {
+        windows => { 10_055 }
+        target_vendor = "apple" => { 55 }
+        _ => { 105 }
+    };
+
     matches!(error.kind(), ConnectionAborted | ConnectionReset | Interrupted | OutOfMemory | WouldBlock)
-        || out_of_files
+        || is_out_of_files(error)
+        || error.raw_os_error() == Some(NO_BUFFERS)
+}
+
+/// Returns whether the process or the system has no file descriptor left.
+pub fn is_out_of_files(error: &io::Error) -> bool {
+    // WSAEMFILE; ENFILE and EMFILE.
+    let codes: &[i32] = if cfg!(windows) { &[10_024] } else { &[23, 24] };
+    error.raw_os_error().is_some_and(|code| codes.contains(&code))
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use tokio::net::TcpSocket;
 /// Fails if no port or file descriptor is left.
 pub fn reserve() -> io::Result<SocketAddr> {
     let socket = TcpSocket::new_v4()?;
-    socket.set_reuseaddr(true)?;
+    socket.set_reuseaddr(cfg!(unix))?;
     socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
     let addr = socket.local_addr()?;
     if cfg!(target_os = "linux") {

@@ -1,7 +1,5 @@
 //! The open-file limit, which bounds the number of connections. This module never lowers it.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-
 /// Descriptors reserved for other uses: listeners, providers, the service manager, logs, certificates, the
 /// ops port.
 const OTHERS: u64 = 256;
@@ -9,12 +7,7 @@ const OTHERS: u64 = 256;
 /// Raises the soft limit to the hard limit, which needs no privilege, and returns the limit in force (`None`
 /// if unlimited). The soft limit is low only for programs that use `select`, which Linkstead does not.
 pub fn raise() -> Option<u64> {
-    let limit = getrlimit(Resource::Nofile);
-    // This fails if the hard limit exceeds the system's maximum; the soft limit then stays.
-    match setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum }) {
-        Ok(()) => limit.maximum,
-        Err(_) => limit.current,
-    }
+    platform::own::raise_open_files()
 }
 
 /// Returns a warning if `limit` files are too few for `connections_max`, the value of the setting `key`.
@@ -51,12 +44,5 @@ mod tests {
             too_few(Some(10), "linkd.connections_max", 1)
                 .is_some_and(|said| said.contains("about 0 connections"))
         );
-    }
-
-    #[test]
-    fn soft_limit_is_raised_to_the_hard_limit() {
-        let limit = raise();
-        assert_eq!(getrlimit(Resource::Nofile).current, limit);
-        assert_eq!(raise(), limit);
     }
 }

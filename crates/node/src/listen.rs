@@ -17,9 +17,9 @@ use axum::extract::connect_info;
 use axum::serve::IncomingStream;
 use net::admission::{HandshakeLimit, HandshakeSlot};
 use net::hello::Proof;
+use net::io::is_out_of_files;
 use net::tls::{Cause, HANDSHAKE_TIMEOUT, TlsError};
 use net::{NetIo, Secured, Security, Tcp};
-use rustix::io::Errno;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -74,10 +74,6 @@ pub(crate) fn export_accept_errors() {
 
 fn accept_errors(port: &'static str) -> metrics::Counter {
     metrics::counter!("linkstead_accept_errors_total", "port" => port)
-}
-
-fn is_out_of_files(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }
 
 /// The resources of one connection, released after its socket is closed.

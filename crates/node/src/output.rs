@@ -6,7 +6,6 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -28,7 +27,7 @@ pub fn print_line(text: &str) {
     let queue = STDOUT.get_or_init(|| {
         Queue::start("stdout", QUEUE_BYTES_MAX, |bytes| {
             stderr().flush(FLUSH_MAX / 2);
-            write_to(io::stdout(), bytes)
+            platform::own::write_output(bytes)
         })
     });
     queue.push(format!("{text}\n").into_bytes());
@@ -60,12 +59,7 @@ pub(crate) fn dropped() -> (u64, u64) {
 }
 
 fn stderr() -> &'static Queue {
-    STDERR.get_or_init(|| Queue::start("stderr", QUEUE_BYTES_MAX, |bytes| write_to(io::stderr(), bytes)))
-}
-
-/// Writes without the standard library's lock, which a stalled write would hold against the whole process.
-fn write_to(stream: impl AsFd, bytes: &[u8]) -> io::Result<usize> {
-    Ok(rustix::io::write(stream, bytes)?)
+    STDERR.get_or_init(|| Queue::start("stderr", QUEUE_BYTES_MAX, platform::own::write_error))
 }
 
 /// The pending lines of one stream.

@@ -1,10 +1,10 @@
 //! Signal handling. The first SIGTERM or SIGINT begins the graceful stop; the second skips its waits and
-//! still saves. SIGHUP reloads key files.
+//! still saves. SIGHUP reloads key files. On Windows, Ctrl-C takes the place of the first two.
 
 use std::io;
 use std::time::Duration;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use platform::signals::{Hangups, Stops};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 
@@ -12,32 +12,24 @@ use crate::shutdown::Shutdown;
 
 /// Takes both signals over from now on. Without it they kill the process at once.
 pub fn take_over(shutdown: Shutdown) -> io::Result<JoinHandle<()>> {
-    let mut term = signal(SignalKind::terminate())?;
-    let mut int = signal(SignalKind::interrupt())?;
+    let mut stops = Stops::listen()?;
     Ok(tokio::spawn(async move {
         let closed = shutdown.closed();
         loop {
             let name = tokio::select! {
                 biased;
                 () = closed.cancelled() => return,
-                _ = term.recv() => "SIGTERM",
-                _ = int.recv() => "SIGINT",
+                name = stops.recv() => name,
             };
             received(&shutdown, name);
         }
     }))
 }
 
-/// Makes a write beyond the file size limit fail, as on a full disk. By default SIGXFSZ kills the process.
-pub(crate) fn survive_file_size_limit() {
-    // The handler stays installed after the stream is dropped. Without it the default applies.
-    let _ = signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()));
-}
-
 /// A trigger for reloading files: periodic, and on each SIGHUP. Every instance receives every signal.
 #[derive(Debug)]
 pub struct ReloadTrigger {
-    hangups: Option<Signal>,
+    hangups: Option<Hangups>,
     tick: Interval,
 }
 
@@ -45,7 +37,7 @@ impl ReloadTrigger {
     /// The first periodic trigger fires after `every`, which must not be zero. If SIGHUP is unavailable, only
     /// the timer is used.
     pub fn new(every: Duration) -> Self {
-        let hangups = match signal(SignalKind::hangup()) {
+        let hangups = match Hangups::listen() {
             Ok(hangups) => Some(hangups),
             Err(error) => {
                 tracing::warn!(%error, "failed to install the SIGHUP handler; files are reloaded by timer only");

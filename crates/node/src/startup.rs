@@ -6,7 +6,6 @@ use std::path::Path;
 
 use base::NodeId;
 use net::hello::Role;
-use rustix::fs::Access;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{BadSetting, Loaded, NodeConfig, Problem, RaftConfig, address};
@@ -157,9 +156,9 @@ pub fn check_raft(
 /// Returns the reason this process can neither write to `dir` nor create it.
 pub fn refuse_data_dir(dir: &Path) -> Option<String> {
     let existing = dir.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."));
-    let why = match rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK) {
+    let why = match platform::files::check_writable(existing) {
         _ if !existing.is_dir() => "is not a directory".to_owned(),
-        Err(error) => format!("is not writable: {}", std::io::Error::from(error)),
+        Err(error) => format!("is not writable: {error}"),
         Ok(()) => return None,
     };
     Some(format!("failed to use {} as a data directory: {} {why}", dir.display(), existing.display()))
@@ -171,7 +170,7 @@ pub fn refuse_data_dir(dir: &Path) -> Option<String> {
 ///
 /// Fails if the log level is invalid.
 pub fn begin(config: &NodeConfig, warnings: &[Problem]) -> Result<(), TelemetryError> {
-    crate::signal::survive_file_size_limit();
+    platform::signals::survive_file_size_limit();
     telemetry::logs(&config.log)?;
     warnings.iter().for_each(|warning| telemetry::repeats::warn_unlimited(warning));
     crate::clock::warn_if_behind();

@@ -7,7 +7,7 @@ mod help;
 mod panics;
 pub(crate) mod repeats;
 
-use std::io::{self, IsTerminal};
+use std::io;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -108,7 +108,7 @@ pub fn logs(log: &Log) -> Result<(), TelemetryError> {
         .with_writer(move || LogWriter(format))
         .log_internal_errors(false);
     // By default it uses colours unless NO_COLOR is set, even in a file.
-    let lines = if io::stderr().is_terminal() { lines } else { lines.with_ansi(false) };
+    let lines = if platform::own::shows_colours() { lines } else { lines.with_ansi(false) };
     let lines = match log.format {
         LogFormat::Text => lines.boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),

@@ -15,6 +15,8 @@ use std::process::{Child, Command, Stdio};
 
 use tokio::sync::mpsc;
 
+/// Whether this system has an exit watcher.
+pub const IS_SUPPORTED: bool = true;
 /// The environment variable that makes a game's executable an exit watcher before its `main`. Its value is the socket
 /// to listen on, or [`STDIN`].
 pub const VARIABLE: &str = "LINKSTEAD_WATCH_EXITS";

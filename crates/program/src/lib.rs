@@ -16,6 +16,7 @@
 
 pub mod bots;
 pub mod defaults;
+#[cfg_attr(not(unix), path = "no_exit_watcher.rs")]
 pub mod exit_watcher;
 pub mod http;
 pub mod ops;

@@ -1,6 +1,5 @@
 //! Makes this process the only user of its storage: by the lock of a directory, or by a claim on a database.
 
-use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,7 +40,7 @@ impl Storage {
         readiness: &Readiness,
     ) -> Result<Self, Error> {
         // It will hold password hashes. If this fails, opening the store reports the cause.
-        let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir);
+        let _ = platform::files::private_dirs().recursive(true).create(dir);
 
         options.is_exclusive = true;
         let mut was_standby = false;

@@ -372,7 +372,7 @@ pub fn replace(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> 
         let mut file = File::create(&part)?;
         write(&mut file)?;
         file.sync_all()?;
-        fs::rename(&part, path)?;
+        platform::files::rename(part.as_ref(), path)?;
         sync_dir(path)
     };
     written().map_err(|error| {
@@ -395,7 +395,7 @@ pub(crate) fn check_replaceable(path: &Path) -> io::Result<()> {
 pub(crate) fn sync_dir(path: &Path) -> io::Result<()> {
     let parent: PathBuf = path.parent().map_or_else(|| ".".into(), Path::to_owned);
     let parent = if parent.as_os_str().is_empty() { PathBuf::from(".") } else { parent };
-    File::open(parent)?.sync_all()
+    platform::files::sync(&parent)
 }
 
 #[cfg(test)]
@@ -428,6 +428,7 @@ mod tests {
         assert!(matches!(Label::read(dir.path()), Err(StoreError::Damaged { .. })));
     }
 
+    #[cfg(unix)]
     #[test]
     fn replace_is_atomic_and_rejects_symlinks() {
         let dir = tempfile::tempdir().unwrap();

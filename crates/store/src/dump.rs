@@ -146,7 +146,7 @@ pub(crate) fn create_atomically(
         if dir.exists() {
             std::fs::remove_dir(dir)?;
         }
-        std::fs::rename(&staging, dir)?;
+        platform::files::rename(&staging, dir)?;
         data_dir::sync_dir(dir)
     };
     moved().map_err(|error| StoreError::io(dir, &error))

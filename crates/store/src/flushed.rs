@@ -2,7 +2,6 @@
 //! lag behind the store, but is never ahead.
 
 use std::fs::{self, File};
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use crate::StoreError;
@@ -37,7 +36,7 @@ impl Flushed {
     }
 
     pub fn raise(&self, number: u64) -> std::io::Result<()> {
-        self.0.write_all_at(&seal(NUMBER, &number.to_le_bytes()), 0)
+        platform::files::write_all_at(&self.0, &seal(NUMBER, &number.to_le_bytes()), 0)
     }
 }
 

@@ -12,7 +12,6 @@
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use crate::{Batch, Change};
@@ -60,7 +59,7 @@ impl Journal {
             self.file_bytes = end.next_multiple_of(GROWTH_BYTES);
             bytes.resize((self.file_bytes - self.used_bytes) as usize, 0);
         }
-        self.file.write_all_at(&bytes, self.used_bytes)?;
+        platform::files::write_all_at(&self.file, &bytes, self.used_bytes)?;
         self.used_bytes = end;
         self.file.sync_data()
     }

@@ -43,7 +43,7 @@ extern "C" fn watch_if_requested() {
 
 async fn watch(socket: PathBuf) {
     // The start of `main` would ignore this signal. A report fails by itself if its connection breaks.
-    let _broken_pipes = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::pipe());
+    platform::signals::survive_broken_pipes();
 
     let mut exits = Exits::listen(socket, &NodeConfig::default());
     // The log starts with the first report, which has the provider's level and format.

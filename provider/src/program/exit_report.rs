@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::{Epoch, NodeId};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use game_program::exit_watcher::{Lifeline, listen};
+use game_program::exit_watcher::{IS_SUPPORTED, Lifeline, listen};
 use game_program::output::{exit, usable};
 use game_program::sources::SourceArgs;
 use net::hello::{LocalIdentity, Role};
@@ -72,11 +72,14 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    /// Returns `None` if no other provider can be waiting for this one's leases.
+    /// Returns `None` if no other provider can be waiting for this one's leases, and on Windows.
     pub fn start(game: &Builder, root: &Root, node: &NodeId, service_manager: &Directory) -> Option<Self> {
         let config = &game.game.exit_watcher;
         let recipients = game.recipients(root);
-        if !config.enabled || !recipients.has_global_cache && root.provider.mesh_listen().is_none() {
+        if !config.enabled
+            || !IS_SUPPORTED
+            || !recipients.has_global_cache && root.provider.mesh_listen().is_none()
+        {
             return None;
         }
 

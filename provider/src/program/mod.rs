@@ -15,6 +15,7 @@
 //! | `http` | the game's own HTTP routes |
 //! | `bots`, `types`, `matches` | the builder's side of these subcommands |
 
+#[cfg(unix)]
 mod before_main;
 mod bots;
 pub(crate) mod command_line;

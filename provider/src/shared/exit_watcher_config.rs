@@ -1,7 +1,5 @@
 //! The `[provider.exit_watcher]` section.
 
-use std::os::unix::fs::FileTypeExt;
-use std::os::unix::net::SocketAddr;
 use std::path::PathBuf;
 
 use node::config::BadSetting;
@@ -27,10 +25,10 @@ impl Default for ExitWatcherConfig {
 impl ExitWatcherConfig {
     pub fn check(&self) -> Result<(), BadSetting> {
         let bad = |why| Err(BadSetting::new("provider.exit_watcher", "socket", why));
-        if SocketAddr::from_pathname(&self.socket).is_err() {
+        if !platform::files::is_socket_path(&self.socket) {
             return bad("the path of a socket must have at most 107 bytes, and no zero byte");
         }
-        if self.socket.metadata().is_ok_and(|file| !file.file_type().is_socket()) {
+        if self.socket.metadata().is_ok_and(|file| !platform::files::is_socket(&file)) {
             return bad(
                 "it names a file or a directory; give the path of a socket, such as /run/game/exit.sock",
             );
@@ -39,7 +37,7 @@ impl ExitWatcherConfig {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests {
     use super::*;
 

@@ -41,6 +41,11 @@ mod supervisor;
 pub mod udp;
 pub mod variant;
 
+#[cfg(unix)]
+use std::os::unix::fs::symlink;
+#[cfg(windows)]
+use std::os::windows::fs::symlink_file as symlink;
+
 pub use kind::Kind;
 #[cfg(feature = "paused")]
 pub use paused::{is_paused, paused};

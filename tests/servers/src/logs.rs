@@ -27,7 +27,7 @@ pub(crate) fn create(command: &Command) -> Result<Option<File>> {
 /// Creates an empty log that the test reads at `path`. It outlives the test's temporary directory.
 pub(crate) fn create_at(path: &Path, name: &str) -> Result<File> {
     if let Some(kept) = next_path(name)? {
-        std::os::unix::fs::symlink(kept, path).with_context(|| format!("failed to create {path:?}"))?;
+        crate::symlink(kept, path).with_context(|| format!("failed to create {path:?}"))?;
     }
     append(path)
 }

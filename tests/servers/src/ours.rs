@@ -41,7 +41,7 @@ pub fn test_game(name: &str) -> Result<PathBuf> {
     std::fs::create_dir_all(&folder).with_context(|| format!("failed to create {folder:?}"))?;
 
     let link = folder.join(name);
-    match std::os::unix::fs::symlink("../test-game", &link) {
+    match crate::symlink("../test-game", &link) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => bail!("failed to create {link:?}: {error}"),
         _ => Ok(link),
     }

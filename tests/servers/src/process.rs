@@ -5,7 +5,6 @@
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, PipeReader, Write};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -64,7 +63,7 @@ impl Launcher {
     pub fn start(self, command: &mut Command) -> Result<Process> {
         command.stdin(if self.has_input { Stdio::piped() } else { Stdio::null() });
         if self.has_own_group {
-            command.process_group(0);
+            platform::process::set_own_group(command);
         }
         let log = if self.capture == Capture::Nothing { None } else { logs::create(command)? };
         if let Some(log) = log.as_ref().filter(|_| !self.has_own_stderr) {

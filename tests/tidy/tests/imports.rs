@@ -11,7 +11,8 @@ use crate::complaint::{Complaint, demand_none};
 /// `None`: may import anything of ours.
 const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("base", Some(&[])),
-    ("redirect-macros", Some(&[])),
+    ("platform", Some(&[])),
+    ("redirect-macros", Some(&["base"])),
     ("wire", Some(&["base"])),
     ("net", Some(&["base", "wire"])),
     ("store", Some(&["base"])),
@@ -224,6 +225,8 @@ fn members() -> Vec<Member> {
             dependencies: package
                 .dependencies
                 .into_iter()
+                // It is to every crate what the standard library is.
+                .filter(|it| it.name != "linkstead-platform")
                 // The tests of every crate may start processes and poll.
                 .filter(|it| it.name != "linkstead-servers" || it.kind != DependencyKind::Development)
                 .map(|dependency| short(&dependency.name))

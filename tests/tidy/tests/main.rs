@@ -16,6 +16,7 @@ mod log_targets;
 mod markdown;
 mod metrics;
 mod pages;
+mod platforms;
 mod promises;
 mod purity;
 mod required_crates;
@@ -46,6 +47,7 @@ fn rust_files_follow_the_rules() {
         locks::providers_use_only_ranked_locks,
         log_targets::log_lines_keep_their_targets,
         metrics::the_page_and_the_code_know_the_same_metrics,
+        platforms::system_calls_stay_in_their_modules,
         purity::the_tree_keeps_cores_pure,
         purity::the_tree_marks_its_cores,
         required_crates::production_code_uses_the_required_crates,

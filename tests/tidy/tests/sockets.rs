@@ -11,7 +11,7 @@ const EXEMPT: &[&str] = &[
     "tests/",
     "clients/conformance/",
     "bench/",
-    "crates/arena/src/simulation/process.rs",
+    "crates/platform/src/process.rs",
     "crates/program/src/exit_watcher.rs",
     "crates/dev/src/simulation/machine.rs",
 ];

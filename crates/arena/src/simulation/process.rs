@@ -4,9 +4,6 @@
 //! pair that is the child's standard input, so the game may print freely. The child exits when the socket closes.
 
 use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, OwnedFd};
-use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::time::Duration;
@@ -36,7 +33,7 @@ struct Response {
 
 pub(crate) struct ChildProcess {
     child: Option<Child>,
-    socket: tokio::net::UnixStream,
+    socket: platform::process::Channel,
     timeout: Duration,
 }
 
@@ -46,14 +43,12 @@ impl ChildProcess {
             Some((program, arguments)) => (PathBuf::from(program), arguments),
             None => (own_program()?, &[][..]),
         };
-        let (parent_end, child_end) = UnixStream::pair()?;
-        parent_end.set_nonblocking(true)?;
-        let socket = tokio::net::UnixStream::from_std(parent_end)?;
         let mut command = Command::new(&program);
+        let socket = platform::process::open_channel(&mut command)?;
         command.args(arguments).arg("match-process");
         command.args([format!("--module={module}"), format!("--instance={instance}")]);
         // In its own process group, it outlasts a Ctrl-C until the provider has handed the match over.
-        command.stdin(OwnedFd::from(child_end)).process_group(0);
+        platform::process::set_own_group(&mut command);
         let named =
             |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", program.display()));
         let child = Some(command.spawn().map_err(named)?);
@@ -133,10 +128,8 @@ pub fn serve_with(
     instance: u64,
     load: &dyn Fn(Bytes) -> Result<LoadedData, String>,
 ) -> io::Result<()> {
-    let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    socket
-        .local_addr()
-        .map_err(|_| io::Error::other("standard input is no socket; only a provider starts this"))?;
+    let mut socket = platform::process::channel_to_parent()
+        .ok_or_else(|| io::Error::other("standard input is no socket; only a provider starts this"))?;
     let identity = Identity { instance, build: game.build.to_owned(), content: (game.content_hash)() };
     socket.write_all(&framed(&identity))?;
     let (mut engine, mut length) = ((game.engine)(), [0; 4]);

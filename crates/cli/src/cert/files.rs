@@ -1,16 +1,13 @@
 //! The certificate directory: `ca.pem`, `ca.key`, and `NODE.pem` and `NODE.key` for each node. Only the owner
 //! can read the keys.
 
-use std::fs::{self, DirBuilder, OpenOptions};
+use std::fs;
 use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
-/// Modes of a key file and of the directory that holds it.
 const KEY_MODE: u32 = 0o600;
-const DIR_MODE: u32 = 0o700;
 const CERT_MODE: u32 = 0o644;
 /// Maximum size of a certificate or key file.
 const FILE_BYTES_MAX: usize = 1024 * 1024;
@@ -32,18 +29,15 @@ pub fn write(dir: &Path, name: &str, cert: &str, key: &str, replace: bool) -> Re
             bail!("{} exists already and is not overwritten", path.display());
         }
     }
-    DirBuilder::new()
+    platform::files::private_dirs()
         .recursive(true)
-        .mode(DIR_MODE)
         .create(dir)
         .with_context(|| format!("failed to create {}", dir.display()))?;
     // Key first: a node that reloads in between sees a mismatched pair, keeps its old one and retries.
     put(&key_path, key, KEY_MODE)?;
     put(&cert_path, cert, CERT_MODE)?;
     // Without the sync, a power loss could lose a CA that has already issued certificates.
-    fs::File::open(dir)
-        .and_then(|dir| dir.sync_all())
-        .with_context(|| format!("failed to sync {}", dir.display()))?;
+    platform::files::sync(dir).with_context(|| format!("failed to sync {}", dir.display()))?;
     Ok([cert_path, key_path])
 }
 
@@ -73,10 +67,10 @@ fn put(path: &Path, text: &str, mode: u32) -> Result<()> {
     let written = || -> std::io::Result<()> {
         // Remove the leftover of an interrupted run.
         let _ = fs::remove_file(&new);
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
+        let mut file = platform::files::options_with_mode(mode).write(true).create_new(true).open(&new)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        fs::rename(&new, path)
+        platform::files::rename(&new, path)
     };
     written().with_context(|| format!("failed to write {}", path.display()))
 }

@@ -133,7 +133,11 @@ fn command(text: &str) -> Result<String, &'static str> {
 pub async fn run(command: Command) -> Result<(), Failed> {
     match command {
         Command::Plan(options) => show_plan(&options).await,
-        Command::Run(options) => run::run(&options).await,
+        Command::Run(options) => {
+            platform::require_unix("linkstead rollout run")
+                .map_err(|error| Failed::Usage(error.to_string()))?;
+            run::run(&options).await
+        }
     }
 }
 

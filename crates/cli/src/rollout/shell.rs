@@ -1,12 +1,11 @@
 //! Runs the operator's shell commands. Names and addresses are passed as variables, never as part of the command.
 
-use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use node::shutdown::{EXIT_COMMITS_IN_LOG, EXIT_COMMITS_UNWRITTEN};
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
+use platform::process::{kill_group, set_own_group, waits_for_terminal};
 use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -25,7 +24,7 @@ impl Job {
     /// interrupt a restart halfway.
     pub fn start(command: &str, variables: &[(&str, &str)], timeout: Duration) -> Result<Self> {
         let mut shell = Command::new("sh");
-        shell.args(["-c", command]).envs(variables.iter().copied()).process_group(0);
+        set_own_group(&mut shell).args(["-c", command]).envs(variables.iter().copied());
         let child =
             shell.stdin(Stdio::null()).stdout(std::io::stderr()).spawn().context("failed to start sh")?;
         Ok(Self { child, deadline: Instant::now() + timeout, timeout })
@@ -59,7 +58,7 @@ impl Job {
             if let Some(status) = self.child.try_wait()? {
                 return Ok(status);
             }
-            if self.waits_for_terminal() {
+            if waits_for_terminal(self.child.id()) {
                 self.kill()?;
                 bail!(
                     "it tried to prompt at the terminal, which a rollout's commands cannot use; make it run without \
@@ -84,17 +83,8 @@ impl Job {
         }
     }
 
-    /// The kernel stops a whole background process group when one of its processes reads or configures the terminal.
-    fn waits_for_terminal(&self) -> bool {
-        let shell = WaitId::Pid(Pid::from_child(&self.child));
-        // It fails if the shell has just exited.
-        let status = waitid(shell, WaitIdOptions::STOPPED | WaitIdOptions::NOHANG).ok().flatten();
-        let signal = status.and_then(|status| status.stopping_signal()).and_then(Signal::from_named_raw);
-        matches!(signal, Some(Signal::TTIN | Signal::TTOU))
-    }
-
     fn kill(&mut self) -> Result<()> {
-        kill_process_group(Pid::from_child(&self.child), Signal::KILL)?;
+        kill_group(self.child.id())?;
         self.child.wait()?;
         Ok(())
     }

@@ -65,10 +65,10 @@ impl Files for Folder {
     }
 
     fn publish(&self, from: &str, to: &str) -> io::Result<()> {
-        File::open(self.path(from))?.sync_all()?;
-        fs::rename(self.path(from), self.path(to))?;
+        platform::files::sync(&self.path(from))?;
+        platform::files::rename(&self.path(from), &self.path(to))?;
         // A rename is durable once the directory is synced.
-        File::open(&self.0)?.sync_all()
+        platform::files::sync(&self.0)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

@@ -1,18 +1,20 @@
 //! Repeats the build of `cargo run`, and lists its sources from cargo's messages and dep-info file. It parses
 //! no manifest.
 
+use std::collections::BTreeSet;
 use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use rustix::process::{Signal, kill_process_group};
+use platform::process::{set_own_group, terminate_group};
 use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
 use super::Failure;
-use super::process::{Stderr, pid_of};
+use super::named_files::named_files;
+use super::process::Stderr;
 use super::scratch::are_equal;
 use crate::Error;
 
@@ -51,7 +53,7 @@ impl Cargo {
     pub fn new(package_dir: PathBuf, package: &str, program: &Path, flags: &str) -> Self {
         let program_name = program.file_name().unwrap_or_default().to_owned();
         let kind = if program.parent() == Some(profile_dir(program)) { "--bin" } else { "--example" };
-        let mut args = vec!["--package".into(), package.into(), kind.into(), program_name.clone()];
+        let mut args = vec!["--package".into(), package.into(), kind.into(), target_name(program).into()];
 
         let is_profile = |flag: &str| matches!(flag, "-r" | "--release") || flag.starts_with("--profile");
         let profile = profile_dir(program).file_name().unwrap_or_default();
@@ -76,7 +78,10 @@ impl Cargo {
         let mut sources = Vec::new();
         let program = self.compile(&mut sources).await;
 
-        sources.extend(program.iter().flat_map(|program| self.read_dep_info(program)));
+        sources.extend(match &program {
+            Ok(program) => self.read_dep_info(program),
+            Err(failure) => self.sources_of_errors(&failure.output, &sources),
+        });
         Build { program, sources }
     }
 
@@ -118,7 +123,8 @@ impl Cargo {
         let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         command.args(["build", "--message-format=json", "--color=never", "--manifest-path"]);
         command.arg(self.package_dir.join("Cargo.toml")).args(&self.args);
-        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        set_own_group(command.as_std_mut());
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
 
         // `cargo run` sets these, and build scripts that depend on them would rebuild most dependencies.
         for (name, _) in env::vars_os() {
@@ -136,14 +142,25 @@ impl Cargo {
         let text = text.lines().next().unwrap_or_default().replace("\\ ", "\0");
         let paths = text.split(' ').skip(1).map(|path| PathBuf::from(path.replace('\0', " ")));
 
+        paths.filter(|path| !path.starts_with(profile_dir(program)) && self.is_source(path)).collect()
+    }
+
+    /// Returns the paths that errors name, since a failed build leaves the dep-info file as it was. A relative one
+    /// starts at a local package or at the workspace, so it is listed for each.
+    fn sources_of_errors(&self, errors: &str, known: &[PathBuf]) -> Vec<PathBuf> {
+        let packages = known.iter().filter(|path| path.ends_with("Cargo.toml")).filter_map(|it| it.parent());
+        let workspaces = self.package_dir.ancestors().filter(|dir| dir.join("Cargo.toml").exists());
+        let dirs: BTreeSet<_> = packages.chain(workspaces).collect();
+
+        let paths = named_files(errors).flat_map(|name| dirs.iter().map(move |dir| dir.join(name)));
+        paths.filter(|path| self.is_source(path)).collect()
+    }
+
+    fn is_source(&self, path: &Path) -> bool {
         // A directory that contains the whole game also contains its records and logs.
-        let contains_game = |path: &Path| {
-            path.is_dir() && path.canonicalize().is_ok_and(|dir| self.package_dir.starts_with(dir))
-        };
-        let outputs = profile_dir(program);
-        paths
-            .filter(|path| !path.starts_with(outputs) && !is_generated(path) && !contains_game(path))
-            .collect()
+        let contains_game = path.is_dir()
+            && platform::files::canonical(path).is_ok_and(|dir| self.package_dir.starts_with(dir));
+        !contains_game && !is_generated(path)
     }
 }
 
@@ -157,11 +174,23 @@ fn is_generated(path: &Path) -> bool {
 pub(super) fn find_artifact(program: &Path) -> Option<PathBuf> {
     let parent = program.parent()?;
     let dir = if parent == profile_dir(program) { parent.join("deps") } else { parent.to_owned() };
-    let prefix = program.file_name()?.to_str()?.replace('-', "_") + "-";
+    let name = target_name(program).replace('-', "_");
 
-    let entries = std::fs::read_dir(dir).ok()?.flatten();
-    let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
-    named.map(|entry| entry.path()).find(|path| are_equal(path, program).unwrap_or(false))
+    let paths = std::fs::read_dir(dir).ok()?.flatten().map(|entry| entry.path());
+    let mut named =
+        paths.filter(|path| path != program && target_name(path).split('-').next() == Some(&name));
+    named.find(|path| are_equal(path, program).unwrap_or(false))
+}
+
+/// Returns whether the name of an artifact has the hash.
+pub(super) fn has_hash(artifact: &Path) -> bool {
+    target_name(artifact).contains('-')
+}
+
+/// Returns the name of a program without `.exe`.
+fn target_name(program: &Path) -> String {
+    let name = program.file_name().unwrap_or_default().to_string_lossy();
+    name.strip_suffix(env::consts::EXE_SUFFIX).unwrap_or(&name).to_owned()
 }
 
 /// Returns the directory of a program's profile, such as `target/debug`.
@@ -191,9 +220,10 @@ struct ProcessGroup {
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
-        if let Some(pid) = pid_of(&self.leader) {
-            // They may have exited meanwhile.
-            let _ = kill_process_group(pid, Signal::TERM);
+        // After the leader was reaped it has no ID. On Windows, cargo's job object ends the compilers with it.
+        if self.leader.id().is_some_and(|id| terminate_group(id).is_err()) {
+            // It may have exited meanwhile.
+            let _ = self.leader.start_kill();
         }
     }
 }
@@ -243,6 +273,7 @@ mod tests {
         let build = cargo.build().await;
         assert!(build.program.unwrap_err().output.starts_with("error: couldn't read"));
         assert!(build.sources.contains(&dir.join("rules/src")), "{:?}", build.sources);
+        assert!(build.sources.contains(&dir.join("rules/src/../text")), "{:?}", build.sources);
 
         write("rules/text", "hello");
         let build = cargo.build().await;

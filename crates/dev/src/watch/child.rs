@@ -1,13 +1,13 @@
 //! The cluster's side of `dev --watch`. It reports each step of its start as a line on standard error. A line on
-//! standard input lets it take the ports and the records, and the end of that input stops it, so it also
-//! stops after the watcher is killed.
+//! standard input lets it take the ports and the records. A second line and the end of that input each count as a
+//! stop signal, so it also stops after the watcher is killed.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
-use rustix::process::{Signal, getpid, kill_process};
+use platform::signals::request_stop;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
@@ -16,6 +16,8 @@ use crate::{Error, Ports};
 pub(super) const DATA: &str = "linkstead-watch: data ";
 pub(super) const PREPARED: &str = "linkstead-watch: prepared";
 pub(super) const STARTED: &str = "linkstead-watch: started";
+/// The line that stops the cluster.
+pub(super) const STOP: &str = "stop";
 /// The longest stop. It exceeds a provider's budget, so it ends only a process that hangs.
 pub(super) const STOP_MAX: Duration = Duration::from_secs(20);
 
@@ -66,13 +68,12 @@ impl FromStr for Watched {
 #[allow(clippy::disallowed_methods, reason = "the deadline must not depend on a runtime that may hang")]
 fn follow_input(handover: oneshot::Sender<()>) {
     let mut lines = io::stdin().lines().map_while(Result::ok);
-    if lines.next().is_none() || handover.send(()).is_err() {
+    if lines.next().is_none_or(|line| line == STOP) || handover.send(()).is_err() {
         return;
     }
-    lines.for_each(drop);
+    lines.for_each(|_| request_stop());
 
-    // A process may always signal itself.
-    let _ = kill_process(getpid(), Signal::TERM);
+    request_stop();
     std::thread::sleep(STOP_MAX);
-    let _ = kill_process(getpid(), Signal::KILL);
+    platform::own::kill();
 }

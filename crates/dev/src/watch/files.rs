@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -22,7 +21,7 @@ const DEBOUNCES_MAX: usize = 25;
 struct Version {
     modified: Option<SystemTime>,
     bytes: u64,
-    inode: u64,
+    inode: Option<u64>,
 }
 
 /// By path. Strings compare much faster than paths.
@@ -115,8 +114,8 @@ impl Files {
 fn visit(path: &Path, versions: &mut Versions) {
     let Ok(metadata) = fs::metadata(path) else { return };
     if metadata.is_file() {
-        let version =
-            Version { modified: metadata.modified().ok(), bytes: metadata.len(), inode: metadata.ino() };
+        let inode = platform::files::inode(&metadata);
+        let version = Version { modified: metadata.modified().ok(), bytes: metadata.len(), inode };
         versions.insert(path.into(), version);
         return;
     }
@@ -125,7 +124,7 @@ fn visit(path: &Path, versions: &mut Versions) {
         let path = entry.path();
         // A link to a directory may form a cycle.
         let is_linked_dir = entry.file_type().is_ok_and(|kind| kind.is_symlink()) && path.is_dir();
-        if !is_linked_dir && !is_ignored(&entry.file_name().to_string_lossy()) {
+        if !is_linked_dir && !is_ignored(&entry.file_name().to_string_lossy()) && !is_build_output(&path) {
             visit(&path, versions);
         }
     }
@@ -137,7 +136,13 @@ fn is_ignored(name: &str) -> bool {
         || name.ends_with('~')
         || name.ends_with("___")
         || matches!(name.rsplit_once('.'), Some((_, "tmp" | "bak" | "swp" | "orig")))
-        || matches!(name, "target" | "node_modules")
+        || name == "node_modules"
+}
+
+/// Returns whether `path` is cargo's directory `target`, and not a module of that name.
+fn is_build_output(path: &Path) -> bool {
+    path.ends_with("target")
+        && (path.join("CACHEDIR.TAG").exists() || path.with_file_name("Cargo.toml").exists())
 }
 
 #[cfg(test)]
@@ -159,7 +164,12 @@ mod tests {
     fn replace(path: &Path, text: &str) {
         let draft = path.with_extension("tmp");
         fs::write(&draft, text).unwrap();
-        fs::File::open(&draft).unwrap().set_modified(path.metadata().unwrap().modified().unwrap()).unwrap();
+        fs::File::options()
+            .write(true)
+            .open(&draft)
+            .unwrap()
+            .set_modified(path.metadata().unwrap().modified().unwrap())
+            .unwrap();
         fs::rename(draft, path).unwrap();
     }
 
@@ -183,12 +193,25 @@ mod tests {
     async fn editor_files_and_link_cycles_are_ignored() {
         let (dir, _, mut files) = project();
         fs::create_dir(dir.path().join("target")).unwrap();
-        for name in [".lib.rs.swp", "#lib.rs#", "lib.rs~", "lib.rs___jb_tmp___", "a.tmp", "target/a.rs"] {
+        for name in
+            [".lib.rs.swp", "#lib.rs#", "lib.rs~", "lib.rs___jb_tmp___", "a.tmp", "target/CACHEDIR.TAG"]
+        {
             fs::write(dir.path().join(name), "").unwrap();
         }
+        #[cfg(unix)]
         std::os::unix::fs::symlink(dir.path(), dir.path().join("cycle")).unwrap();
 
         assert_eq!(saved(&mut files).await, [] as [PathBuf; 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn module_named_target_is_watched() {
+        let (dir, _, mut files) = project();
+        let module = dir.path().join("target").join("mod.rs");
+        fs::create_dir(dir.path().join("target")).unwrap();
+        fs::write(&module, "").unwrap();
+
+        assert_eq!(saved(&mut files).await, [module]);
     }
 
     #[test]
@@ -203,7 +226,12 @@ mod tests {
     #[test]
     fn new_source_counts_only_if_newer_than_the_build() {
         let (_dir, source, _) = project();
-        fs::File::open(&source).unwrap().set_modified(UNIX_EPOCH + Duration::from_secs(2)).unwrap();
+        fs::File::options()
+            .write(true)
+            .open(&source)
+            .unwrap()
+            .set_modified(UNIX_EPOCH + Duration::from_secs(2))
+            .unwrap();
 
         for (began_micros, saves) in [(1_000_000, 1), (3_000_000, 0)] {
             assert_eq!(Files::new([]).saved_during_build(began_micros, vec![source.clone()]).len(), saves);

@@ -23,7 +23,7 @@ pub(super) fn with_includes(roots: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 fn includes(file: &Path) -> Option<Vec<PathBuf>> {
-    let mut table: Table = std::fs::read_to_string(file).ok()?.parse().ok()?;
+    let mut table: Table = base::text::decode(&std::fs::read(file).ok()?).ok()?.parse().ok()?;
     let names = match table.remove("include")? {
         Value::Array(names) => names,
         name => vec![name],

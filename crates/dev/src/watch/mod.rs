@@ -6,6 +6,7 @@
 //! | `files` | detects saves |
 //! | `includes` | lists the files of the configuration |
 //! | `cargo` | runs a build, and lists its sources |
+//! | `named_files` | lists the files that the errors of a build name |
 //! | `scratch` | keeps the programs that a build would overwrite, and the status for the playground |
 //! | `process` | starts and stops the child process |
 //! | `child` | the child's side of that |
@@ -14,6 +15,7 @@ mod cargo;
 mod child;
 mod files;
 mod includes;
+mod named_files;
 mod process;
 mod scratch;
 
@@ -22,8 +24,8 @@ use std::process::ExitStatus;
 
 use node::output::{error_line, print_line};
 use node::task::Boxed;
+use platform::signals::Stops;
 use serde::Serialize;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
 use self::cargo::Cargo;
@@ -44,9 +46,7 @@ const BUILDS_MAX: usize = 20;
 /// Fails if cargo did not start this program, or if the first start or the last stop of the cluster fails.
 pub fn run<'a>(args: &'a DevArgs, config: &'a [PathBuf]) -> Boxed<'a, Result<(), Error>> {
     Box::pin(async move {
-        let handle = |kind| signal(kind).map_err(Error::failed_to("install signal handlers"));
-        let mut terminate = handle(SignalKind::terminate())?;
-        let mut interrupt = handle(SignalKind::interrupt())?;
+        let mut stops = Stops::listen().map_err(Error::failed_to("install signal handlers"))?;
 
         let path = std::env::current_exe().map_err(Error::failed_to("find this program"))?;
         let cargo = Cargo::from_environment(&path, args.build_flags.as_deref().unwrap_or_default())?;
@@ -55,8 +55,7 @@ pub fn run<'a>(args: &'a DevArgs, config: &'a [PathBuf]) -> Boxed<'a, Result<(),
 
         tokio::select! {
             biased;
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
+            _ = stops.recv() => {}
             ended = watcher.run() => return ended,
         }
 
@@ -65,8 +64,7 @@ pub fn run<'a>(args: &'a DevArgs, config: &'a [PathBuf]) -> Boxed<'a, Result<(),
             tokio::select! {
                 biased;
                 stopped = cluster.stop() => return stopped,
-                _ = terminate.recv() => {}
-                _ = interrupt.recv() => {}
+                _ = stops.recv() => {}
             }
             cluster.skip_waits();
         }
@@ -118,8 +116,13 @@ struct Watcher {
 
 impl Watcher {
     fn new(path: &Path, cargo: Cargo, ports: Ports, config: &[PathBuf]) -> Result<Self, Error> {
-        let mut scratch = Scratch::beside(path);
+        let mut scratch = Scratch::beside(path).map_err(Error::failed_to("create a directory in target"))?;
         let program = scratch.keep(path).map_err(Error::failed_to("keep a copy of this program"))?;
+
+        let artifact = cargo::find_artifact(path);
+        for running in artifact.as_deref().into_iter().chain([path]) {
+            scratch.make_replaceable(running).map_err(Error::failed_to("move this program aside"))?;
+        }
 
         Ok(Self {
             files: Files::new(cargo.own_sources(path).into_iter().chain(with_includes(config))),
@@ -129,8 +132,8 @@ impl Watcher {
             is_config_stale: false,
             watched: Watched { ports, status_file: scratch.status_file() },
             cluster: None,
-            // In an unknown layout of `target`, only the same program proves the same flags.
-            first_artifact: Some(cargo::find_artifact(path).unwrap_or_else(|| program.path())),
+            // Without a hash in its name, as with MSVC, only the same program proves the same flags.
+            first_artifact: Some(artifact.filter(|it| cargo::has_hash(it)).unwrap_or_else(|| program.path())),
             program,
             scratch,
         })

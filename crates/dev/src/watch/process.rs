@@ -1,21 +1,20 @@
 //! The child process that runs the cluster. `child` describes the protocol.
 
 use std::collections::VecDeque;
-use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustix::process::{Pid, Signal, kill_process};
+use platform::process::{pass_own_name, set_own_group, was_terminated};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdin, Command};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::Failure;
-use super::child::{DATA, PREPARED, STARTED, STOP_MAX, Watched};
+use super::child::{DATA, PREPARED, STARTED, STOP, STOP_MAX, Watched};
 use super::files::Files;
 use crate::Error;
 
@@ -32,6 +31,7 @@ const LINE_BYTES_MAX: u64 = 64 * 1024;
 pub(super) struct Process {
     child: Child,
     input: Option<ChildStdin>,
+    is_stopping: bool,
     stderr: Arc<Stderr>,
 }
 
@@ -39,25 +39,31 @@ impl Process {
     /// Runs `program` with this process's flags, and waits until it has validated its configuration.
     pub async fn prepare(program: &Path, watched: &Watched) -> Result<Self, Failure> {
         let mut command = Command::new(program);
-        command.arg0(std::env::args_os().next().unwrap_or_default()).args(std::env::args_os().skip(1));
+        pass_own_name(command.as_std_mut()).args(std::env::args_os().skip(1));
         command.arg("--watched").arg(serde_json::to_string(watched).map_err(Failure::new)?);
         // In the terminal's group it would get Ctrl-C twice, and skip the waits of its stop.
-        command.process_group(0).stdin(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        set_own_group(command.as_std_mut());
+        command.stdin(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
 
         let mut child = command.spawn().map_err(Failure::new)?;
         let stderr = Stderr::forward(&mut child);
-        let mut process = Self { input: child.stdin.take(), child, stderr: stderr.clone() };
+        let mut process =
+            Self { input: child.stdin.take(), is_stopping: false, child, stderr: stderr.clone() };
         process.reach(&stderr.prepared).await?;
         Ok(process)
     }
 
     /// Lets the process take the ports and the records, and waits until it serves clients.
     pub async fn start(&mut self) -> Result<(), Failure> {
-        if let Some(input) = &mut self.input {
-            // This fails only after an exit, which the wait below reports.
-            let _ = input.write_all(b"\n").await;
-        }
+        self.send("").await;
         self.reach(&self.stderr.started.clone()).await
+    }
+
+    async fn send(&mut self, line: &str) {
+        if let Some(input) = &mut self.input {
+            // This fails only after an exit, which the caller's wait reports.
+            let _ = input.write_all(format!("{line}\n").as_bytes()).await;
+        }
     }
 
     async fn reach(&mut self, step: &CancellationToken) -> Result<(), Failure> {
@@ -87,7 +93,11 @@ impl Process {
 
     /// Stops the cluster gracefully, or kills it after [`STOP_MAX`]. Cancel-safe.
     pub async fn stop(&mut self) -> Result<(), Error> {
-        self.input = None;
+        if !self.is_stopping {
+            self.send(STOP).await;
+            self.is_stopping = true;
+        }
+
         let exit = match timeout(STOP_MAX, self.exited()).await {
             Ok(exit) => exit,
             Err(_) => self.kill_after(STOP_MAX).await,
@@ -95,17 +105,14 @@ impl Process {
 
         // Early in its start, the process has no signal handler and no records.
         match exit.status {
-            Some(status) if status.success() || status.signal() == Some(Signal::TERM.as_raw()) => Ok(()),
+            Some(status) if status.success() || was_terminated(status) => Ok(()),
             _ => Err(Error::failed_to("stop the game gracefully")(exit.cause)),
         }
     }
 
     /// Passes on a second stop signal.
-    pub fn skip_waits(&self) {
-        if let Some(pid) = pid_of(&self.child) {
-            // It may have exited meanwhile.
-            let _ = kill_process(pid, Signal::TERM);
-        }
+    pub fn skip_waits(&mut self) {
+        self.input = None;
     }
 
     async fn kill_after(&mut self, limit: Duration) -> Failure {
@@ -113,11 +120,6 @@ impl Process {
         let _ = self.child.start_kill();
         Failure { cause: format!("it was killed after {} s", limit.as_secs()), ..self.exited().await }
     }
-}
-
-/// Returns `None` after the child was reaped, when another process may have its ID.
-pub(super) fn pid_of(child: &Child) -> Option<Pid> {
-    Pid::from_raw(child.id()?.try_into().ok()?)
 }
 
 /// The standard error of a child process.

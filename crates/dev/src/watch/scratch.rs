@@ -5,8 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-use rustix::io::Errno;
-use rustix::process::{Pid, test_kill_process};
+use platform::process::CAN_REPLACE_RUNNING;
 
 use super::Status;
 
@@ -14,33 +13,51 @@ use super::Status;
 pub(super) struct Scratch {
     dir: PathBuf,
     programs: u64,
+    /// Shows other watchers that this one is alive.
+    _lock: File,
 }
 
 impl Scratch {
     /// Also removes the directories of watchers that were killed.
-    pub fn beside(program: &Path) -> Self {
+    pub fn beside(program: &Path) -> io::Result<Self> {
         let all = program.with_file_name(".linkstead-watch");
-        let dir = all.join(std::process::id().to_string());
-
         for entry in fs::read_dir(&all).into_iter().flatten().flatten() {
-            let pid = entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok());
-            let pid = pid.and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
-            if entry.path() == dir || pid.is_some_and(|pid| test_kill_process(pid) == Err(Errno::SRCH)) {
+            if lock(&entry.path()).is_ok() {
                 remove(&entry.path());
             }
         }
-        Self { dir, programs: 0 }
+
+        let dir = all.join(std::process::id().to_string());
+        fs::create_dir_all(&dir)?;
+        Ok(Self { _lock: lock(&dir)?, dir, programs: 0 })
     }
 
-    /// Keeps the present content of `built`. A link is enough, since a build replaces the file.
+    /// Keeps the present content of `built`. On Unix a link is enough, since a build replaces the file.
     pub fn keep(&mut self, built: &Path) -> io::Result<Program> {
+        let program = Program { dir: self.next_dir()?, name: built.file_name().unwrap_or_default().into() };
+        if !CAN_REPLACE_RUNNING || fs::hard_link(built, program.path()).is_err() {
+            fs::copy(built, program.path())?;
+        }
+        Ok(program)
+    }
+
+    /// Lets a build replace a file of this running program. Windows allows only its rename, so a copy takes its place.
+    pub fn make_replaceable(&mut self, running: &Path) -> io::Result<()> {
+        if CAN_REPLACE_RUNNING {
+            return Ok(());
+        }
+
+        let dir = self.next_dir()?;
+        let copy = dir.join("copy");
+        fs::copy(running, &copy)?;
+        platform::files::rename(running, &dir.join("running"))?;
+        platform::files::rename(&copy, running)
+    }
+
+    fn next_dir(&mut self) -> io::Result<PathBuf> {
         self.programs += 1;
         let dir = self.dir.join(self.programs.to_string());
-        fs::create_dir_all(&dir)?;
-
-        let program = Program { dir, name: built.file_name().unwrap_or_default().into() };
-        fs::hard_link(built, program.path()).or_else(|_| fs::copy(built, program.path()).map(drop))?;
-        Ok(program)
+        fs::create_dir_all(&dir).map(|()| dir)
     }
 
     pub fn status_file(&self) -> PathBuf {
@@ -53,7 +70,7 @@ impl Scratch {
             fs::create_dir_all(&self.dir)?;
             let draft = self.dir.join("status.new");
             fs::write(&draft, serde_json::to_vec(status)?)?;
-            fs::rename(draft, self.status_file())
+            platform::files::rename(&draft, &self.status_file())
         };
         if let Err(error) = write() {
             node::output::error_line(&format!("watch: failed to update the playground's status: {error}"));
@@ -104,6 +121,16 @@ pub(super) fn are_equal(left: &Path, right: &Path) -> io::Result<bool> {
 
         left.consume(length);
         right.consume(length);
+    }
+}
+
+/// Fails if a watcher has the directory.
+fn lock(dir: &Path) -> io::Result<File> {
+    let file = File::options().create(true).truncate(false).write(true).open(dir.join("lock"))?;
+    match file.try_lock() {
+        Err(fs::TryLockError::WouldBlock) => Err(io::ErrorKind::WouldBlock.into()),
+        // A shared folder may have no locks.
+        Ok(()) | Err(fs::TryLockError::Error(_)) => Ok(file),
     }
 }
 

@@ -213,8 +213,8 @@ fn write_file(directory: &Path, prefix: &str, text: &str) -> io::Result<()> {
         // The retries on a full disk would otherwise leave a file each.
         return fs::remove_file(&temporary).and(Err(error));
     }
-    fs::rename(&temporary, temporary.with_extension("jsonl"))?;
-    File::open(directory)?.sync_all()
+    platform::files::rename(&temporary, &temporary.with_extension("jsonl"))?;
+    platform::files::sync(directory)
 }
 
 fn invalid(key: &str, why: impl std::fmt::Display) -> BadSetting {

@@ -14,7 +14,6 @@ use std::task::Poll;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use sd_notify::NotifyState;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use self::monitor::{Monitor, Registry};
@@ -127,7 +126,7 @@ pub fn hang() -> Option<String> {
 ///
 /// Fails if the thread cannot be spawned.
 pub fn start(config: &config::Watchdog, shutdown: Shutdown) -> std::io::Result<()> {
-    let systemd_timeout = sd_notify::watchdog_enabled();
+    let systemd_timeout = platform::own::watchdog_timeout();
     let timeouts = [systemd_timeout, Some(config.timeout.0)].into_iter().flatten();
     let interval = timeouts.filter(|timeout| !timeout.is_zero()).map(|timeout| timeout / 4).min();
     let interval = interval.map_or(INTERVAL_MAX, |interval| interval.min(INTERVAL_MAX));
@@ -148,7 +147,7 @@ pub fn start(config: &config::Watchdog, shutdown: Shutdown) -> std::io::Result<(
 }
 
 fn notify_systemd() {
-    if let Err(error) = sd_notify::notify(&[NotifyState::Watchdog]) {
+    if let Err(error) = platform::own::notify_watchdog() {
         tracing::error!(%error, "failed to notify systemd's watchdog, which will restart this node; check NOTIFY_SOCKET");
     }
 }

@@ -1,9 +1,8 @@
 //! Turns the chunks of one or two stores into a backup file.
 
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek, Write};
 use std::ops::{Bound, ControlFlow};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use super::{BackupError, KIND, Part, chunk};
@@ -62,8 +61,8 @@ impl Receiver {
             self.stores.iter().try_for_each(|store| store.write_to(dump))
         })?;
         let publish = || {
-            fs::set_permissions(&complete, Permissions::from_mode(0o600))?;
-            fs::rename(&complete, &self.file)?;
+            platform::files::set_mode(&complete, 0o600)?;
+            platform::files::rename(&complete, &self.file)?;
             data_dir::sync_dir(&self.file)
         };
         Ok(publish().map_err(|error| StoreError::io(&self.file, &error))?)
@@ -167,7 +166,7 @@ fn put(dump: &mut Dump<'_>, part: Part, key: &[u8], value: &[u8]) -> io::Result<
 #[derive(Debug)]
 struct WorkDir {
     path: PathBuf,
-    _lock: File,
+    lock: Option<File>,
 }
 
 impl WorkDir {
@@ -176,7 +175,7 @@ impl WorkDir {
         path.push(".incomplete");
         let path = PathBuf::from(path);
         let failed = |error: io::Error| StoreError::io(&path, &error);
-        match DirBuilder::new().mode(0o700).create(&path) {
+        match platform::files::private_dirs().create(&path) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(failed(error).into()),
             _ => {}
         }
@@ -189,13 +188,18 @@ impl WorkDir {
                 fs::remove_dir_all(remains).map_err(failed)?;
             }
         }
-        Ok(Self { path, _lock: lock })
+        Ok(Self { path, lock: Some(lock) })
     }
 }
 
 impl Drop for WorkDir {
     fn drop(&mut self) {
-        // If this fails, the next backup removes the remains.
-        let _ = fs::remove_dir_all(&self.path);
+        if fs::remove_dir_all(&self.path).is_ok() {
+            return;
+        }
+
+        // Windows may keep a removed file until it is closed. If this fails too, the next backup removes the remains.
+        self.lock = None;
+        let _ = fs::remove_dir(&self.path);
     }
 }

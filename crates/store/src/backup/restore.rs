@@ -1,7 +1,6 @@
 //! Reads backup files, and creates stores from them. An export reads as a backup with only a main store.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::path::Path;
 
 use super::{KIND, Part};
@@ -56,8 +55,7 @@ pub fn inspect(file: &Path) -> Result<Contents, StoreError> {
 pub fn restore(file: &Path, main: Option<(&Path, Kind)>, control: Option<&Path>) -> Result<(), StoreError> {
     let has_control = inspect(file)?.control.is_some();
     let create = |part, dir: &Path, kind| {
-        let made =
-            fs::create_dir_all(dir).and_then(|()| fs::set_permissions(dir, Permissions::from_mode(0o700)));
+        let made = fs::create_dir_all(dir).and_then(|()| platform::files::set_mode(dir, 0o700));
         made.map_err(|error| StoreError::io(dir, &error))?;
         dump::fill(file, part, dir, kind, &Options::default())
     };

@@ -6,7 +6,7 @@
 //! The files are therefore marked for synchronous writes.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -26,7 +26,8 @@ impl Files {
     pub fn open(dir: &Path) -> io::Result<Self> {
         let mut paths = list(dir)?;
         paths.insert(dir.to_owned());
-        let marked = paths.iter().try_for_each(|path| make_synchronous(&File::open(path)?));
+        // Outside Linux, sled calls `fsync` on its log.
+        let marked = paths.iter().try_for_each(|path| platform::files::make_synchronous(path));
         if let Err(error) = marked {
             let dir = dir.display();
             tracing::warn!(%dir, %error, "failed to enable synchronous writes; power loss may corrupt sled; use ext4 or XFS");
@@ -66,22 +67,9 @@ fn list(dir: &Path) -> io::Result<BTreeSet<PathBuf>> {
 }
 
 fn sync(path: &Path) -> io::Result<()> {
-    match File::open(path) {
+    match platform::files::sync(path) {
         // sled has deleted the file in the meantime.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        opened => opened?.sync_all(),
+        synced => synced,
     }
-}
-
-/// Like `chattr +S`. New files inherit the flag from their directory.
-#[cfg(target_os = "linux")]
-fn make_synchronous(file: &File) -> io::Result<()> {
-    use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
-    Ok(ioctl_setflags(file, ioctl_getflags(file)? | IFlags::SYNC)?)
-}
-
-/// Elsewhere sled calls `fsync` on its log.
-#[cfg(not(target_os = "linux"))]
-fn make_synchronous(_: &File) -> io::Result<()> {
-    Ok(())
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -170,7 +169,8 @@ fn restore_creates_both_stores_or_neither() {
     receiver.finish().unwrap();
     let contents = backup::inspect(&file).unwrap();
     assert_eq!((contents.id, contents.kind), (ID, Some(Kind::Sled)));
-    assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    let mode = platform::files::mode(&file.metadata().unwrap());
+    assert_eq!(mode.map(|mode| mode & 0o777), cfg!(unix).then_some(0o600));
 
     let bytes = std::fs::read(&file).unwrap();
     std::fs::write(&cut, &bytes[..bytes.len() - 1]).unwrap();

@@ -7,7 +7,7 @@ use super::still_served;
 use crate::world::{World, settings};
 
 fn open_files() -> usize {
-    std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)
+    std::fs::read_dir("/dev/fd").map_or(0, Iterator::count)
 }
 
 /// Thousands of connections abort at every stage and leak neither file descriptors nor admission slots.

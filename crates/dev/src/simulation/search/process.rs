@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use platform::process::{pass_own_name, quote};
 use tokio::process::Command;
 
 use super::{Report, SimulateArgs, Violation};
@@ -26,9 +27,8 @@ impl Program {
     pub async fn run(&self, seed: u64, faults: Option<&[u32]>) -> Result<Report, Error> {
         let mut command =
             Command::new(std::env::current_exe().map_err(Error::failed_to("find this program"))?);
-        // A program may select its game by its name, and the path above has lost that of a link.
-        #[cfg(unix)]
-        command.arg0(std::env::args_os().next().unwrap_or_default());
+        // The path above has lost the name of a link.
+        pass_own_name(command.as_std_mut());
         command
             .args(["simulate", "--json", "--until-input-closes"])
             .args(self.args.replay(seed, faults))
@@ -64,7 +64,7 @@ impl Program {
         }
     }
 
-    /// Returns the command that runs a seed with logs, for a POSIX shell.
+    /// Returns the command that runs a seed with logs, for this system's shell.
     pub fn replay_command(&self, seed: u64, faults: Option<&[u32]>) -> String {
         let program = std::env::args_os().next().unwrap_or_default();
         let flags = self.args.replay(seed, faults).into_iter().map(OsString::from);
@@ -73,9 +73,4 @@ impl Program {
         let words: Vec<_> = words.map(|word| quote(&word.to_string_lossy())).collect();
         format!("{} --log", words.join(" "))
     }
-}
-
-fn quote(word: &str) -> String {
-    let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "-_=.,/:".contains(it));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }

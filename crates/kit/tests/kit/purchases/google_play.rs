@@ -25,7 +25,7 @@ const SENDER: &str = "push@example.com";
 /// An RSA key in PEM, which ring cannot generate.
 pub static KEY: LazyLock<String> = LazyLock::new(|| {
     let output = Command::new("openssl")
-        .args(["genpkey", "-algorithm", "RSA"])
+        .args(["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"])
         .output()
         .expect("openssl is installed");
     String::from_utf8(output.stdout).unwrap()
