@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The test command of this repository. On a fresh Debian machine it installs what it needs. See docs/testing.md.
+# The quick lane also runs on macOS, with bash 3.2 and without GNU tools.
 
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -8,7 +9,7 @@ other_lanes="  ./test.sh PACKAGE [FILTER...]  the tests of one package, such as 
   ./test.sh static               only the format, the script lints and the repository rules
   ./test.sh system               processes, databases, compatibility, pinned seeds, the browser, the docs and the site
   ./test.sh seeds [MINUTES]      every simulator with new seeds, by default for 10 minutes
-  ./test.sh release              benchmarks, more databases and feature sets, the SDKs, the tutorial, packaging
+  ./test.sh release              benchmarks, more databases and feature sets, the SDKs, other systems, packaging
   ./test.sh long                 many kills, power cuts and seeds, a memory soak, fuzzing, mutation testing"
 usage="usage:
   ./test.sh [quick]              the static checks, Clippy, and the in-process tests of the libraries and games
@@ -19,9 +20,9 @@ $other_lanes
 
 # rustup and Debian put programs where a bare PATH does not look.
 export PATH="$PATH:$HOME/.cargo/bin:/usr/sbin:$(echo /usr/lib/postgresql/*/bin | tr " " :)"
-target="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
 # Cargo creates this directory of the tests only when it compiles one.
-mkdir -p "$target/tmp"
+mkdir -p "${CARGO_TARGET_DIR:-target}/tmp"
+target="$(CDPATH= cd "${CARGO_TARGET_DIR:-target}" && pwd -P)"
 # Tests find programs and libraries through cargo's messages, and so start no cargo of their own.
 export LINKSTEAD_TEST_BUILD="$target/test-build.json"
 
@@ -34,10 +35,10 @@ system_packages=(linkstead-{c,cli,compat-tests,conformance,fuzz,servers,tests})
 system_tests=(backends:: processes:: kill:: http::failover:: _on_postgres {postgres,mariadb}_meets_ redis_
     ui::mistakes clusters::large:: ::seeded_ _with_faketime _needs_)
 
-# The name of a test that needs root ends with one of these.
-declare -A needs_root=(
-    [_needs_mount]="needs root to mount a file system"
-    [_needs_netns]="needs root to create network namespaces"
+# The name of a test that needs root ends with one of these, before the colon.
+needs_root=(
+    "_needs_mount: needs root to mount a file system"
+    "_needs_netns: needs root to create network namespaces"
 )
 
 # The packages under test. The release lane tests the benchmarks, and the static checks are the tests of tidy.
@@ -73,10 +74,10 @@ has_nextest() {
 
 # Lists the tests that are skipped without root, each with its reason. In CI a skip is a failure.
 list_skipped() {
-    local suffix
-    for suffix in "${!needs_root[@]}"; do
-        cargo_linted test -q "${selection[@]}" --tests -- --list "$suffix" 2> /dev/null |
-            sed -n "s/^\(.*\): test\$/SKIPPED \1: ${needs_root[$suffix]}/p"
+    local entry
+    for entry in "${needs_root[@]}"; do
+        cargo_linted test -q "${selection[@]}" --tests -- --list "${entry%%:*}" 2> /dev/null |
+            sed -n "s/^\(.*\): test\$/SKIPPED \1:${entry#*:}/p"
     done | tee -a "$logs/skipped"
     if [[ -s $logs/skipped && ${CI:-} == true ]]; then
         echo "tests were skipped and CI=true; run ./test.sh as root" >&2
@@ -86,14 +87,15 @@ list_skipped() {
 
 # Runs the selected tests whose names contain one of the arguments, or all of them.
 run_tests() {
-    local filters=("$@" --skip _needs_mongodb) suffix status=0
+    local filters=("$@" --skip _needs_mongodb) entry cores status=0
     if [[ $(id -u) -ne 0 && -z ${LINKSTEAD_TEST_QUICK:-} ]]; then
-        for suffix in "${!needs_root[@]}"; do filters+=(--skip "$suffix"); done
+        for entry in "${needs_root[@]}"; do filters+=(--skip "${entry%%:*}"); done
         list_skipped || status=1
     fi
     if has_nextest; then
         # Three slots per core, as .config/nextest.toml assumes. The limit bounds the memory of database servers.
-        local -x NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$((3 * ($(nproc) < 16 ? $(nproc) : 16)))}"
+        cores=$(nproc 2> /dev/null || getconf _NPROCESSORS_ONLN)
+        local -x NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$((3 * (cores < 16 ? cores : 16)))}"
         # The report reads each test's result, time and output from this file.
         printf '[profile.default.junit]\npath = "%s"\nstore-success-output = true\n' "$LINKSTEAD_TEST_LOGS/junit.xml" \
             > "$logs/nextest.toml"
@@ -162,6 +164,9 @@ package_lane() {
     stage tests run_tests "${@:2}"
 }
 
+case $OSTYPE in
+    msys* | cygwin*) echo "on Windows, run this script in WSL; see docs/guides/platforms.md" >&2 && exit 2 ;;
+esac
 if ! command -v cargo > /dev/null; then
     echo "cargo is missing: install Rust (stable) with rustup, then run this again" >&2
     exit 1

@@ -22,7 +22,12 @@ source_files() {
 
 # Runs a command on the files named on standard input, if there are any.
 check() {
-    xargs --no-run-if-empty --delimiter='\n' --verbose "$@"
+    local files=() file
+    while IFS= read -r file; do files+=("$file"); done
+    [[ ${#files[@]} -gt 0 ]] || return 0
+
+    echo "$* (${#files[@]} files)" >&2
+    "$@" "${files[@]}"
 }
 
 # A copy of each list of tools records that they are installed.

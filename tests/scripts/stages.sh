@@ -177,6 +177,9 @@ install_packages() {
     if [[ $(id -u) -eq 0 ]] && command -v apt-get > /dev/null; then
         apt-get update -q &&
             DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "${missing[@]}"
+    elif ! command -v apt-get > /dev/null; then
+        echo "failed to find ${missing[*]}; install what this system has for these Debian packages" >&2
+        return 1
     else
         echo "missing Debian packages: ${missing[*]}; install them as root: apt-get install ${missing[*]}" >&2
         return 1

@@ -75,12 +75,15 @@ class BuildCacheTest(CheckoutTest):
 
     def test_limit_removes_the_build_of_ci_last(self):
         self.env["LINKSTEAD_TEST_CACHE_GB"] = "0.003"
-        self.shell("for d in target/debug target/sim; do mkdir -p $d; head -c 2M /dev/urandom > $d/a; done")
+        self.shell(
+            "for d in target/debug target/sim; do mkdir -p $d; head -c 2097152 /dev/urandom > $d/a; done"
+        )
         self.assertEqual([path.name for path in self.scratch.glob("*/tree/target/*")], ["debug"])
 
     def test_killed_run_ends_its_processes_and_frees_the_cache(self):
         # The child prints the line, because a signal between its fork and its exec would be lost.
-        script = "trap 'kill $!' TERM; setsid sh -c 'echo started; exec sleep 200' & wait"
+        child = 'import os, time; os.setsid(); print("started", flush=True); time.sleep(200)'
+        script = f"trap 'kill $!' TERM; python3 -c '{child}' & wait"
         command = [*CACHED, "sh", "-c", script]
         run = subprocess.Popen(command, cwd=self.checkout, env=self.env, stdout=subprocess.PIPE)
         self.assertTrue(b"started\n" in run.stdout)
