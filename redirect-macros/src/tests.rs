@@ -5,6 +5,7 @@ use proc_macro2::TokenStream;
 use crate::lock::Lock;
 
 mod gm;
+mod lock_file;
 mod redirect;
 mod view;
 
@@ -85,11 +86,7 @@ fn unknown_arguments_name_the_known_ones() {
 fn lock_detects_added_and_removed_protocols() {
     assert!(with_lock("id = 7", SAY, Some("Rank.say 7:5\nOther.gone 8:1\n")).is_empty());
     let found = with_lock("id = 7", SAY, Some("Rank.shout 7:5\n"));
-    assert!(
-        found[0].starts_with(
-            "`Rank.say` is not listed in protocols.lock; if this is intended, run `LINKSTEAD_LOCK"
-        )
-    );
+    assert!(found[0].starts_with("`Rank.say` is not listed in protocols.lock; if this is intended, "));
     assert!(found[1].starts_with("`Rank.shout` is listed in protocols.lock but no longer defined"));
 }
 

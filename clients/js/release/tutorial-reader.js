@@ -1,7 +1,7 @@
 // @ts-check
 /**
  * Follows the pages of docs/tutorial as a reader does. A block is a step if it is fenced as `sh ci`, or follows a line such as
- * "Create `FILE`:". The commands use the default ports.
+ * "Create `FILE`:". So is a line that starts with "Delete `FILE`". The commands use the default ports.
  */
 
 import assert from "node:assert/strict";
@@ -14,6 +14,9 @@ import { LINKSTEAD, Process, root } from "../browser/cluster.js";
 
 const PAGES = join(root, "docs/tutorial");
 const BLOCK = /(?:^(?<verb>Create|Replace|Append to|Change) `(?<file>[^`]+)`:\n\n)?^```(?<info>.+)\n(?<code>[^]*?)^```$/gm;
+const DELETION = /^Delete `.*/gm;
+/** Before the deployment, a command must be the same in sh, PowerShell and cmd. */
+const PORTABLE = /^((cargo|linkstead|cd|mkdir) [\w ./:-]+\n)+$/;
 /** Ends a script's process group even if this process is killed. */
 const END_WITH_PARENT = "(tail --pid=$PPID -f /dev/null; kill -KILL 0) > /dev/null 2>&1 &";
 /** Builds and the browser take the cores, and the game must not refuse requests or matches for that. */
@@ -36,6 +39,7 @@ export class Reader {
   /** @type {Set<Process>} */
   #running = new Set();
   #env = environment();
+  #isDeploying = false;
 
   /**
    * Applies the steps of the next section, and waits for the build that they cause. Returns its last command.
@@ -46,6 +50,10 @@ export class Reader {
     const section = adapt(this.sections.shift() ?? "");
     assert.equal(section.split("\n")[0], title);
 
+    for (const line of section.match(DELETION) ?? []) {
+      for (const [, file = ""] of line.matchAll(/`([^`]+)`/g)) rmSync(join(this.project, file));
+    }
+
     let command;
     let hasNewCode = false;
     for (const { groups = {} } of section.matchAll(BLOCK)) {
@@ -54,6 +62,7 @@ export class Reader {
         edit(verb, join(this.project, file), code);
         hasNewCode ||= file.startsWith("src/");
       } else if (info.startsWith("sh ci")) {
+        if (!this.#isDeploying) assert.match(code, PORTABLE);
         command = await this.run(code, info.split("background:")[1]);
       }
     }
@@ -88,6 +97,7 @@ export class Reader {
     signalGroup(this.#watcher, "SIGINT");
     await once(this.#watcher.child, "close");
     this.#watcher = undefined;
+    this.#isDeploying = true;
   }
 
   close() {
@@ -103,7 +113,7 @@ function environment() {
   const isReal = process.env.TUTORIAL_CARGO !== "prebuilt";
   const PATH = (isReal ? programs : join(root, "tests/scripts/prebuilt")) + delimiter + process.env.PATH;
   const ownBuild = isReal && { CARGO_TARGET_DIR: undefined, CARGO_PROFILE_TEST_DEBUG: undefined };
-  return { ...process.env, ...ownBuild, ...NO_SHEDDING, PATH, LINKSTEAD_PROGRAMS: programs, PYTHONUNBUFFERED: "1" };
+  return { ...process.env, ...ownBuild, ...NO_SHEDDING, PATH, LINKSTEAD_PROGRAMS: programs };
 }
 
 /** @param {string} verb @param {string} path @param {string} code */

@@ -13,7 +13,7 @@ import { Reader } from "./tutorial-reader.js";
 
 /** @import { Page } from "playwright-core" */
 
-const GAME = "http://127.0.0.1:7790/";
+const GAME = "http://127.0.0.1:7780/web/";
 const CHAPTER_MS = 1_800_000;
 /** Imports, handles, their `open` calls, and the constants and types of a match. */
 const PLUMBING = /^#\[derive\(Open\)\]\n[^}]*\}|^ *(pub )?(use|mod|const|type) [^;]*;|^.*(::open\b|match_defaults).*/gm;
@@ -37,8 +37,6 @@ before(async () => {
   chromium = await browser();
   chromium.context.setDefaultTimeout(PATIENCE);
   chromium.context.on("weberror", (fault) => faults.push(fault.error().message));
-  // Any route switches the cache off, so each reload is like Ctrl-Shift-R.
-  await chromium.context.route("**/favicon.ico", (route) => route.abort());
   ann = await chromium.context.newPage();
   bob = await chromium.context.newPage();
 });

@@ -1,5 +1,5 @@
-//! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing, backoff, rates and
-//! error classes.
+//! Basic types of Linkstead: identifiers, five coordination primitives, stable hashing, backoff, rates,
+//! error classes and the decoding of text.
 //!
 //! Nothing here does I/O, reads a clock or draws a random number; every other crate may use it.
 //!
@@ -24,6 +24,7 @@ pub mod rate;
 pub mod request;
 pub mod ring;
 pub mod secret;
+pub mod text;
 pub mod version;
 
 pub use epoch::Epoch;

@@ -1,23 +1,27 @@
 //! `audit`: verifies and exports the control plane's audit log, directly from its store.
 
-use std::io::{ErrorKind, Write};
-use std::path::PathBuf;
+use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use clap::{Args, Subcommand, ValueEnum};
 use control::Store;
 use control::audit::{self, Export, Filter, Verification};
+use node::out_file::Draft;
 
 use crate::Failed;
 use crate::config::{ConfigSources, Extra};
 use crate::role::control::not_started;
+
+/// Size limit of an export that has a byte order mark, which is decoded in memory. Others have no limit.
+const MARKED_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 /// Subcommands of `audit`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Verify the hash chain, and print the hash of its last entry.
     Verify(Verify),
-    /// Write the entries to standard output, oldest first.
+    /// Write the entries to standard output or a file, oldest first.
     Export(ExportArgs),
 }
 
@@ -50,6 +54,9 @@ pub struct ExportArgs {
     /// Only the entries of this last period, such as `7d`.
     #[arg(long, value_parser = humantime::parse_duration)]
     since: Option<std::time::Duration>,
+    /// Write to this file, which only its owner may read.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -71,7 +78,7 @@ async fn verify(Verify { given, file, head, json }: Verify) -> Result<(), Failed
         Some(path) => {
             let file = std::fs::File::open(&path)
                 .map_err(|error| Failed::Usage(format!("failed to open {}: {error}", path.display())))?;
-            audit::verify_file(file, head.as_deref())
+            verify_file(file, head.as_deref())
                 .with_context(|| format!("failed to read {} as a JSON export", path.display()))?
         }
         None => audit::verify(&open(&given).await?, head.as_deref())
@@ -91,6 +98,16 @@ async fn verify(Verify { given, file, head, json }: Verify) -> Result<(), Failed
     Ok(())
 }
 
+fn verify_file(file: std::fs::File, head: Option<&str>) -> anyhow::Result<Verification> {
+    let mut file = BufReader::new(file);
+    if !base::text::has_mark(file.fill_buf()?) {
+        return Ok(audit::verify_file(file, head)?);
+    }
+
+    let text = node::files::read_text_from(&mut file, MARKED_BYTES_MAX).map_err(|why| anyhow!("it {why}"))?;
+    Ok(audit::verify_file(text.as_bytes(), head)?)
+}
+
 async fn export(args: ExportArgs) -> Result<(), Failed> {
     let mut filter = Filter::default();
     (filter.actor, filter.function) = (args.actor, args.function);
@@ -104,6 +121,12 @@ async fn export(args: ExportArgs) -> Result<(), Failed> {
     };
     let export = Export::start(open(&args.given).await?, format, move |entry| filter.matches(entry)).await;
     let mut export = export.context("failed to read the audit log")?;
+    if let Some(path) = &args.out {
+        return Ok(save(export, path)
+            .await
+            .with_context(|| format!("failed to write {}", path.display()))?);
+    }
+
     while let Some(chunk) = export.chunk().await.context("failed to read the audit log")? {
         match std::io::stdout().write_all(&chunk) {
             Err(error) if error.kind() == ErrorKind::BrokenPipe => break,
@@ -111,6 +134,14 @@ async fn export(args: ExportArgs) -> Result<(), Failed> {
         }
     }
     Ok(())
+}
+
+async fn save(mut export: Export, path: &Path) -> anyhow::Result<()> {
+    let mut draft = Draft::private(path)?;
+    while let Some(chunk) = export.chunk().await.context("failed to read the audit log")? {
+        draft.write_all(&chunk)?;
+    }
+    Ok(draft.commit()?)
 }
 
 /// Opens the configured store. A new, empty one would pass any verification, so it must have a log.

@@ -33,6 +33,7 @@ mod store;
 mod ticket;
 #[cfg(feature = "examples")]
 mod up;
+mod web;
 
 use std::process::ExitCode;
 
@@ -61,6 +62,8 @@ enum Command {
     /// Start a whole cluster with the example game in this process.
     #[cfg(feature = "examples")]
     Up(up::Options),
+    /// Serve a game's page and the JavaScript client on loopback, as `dev` does.
+    Web(web::Options),
     /// Run a service manager (service registry).
     ServiceManager(ConfigSources),
     /// Run a global cache (distributed lock manager for records).
@@ -177,6 +180,15 @@ impl Failed {
     }
 }
 
+impl From<dev::Error> for Failed {
+    fn from(error: dev::Error) -> Self {
+        match error {
+            dev::Error::Usage(why) => Self::Usage(why),
+            dev::Error::Failed(why) => Self::Running(anyhow::Error::msg(why)),
+        }
+    }
+}
+
 /// Runs the command line of this process.
 pub fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
@@ -227,6 +239,7 @@ async fn run_async(command: Command) -> Result<(), Failed> {
     match command {
         #[cfg(feature = "examples")]
         Command::Up(options) => Box::pin(up::run(options)).await,
+        Command::Web(options) => web::run(options).await,
         Command::ServiceManager(given) => role::watched(Box::pin(role::service_manager(&given))).await,
         Command::GlobalCache(given) => role::watched(Box::pin(role::global_cache(&given))).await,
         Command::Linkd(given) => role::watched(Box::pin(role::linkd(&given))).await,

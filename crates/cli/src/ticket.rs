@@ -1,17 +1,21 @@
 //! `linkstead ticket`: creates signing keys and test tickets. A game's login service issues its own; the
 //! format is in docs/guides/authentication.md.
 
-use std::io::{Read, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use base::{Account, Secret};
 use clap::{Args, Subcommand};
+use node::out_file::Draft;
 use node::tickets::{self, LIFE_SECONDS};
 use serde_json::json;
 use wire::ticket::{Hex, Signer, Ticket};
 
 use crate::Failed;
+
+/// Size limit of the standard input of `show`.
+const INPUT_BYTES_MAX: usize = 4_096;
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -59,6 +63,9 @@ pub struct Issue {
     /// Print one JSON object.
     #[arg(long)]
     pub json: bool,
+    /// Write to this file, which only its owner may read.
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
 }
 
 pub fn run(command: Command) -> Result<(), Failed> {
@@ -93,27 +100,30 @@ fn sign(issue: &Issue) -> Result<(), Failed> {
     let signer = tickets::read_signer(&issue.key).map_err(Failed::Usage)?;
     let (ticket, text) = tickets::issue(&signer, account, &issue.audience, issue.seconds, issue.app_main)
         .map_err(Failed::Usage)?;
-    if issue.json {
-        println!(
-            "{}",
-            json!({ "ticket": text, "id": Hex(&ticket.id).to_string(), "expires": ticket.expires })
-        );
-    } else {
-        println!("{text}");
+    let line = match issue.json {
+        true => json!({ "ticket": text, "id": Hex(&ticket.id).to_string(), "expires": ticket.expires })
+            .to_string(),
+        false => text,
+    };
+
+    match &issue.out {
+        Some(path) => save(path, &line).with_context(|| format!("failed to write {}", path.display()))?,
+        None => println!("{line}"),
     }
     Ok(())
+}
+
+fn save(path: &Path, line: &str) -> std::io::Result<()> {
+    let mut draft = Draft::private(path)?;
+    writeln!(draft, "{line}")?;
+    draft.commit()
 }
 
 fn show(text: String, json: bool) -> Result<(), Failed> {
     let mut given = Secret::new(text);
     if given.expose() == b"-" {
-        let mut read = String::new();
-        std::io::stdin()
-            .lock()
-            .take(4_096)
-            .read_to_string(&mut read)
-            .context("failed to read standard input")?;
-        given = Secret::new(read);
+        let read = node::files::read_text_from(&mut std::io::stdin(), INPUT_BYTES_MAX);
+        given = Secret::new(read.map_err(|why| Failed::Usage(format!("standard input {why}")))?);
     }
     let text = String::from_utf8_lossy(given.expose());
     let ticket = Ticket::read_unverified(text.trim());

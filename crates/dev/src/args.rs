@@ -59,7 +59,7 @@ pub struct DevArgs {
     /// game's HTTP routes +60. 0 picks free ports.
     #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
     pub base_port: u16,
-    /// Address of the playground, or `off`. Defaults to the base port +80.
+    /// Address of the playground and of the files in ./web, or `off`. Defaults to the base port +80.
     #[arg(long, value_name = "ADDR|off")]
     pub web: Option<Web>,
     /// Log filter for standard error [default: node.log.level, or warnings and the game's own info lines].

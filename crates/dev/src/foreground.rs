@@ -1,5 +1,7 @@
 //! Runs a cluster as the whole process: until a signal or `stop --all`, or until its bots have ended.
 
+use std::path::Path;
+
 use base::Span;
 use node::config::{Log, NodeConfig, Problem, Watchdog};
 use node::lifecycle::Budgets;
@@ -7,7 +9,7 @@ use node::task::Boxed;
 use node::{Clock, Pass, Shutdown, descriptors, signal, startup, telemetry, watchdog};
 
 use crate::web::Page;
-use crate::{Error, Services};
+use crate::{Error, Services, game_page};
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::dev::foreground";
@@ -108,6 +110,9 @@ pub fn announce(services: &Services, playground: Option<&Page>, records: &str) {
     }
     if let Some(page) = playground {
         progress.line(&format!("  playground: http://{}", page.addr));
+        if Path::new(game_page::DIRECTORY).is_dir() {
+            progress.line(&format!("  page:       http://{}{}", page.addr, game_page::URL_PATH));
+        }
     }
     for (label, url) in services.console_links() {
         progress.line(&format!("  {label:<11} {url}"));

@@ -10,7 +10,8 @@
 //! | [`Member`] | one node's registration, credentials and ops port |
 //! | [`web`] | serves a page on loopback |
 //! | [`DevArgs`], [`playground`] | the flags and the page of a game's `dev` subcommand |
-//! | [`watch`], [`TypesFile`] | its flags `--watch` and `--types` |
+//! | [`game_page`] | the game's own page, beside the playground |
+//! | [`watch`], [`TypesFile`] | the flags `--watch` and `--types` |
 //! | [`Foreground`] | runs a cluster as the whole process |
 //! | [`simulation`] | simulated machines, on one thread and in virtual time |
 //! | [`faults`] | the connections that a test can pause or cut |
@@ -18,6 +19,7 @@
 mod args;
 pub mod faults;
 mod foreground;
+pub mod game_page;
 mod member;
 mod plan;
 pub mod playground;

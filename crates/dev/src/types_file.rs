@@ -33,22 +33,18 @@ impl TypesFile {
 
     /// Returns whether the file has changed.
     fn write(&self, types: &str) -> io::Result<bool> {
-        let old = match fs::read_to_string(&self.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        let old = match fs::read(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             old => old?,
         };
-        if old == types {
-            return Ok(false);
-        }
+        let old = base::text::decode(&old).map_err(|error| io::Error::other(format!("it {error}")))?;
 
         let is_header = |line: &str| line.contains("types ") && line.contains(".proto files.");
         if !old.is_empty() && !old.lines().take(2).any(is_header) {
             return Err(io::Error::other("it is not a generated file; choose another name, or remove it"));
         }
 
-        self.path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(&self.path, types)?;
-        Ok(true)
+        node::out_file::write(&self.path, types.as_bytes())
     }
 
     fn failed(&self, cause: impl fmt::Display) -> Error {
@@ -90,6 +86,14 @@ mod tests {
             let file: TypesFile = format!("{}/web/game.{extension}", dir.path().display()).parse().unwrap();
             file.update(game(), Progress::Quiet).unwrap();
             assert!(!file.write(&fs::read_to_string(&file.path).unwrap()).unwrap());
+
+            let types = fs::read_to_string(&file.path).unwrap();
+            let redirected = format!("\u{feff}{}", types.replace('\n', "\r\n"));
+            fs::write(&file.path, redirected.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>())
+                .unwrap();
+            file.update(game(), Progress::Quiet).unwrap();
+            assert_eq!(fs::read_to_string(&file.path).unwrap(), types);
+
             assert!(file.write("the client's own code").unwrap());
 
             let error = file.update(game(), Progress::Quiet).unwrap_err();

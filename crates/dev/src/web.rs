@@ -102,7 +102,8 @@ impl PageListener {
         self.origins.extend(origins);
     }
 
-    /// Serves `router`. Its pages may load only from this server, and connect only to it and to `gateways`.
+    /// Serves `router`. Its pages may load only from this server, and connect only to it and to `gateways`,
+    /// unless a response has a policy of its own.
     ///
     /// # Errors
     ///
@@ -129,7 +130,7 @@ impl PageListener {
 
 fn with_headers(mut response: Response, policy: HeaderValue) -> Response {
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+    headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(policy);
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.insert(header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
     // A newer binary brings newer files under the same names.

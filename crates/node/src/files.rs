@@ -1,12 +1,12 @@
 //! Size-limited reads of small files: settings, certificates, keys. A secret is read only if no user outside
-//! its group can access it.
+//! its group can access it. Windows has no such modes, so it is not checked there.
 
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use base::Secret;
+use base::text::{self, NotText};
 
 /// The widest mode of a secret file: read and write for its owner, and read for its group. Kubernetes and
 /// systemd pass secrets to an unprivileged process with mode 0440.
@@ -28,6 +28,16 @@ pub enum FileError {
     NotSecret { mode: u32, path: PathBuf },
 }
 
+/// The reason a text is unusable. The message is meant to follow the name of its source.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TextError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Encoding(#[from] NotText),
+}
+
 /// Reads a regular file of at most `bytes_max`.
 pub fn read(path: &Path, bytes_max: usize) -> Result<Vec<u8>, FileError> {
     // Checked before opening, because opening a pipe blocks until it has a writer.
@@ -43,13 +53,24 @@ pub fn read_any(path: &Path, bytes_max: usize) -> Result<Vec<u8>, FileError> {
     whole(File::open(path)?, bytes_max)
 }
 
+/// Like [`read_any`], and [decodes](text::decode) the text.
+pub fn read_text(path: &Path, bytes_max: usize) -> Result<String, TextError> {
+    Ok(text::decode(&read_any(path, bytes_max)?)?.into_owned())
+}
+
+/// Like [`read_text`], for standard input or an open file.
+pub fn read_text_from(source: &mut dyn Read, bytes_max: usize) -> Result<String, TextError> {
+    Ok(text::decode(&whole(source, bytes_max)?)?.into_owned())
+}
+
 /// Reads a file that only its owner may write, and only its owner and group may read.
 pub fn read_secret(path: &Path, bytes_max: usize) -> Result<Secret, FileError> {
     plain(&std::fs::metadata(path)?)?;
     let file = File::open(path)?;
     // Checked on the open file, so that it cannot be swapped in between.
-    let mode = file.metadata()?.permissions().mode() & 0o777;
-    if mode & !SECRET_MODE != 0 {
+    if let Some(mode) = platform::files::mode(&file.metadata()?).map(|mode| mode & 0o777)
+        && mode & !SECRET_MODE != 0
+    {
         return Err(FileError::NotSecret { mode, path: path.to_owned() });
     }
     whole(file, bytes_max).map(Secret::new)
@@ -63,16 +84,18 @@ fn plain(meta: &Metadata) -> Result<(), FileError> {
     }
 }
 
-fn whole(file: File, bytes_max: usize) -> Result<Vec<u8>, FileError> {
+fn whole(file: impl Read, bytes_max: usize) -> Result<Vec<u8>, FileError> {
     let mut bytes = Vec::new();
     file.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > bytes_max { Err(FileError::TooLarge { bytes_max }) } else { Ok(bytes) }
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use std::fs::{self, Permissions};
+    use std::os::unix::fs::PermissionsExt;
 
     /// Holds: BI-108, BI-115.
     #[test]

@@ -20,6 +20,7 @@
 //! | [`tls`] | certificate files: validated at start-up and reloaded when they change |
 //! | [`tickets`] | ticket key files, and signing tickets for tools and bots |
 //! | [`files`] | size-limited reads of settings, certificates and keys |
+//! | [`out_file`] | the files that commands make |
 //! | [`fetch`], [`jwks`] | requests to identity providers, and their key sets |
 //! | [`descriptors`] | the open-file limit |
 //! | [`signal`] | SIGTERM, SIGINT and SIGHUP |
@@ -40,6 +41,7 @@ pub mod listen;
 #[doc(hidden)]
 pub mod lock;
 pub mod ops;
+pub mod out_file;
 pub mod output;
 pub mod placement;
 pub mod production;

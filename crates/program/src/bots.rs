@@ -13,6 +13,9 @@ use serde::Serialize;
 
 use crate::output::{exit, usable};
 
+/// Size limit of the file of `--tls-ca`.
+const ROOTS_BYTES_MAX: usize = 4 * 1024 * 1024;
+
 /// Runs the bots of one scenario to their end.
 pub type Play = Arc<dyn Fn(Plan, Option<Faults>) -> Boxed<'static, Summary> + Send + Sync>;
 
@@ -130,7 +133,8 @@ impl BotArgs {
         plan.options.app_version = self.app_version.map(|version| version.to_string()).unwrap_or_default();
         if let Some(path) = &self.tls_ca {
             let refuse = |why: String| format!("--tls-ca {}: {why}", path.display());
-            let roots = std::fs::read_to_string(path).map_err(|error| refuse(error.to_string()))?;
+            let roots =
+                node::files::read_text(path, ROOTS_BYTES_MAX).map_err(|error| refuse(error.to_string()))?;
             plan.options =
                 plan.options.tls(&roots, &self.tls_name).map_err(|error| refuse(error.to_string()))?;
         }

@@ -2,8 +2,28 @@
 
 use std::fmt::Display;
 use std::io::{ErrorKind, Write};
+use std::path::PathBuf;
 
-use node::output;
+use node::{out_file, output};
+
+/// The flag of a subcommand whose output belongs in a file.
+#[derive(Debug, clap::Args)]
+pub struct OutArgs {
+    /// Write to this file in UTF-8, instead of standard output.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+impl OutArgs {
+    /// Writes or prints the text and a line break, or exits with code 1.
+    pub fn write_line(&self, text: &str) {
+        let Some(path) = &self.out else { return print_line(text) };
+
+        if let Err(error) = out_file::write(path, format!("{text}\n").as_bytes()) {
+            exit(1, &format!("--out: failed to write {}: {error}", path.display()));
+        }
+    }
+}
 
 /// Returns the value, or exits with code 2.
 pub fn usable<T>(result: Result<T, impl Display>) -> T {

@@ -58,7 +58,8 @@ impl SourceArgs {
 
     /// Returns whether the file of `dev` exists and there is no `--config`.
     pub fn omits_dev_file(&self) -> bool {
-        self.config.is_empty() && Path::new(DEV_FILE).exists()
+        // A broken link counts, so that `dev` reports it and does not run without the settings.
+        self.config.is_empty() && Path::new(DEV_FILE).symlink_metadata().is_ok()
     }
 
     /// Returns these sources and the process's environment.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use dev::game_page::{self, GamePage};
 use dev::playground::{Playground, Records};
 use dev::web::{Page, PageListener};
 use dev::{DevArgs, Error, Progress, Services, interrupted};
@@ -136,6 +137,7 @@ async fn start(
 ) -> Result<(Cluster, Option<Page>), Error> {
     let game = games.first().expect("--providers is at least 1");
     let playground = Playground::new(game.for_clients(), config.has_guests(game), args.watched.as_ref());
+    let game_page = GamePage::new(game_page::DIRECTORY, Some(game.for_clients()));
     let types: Vec<_> = args.types.iter().map(|file| (file, game.for_clients())).collect();
 
     let crashable = args.crashable.then(|| copier(game, "--crashable")).transpose()?;
@@ -165,7 +167,7 @@ async fn start(
     if let (Some(listener), Some(first)) = (listener, cluster.providers.first()) {
         let gateways = cluster.services().ws_addrs();
         let routes = playground.router(&gateways, Arc::new(ProviderRecords(first.running.reader())));
-        let routes = listener.same_origin_only(routes);
+        let routes = listener.same_origin_only(routes.merge(game_page.router()));
         page = Some(listener.serve(&gateways, routes)?);
     }
 

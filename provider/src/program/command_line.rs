@@ -6,7 +6,7 @@ use std::sync::Arc;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use client_types::Language;
 use game_program::bots::BotsCommand;
-use game_program::output::{exit, print_line, usable};
+use game_program::output::{OutArgs, exit, print_line, usable};
 use game_program::production::ProductionArgs;
 use game_program::sources::{DEV_FILE, SourceArgs};
 use game_program::traces::start_tracing;
@@ -89,11 +89,16 @@ enum Command {
         serve: bool,
     },
     /// Print the lines of protocols.lock.
-    Protocols,
+    Protocols {
+        #[command(flatten)]
+        out: OutArgs,
+    },
     /// Print the protocols and their messages for clients in another language.
     Types {
         #[arg(value_enum)]
         language: Language,
+        #[command(flatten)]
+        out: OutArgs,
     },
     /// Check, build and publish data tables and live settings.
     #[cfg(feature = "data")]
@@ -202,9 +207,9 @@ impl Builder {
                 print_warnings(&self.warnings(&configuration.loaded));
                 print_line(usable(self.print_config(&configuration)).trim_end());
             }
-            Command::Protocols => print_line(&Table::lock(&self.modules).join("\n")),
-            Command::Types { language } => {
-                print_line(usable(self.for_clients().generate(language)).trim_end())
+            Command::Protocols { out } => out.write_line(&Table::lock(&self.modules).join("\n")),
+            Command::Types { language, out } => {
+                out.write_line(usable(self.for_clients().generate(language)).trim_end())
             }
             #[cfg(feature = "data")]
             Command::Data(args) => {

@@ -193,7 +193,9 @@ impl Builder {
             Some(_) if *launcher != arena::Launcher::Process => {
                 Some("it is ignored unless launcher is \"process\"")
             }
-            Some(program) if program.contains('/') && !std::path::Path::new(program).is_file() => {
+            Some(program)
+                if program.contains(std::path::is_separator) && !std::path::Path::new(program).is_file() =>
+            {
                 Some("this program does not exist, so every match will fail to start")
             }
             _ => None,

@@ -11,10 +11,11 @@ use crate::Failed;
 use source::Source;
 
 /// The project's files. Cargo would leave the template out of this package if it had a `Cargo.toml`, and
-/// would apply its `.gitignore`, so those and `.dockerignore` are stored under other names.
+/// would apply its `.gitignore`, so those and the other hidden files are stored under other names.
 const FILES: &[(&str, &str)] = &[
     ("Cargo.toml", include_str!("../../template/Cargo.toml.in")),
     (".gitignore", include_str!("../../template/gitignore.in")),
+    (".gitattributes", include_str!("../../template/gitattributes.in")),
     (".dockerignore", include_str!("../../template/dockerignore.in")),
     ("Dockerfile", include_str!("../../template/Dockerfile")),
     ("README.md", include_str!("../../template/README.md")),
@@ -108,11 +109,16 @@ fn render(text: &str, name: &str, source: &Source) -> String {
     text.split("{{source}}").map(with_kit).collect::<Vec<_>>().join(&source.toml())
 }
 
-/// Quotes a path for the printed `cd` command if it needs it.
-fn shell_word(path: &Path) -> String {
+/// Quotes a path for a printed command if it needs it.
+pub fn shell_word(path: &Path) -> String {
     let text = path.to_string_lossy();
-    if text.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c)) {
+    if text.chars().all(|c| c.is_alphanumeric() || std::path::is_separator(c) || ":._-".contains(c)) {
         return text.into_owned();
+    }
+
+    // cmd has no single quotes, and no path on Windows has a double quote.
+    if cfg!(windows) {
+        return format!("\"{text}\"");
     }
     format!("'{}'", text.replace('\'', r"'\''"))
 }
@@ -141,10 +147,10 @@ mod tests {
         let project = scratch.path().join("games/deep/gold-rush");
         run(&options(project.clone())).unwrap();
         let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("template");
-        let renamed = |file: String| {
-            file.replace("gitignore", ".gitignore")
-                .replace(".in", "")
-                .replace("dockerignore", ".dockerignore")
+        let renamed = |file: String| match file.strip_suffix(".in") {
+            Some(name @ "Cargo.toml") => name.to_owned(),
+            Some(name) => format!(".{name}"),
+            None => file,
         };
         assert_eq!(files(&project, &project), files(&template, &template).into_iter().map(renamed).collect());
         let read = |file: &str| std::fs::read_to_string(project.join(file)).unwrap();
@@ -187,6 +193,7 @@ mod tests {
     #[test]
     fn printed_path_is_one_shell_word() {
         assert_eq!(shell_word(Path::new("games/my-game")), "games/my-game");
-        assert_eq!(shell_word(Path::new("ann's games/a")), r"'ann'\''s games/a'");
+        let quoted = if cfg!(windows) { r#""ann's games/a""# } else { r"'ann'\''s games/a'" };
+        assert_eq!(shell_word(Path::new("ann's games/a")), quoted);
     }
 }

@@ -33,7 +33,8 @@ impl Source {
     /// Accepts the root of a checkout, or the directory of the `linkstead` package itself.
     pub fn checkout(directory: &Path) -> Result<Self, String> {
         let shown = directory.display();
-        let root = directory.canonicalize().map_err(|error| format!("--path {shown}: {error}"))?;
+        let root =
+            platform::files::canonical(directory).map_err(|error| format!("--path {shown}: {error}"))?;
         let is_framework = |package: &Path| {
             let manifest = read_toml(&package.join("Cargo.toml"))?;
             Some(manifest.get("package")?.get("name")?.as_str()? == "linkstead")
@@ -81,7 +82,7 @@ impl Source {
         match self {
             Self::Git { .. } => self.clone(),
             Self::Path(path) => {
-                Self::Path(Path::new(path).with_file_name("crates/kit").display().to_string())
+                Self::Path(Path::new(path).with_file_name("crates").join("kit").display().to_string())
             }
         }
     }
@@ -117,10 +118,12 @@ mod tests {
         std::fs::write(file, text).unwrap();
     }
 
+    /// Windows has no such names, and a backslash in every path.
+    #[cfg(unix)]
     #[test]
     fn quotes_and_backslashes_are_escaped() {
         let scratch = tempfile::tempdir().unwrap();
-        let root = scratch.path().canonicalize().unwrap().join("a\"b'c\\d\ne }");
+        let root = scratch.path().canonicalize().unwrap().join("游戏 a\"b'c\\d\ne }");
         write(&root.join("provider/Cargo.toml"), "[package]\nname = 'linkstead'");
         let (url, path) = ("https://example.org/\", rev = \"x\\", root.join("provider"));
         for (source, key, value) in
@@ -134,12 +137,12 @@ mod tests {
     #[test]
     fn default_is_the_source_of_the_program() {
         let scratch = tempfile::tempdir().unwrap();
-        let root = scratch.path().canonicalize().unwrap();
+        let root = platform::files::canonical(scratch.path()).unwrap();
         let default = || Source::of_program(&root.join("bin/linkstead"), &root.join("clone/crates/cli"));
         assert!(default().unwrap_err().contains("pass --git URL or --path DIR"));
 
         write(&root.join("clone/provider/Cargo.toml"), "[package]\nname = 'linkstead'");
-        assert_eq!(default(), Ok(Source::Path(format!("{}/clone/provider", root.display()))));
+        assert_eq!(default(), Ok(Source::Path(root.join("clone").join("provider").display().to_string())));
 
         write(&root.join("clone/.cargo-ok"), "");
         assert!(default().is_err(), "cargo's own checkout is temporary");

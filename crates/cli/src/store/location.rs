@@ -9,6 +9,9 @@ use tables::backend::DatabaseSettings;
 
 use crate::Failed;
 
+/// Size limit of a password or a list of certificates.
+const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;
+
 /// A local directory or a database.
 #[derive(Clone)]
 pub enum Location {
@@ -62,13 +65,13 @@ pub struct Access {
 impl Access {
     pub fn settings(&self, url: String) -> Result<DatabaseSettings, Failed> {
         let read = |path: &PathBuf| {
-            std::fs::read_to_string(path)
+            node::files::read_text(path, FILE_BYTES_MAX)
                 .map_err(|error| Failed::Usage(format!("{}: {error}", path.display())))
         };
         let password = self.password_file.as_ref().map(read).transpose()?;
         let ca = self.ca_file.as_ref().map(read).transpose()?;
         Ok(DatabaseSettings {
-            password: password.map(|text| text.trim_start_matches('\u{feff}').trim_end().to_owned()),
+            password: password.map(|text| text.trim_end().to_owned()),
             ca: ca.map(String::into_bytes),
             ..DatabaseSettings::new(&url)
         })

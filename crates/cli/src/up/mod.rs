@@ -135,15 +135,6 @@ impl Options {
     }
 }
 
-impl From<dev::Error> for Failed {
-    fn from(error: dev::Error) -> Self {
-        match error {
-            dev::Error::Usage(why) => Self::Usage(why),
-            dev::Error::Failed(why) => Self::Running(anyhow::Error::msg(why)),
-        }
-    }
-}
-
 /// Runs until the bots have ended or a signal comes.
 pub async fn run(options: Options) -> Result<(), Failed> {
     options.check()?;
@@ -228,7 +219,7 @@ fn greet(services: &Services, page: Option<&Page>, options: &Options) {
     }
     if options.game == Served::None {
         let security = match &options.certs {
-            Some(dir) => format!("--set node.tls.dir={} --set node.id=game-1", dir.display()),
+            Some(dir) => format!("--set node.tls.dir={} --set node.id=game-1", crate::new::shell_word(dir)),
             None => "--set node.insecure=true".to_owned(),
         };
         let service_manager = services.service_manager_addrs().join(",");

@@ -137,7 +137,12 @@ fn audit_verifies_the_store_and_its_export() {
     };
     let (code, _, err) = verify(export.replace("logout", "login"));
     assert!(code == 1 && err.contains("entry 3 was changed"), "{code}: {err}");
-    assert_eq!(verify(export).1, out);
+    assert_eq!(verify(format!("\u{feff}{export}")).1, out);
+    assert_eq!(verify(export.clone()).1, out);
+
+    let saved = dir.path().join("exports/audit.json");
+    assert_eq!(audit(&["export", "--out", saved.to_str().unwrap()]).1, "");
+    assert_eq!(std::fs::read_to_string(saved).unwrap(), export);
 }
 
 /// Holds: H-50, BI-107.

@@ -185,6 +185,12 @@ fn the_commands_make_keys_and_tickets() {
     );
     assert_eq!(output(&["ticket", "show", "nonsense"]).0, 2);
 
+    let saved = path(at, "tickets/ann.json");
+    assert_eq!(output(&[&issue[..], &["--out", &saved]].concat()).1, "");
+    assert!(std::fs::read_to_string(&saved).unwrap().contains("\"ticket\":"));
+    let mode = platform::files::mode(&std::fs::metadata(&saved).unwrap());
+    assert_eq!(mode.map(|mode| mode & 0o777), Some(0o600));
+
     std::fs::set_permissions(&private, std::os::unix::fs::PermissionsExt::from_mode(0o644)).unwrap();
     let (code, out, err) = output(&issue);
     assert!(code == 2 && err.contains("0600") && !err.contains(secret) && out.is_empty(), "{code} {err}");

@@ -2,6 +2,7 @@
 
 mod alerts;
 mod dev;
+mod game_page;
 
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -299,9 +299,7 @@ fn read_text(key: &str, path: &Path) -> Result<Option<String>, BadSetting> {
         return Ok(None);
     }
     let bad = |why: String| BadSetting::new("control.registry", key, format!("{} {why}", path.display()));
-    let bytes = node::files::read_any(path, FILE_BYTES_MAX).map_err(|error| bad(error.to_string()))?;
-    let text = String::from_utf8(bytes).map_err(|_| bad("is not UTF-8 text".to_owned()))?;
-    Ok(Some(text.trim_start_matches('\u{feff}').to_owned()))
+    node::files::read_text(path, FILE_BYTES_MAX).map(Some).map_err(|error| bad(error.to_string()))
 }
 
 #[cfg(test)]

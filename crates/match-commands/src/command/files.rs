@@ -43,11 +43,7 @@ pub(super) fn read(path: &Path) -> Result<Recording, String> {
 /// Creates or replaces a match's file, and returns its path.
 pub(super) fn write(dir: &Path, recording: &Recording) -> Result<PathBuf, String> {
     let path = dir.join(format!("{}.{EXTENSION}", recording.match_id()));
-    let partial = path.with_extension("partial");
-
-    fs::create_dir_all(dir)
-        .and_then(|()| fs::write(&partial, recording.to_bytes()))
-        .and_then(|()| fs::rename(&partial, &path))
+    node::out_file::write(&path, &recording.to_bytes())
         .map_err(|error| format!("failed to write {}: {error}", path.display()))?;
     Ok(path)
 }

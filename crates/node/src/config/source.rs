@@ -201,26 +201,11 @@ fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>)
 
 fn read(path: &Path) -> Result<String, Problem> {
     let problem = |why: String| Problem::File { path: path.to_owned(), why };
-    let bytes = files::read_any(path, FILE_BYTES_MAX).map_err(|error| problem(error.to_string()))?;
-    let text = decode(bytes).ok_or_else(|| problem("is not UTF-8 text".to_owned()))?;
+    let text = files::read_text(path, FILE_BYTES_MAX).map_err(|error| problem(error.to_string()))?;
     if text.trim().is_empty() {
         return Err(problem("is empty".to_owned()));
     }
-    Ok(text)
-}
-
-/// Decodes UTF-8, or the UTF-16 with a byte order mark that Windows PowerShell writes.
-fn decode(bytes: Vec<u8>) -> Option<String> {
-    let utf16 = |unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
-        (units, []) => String::from_utf16(&units.iter().copied().map(unit).collect::<Vec<_>>()).ok(),
-        _ => None,
-    };
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes).ok()?,
-    };
-    Some(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
 pub(super) fn env_path(name: &str) -> Option<Vec<String>> {

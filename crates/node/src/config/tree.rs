@@ -36,6 +36,9 @@ pub(super) fn parse(text: &str, path: &Path) -> Result<Table, Problem> {
                 error.message(),
                 c as u32
             ),
+            None if ["escape", "unicode"].iter().any(|word| error.message().contains(word)) => {
+                format!(r"{}; put a Windows path in single quotes, as in 'C:\games'", error.message())
+            }
             None => error.message().to_owned(),
         };
         Problem::Syntax { place: Origin::File { path: path.clone(), line }, why }

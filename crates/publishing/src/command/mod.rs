@@ -122,9 +122,7 @@ impl DataArgs {
                 }
 
                 let built = files.build(declared, config).await?;
-                let partial = out.with_extension("bundle.partial");
-                let written = std::fs::write(&partial, built.bundle.bytes())
-                    .and_then(|()| std::fs::rename(&partial, &out));
+                let written = node::out_file::write(&out, built.bundle.bytes());
                 written.map_err(|error| format!("failed to write {}: {error}", out.display()))?;
 
                 Ok(format!("{}\nwrote {}", print::built(&built), out.display()))

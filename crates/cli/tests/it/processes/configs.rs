@@ -1,5 +1,6 @@
 //! The files of `examples/configs` are good, and the units beside them fit.
 
+use std::collections::BTreeMap;
 use std::process::Command;
 use std::time::Duration;
 
@@ -52,6 +53,18 @@ fn the_units_start_these_files_and_wait_for_their_stops() {
         assert!(value(&text, "WatchdogSec").parse::<u32>().unwrap() > 0, "{unit}");
         assert!(value(&text, "LimitNOFILE").parse::<u32>().unwrap() > files_min, "{unit}");
     }
+}
+
+/// A symbolic link would be a text file in a checkout on Windows.
+#[test]
+fn units_are_copies_of_the_deployed_ones() {
+    let units = |dir: &str| {
+        let files = configs().join(dir).read_dir().unwrap().map(|entry| entry.unwrap());
+        files
+            .map(|file| (file.file_name(), std::fs::read_to_string(file.path()).unwrap()))
+            .collect::<BTreeMap<_, _>>()
+    };
+    assert_eq!(units("systemd"), units("../../deploy/systemd"), "copy deploy/systemd to examples/configs");
 }
 
 impl World {

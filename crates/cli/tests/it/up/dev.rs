@@ -12,9 +12,9 @@ use serde_json::Value;
 use crate::process::{Process, addr_after, free_addr, linkstead, output};
 
 /// The tests share their machine, and not all bots retry a request that was shed.
-const DEV: [&str; 4] = ["dev", "--base-port", "0", "--set=provider.overload.threshold=2s"];
+pub const DEV: [&str; 4] = ["dev", "--base-port", "0", "--set=provider.overload.threshold=2s"];
 
-fn game(name: &str, dir: &Path, args: &[&str]) -> Command {
+pub fn game(name: &str, dir: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(servers::ours::program(name).unwrap());
     command.current_dir(dir).args(args);
     command
@@ -125,6 +125,24 @@ fn dev_reads_the_file_in_its_directory() {
     assert_eq!(output(&check).0, 0);
     let (code, _, err) = run("hello", dir.path(), &check);
     assert!(code == 0 && err.contains("this game declares no settings"), "{code}: {err}");
+}
+
+#[test]
+fn out_writes_what_the_command_prints() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = "my game/游戏.txt";
+    for command in [&["protocols"][..], &["types", "js"]] {
+        let printed = run("bazaar", dir.path(), command).1;
+        let (code, out, err) = run("bazaar", dir.path(), &[command, &["--out", file]].concat());
+        assert_eq!((code, out.as_str()), (0, ""), "{err}");
+        assert_eq!(std::fs::read_to_string(dir.path().join(file)).unwrap(), printed);
+
+        let (code, _, err) = run("bazaar", dir.path(), &[command, &["--out", "my game"]].concat());
+        assert!(
+            code == 1 && err.contains("failed to write my game: it is not a regular file"),
+            "{code}: {err}"
+        );
+    }
 }
 
 #[test]

@@ -69,6 +69,15 @@ fn byte_order_marks_and_line_endings_are_accepted() {
 }
 
 #[test]
+fn windows_path_in_double_quotes_gets_a_remedy() {
+    for path in [r"C:\Users\ann", r"D:\games"] {
+        let folder = Folder::new(&[("a.toml", &format!("[node.tls]\ndir = \"{path}\"\n"))]);
+        let problems = folder.problems(&folder.sources("a.toml"));
+        assert!(problems.starts_with("a.toml:2: ") && problems.contains("single quotes"), "{problems}");
+    }
+}
+
+#[test]
 fn syntax_error_names_an_invisible_character() {
     let folder = Folder::new(&[("a.toml", "[node]\nid =\u{a0}\"a\"\n")]);
     let problems = folder.problems(&folder.sources("a.toml"));
