@@ -15,6 +15,8 @@ pub const LEVELS: &[&str] = &["critical_plus", "critical", "normal", "sheddable"
 /// The largest field number of a protobuf message.
 const FIELD_MAX: i32 = (1 << 29) - 1;
 const PROTOCOLS_MAX: usize = 1_024;
+/// The module of Zeze's role login. It is in the framework's range, but a game serves it.
+const ZEZE_ROLE_MODULE: i32 = 11_013;
 
 struct Errors(Option<Error>);
 
@@ -79,6 +81,7 @@ fn shape(block: &Block, errors: &mut Errors) {
 fn module(block: &Block, errors: &mut Errors) {
     let args = &block.args;
     match &args.id {
+        Some(id) if id.as_ref().0 == ZEZE_ROLE_MODULE => {}
         // The gap belongs to `linkstead-kit`, which uses this macro like a game.
         Some(id) if matches!(id.as_ref().0, 0 | 10_000 | 11_000..=11_199 | 11_300..=11_999) => {
             let given = id.as_ref().0;

@@ -56,7 +56,7 @@ mod view;
 ///
 /// | argument | meaning | default |
 /// |---|---|---|
-/// | `id = 7` | the module's id in the cluster; not 0, 10000 or 11000–11999 | required |
+/// | `id = 7` | the module's id in the cluster; not 0, 10000 or 11000–11999, except 11013 for Zeze's role login | required |
 /// | `choice = "…"` | how a gateway chooses a provider: `request`, `hash_account`, `hash_role`, `hash_source`, `feed_full`, `load` | `request` |
 /// | `dynamic` | bound to a session only by `Cx::bind`, instead of by the first request | static |
 /// | `movable` | its sessions may move to another provider without notice, because their state is in records | a move reports PROVIDER_BROKEN |
@@ -88,7 +88,7 @@ mod view;
 /// [`macro@on_start`] and [`macro@on_stop`] mark the hooks of the provider's start and shutdown.
 ///
 /// If `protocols.lock` exists next to the package's `Cargo.toml`, it must list every protocol with its id;
-/// `LINKSTEAD_LOCK=off cargo run -- protocols > protocols.lock` regenerates it. A newly created file takes
+/// `LINKSTEAD_LOCK=off cargo run -- protocols --out protocols.lock` regenerates it. A newly created file takes
 /// effect at the next source change.
 #[proc_macro_attribute]
 pub fn module(args: TokenStream, block: TokenStream) -> TokenStream {

@@ -50,6 +50,10 @@ impl From<Truncated> for BadPayload {
 
 const CODE_PRESENT: u8 = 0x20;
 
+/// The body of an empty reply to a bean. Zeze's clients reject zero bytes, and a client that expects protobuf rejects
+/// `00`. Both skip this: as a bean it has only field 4096, above Zeze's ids, and as protobuf only field 493,822.
+pub const EMPTY_BEAN_REPLY: &[u8] = &[0xf0, 0x8f, 0xf1, 0x01, 0x00];
+
 /// Returns the family of a payload without parsing the rest.
 pub fn family(payload: &[u8]) -> Result<Family, BadPayload> {
     match payload.first().ok_or(BadPayload::Truncated)? & !CODE_PRESENT {

@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 
 use base::{Blame, Generation, LinkSid, ModuleId, Mono, Role, Span, TypeId};
 use bytes::Bytes;
+use wire::auth::AUTH;
 use wire::code::{self, Code};
 use wire::link::message::Opened;
 use wire::login::GameRefusal;
@@ -292,9 +293,9 @@ impl Router {
         match (self.take_call(sid), result) {
             (Some(Call { login, held, .. }), Ok((result, attached))) => {
                 let id = result.session;
-                if let Some(Login { authing, account, publishes, .. }) = login {
+                if let Some(Login { authing, account, options, publishes }) = login {
                     self.set_logged_in(sid, authing, account);
-                    self.emit(SessionAction::Authed { sid, rpc: authing.session, result });
+                    self.reply_to_auth(sid, authing.session, &options, result);
                     for frame in publishes {
                         self.emit(SessionAction::Deliver { sids: vec![sid], frame });
                     }
@@ -322,6 +323,16 @@ impl Router {
                 actions.push(Action::LinkBroken { to, sid, cause: 0 });
             }
             (None, Err(_)) => {}
+        }
+    }
+
+    /// Replies to a successful Auth. At the game's own IDs, the client decodes the reply as the game's bean, whose
+    /// field 1 the LoginResult would take. It gets one only if it has sent login options.
+    fn reply_to_auth(&mut self, sid: LinkSid, rpc: i64, options: &LoginOptions, result: LoginResult) {
+        if self.auth_id(sid) == AUTH || *options != LoginOptions::default() {
+            self.emit(SessionAction::Authed { sid, rpc, result });
+        } else {
+            self.emit(SessionAction::Ordinary(Action::Authed { sid, session: rpc }));
         }
     }
 

@@ -26,6 +26,8 @@ pub struct ProviderRef {
 
 /// The overload level at which only critical_plus runs.
 pub const OVERLOAD: u32 = 2;
+/// The module of Zeze's role login. It is in the framework's range, but a game serves it.
+const ZEZE_ROLE_MODULE: i32 = 11_013;
 
 /// A provider's last accepted load report.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -334,7 +336,8 @@ impl Router {
             }
 
             let is_reserved = spec.id <= 0 || spec.id == 10_000 || ModuleId::BUILT_IN.contains(&spec.id);
-            if is_reserved && !ModuleId::KIT.contains(&spec.id) && (spec.id != MODULE.0 || dynamic) {
+            let is_exempt = ModuleId::KIT.contains(&spec.id) || spec.id == ZEZE_ROLE_MODULE;
+            if is_reserved && !is_exempt && (spec.id != MODULE.0 || dynamic) {
                 let text =
                     format!("module id {} is the framework's, as are 10000 and 11000 to 11999", spec.id);
                 return Err((&code::BAD_MESSAGE, text));

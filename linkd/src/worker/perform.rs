@@ -245,7 +245,7 @@ fn overflow(provider: &Provider, pushed: Result<(), NotQueued>) {
     }
 }
 
-/// Encodes the body of a successful reply to Auth in a game without sessions.
+/// Encodes the body of a successful reply to Auth that has no LoginResult.
 fn encode_authed(assigned: Option<&Account>, out: &mut BytesMut) {
     let mut writer = tagged::Writer::new(out);
     writer.bytes(ACCOUNT_FIELD, assigned.map_or("", Account::as_str).as_bytes());

@@ -61,7 +61,7 @@ pub trait Bean: Sized {
     }
 }
 
-/// A bean without fields. Zeze's clients expect it where a protobuf handler would return `()`.
+/// A bean without fields: the argument or result of a Zeze rpc that declares none.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, crate::Bean)]
 pub struct EmptyBean;
 

@@ -31,7 +31,7 @@ pub(super) fn guarded(entry: Entry) -> Entry {
             }
         }))
     });
-    Entry { type_id: entry.type_id, protocol, start, index: entry.index }
+    Entry { start, ..entry }
 }
 
 /// Reads the account's ban, and kicks the session if there is one.

@@ -45,6 +45,10 @@ pub trait Module: Send + Sync + Sized + 'static {
     /// The ids of the protocols that are [views](macro@crate::view).
     const VIEWS: &'static [i32] = &[];
 
+    /// The protocol id and doc comment of each handler that has one, for the generated methods of clients.
+    #[doc(hidden)]
+    const COMMENTS: &'static [(i32, &'static str)] = &[];
+
     /// Registers the handlers.
     fn handlers(handlers: &mut Handlers<Self>);
 
@@ -71,6 +75,8 @@ impl<M: Message + Default + 'static> Payload for M {}
 
 /// Decodes a request from the receive buffer and builds the future that runs it and replies.
 pub(crate) type Start = Box<dyn Fn(Cx, Answer, &[u8]) -> Result<Work, prost::DecodeError> + Send + Sync>;
+/// Decodes a request and discards it.
+pub(super) type Validate = fn(&[u8]) -> Result<(), prost::DecodeError>;
 /// Runs when a session has ended.
 pub(crate) type Hook = Arc<dyn Fn(Cx) -> Work + Send + Sync>;
 /// Runs when the provider starts or stops.
@@ -83,6 +89,8 @@ pub(crate) struct Entry {
     pub protocol: &'static Protocol,
     pub start: Start,
     pub index: HandlerIndex,
+    /// The request is a bean; see [`Answer::is_bean`].
+    pub is_bean: bool,
 }
 
 /// The handlers of one module, as `#[module]` lists them.
@@ -128,22 +136,31 @@ impl HandlerList {
         Replier { protocol, codes: self.codes, interceptors: self.interceptors.clone() }
     }
 
-    pub(super) fn add(&mut self, protocol: &'static Protocol, start: Start) {
+    pub(super) fn add(&mut self, protocol: &'static Protocol, validate: Validate, start: Start) {
         let type_id = TypeId::new(ModuleId(self.module_id), ProtocolId(protocol.id));
         let start = match self.interceptors.clone() {
             Some(interceptors) => interceptors.wrap(protocol, self.codes, start),
             None => start,
         };
-        self.entries.push(Entry { type_id, protocol, start, index: HandlerIndex::NONE });
+
+        // The empty message is `00` as a bean and zero bytes in protobuf, and neither encoding accepts the other's.
+        let is_bean = validate(&[0]).is_ok() && validate(&[]).is_err();
+        self.entries.push(Entry { type_id, protocol, start, index: HandlerIndex::NONE, is_bean });
     }
 
-    fn add_transaction(&mut self, protocol: &'static Protocol, field: u32, decode: Decode) {
+    fn add_transaction(
+        &mut self,
+        protocol: &'static Protocol,
+        field: u32,
+        validate: Validate,
+        decode: Decode,
+    ) {
         let field = request_field::tag_of(&self.fields, protocol.id, Purpose::Once).unwrap_or(field);
         if field != 0 {
             self.deduplicated.push(protocol.id);
         }
 
-        self.add(protocol, transaction::start(self.replier(protocol), field, decode));
+        self.add(protocol, validate, transaction::start(self.replier(protocol), field, decode));
         self.transactional = true;
         self.transactions.push(protocol.id);
     }
@@ -184,7 +201,7 @@ impl<M: Module> Handlers<M> {
                 }
             }))
         });
-        self.list.add(protocol, start);
+        self.list.add(protocol, validate::<Q>, start);
     }
 
     /// Adds a transactional handler. `field` is the tag of the request id field used for deduplication, or 0.
@@ -214,7 +231,7 @@ impl<M: Module> Handlers<M> {
                 Ok(Box::pin(handler(module.clone(), tx, request).map(encode_reply::<A>)))
             }))
         });
-        self.list.add_transaction(protocol, field, decode);
+        self.list.add_transaction(protocol, field, validate::<Q>, decode);
     }
 
     /// Adds the hook that runs before the provider serves anything.
@@ -257,6 +274,11 @@ impl<M: Module> Handlers<M> {
         let module = self.module.clone();
         self.list.hook = Some(Arc::new(move |cx| Box::pin(handler(module.clone(), cx))));
     }
+}
+
+pub(super) fn validate<Q: Payload>(body: &[u8]) -> Result<(), prost::DecodeError> {
+    Q::decode(body)?;
+    Ok(())
 }
 
 fn encode_reply<A: Message>(result: Result<A>) -> Result<Vec<u8>> {

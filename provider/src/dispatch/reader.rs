@@ -209,7 +209,7 @@ impl RequestReader {
         let session = sessions.state(sid).map_err(Rejection::NoSession)?;
         let unknown = Rejection::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify));
         let &(ref entry, class) = self.table.route(answer.type_id).ok_or(unknown)?;
-        let answer = Answer { handler: entry.index, level: class.level, ..answer };
+        let answer = Answer { handler: entry.index, level: class.level, is_bean: entry.is_bean, ..answer };
 
         let scheduler = self.conn.scheduler();
         if scheduler.refuses(class, sessions.unreported()) {

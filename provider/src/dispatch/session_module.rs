@@ -69,6 +69,7 @@ pub(super) fn entries(service: &Arc<Service>) -> [Entry; 2] {
         protocol,
         start,
         index: HandlerIndex::NONE,
+        is_bean: false,
     })
 }
 
@@ -84,7 +85,7 @@ pub(super) fn fenced(service: Arc<Service>, entry: Entry) -> Entry {
             }
         }))
     });
-    Entry { type_id: entry.type_id, protocol, start, index: entry.index }
+    Entry { start, ..entry }
 }
 
 pub(super) async fn reply(cx: &Cx, answer: Answer, protocol: &'static Protocol, result: Result<()>) {

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use base::ModuleId;
-use prost::{DecodeError, Message};
+use prost::Message;
 use tables::Tx;
 use wire::view::{self, ARGUMENTS_BYTES_MAX, Acknowledge, Subscribe, Unsubscribe};
 use wire::{Level, Rpc, code};
 
-use super::module::{Entry, HandlerList, Handlers, Module, Payload, Start};
+use super::module::{Entry, HandlerList, Handlers, Module, Payload, Start, Validate, validate};
 use super::replier::Replier;
 use super::table::type_id;
 use crate::api::cx::Cx;
@@ -88,7 +88,7 @@ impl<M: Module> Handlers<M> {
         let authorize = authorize.map(|method| -> PerSubscriber<()> {
             Box::new(move |tx, subscriber, arguments| method(&module, tx, subscriber, &decode(arguments)?))
         });
-        self.list.add_view(protocol, compute, authorize, |arguments| Q::decode(arguments).map(drop));
+        self.list.add_view(protocol, compute, authorize, validate::<Q>);
     }
 }
 
@@ -98,7 +98,7 @@ impl HandlerList {
         protocol: &'static Protocol,
         compute: Compute,
         authorize: Option<PerSubscriber<()>>,
-        validate: fn(&[u8]) -> Result<(), DecodeError>,
+        validate: Validate,
     ) {
         let metrics = ViewMetrics::new(protocol.name);
         let module = ModuleId(self.module_id);
@@ -116,7 +116,7 @@ impl HandlerList {
             Arc::new(ServedView { view, feeds: Arc::default(), validate, replier: self.replier(protocol) });
 
         self.views.push((protocol.id, served.clone().subscribe()));
-        self.add(protocol, served.read_once());
+        self.add(protocol, validate, served.read_once());
         self.transactional = true;
     }
 }
@@ -125,7 +125,7 @@ impl HandlerList {
 struct ServedView {
     view: Arc<View>,
     feeds: Arc<Feeds>,
-    validate: fn(&[u8]) -> Result<(), DecodeError>,
+    validate: Validate,
     replier: Replier,
 }
 
@@ -213,6 +213,7 @@ pub(super) fn entries(module: i32, views: Vec<(i32, Start)>) -> [Entry; 3] {
             protocol,
             start,
             index: HandlerIndex::NONE,
+            is_bean: false,
         },
     )
 }

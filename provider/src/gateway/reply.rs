@@ -7,10 +7,10 @@ use bytes::BytesMut;
 use client::ErrorCode;
 use net::machine::{Usage, report};
 use net::outbox::NotQueued;
-use wire::Level;
 use wire::arena::Refusal;
 use wire::code::{self, Code};
-use wire::payload::{Family, Head};
+use wire::payload::{EMPTY_BEAN_REPLY, Family, Head};
+use wire::{Level, busy};
 
 use super::backpressure;
 use super::commit_queue::EncodedReply;
@@ -31,6 +31,9 @@ pub(crate) struct Answer {
     pub request: Option<i64>,
     pub handler: HandlerIndex,
     pub level: Level,
+    /// The request is a bean. Zeze's clients decode the body of every response to it as the result bean,
+    /// even that of an error, and disconnect if that fails.
+    pub is_bean: bool,
     /// When the request was read.
     pub arrived: Mono,
 }
@@ -43,7 +46,8 @@ impl Answer {
             Family::Protocol => None,
             Family::Response => return None,
         };
-        Some(Self { type_id, request, handler: HandlerIndex::NONE, level: Level::Normal, arrived })
+        let handler = HandlerIndex::NONE;
+        Some(Self { type_id, request, handler, level: Level::Normal, is_bean: false, arrived })
     }
 
     /// Sends a handler's result. If the send buffer is full, returns the future that sends it later.
@@ -117,7 +121,12 @@ impl Answer {
     pub fn fail(self, conn: &Arc<Conn>, sid: LinkSid, code: &Code) {
         let mut retry = Vec::new();
         let body = if code == &code::BUSY && self.request.is_some() {
-            wire::busy::encode_retry(conn.gauge().retry_after(), &mut retry);
+            let after = conn.gauge().retry_after();
+            if self.is_bean {
+                busy::encode_retry_after_bean(after, &mut retry);
+            } else {
+                busy::encode_retry(after, &mut retry);
+            }
             Body::Encoded(&retry)
         } else {
             Body::Refusal
@@ -131,6 +140,8 @@ impl Answer {
     /// Queues the response, if the client expects one. If the send buffer is full, returns the future that sends it.
     fn send(self, conn: &Arc<Conn>, sid: LinkSid, result: i64, body: Body<'_>) -> Option<Work> {
         let head = Head::response(self.request?, result);
+        let body = if self.is_bean && body.len() == 0 { Body::Encoded(EMPTY_BEAN_REPLY) } else { body };
+
         match send::to_one(conn, sid, self.type_id, head, Level::Normal, body) {
             Ok(()) => None,
             Err(NotQueued::Closed) => {
