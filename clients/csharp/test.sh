@@ -86,20 +86,11 @@ build() {
     LINT=1 ./build.sh "$out" Guide -main:Tests.Engines Tests~/{Libc,UnityEngine,Guide/*}.cs "$out"/Guide*.cs "$out/Tavern.cs"
 }
 
-# Current .NET annotates its API for nullability, and .NET Standard 2.0 does not.
-build_as_copied_source() {
-    local project=$out/copied
-    rm -rf "$project"
-    dotnet new console --no-restore --no-update-check -o "$project" > /dev/null
-    cp -r Runtime "$out/Tavern.cs" "$project"
-    dotnet build "$project" --disable-build-servers -warnaserror -v quiet
-}
-
-# Starts a game, and sets `data` and `port`. The calling subshell stops it when it exits.
+# start_game NAME ARGUMENT…: starts a game, and sets `data` and `port`. The calling subshell stops it when it exits.
 start_game() {
     data=$(mktemp -d)
     touch "$data/log"
-    "$bin/$1" dev --base-port 0 --controls 0 --web off --data-dir "$data/records" > "$data/log" 2>&1 &
+    "$bin/$1" dev --base-port 0 --controls 0 --web off --data-dir "$data/records" "${@:2}" > "$data/log" 2>&1 &
     game=$!
     trap 'kill $game; wait $game; rm -rf "$data"' EXIT
     local deadline=$((SECONDS + 60))
@@ -117,6 +108,25 @@ run_quick_start() (
     cd "$data"
     timeout 60 dotnet "$out/Guest.exe" | grep '^logged in as .' > first
     timeout 60 dotnet "$out/Guest.exe" | diff - first
+)
+
+# Prints the tour's code blocks of one language.
+tour_blocks() {
+    awk -v fence="\`\`\`$1" '/^```/ { inside = $0 == fence; next } inside' "$root/docs/guides/csharp-tour.md"
+}
+
+# The project is made as the page describes. Current .NET annotates its API for nullability, unlike .NET Standard 2.0.
+run_tour() (
+    project=$out/tour
+    rm -rf "$project"
+    dotnet new console --no-restore --no-update-check -o "$project" > /dev/null
+    cp -r Runtime "$out/Cards.cs" "$project"
+    tour_blocks csharp > "$project/Program.cs"
+    dotnet build "$project" --disable-build-servers -warnaserror -v quiet
+    ./build.sh "$out" Tour "$project"/{Program,Cards}.cs
+    start_game cards --set game.kit.purchases.sandbox=true
+    timeout 120 dotnet run --no-build --project "$project" "tcp://127.0.0.1:$port" | diff - <(tour_blocks text)
+    timeout 120 mono "$out/Tour.exe" "tcp://127.0.0.1:$port" | diff - <(tour_blocks text)
 )
 
 # The sample starts twice, and must reach one account.
@@ -194,8 +204,8 @@ check_meta_files
 lint_jslib
 build
 build_for_webgl
-build_as_copied_source
 run_quick_start
+run_tour
 run_cards
 run_guide_and_sample
 make_certificates

@@ -842,11 +842,11 @@ function decodeBan(until, reason) {
  */
 
 /**
- * A request that is answered.
+ * A request that is answered. `once` is the tag of the request's id field, if its handler has `once`.
  * @template [Q=any]
  * @template [A=any]
  * @typedef {TypeId & { readonly name: string, readonly request: MessageType<Q>,
- *   readonly reply: MessageType<A> | null }} Rpc
+ *   readonly reply: MessageType<A> | null, readonly once?: number }} Rpc
  */
 
 /**
@@ -1735,6 +1735,12 @@ function checkRequest(protocol, timeoutMs) {
   }
 }
 
+/** Returns whether a request of a `once` handler lacks its id. @type {(protocol: Rpc, message: any) => boolean} */
+function isUnnumbered({ request, once }, message) {
+  const field = once ? request.fields.find(({ tag }) => tag === once) : undefined;
+  return field !== undefined && !message?.[field.name];
+}
+
 /** The limit of `retryFirstLogin` without the option `triesMax`. */
 const FIRST_LOGIN_TRIES_MAX = 20;
 
@@ -1958,7 +1964,8 @@ export class Client {
 
   /**
    * Asks and waits for the answer. Exactly one outcome: the reply, or a rejection with a {@link LinksteadError}.
-   * Nothing is sent twice. A request while there is no connection is `not_connected`.
+   * A request of a `once` handler whose id is left out or 0 is a {@link Client.requestOnce}. No other is sent twice,
+   * and it is `not_connected` while there is no connection.
    *
    * @template Q, A
    * @param {Rpc<Q, A>} protocol
@@ -1968,6 +1975,7 @@ export class Client {
    */
   async request(protocol, message, { timeoutMs = this.#settings.timeoutMs } = {}) {
     checkRequest(protocol, timeoutMs);
+    if (isUnnumbered(protocol, message)) return this.requestOnce(protocol, message, { timeoutMs });
     const body = encodeMessage(protocol.request, message ?? /** @type {Input<Q>} */ ({}));
     const answer = await this.#open().request(protocol, body, timeoutMs);
     return protocol.reply ? decodeMessage(protocol.reply, answer) : /** @type {A} */ (undefined);

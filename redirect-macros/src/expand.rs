@@ -101,6 +101,7 @@ fn module(block: &Block) -> TokenStream {
     });
     let (recurring, functions) = (crate::every::registrations(block), crate::gm::registrations(block));
     let views = crate::view::list(block, handlers);
+    let comments = comments(block, handlers);
     let (lifecycle, fields, errors) =
         (lifecycle::registrations(block), fields::method(block), error_codes(block));
     quote! {
@@ -126,11 +127,22 @@ fn module(block: &Block) -> TokenStream {
 
             #movable
             #views
+            #comments
             #errors
             #fields
             #methods
         }
     }
+}
+
+/// Generates `Module::COMMENTS`, unless no handler has a doc comment.
+fn comments(block: &Block, protocols: &[Protocol]) -> Option<TokenStream> {
+    let entry = |(handler, Protocol { id, .. }): (&Handler, &Protocol)| {
+        let text = crate::gm::description(&handler.method.attrs);
+        (!text.is_empty()).then(|| quote!((#id, #text)))
+    };
+    let entries: Vec<_> = block.handlers.iter().zip(protocols).filter_map(entry).collect();
+    (!entries.is_empty()).then(|| quote!(const COMMENTS: &'static [(i32, &'static str)] = &[#(#entries),*];))
 }
 
 fn error_codes(block: &Block) -> Option<TokenStream> {
@@ -220,9 +232,10 @@ fn constants(block: &Block) -> TokenStream {
         let (request, reply) = (handler.request(), handler.reply());
         let other = if handler.view.is_some() { "subscribe" } else { "notify" };
         let doc = format!("Protocol `{name}`, for `client.request` and `client.{other}`.");
+        let once = fields::once_mark(handler, id);
         quote_spanned! {*span=>
             #[doc = #doc]
-            pub const #constant: ::linkstead::Rpc<#request, #reply> = ::linkstead::Rpc::new(#module, #id, #name);
+            pub const #constant: ::linkstead::Rpc<#request, #reply> = ::linkstead::Rpc::new(#module, #id, #name) #once;
         }
     });
     quote! {

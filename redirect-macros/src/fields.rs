@@ -48,6 +48,23 @@ pub fn tag(field: Option<&SpannedValue<Field>>) -> u32 {
     }
 }
 
+/// Generates the call that marks the constant of a `once` handler, whose protocol has the ID `id`.
+pub fn once_mark(handler: &Handler, id: &TokenStream) -> Option<TokenStream> {
+    let field = handler.args.once.as_ref()?;
+    Some(match field.as_ref() {
+        Field::Tag(_) => {
+            let tag = tag(Some(field));
+            quote!(.with_once_tag(#tag))
+        }
+        Field::Name(_) => quote! {
+            .with_computed_once_tag(|| {
+                static TAG: ::std::sync::OnceLock<::core::primitive::u32> = ::std::sync::OnceLock::new();
+                ::linkstead::private::RequestField::once_tag(&TAG, <Self as ::linkstead::Module>::request_fields, #id)
+            })
+        },
+    })
+}
+
 /// Generates `Module::request_fields`, unless no handler refers to a field.
 pub fn method(block: &Block) -> Option<TokenStream> {
     let of_handler = |(index, handler): (usize, &Handler)| {

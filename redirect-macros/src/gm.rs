@@ -151,7 +151,7 @@ fn millis(text: &str) -> Option<u64> {
 }
 
 /// Returns the doc comment, with each paragraph on one line.
-fn description(attrs: &[Attribute]) -> String {
+pub fn description(attrs: &[Attribute]) -> String {
     let lines = attrs.iter().filter_map(|attr| match &attr.meta {
         Meta::NameValue(pair) if pair.path.is_ident("doc") => match &pair.value {
             Expr::Lit(syn::ExprLit { lit: Lit::Str(text), .. }) => Some(text.value().trim().to_owned()),

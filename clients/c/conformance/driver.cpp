@@ -272,6 +272,8 @@ private:
         const auto done = print_reply(words[1]);
         if (words[2] == "echo") {
             client_->request(Probe::Echo, parse<Everything>(words[4]), done, number(words[3]));
+        } else if (words[2] == "plain_add") {
+            client_->request(Probe::Add, parse<Add>(words[4]), done, number(words[3]));
         } else if (words[2] == "add") {
             client_->request_once(Probe::Add, parse<Add>(words[4]), done);
         } else {

@@ -57,6 +57,7 @@ static void expect_from_all(const linkstead_client* client, linkstead_status sta
         linkstead_reconnect(client),
         linkstead_notify(client, 1, 1, empty),
         linkstead_request(client, 1, 1, empty, 0, &id),
+        linkstead_request_tagged(client, 1, 1, 1, empty, 0, &id),
         linkstead_request_once(client, 1, 1, empty, &id),
         linkstead_number(client, 1, 1, empty, &id),
         linkstead_request_numbered(client, 1, &id),

@@ -130,6 +130,33 @@ impl Probe {
     }
 }
 
+/// The SDKs' tests compile its names and comments, which collide with those of generated code.
+struct Collisions;
+
+#[module(id = 9, name = "reconnect")]
+impl Collisions {
+    /// @ts-expect-error */ `</summary>` & "this" \ is text.
+    #[handler]
+    async fn methods(&self, _cx: &Cx, _request: ()) -> Result<()> {
+        Ok(())
+    }
+
+    #[handler(notify)]
+    async fn methods_async(&self, _cx: &Cx, _request: Note) -> Result<()> {
+        Ok(())
+    }
+
+    #[handler(notify)]
+    async fn delete(&self, _cx: &Cx, _request: ()) -> Result<()> {
+        Ok(())
+    }
+
+    #[handler(notify)]
+    async fn equals(&self, _cx: &Cx, _request: Note) -> Result<()> {
+        Ok(())
+    }
+}
+
 struct Password;
 
 impl Authenticator for Password {
@@ -163,6 +190,7 @@ pub(crate) fn without_sessions() -> Builder {
                 turns: setup.arena()?,
             })
         })
+        .module(|_| Ok(Collisions))
         .matches::<Tally>(|_| Ok(Hooks::new()))
         .matches::<Turns>(|_| Ok(Hooks::new()))
         .zones::<Room>(|_| Ok(Hooks::new()))

@@ -80,6 +80,23 @@ describe("a numbered request", () => {
     assert.equal((await next).number, 70n);
   });
 
+  it("is made by `request` only if the protocol is marked and the id is 0", async () => {
+    const { client, far } = await open();
+    /** @type {any} */
+    const request = { name: "Payment", fields: [{ tag: 1, name: "id", kind: "uint32" }, ...PAYMENT.fields] };
+    for (const [once, id] of [[undefined, 0], [1, 8]]) {
+      const paid = client.request({ ...PAY, request, once }, { id, coins: 3 });
+      const frame = await far.next();
+      assert.deepEqual(frame.body, encodeMessage(request, { id, coins: 3 }));
+      far.answer(frame, encodeMessage(PAYMENT, {}));
+      await paid;
+    }
+    const paid = client.request({ ...PAY, request, once: 1 }, { id: 0, coins: 3 });
+    await issue(far, 10n);
+    far.answer(await payment(far, 10n), encodeMessage(PAYMENT, { coins: 9 }));
+    assert.deepEqual(await paid, { coins: 9 });
+  });
+
   it("gets another number only if it cannot have been executed", async () => {
     const { client, far } = await open();
     const paid = failure(client.requestOnce(PAY, { coins: 3 }));

@@ -90,10 +90,11 @@ function commands.connect(url, account, token, resume, reconnect, keep_alive_ms,
 end
 
 function commands.request(id, name, timeout_ms, body)
-  local rpc, options = Probe[name], { timeout_ms = tonumber(timeout_ms) }
+  local handler = name == "plain_add" and "add" or name
+  local rpc, options = Probe[handler], { timeout_ms = tonumber(timeout_ms) }
   local message = assert(linkstead.decode(rpc.request, unhex(body)))
   local future = name == "add" and client:request_once(rpc, message, options)
-    or game.calls.Probe[name](client, message, options)
+    or game.calls.Probe[handler](client, message, options)
   future:on_done(printer(id, function(reply) return encoded(rpc.reply, reply) end))
 end
 

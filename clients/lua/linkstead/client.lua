@@ -97,11 +97,14 @@ function Client:ready()
   return future
 end
 
----Sends a request, and never resends it. Completes with the reply, or with nil and an error.
+---Sends a request. Completes with the reply, or with nil and an error. A request of a `once` handler whose ID is nil
+---or 0 is a `request_once`; no other is resent.
 ---@type fun(self, rpc: linkstead.Rpc, message: table?, options: linkstead.RequestOptions?): linkstead.Future
 function Client:request(rpc, message, options)
   local body, timeout_ms, err = self:prepare(rpc, message, options)
-  return body and self:call(rpc, body, timeout_ms) or self.loop:future():settle(nil, err)
+  if not body then return self.loop:future():settle(nil, err) end
+  if not once.is_unnumbered(rpc, message) then return self:call(rpc, body, timeout_ms) end
+  return self.loop:spawn(function() return once.request(self, rpc, body, timeout_ms) end)
 end
 
 ---Numbers a request of a `once` handler, and resends it after temporary failures for up to three timeouts.

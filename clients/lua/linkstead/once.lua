@@ -1,4 +1,4 @@
--- Numbers the requests of `once` handlers and resends them. The functions run in coroutines.
+-- Numbers the requests of `once` handlers and resends them. The functions that wait run in coroutines.
 
 local errors = require("linkstead.errors")
 local protobuf = require("linkstead.protobuf")
@@ -18,6 +18,16 @@ local TIMEOUTS_MAX, EXCEPTIONS_MAX, RETRY_MS = 3, 3, 200
 ---@type fun(err: linkstead.Error): boolean
 local function is_superseded(err)
   return err:is("RESYNC_REQUIRED") or err:is("ID_CONFLICT")
+end
+
+---Returns whether a valid request of a `once` handler lacks its ID.
+---@type fun(rpc: linkstead.Rpc, message: table?): boolean
+function once.is_unnumbered(rpc, message)
+  if not rpc.once then return false end
+  for _, field in ipairs(rpc.request.fields) do
+    if field.tag == rpc.once then return uint64.parse(message and message[field.name] or 0) == 0 end
+  end
+  return false
 end
 
 ---Returns the range of IDs of a module. Concurrent callers share one request.

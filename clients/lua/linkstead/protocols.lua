@@ -6,6 +6,7 @@ local describe = require("linkstead.protobuf").describe
 ---@field name string
 ---@field request linkstead.MessageType
 ---@field reply linkstead.MessageType?
+---@field once integer? The tag of the request's ID field, if its handler has `once`.
 
 ---@class linkstead.Notify: linkstead.TypeId
 ---@field name string

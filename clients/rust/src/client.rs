@@ -25,6 +25,7 @@ use crate::calls::Waiting;
 use crate::connector::Connector;
 use crate::held::Sent;
 use crate::link::{Link, Outgoing};
+use crate::once::Target;
 pub(crate) use crate::stats::Counters;
 pub use crate::stats::Stats;
 use crate::{Cause, Error, Events, Options, Pushes, subscription};
@@ -105,6 +106,9 @@ impl Client {
     /// Sends a request and waits for the reply for at most [`Options::deadline`]. Dropping the future
     /// abandons the request; the cluster may still execute it.
     ///
+    /// If the handler has `once` and the message's id field is 0, this is [`request_once`](Self::request_once),
+    /// which resends the request. Any other request is sent only once.
+    ///
     /// ```no_run
     /// # use linkstead_client::{Client, Error, Rpc};
     /// # #[derive(Clone, PartialEq, prost::Message)]
@@ -130,14 +134,18 @@ impl Client {
         self.request_within(rpc, message, self.0.shared.options.deadline).await
     }
 
-    /// As [`request`](Self::request), with a deadline of its own.
+    /// As [`request`](Self::request), with a deadline of its own. A request that is resent has it for each attempt.
     pub async fn request_within<Q, A>(&self, rpc: Rpc<Q, A>, message: Q, within: Duration) -> Result<A, Error>
     where
         Q: Message,
         A: Message + Default,
     {
-        let body = self.call(rpc.type_id, &message, within).await?;
-        A::decode(body).map_err(|error| Error::BadReply { name: rpc.name, reason: error.to_string() })
+        let target = Target::of(rpc);
+        let body = match rpc.once_tag() {
+            None => self.call(rpc.type_id, &message, within).await,
+            Some(tag) => self.call_marked(target, tag, message.encode_to_vec(), within).await,
+        };
+        target.decode(body?)
     }
 
     /// Sends a message that gets no reply. `Ok` only means that it is queued on this connection.

@@ -5,14 +5,15 @@
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
+use std::pin::Pin;
 use std::time::Duration;
 
 use base::{ModuleId, ProtocolId, Retry, TypeId};
-use bytes::{Buf, BufMut};
+use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{DecodeContext, WireType};
 use prost::{DecodeError, Message};
 use tokio::time::{Instant, sleep, timeout};
-use wire::{Rpc, code};
+use wire::{Rpc, code, skim};
 
 use crate::bots::{Bot, Failure};
 use crate::{Client, Error};
@@ -52,20 +53,44 @@ pub(crate) type Ranges = tokio::sync::Mutex<BTreeMap<ModuleId, IssuedRange>>;
 /// from another client of the same account.
 #[derive(Debug)]
 pub struct Numbered<A> {
-    type_id: TypeId,
-    name: &'static str,
-    account: String,
-    number: u64,
-    body: Encoded,
+    call: NumberedCall,
     reply: PhantomData<fn() -> A>,
 }
 
 impl<A> Numbered<A> {
     /// Returns the number, which the handler sees in the request's id field.
     pub fn number(&self) -> u64 {
-        self.number
+        self.call.number
     }
 }
+
+#[derive(Debug)]
+struct NumberedCall {
+    target: Target,
+    account: String,
+    number: u64,
+    body: Encoded,
+}
+
+/// A protocol without its types, so that a game does not compile the resending for each of them.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Target {
+    type_id: TypeId,
+    name: &'static str,
+}
+
+impl Target {
+    pub fn of<Q, A>(rpc: Rpc<Q, A>) -> Self {
+        Self { type_id: rpc.type_id, name: rpc.name }
+    }
+
+    pub fn decode<A: Message + Default>(self, reply: Bytes) -> Result<A, Error> {
+        A::decode(reply).map_err(|error| Error::BadReply { name: self.name, reason: error.to_string() })
+    }
+}
+
+/// An encoded reply. The box keeps the futures of all other requests small.
+type Reply<'a> = Pin<Box<dyn Future<Output = Result<Bytes, Error>> + Send + 'a>>;
 
 /// A message that is encoded already, so that every attempt sends the same bytes.
 #[derive(Debug)]
@@ -111,16 +136,70 @@ impl Client {
         Q: Message,
         A: Message + Default,
     {
-        let (began, patience) = (Instant::now(), self.options().deadline.saturating_mul(DEADLINES_MAX));
-        // `unknown` is the error of the last attempt that may have been executed.
-        let (mut numbered, mut unknown, mut exceptions) = (None, None, 0);
+        let target = Target::of(rpc);
+        target.decode(self.call_once(target, message.encode_to_vec(), self.options().deadline).await?)
+    }
+
+    /// Gives a request of a `once` handler its number, without sending it; leave the message's id field 0. The
+    /// first call per login and module requests a range of numbers from the provider.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::BadOptions`] if the handler has no `once`; otherwise as [`request`](Self::request).
+    pub async fn number<Q: Message, A>(&self, rpc: Rpc<Q, A>, message: &Q) -> Result<Numbered<A>, Error> {
+        let call =
+            self.number_call(Target::of(rpc), message.encode_to_vec(), self.options().deadline).await?;
+        Ok(Numbered { call, reply: PhantomData })
+    }
+
+    /// Sends a numbered request once. If it has been executed before, the reply is the stored one.
+    ///
+    /// # Errors
+    ///
+    /// As [`request`](Self::request). `RESYNC_REQUIRED` if a later request has replaced its stored reply, and
+    /// [`Error::BadOptions`] if it was numbered for another account.
+    pub async fn request_numbered<A: Message + Default>(&self, request: &Numbered<A>) -> Result<A, Error> {
+        request.call.target.decode(self.call_numbered(&request.call, self.options().deadline).await?)
+    }
+
+    /// Sends a request whose id field has the tag `once_tag`. It is numbered and resent if that field is 0.
+    pub(crate) fn call_marked(
+        &self,
+        target: Target,
+        once_tag: u32,
+        body: Vec<u8>,
+        within: Duration,
+    ) -> Reply<'_> {
+        if matches!(skim::field(&body, once_tag), Ok(None | Some(skim::Key::Number(0)))) {
+            return self.call_once(target, body, within);
+        }
+
+        Box::pin(async move { self.call(target.type_id, &Encoded(body), within).await })
+    }
+
+    fn call_once(&self, target: Target, body: Vec<u8>, within: Duration) -> Reply<'_> {
+        Box::pin(self.number_and_resend(target, body, within))
+    }
+
+    async fn number_and_resend(
+        &self,
+        target: Target,
+        body: Vec<u8>,
+        within: Duration,
+    ) -> Result<Bytes, Error> {
+        let began = Instant::now();
+        let patience = within.saturating_mul(DEADLINES_MAX);
+        let mut numbered = None;
+        // The error of the last attempt that may have been executed.
+        let mut unknown = None;
+        let mut exceptions = 0;
         loop {
             let attempt = async {
-                let request = match numbered.take() {
-                    Some(request) => request,
-                    None => self.number(rpc, &message).await?,
+                let call = match numbered.take() {
+                    Some(call) => call,
+                    None => self.number_call(target, body.clone(), within).await?,
                 };
-                self.request_numbered(numbered.insert(request)).await
+                self.call_numbered(numbered.insert(call), within).await
             };
             let error = match attempt.await {
                 Ok(reply) => return Ok(reply),
@@ -149,59 +228,51 @@ impl Client {
         }
     }
 
-    /// Gives a request of a `once` handler its number, without sending it; leave the message's id field 0. The
-    /// first call per login and module requests a range of numbers from the provider.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::BadOptions`] if the handler has no `once`; otherwise as [`request`](Self::request).
-    pub async fn number<Q: Message, A>(&self, rpc: Rpc<Q, A>, message: &Q) -> Result<Numbered<A>, Error> {
-        let deadline = self.options().deadline;
-        let number = timeout(deadline, self.next_number(rpc.type_id))
-            .await
-            .map_err(|_| Error::Timeout(deadline))??;
-        let Some(number) = number else {
+    async fn number_call(
+        &self,
+        target: Target,
+        mut body: Vec<u8>,
+        within: Duration,
+    ) -> Result<NumberedCall, Error> {
+        let number = timeout(within, self.next_number(target.type_id, within)).await;
+        let Some(number) = number.map_err(|_| Error::Timeout(within))?? else {
             return Err(Error::BadOptions(format!(
                 "failed to number {}: its provider has no such `once` handler or issues no numbers; use `request`",
-                rpc.name
+                target.name
             )));
         };
-        let mut body = message.encode_to_vec();
+
         prost::encoding::uint64::encode(NUMBER_TAG, &number, &mut body);
-        let (account, body) = (self.latest_account(), Encoded(body));
-        Ok(Numbered { type_id: rpc.type_id, name: rpc.name, account, number, body, reply: PhantomData })
+        Ok(NumberedCall { target, account: self.latest_account(), number, body: Encoded(body) })
     }
 
-    /// Sends a numbered request once. If it has been executed before, the reply is the stored one.
-    ///
-    /// # Errors
-    ///
-    /// As [`request`](Self::request). `RESYNC_REQUIRED` if a later request has replaced its stored reply, and
-    /// [`Error::BadOptions`] if it was numbered for another account.
-    pub async fn request_numbered<A: Message + Default>(&self, request: &Numbered<A>) -> Result<A, Error> {
-        let Numbered { type_id, name, account, body, .. } = request;
+    async fn call_numbered(&self, call: &NumberedCall, within: Duration) -> Result<Bytes, Error> {
+        let NumberedCall { target: Target { type_id, name }, account, body, .. } = call;
         if *account != self.latest_account() {
             let text = format!("failed to send {name}: it was numbered for the account {account:?}");
             return Err(Error::BadOptions(text));
         }
-        let reply = self.call(*type_id, body, self.options().deadline).await;
+
+        let reply = self.call(*type_id, body, within).await;
         if let (Err(error), Ok(link)) = (&reply, self.link())
             && is_superseded(error)
         {
             link.ranges.lock().await.remove(&type_id.module());
         }
-        A::decode(reply?).map_err(|error| Error::BadReply { name, reason: error.to_string() })
+        reply
     }
 
     /// Returns `None` if the provider does not deduplicate the protocol.
-    async fn next_number(&self, type_id: TypeId) -> Result<Option<u64>, Error> {
+    async fn next_number(&self, type_id: TypeId, within: Duration) -> Result<Option<u64>, Error> {
         let (link, module, protocol) = (self.link()?, type_id.module(), type_id.protocol().0);
         let mut ranges = link.ranges.lock().await;
         if ranges.get(&module).is_none_or(|range| range.count == 0) {
-            let rpc =
-                Rpc::<(), IssuedRange>::new(module.0, RANGE_PROTOCOL.0, "the request for a range of numbers");
-            match self.request(rpc, ()).await {
-                Ok(range) => drop(ranges.insert(module, range)),
+            let target = Target {
+                type_id: TypeId::new(module, RANGE_PROTOCOL),
+                name: "the request for a range of numbers",
+            };
+            match self.call(target.type_id, &(), within).await {
+                Ok(range) => drop(ranges.insert(module, target.decode(range)?)),
                 Err(error) if error.code() == Some(&code::UNKNOWN_PROTOCOL) => return Ok(None),
                 Err(error) => return Err(error),
             }

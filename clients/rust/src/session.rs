@@ -29,7 +29,7 @@
 //!   [`Event::Reconnected`] in a game without sessions. Until an attempt succeeds, it uses the old connection;
 //! - logs out when it is closed or dropped.
 //!
-//! [`Client::request_once`](crate::Client::request_once) resends an unanswered request after a resume. Other
+//! A request that the client has [numbered](crate::Client::request_once) is resent after a resume. Other
 //! requests in flight fail with [`Error::Lost`](crate::Error::Lost).
 
 use std::collections::BTreeMap;

@@ -6,7 +6,7 @@ use std::fmt::{Display, Write};
 use super::matches::{MatchMessages, ROLES};
 use super::shapes::{Field, Kind, Shapes};
 use super::syntax::{Property, Syntax};
-use super::{ModuleDetails, TypesError, last, own_modules, used_types, views_of};
+use super::{ModuleDetails, TypesError, details_of, last, own_modules, ts_methods, used_types};
 use crate::descriptor::{Descriptor, Protocol};
 
 /// The generated module's own exports, and JavaScript's reserved words.
@@ -109,7 +109,7 @@ pub fn module_in(
     write(&"]);\n");
 
     for module in own() {
-        write(&protocols(syntax, module, views_of(details, module), shapes)?);
+        write(&protocols(syntax, module, details_of(details, module), shapes)?);
     }
 
     let exports = [
@@ -122,6 +122,10 @@ pub fn module_in(
             return Err(TypesError::Name(name.to_owned()));
         }
         write(&text);
+    }
+
+    if syntax == Syntax::TypeScript {
+        write(&ts_methods::function(&own().collect::<Vec<_>>(), details, shapes)?);
     }
 
     Ok(out)
@@ -225,7 +229,7 @@ fn typedef(syntax: Syntax, shapes: &Shapes, full: &str) -> String {
 }
 
 /// Escapes text for use inside a block comment.
-fn comment(text: &str) -> String {
+pub(super) fn comment(text: &str) -> String {
     text.replace("*/", "*\\/")
 }
 
@@ -253,7 +257,7 @@ fn type_of(syntax: Syntax, shapes: &Shapes, field: &Field) -> String {
 }
 
 /// A message's name in the file.
-fn local(shapes: &Shapes, full: &str) -> String {
+pub(super) fn local(shapes: &Shapes, full: &str) -> String {
     shapes.messages.get(full).map_or_else(|| last(full).to_owned(), |shape| shape.name.clone())
 }
 
@@ -326,7 +330,7 @@ fn shape_of(shapes: &Shapes, field: &Field) -> String {
 fn protocols(
     syntax: Syntax,
     module: &Descriptor,
-    views: &[i32],
+    details: &ModuleDetails,
     shapes: &Shapes,
 ) -> Result<String, TypesError> {
     let name = module.name.replace('.', "_");
@@ -347,7 +351,7 @@ fn protocols(
             message => local(message, name).map(|it| (it.clone(), format!("messages.{it}"))),
         };
         let (arguments, request) = describe(request)?;
-        if views.contains(&id) {
+        if details.views.contains(&id) {
             let (value, reply) = describe(reply)?;
             let ty = format!("{}<{arguments}, {value}>", syntax.view());
             out += &line(
@@ -361,7 +365,7 @@ fn protocols(
             continue;
         }
 
-        let (ty, rest) = if notify {
+        let (ty, mut rest) = if notify {
             (format!("Notify<{arguments}>"), format!("notify: {request}"))
         } else if reply.is_empty() {
             (format!("Rpc<{arguments}, void>"), format!("request: {request}, reply: null"))
@@ -369,6 +373,9 @@ fn protocols(
             let reply = local(reply, name)?;
             (format!("Rpc<{arguments}, {reply}>"), format!("request: {request}, reply: messages.{reply}"))
         };
+        if let Some(tag) = details.once_tags.get(&id) {
+            let _ = write!(rest, ", once: {tag}");
+        }
         out += &line(syntax, module.id, name, id, &format!("{}{ty}", syntax.client()), &rest);
     }
 

@@ -7,6 +7,7 @@
 //! | [`descriptor`], [`method`], [`matches`](mod@matches) | the descriptions of modules, redirect methods and match types |
 //! | [`shapes`], `json` | the fields of messages, and encoded messages as JSON |
 //! | `js`, `cpp`, `csharp`, `lua` | one generator each |
+//! | `ts_methods` | the methods that TypeScript has in addition to JavaScript |
 //! | `names`, `protocols`, `syntax` | the parts that several languages share |
 
 mod cpp;
@@ -21,6 +22,7 @@ mod names;
 mod protocols;
 pub mod shapes;
 mod syntax;
+mod ts_methods;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,13 +65,13 @@ impl Game {
     ///
     /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
     pub fn generate(self, language: Language) -> Result<String, TypesError> {
-        let Self { modules, details, match_types, shapes, .. } = self;
+        let Self { name, modules, details, match_types, shapes } = self;
         let shapes = shapes?;
 
         match language {
             Language::Js => js::module(&modules, &details, &match_types, &shapes),
             Language::Cpp => cpp::module(&modules, &details, &match_types, &shapes),
-            Language::Csharp => csharp::module(&modules, &details, &match_types, &shapes),
+            Language::Csharp => csharp::module(&name, &modules, &details, &match_types, &shapes),
             Language::Lua => lua::module(&modules, &details, &match_types, &shapes),
             Language::Ts => js::module_in(Syntax::TypeScript, &modules, &details, &match_types, &shapes),
         }
@@ -77,6 +79,7 @@ impl Game {
 }
 
 /// The parts of a module's description that clients need and its [`Descriptor`] lacks.
+#[derive(Default)]
 pub struct ModuleDetails {
     pub id: i32,
     /// The codes of each of its error enums.
@@ -85,11 +88,22 @@ pub struct ModuleDetails {
     pub once_tags: BTreeMap<i32, u32>,
     /// The IDs of the protocols that are views.
     pub views: &'static [i32],
+    /// The protocol ID and doc comment of each handler that has one.
+    pub comments: &'static [(i32, &'static str)],
 }
 
-/// Returns the IDs of a module's views.
-fn views_of(details: &[ModuleDetails], module: &Descriptor) -> &'static [i32] {
-    details.iter().find(|it| it.id == module.id).map_or(&[], |it| it.views)
+impl ModuleDetails {
+    /// Returns the doc comment of a handler, which may be empty.
+    fn comment(&self, protocol: i32) -> &'static str {
+        self.comments.iter().find(|(id, _)| *id == protocol).map_or("", |&(_, text)| text)
+    }
+}
+
+/// Returns a module's details, or empty ones.
+fn details_of<'a>(details: &'a [ModuleDetails], module: &Descriptor) -> &'a ModuleDetails {
+    static EMPTY: ModuleDetails =
+        ModuleDetails { id: 0, codes: &[], once_tags: BTreeMap::new(), views: &[], comments: &[] };
+    details.iter().find(|it| it.id == module.id).unwrap_or(&EMPTY)
 }
 
 /// Why types could not be generated. The game programmer must fix it.

@@ -8,7 +8,7 @@ use std::fmt::Write;
 
 use super::matches::{MatchMessages, ROLES};
 use super::shapes::{Field, Kind, Shapes};
-use super::{ModuleDetails, TypesError, last, own_modules, used_types, views_of};
+use super::{ModuleDetails, TypesError, details_of, last, own_modules, used_types};
 use crate::descriptor::{Descriptor, Protocol};
 
 const HEAD: &str = "\
@@ -38,7 +38,7 @@ pub fn module(
     out.declarations();
     out.fields();
     for module in own_modules(modules, match_types) {
-        out.protocols(module, views_of(details, module))?;
+        out.protocols(module, details_of(details, module))?;
         out.errors(module, details);
     }
     for match_type in match_types {
@@ -179,7 +179,7 @@ impl Generator<'_> {
         out
     }
 
-    fn protocols(&mut self, module: &Descriptor, views: &[i32]) -> Result<(), TypesError> {
+    fn protocols(&mut self, module: &Descriptor, details: &ModuleDetails) -> Result<(), TypesError> {
         let shapes = self.shapes;
         self.line(&format!(
             "\n{}, {} = {{}}, {{}}",
@@ -196,7 +196,7 @@ impl Generator<'_> {
         }
 
         for protocol in module.protocols {
-            if views.contains(&protocol.id) {
+            if details.views.contains(&protocol.id) {
                 self.view(module, protocol)?;
                 continue;
             }
@@ -209,6 +209,9 @@ impl Generator<'_> {
                 let reply = shapes.find(protocol.reply, protocol.name)?;
                 let _ = write!(messages, ", reply = {}", self.message(reply));
                 future = format!("linkstead.Future<{reply}>");
+            }
+            if let Some(tag) = details.once_tags.get(&protocol.id) {
+                let _ = write!(messages, ", once = {tag}");
             }
 
             let target = self.protocol(module, protocol.name, protocol.id, class, &messages);

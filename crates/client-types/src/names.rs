@@ -1,4 +1,4 @@
-//! Unique identifiers for the generators of C# and C++.
+//! Unique identifiers for the generators of C#, C++ and TypeScript.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
-//! A module's protocols as the SDKs for C# and C++ declare them.
+//! A module's protocols as the SDKs for C#, C++ and TypeScript declare them.
 
 use super::shapes::Shapes;
-use super::{TypesError, last};
+use super::{ModuleDetails, TypesError, last};
 use crate::descriptor::Descriptor;
 
 pub(super) struct Protocol<'a> {
@@ -11,16 +11,20 @@ pub(super) struct Protocol<'a> {
     pub id: i32,
     /// The full protobuf names of its type arguments. `()` has the empty name.
     pub messages: Vec<&'a str>,
+    /// The tag of the request's id field, if the handler has `once`.
+    pub once_tag: Option<u32>,
+    /// The doc comment of the handler, or the comment of the pushed message.
+    pub comment: &'a str,
 }
 
 /// Returns the handlers of `module`, and then its pushes.
 pub(super) fn of<'a>(
     module: &Descriptor,
-    views: &[i32],
+    details: &ModuleDetails,
     shapes: &'a Shapes,
 ) -> Result<Vec<Protocol<'a>>, TypesError> {
     let handlers = module.protocols.iter().map(|it| {
-        let with_reply = if views.contains(&it.id) { "View" } else { "Rpc" };
+        let with_reply = if details.views.contains(&it.id) { "View" } else { "Rpc" };
         let (class, messages) =
             if it.notify { ("Notify", vec![it.request]) } else { (with_reply, vec![it.request, it.reply]) };
         (class, it.name, it.id, messages)
@@ -30,8 +34,13 @@ pub(super) fn of<'a>(
     let mut protocols = Vec::new();
     for (class, name, id, messages) in handlers.chain(pushes) {
         let find = |message: &str| if message.is_empty() { Ok("") } else { shapes.find(message, name) };
-        let messages = messages.into_iter().map(find).collect::<Result<_, _>>()?;
-        protocols.push(Protocol { class, name, id, messages });
+        let messages: Vec<&str> = messages.into_iter().map(find).collect::<Result<_, _>>()?;
+        let comment = match shapes.messages.get(messages[0]) {
+            Some(push) if class == "Push" => push.comment.as_str(),
+            _ => details.comment(id),
+        };
+        let once_tag = details.once_tags.get(&id).copied();
+        protocols.push(Protocol { class, name, id, messages, once_tag, comment });
     }
     Ok(protocols)
 }

@@ -5,10 +5,10 @@ use prost::Message;
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
-use super::TypesError;
 use super::js::module;
 use super::matches::MatchMessages;
 use super::shapes::Shapes;
+use super::{Game, Language, ModuleDetails, TypesError};
 use crate::descriptor::{Descriptor, Protocol};
 
 const SAY: Protocol = Protocol {
@@ -125,7 +125,7 @@ fn protocols_and_the_messages_they_use_are_written() {
 fn view_is_marked_and_may_lack_arguments() {
     const WALLET: Protocol = Protocol { id: 6, name: "Rooms.wallet", request: "", reply: "Say", ..SAY };
     let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
-    let details = [super::ModuleDetails { id: 2, codes: &[], once_tags: Default::default(), views: &[6] }];
+    let details = [ModuleDetails { id: 2, views: &[6], ..Default::default() }];
     let text = module(&[Descriptor { protocols: &[SAY, WALLET], ..ROOMS }], &details, &[], &shapes).unwrap();
     assert!(text.contains(r#"/** @type {import("./view.js").View<object, Say>} */"#), "{text}");
     assert!(
@@ -133,6 +133,78 @@ fn view_is_marked_and_may_lack_arguments() {
         "{text}"
     );
     assert_eq!(text.matches("view: true").count(), 1);
+}
+
+/// Returns the generated file of a game whose `Rooms.say` has `once` and this comment.
+fn generate(language: Language, module: &'static str, comments: &'static [(i32, &'static str)]) -> String {
+    let game = Game {
+        name: "my-game".to_owned(),
+        modules: vec![Descriptor { name: module, ..ROOMS }],
+        details: vec![ModuleDetails { id: 2, once_tags: [(5, 9)].into(), comments, ..Default::default() }],
+        match_types: Vec::new(),
+        shapes: read(vec![file("game", vec![say(), message("Said", vec![])])]),
+    };
+    game.generate(language).unwrap()
+}
+
+#[test]
+fn once_is_marked_in_every_language() {
+    for (language, mark) in [
+        (Language::Js, "reply: null, once: 9 }"),
+        (Language::Ts, "reply: null, once: 9 }"),
+        (Language::Lua, ", once = 9 }"),
+        (Language::Cpp, "{\"Rooms.say\", 2, 5, 9}"),
+        (Language::Csharp, "Empty.Codec, onceTag: 9)"),
+    ] {
+        let text = generate(language, "Rooms", &[]);
+        assert_eq!(text.matches(mark).count(), 1, "{text}");
+    }
+}
+
+#[test]
+fn comments_of_methods_stay_text() {
+    const COMMENTS: &[(i32, &str)] = &[(5, "@ts-ignore */ a < b\n\n</summary>")];
+    let text = generate(Language::Ts, "Rooms", COMMENTS);
+    assert!(text.contains("/** \\@ts-ignore *\\/ a < b </summary> */\n      say: ("), "{text}");
+    let text = generate(Language::Csharp, "Rooms", COMMENTS);
+    assert!(text.contains("<summary>@ts-ignore */ a &lt; b &lt;/summary&gt;</summary>\n"), "{text}");
+}
+
+#[test]
+fn modules_hide_no_member_or_parameter() {
+    for (language, module, expected) in [
+        (Language::Ts, "state", "    state_: {\n"),
+        (Language::Ts, "client", "client_.request(client.say, message, options)"),
+        (Language::Ts, "withModules", "function withModules_<"),
+        (Language::Csharp, "Account", "Generated.Account.Methods Account_ { get; }"),
+        (Language::Csharp, "Methods", "Generated.Methods.Methods_ Methods { get; }"),
+        (Language::Csharp, "MyGameClient", "class MyGameClient_ : "),
+    ] {
+        let text = generate(language, module, &[]);
+        assert!(text.contains(expected), "{expected} is not in {text}");
+    }
+}
+
+/// A member that is added to the SDK's client must be reserved too.
+#[test]
+fn members_of_the_js_client_are_reserved() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/js/linkstead.js");
+    let source = std::fs::read_to_string(path).unwrap();
+    let class =
+        source.lines().skip_while(|line| *line != "export class Client {").take_while(|line| *line != "}");
+    let members: Vec<_> = class
+        .filter_map(|line| line.strip_prefix("  "))
+        .map(|line| line.trim_start_matches("async ").trim_start_matches("get "))
+        .filter_map(|line| line.split(|c: char| !c.is_alphanumeric()).next().filter(|name| !name.is_empty()))
+        .collect();
+
+    assert!(members.contains(&"request"), "{members:?}");
+    for member in members {
+        assert!(
+            super::ts_methods::CLIENT_MEMBERS.split(' ').any(|it| it == member),
+            "{member} is not reserved"
+        );
+    }
 }
 
 #[test]
@@ -150,8 +222,7 @@ fn error_codes_are_written_with_escaped_texts() {
     const CODES: &[wire::game_code::GameCode] =
         &[wire::game_code::GameCode::new(3, "NO_ROOM", "Say \"hi\" first.")];
     let shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
-    let details =
-        [super::ModuleDetails { id: 2, codes: &[CODES], once_tags: Default::default(), views: &[] }];
+    let details = [ModuleDetails { id: 2, codes: &[CODES], ..Default::default() }];
     let text = module(&[ROOMS], &details, &[], &shapes).unwrap();
     expect![[r#"
         errors = Object.freeze({

@@ -1941,7 +1941,7 @@ export const Cards = Object.freeze({
   /** @type {import("./view.js").View<object, Collection>} */
   collection: { name: "Cards.collection", module: 1, protocol: -662427650, request: { name: "()", fields: [] }, reply: messages.Collection, view: true },
   /** @type {Rpc<OpenPack, Pack>} */
-  open_pack: { name: "Cards.open_pack", module: 1, protocol: 1368236232, request: messages.OpenPack, reply: messages.Pack },
+  open_pack: { name: "Cards.open_pack", module: 1, protocol: 1368236232, request: messages.OpenPack, reply: messages.Pack, once: 1 },
 });
 
 /** The protocols of module `Profiles`. */
@@ -2105,7 +2105,7 @@ export const Chat = Object.freeze({
   /** @type {import("./view.js").View<KitEmpty, KitMute>} */
   muted: { name: "Chat.muted", module: 11240, protocol: -582602711, request: messages.KitEmpty, reply: messages.KitMute, view: true },
   /** @type {Rpc<KitSendLine, KitLineId>} */
-  send: { name: "Chat.send", module: 11240, protocol: -2014865075, request: messages.KitSendLine, reply: messages.KitLineId },
+  send: { name: "Chat.send", module: 11240, protocol: -2014865075, request: messages.KitSendLine, reply: messages.KitLineId, once: 1 },
   /** @type {Rpc<KitLineId, void>} */
   mark_read: { name: "Chat.mark_read", module: 11240, protocol: -504799304, request: messages.KitLineId, reply: null },
   /** @type {Rpc<KitDisplayName, KitConversation>} */
@@ -2143,7 +2143,7 @@ export const Saves = Object.freeze({
   /** @type {import("./view.js").View<KitReadSave, KitSave>} */
   read: { name: "Saves.read", module: 11273, protocol: 266468011, request: messages.KitReadSave, reply: messages.KitSave, view: true },
   /** @type {Rpc<KitWriteSave, KitSaveSlot>} */
-  write: { name: "Saves.write", module: 11273, protocol: 178523832, request: messages.KitWriteSave, reply: messages.KitSaveSlot },
+  write: { name: "Saves.write", module: 11273, protocol: 178523832, request: messages.KitWriteSave, reply: messages.KitSaveSlot, once: 1 },
   /** @type {Rpc<KitRemoveSave, void>} */
   remove: { name: "Saves.remove", module: 11273, protocol: 1904335875, request: messages.KitRemoveSave, reply: null },
 });
@@ -2165,7 +2165,7 @@ export const Quests = Object.freeze({
   /** @type {import("./view.js").View<KitListQuests, KitQuestPage>} */
   list: { name: "Quests.list", module: 11265, protocol: -753449636, request: messages.KitListQuests, reply: messages.KitQuestPage, view: true },
   /** @type {Rpc<KitClaimQuest, KitPaid>} */
-  claim: { name: "Quests.claim", module: 11265, protocol: 1608773126, request: messages.KitClaimQuest, reply: messages.KitPaid },
+  claim: { name: "Quests.claim", module: 11265, protocol: 1608773126, request: messages.KitClaimQuest, reply: messages.KitPaid, once: 1 },
   /** @type {Rpc<KitEmpty, void>} */
   check_in: { name: "Quests.check_in", module: 11265, protocol: -130113855, request: messages.KitEmpty, reply: null },
 });
@@ -2175,7 +2175,7 @@ export const Loot = Object.freeze({
   /** @type {Rpc<KitLootTableId, KitLootOdds>} */
   odds: { name: "Loot.odds", module: 11266, protocol: -1883608455, request: messages.KitLootTableId, reply: messages.KitLootOdds },
   /** @type {Rpc<KitBuyDraws, KitDrawn>} */
-  buy: { name: "Loot.buy", module: 11266, protocol: 833639917, request: messages.KitBuyDraws, reply: messages.KitDrawn },
+  buy: { name: "Loot.buy", module: 11266, protocol: 833639917, request: messages.KitBuyDraws, reply: messages.KitDrawn, once: 1 },
 });
 
 /** The protocols of module `Energy`. */
@@ -2183,7 +2183,7 @@ export const Energy = Object.freeze({
   /** @type {import("./view.js").View<KitEmpty, KitEnergyLevels>} */
   levels: { name: "Energy.levels", module: 11267, protocol: -294164109, request: messages.KitEmpty, reply: messages.KitEnergyLevels, view: true },
   /** @type {Rpc<KitRefillEnergy, KitEnergyLevel>} */
-  refill: { name: "Energy.refill", module: 11267, protocol: 680443645, request: messages.KitRefillEnergy, reply: messages.KitEnergyLevel },
+  refill: { name: "Energy.refill", module: 11267, protocol: 680443645, request: messages.KitRefillEnergy, reply: messages.KitEnergyLevel, once: 1 },
 });
 
 /** The protocols of module `Notifications`. */
@@ -2213,7 +2213,7 @@ export const Shop = Object.freeze({
   /** @type {Rpc<KitPaging, KitOfferPage>} */
   offers: { name: "Shop.offers", module: 11261, protocol: 377318311, request: messages.KitPaging, reply: messages.KitOfferPage },
   /** @type {Rpc<KitBuy, KitBought>} */
-  buy: { name: "Shop.buy", module: 11261, protocol: -1499576533, request: messages.KitBuy, reply: messages.KitBought },
+  buy: { name: "Shop.buy", module: 11261, protocol: -1499576533, request: messages.KitBuy, reply: messages.KitBought, once: 1 },
 });
 
 /** The protocols of module `Trades`. */
@@ -2225,7 +2225,7 @@ export const Trades = Object.freeze({
   /** @type {Rpc<KitPutGoods, KitTrade>} */
   put: { name: "Trades.put", module: 11262, protocol: 270789815, request: messages.KitPutGoods, reply: messages.KitTrade },
   /** @type {Rpc<KitConfirmTrade, KitConfirmResult>} */
-  confirm: { name: "Trades.confirm", module: 11262, protocol: -1785734866, request: messages.KitConfirmTrade, reply: messages.KitConfirmResult },
+  confirm: { name: "Trades.confirm", module: 11262, protocol: -1785734866, request: messages.KitConfirmTrade, reply: messages.KitConfirmResult, once: 1 },
   /** @type {Rpc<KitTradeId, void>} */
   cancel: { name: "Trades.cancel", module: 11262, protocol: -109053417, request: messages.KitTradeId, reply: null },
   /** @type {Push<KitTradeEnded>} */
@@ -2255,17 +2255,17 @@ export const Duels = Object.freeze({
   /** @type {import("./view.js").View<object, DuelList>} */
   list: { name: "Duels.list", module: 2, protocol: -1151661083, request: { name: "()", fields: [] }, reply: messages.DuelList, view: true },
   /** @type {Rpc<EnterQueue, void>} */
-  enqueue: { name: "Duels.enqueue", module: 2, protocol: 1482597764, request: messages.EnterQueue, reply: null },
+  enqueue: { name: "Duels.enqueue", module: 2, protocol: 1482597764, request: messages.EnterQueue, reply: null, once: 1 },
   /** @type {Rpc<LeaveQueue, void>} */
   dequeue: { name: "Duels.dequeue", module: 2, protocol: 398180612, request: messages.LeaveQueue, reply: null },
   /** @type {Rpc<PlayComputer, void>} */
-  play_computer: { name: "Duels.play_computer", module: 2, protocol: 1600130204, request: messages.PlayComputer, reply: null },
+  play_computer: { name: "Duels.play_computer", module: 2, protocol: 1600130204, request: messages.PlayComputer, reply: null, once: 1 },
   /** @type {Rpc<OpenLobby, void>} */
-  open_lobby: { name: "Duels.open_lobby", module: 2, protocol: -841647068, request: messages.OpenLobby, reply: null },
+  open_lobby: { name: "Duels.open_lobby", module: 2, protocol: -841647068, request: messages.OpenLobby, reply: null, once: 1 },
   /** @type {Rpc<JoinLobby, void>} */
-  join_lobby: { name: "Duels.join_lobby", module: 2, protocol: -1569165831, request: messages.JoinLobby, reply: null },
+  join_lobby: { name: "Duels.join_lobby", module: 2, protocol: -1569165831, request: messages.JoinLobby, reply: null, once: 1 },
   /** @type {Rpc<RequestRematch, void>} */
-  request_rematch: { name: "Duels.request_rematch", module: 2, protocol: -415364585, request: messages.RequestRematch, reply: null },
+  request_rematch: { name: "Duels.request_rematch", module: 2, protocol: -415364585, request: messages.RequestRematch, reply: null, once: 1 },
   /** @type {import("./view.js").View<DuelId, RematchStatus>} */
   rematch: { name: "Duels.rematch", module: 2, protocol: 1287421207, request: messages.DuelId, reply: messages.RematchStatus, view: true },
 });

@@ -535,7 +535,7 @@ export const Shop = Object.freeze({
   /** @type {Rpc<KitPaging, KitOfferPage>} */
   offers: { name: "Shop.offers", module: 11261, protocol: 377318311, request: messages.KitPaging, reply: messages.KitOfferPage },
   /** @type {Rpc<KitBuy, KitBought>} */
-  buy: { name: "Shop.buy", module: 11261, protocol: -1499576533, request: messages.KitBuy, reply: messages.KitBought },
+  buy: { name: "Shop.buy", module: 11261, protocol: -1499576533, request: messages.KitBuy, reply: messages.KitBought, once: 1 },
 });
 
 /** The protocols of module `World`. */

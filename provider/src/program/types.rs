@@ -120,7 +120,13 @@ fn client_details(module: &ModuleDetails) -> client_types::ModuleDetails {
     let once_tag =
         |protocol| Some((protocol, request_field::tag_of(&module.fields, protocol, Purpose::Once)?));
     let once_tags = module.fields.iter().filter_map(|field| once_tag(field.protocol)).collect();
-    client_types::ModuleDetails { id: module.id, codes: module.codes, once_tags, views: module.views }
+    client_types::ModuleDetails {
+        id: module.id,
+        codes: module.codes,
+        once_tags,
+        views: module.views,
+        comments: module.comments,
+    }
 }
 
 #[cfg(test)]

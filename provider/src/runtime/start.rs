@@ -156,6 +156,7 @@ impl Builder {
             codes: M::ERROR_CODES,
             fields: M::request_fields(),
             views: M::VIEWS,
+            comments: M::COMMENTS,
         });
         self.makes.push(Box::new(move |setup, table| {
             let name = M::DESCRIPTOR.name;

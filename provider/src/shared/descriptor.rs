@@ -12,4 +12,6 @@ pub(crate) struct ModuleDetails {
     pub fields: Vec<RequestField>,
     /// The IDs of the protocols that are views.
     pub views: &'static [i32],
+    /// The protocol ID and doc comment of each handler that has one.
+    pub comments: &'static [(i32, &'static str)],
 }

@@ -1,6 +1,8 @@
 //! The request fields of `once` and `route_by`. The tag of a named field is found at the start, by setting the
 //! field in an empty message and encoding it. That works for every prost message and needs no descriptors.
 
+use std::sync::OnceLock;
+
 use bytes::Bytes;
 use prost::Message;
 use prost::encoding::{self, DecodeContext};
@@ -87,6 +89,12 @@ impl RequestField {
         let tag = probe(field, |key| key == Key::Number(1))
             .ok_or_else(|| unusable(protocol, "once", name, "uint64, int64, uint32 or int32"));
         Self { protocol: protocol.id, purpose: Purpose::Once, tag }
+    }
+
+    /// Returns the tag of a protocol's `once` field, or 0 if it is unusable. Clients need it for each request, so
+    /// `fields` runs only if `cache` is empty.
+    pub fn once_tag(cache: &OnceLock<u32>, fields: fn() -> Vec<Self>, protocol: i32) -> u32 {
+        *cache.get_or_init(|| tag_of(&fields(), protocol, Purpose::Once).unwrap_or(0))
     }
 
     /// Describes `route_by = "name"`.

@@ -122,13 +122,14 @@ public:
     }
 
     /// Sends a request. Returns an id for `cancel`. A `timeout_ms` of 0 selects the option
-    /// `request_timeout_ms`.
+    /// `request_timeout_ms`. A request of a `once` handler whose id is 0 is a `request_once`, with that
+    /// timeout for each attempt.
     template <class Q, class A>
     std::uint64_t request(const Rpc<Q, A>& rpc, const typename Rpc<Q, A>::Request& message,
                           Done<A> done = nullptr, std::uint32_t timeout_ms = 0) {
         return dispatcher_->start(detail::reply<A>(std::move(done), rpc.name), [&](auto* client, auto* id) {
-            return linkstead_request(client, rpc.module_id, rpc.protocol_id, detail::borrow(encode(message)),
-                                     timeout_ms, id);
+            return linkstead_request_tagged(client, rpc.module_id, rpc.protocol_id, rpc.once_tag,
+                                            detail::borrow(encode(message)), timeout_ms, id);
         });
     }
 

@@ -476,6 +476,16 @@ linkstead_status linkstead_request(const struct linkstead_client *client,
                                    uint32_t timeout_ms,
                                    uint64_t *id);
 
+// Like linkstead_request, for a protocol whose id field has the tag `once_tag`, which is 0 if its handler has no `once`.
+// If the body leaves that field 0, it acts as linkstead_request_once, with `timeout_ms` for each attempt.
+linkstead_status linkstead_request_tagged(const struct linkstead_client *client,
+                                          int32_t module_id,
+                                          int32_t protocol_id,
+                                          uint32_t once_tag,
+                                          struct linkstead_bytes body,
+                                          uint32_t timeout_ms,
+                                          uint64_t *id);
+
 // Like linkstead_request, for a `once` handler; leave the message's id field 0. The client numbers the request, and
 // resends it for up to three request timeouts. Its changes are committed at most once.
 linkstead_status linkstead_request_once(const struct linkstead_client *client,

@@ -13,6 +13,8 @@ struct Rpc {
     const char* name;
     std::int32_t module_id;
     std::int32_t protocol_id;
+    /// The tag of the request's id field, or 0 if its handler has no `once`.
+    std::uint32_t once_tag = 0;
 };
 
 /// A value that a client can subscribe to, or request once.

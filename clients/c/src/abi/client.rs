@@ -144,8 +144,24 @@ pub extern "C" fn linkstead_request(
     timeout_ms: u32,
     id: Option<&mut MaybeUninit<u64>>,
 ) -> Status {
+    linkstead_request_tagged(client, module_id, protocol_id, 0, body, timeout_ms, id)
+}
+
+/// Like linkstead_request, for a protocol whose id field has the tag `once_tag`, which is 0 if its handler has no `once`.
+/// If the body leaves that field 0, it acts as linkstead_request_once, with `timeout_ms` for each attempt.
+#[unsafe(no_mangle)]
+pub extern "C" fn linkstead_request_tagged(
+    client: Option<&Handle>,
+    module_id: i32,
+    protocol_id: i32,
+    once_tag: u32,
+    body: Bytes,
+    timeout_ms: u32,
+    id: Option<&mut MaybeUninit<u64>>,
+) -> Status {
     begin(client, id, |session| {
-        let call = call(module_id, protocol_id, &body)?;
+        let mut call = call(module_id, protocol_id, &body)?;
+        call.rpc = call.rpc.with_once_tag(once_tag);
         session.start(move |client, _| operations::request(client, call, millis(timeout_ms)))
     })
 }

@@ -9,6 +9,7 @@ mod limits;
 mod login;
 mod matches;
 mod network;
+mod once;
 mod prediction;
 mod requests;
 mod sessions;
@@ -44,6 +45,7 @@ pub const ALL: &[Scenario] = scenarios! {
         stalled_process;
     requests: concurrent, out_of_order, deadline, typed_errors, busy_retry_time, pushes, close_fails_pending;
     sessions: keep_alive, silent_server, replaced, reconnect, resume, once, drain_hint;
+    once: lost_reply, unknown_outcome, own_number;
     views: changes, deltas, refused, resume, reconnect, drained_gateway, provider_loss, restarts;
     matches: state_deltas, rejoin, silent_connection, named_rejection, ticket_after_a_wait;
     turns: several_matches, overlapping_joins, idle_clock, corrected_clock;

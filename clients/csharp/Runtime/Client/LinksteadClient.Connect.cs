@@ -5,7 +5,7 @@ using System;
 namespace Linkstead
 {
     // Login, resume, and reconnecting with backoff.
-    public sealed partial class LinksteadClient
+    public partial class LinksteadClient
     {
         /// <summary>Only a connection that lasts this long resets the backoff, so that a crash loop is not a busy loop.</summary>
         private const double StableMs = 10_000;

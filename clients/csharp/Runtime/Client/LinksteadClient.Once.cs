@@ -8,7 +8,7 @@ using System.Threading.Tasks;
 namespace Linkstead
 {
     // Requests of `once` handlers, which are resent with the same id.
-    public sealed partial class LinksteadClient
+    public partial class LinksteadClient
     {
         private const int IdField = 19_999;
 
@@ -54,6 +54,9 @@ namespace Linkstead
             var span = TimeoutOrDefault(timeout);
             return Start<TReply>(task => SendNumbered(request, span, Completing(task, request.Reply)), cancellationToken);
         }
+
+        /// <summary>Returns whether a request of a <c>once</c> handler lacks its id.</summary>
+        private static bool IsUnnumbered(byte[] body, int onceTag) => onceTag != 0 && Fields.Read(new(body)).Number(onceTag) == 0;
 
         /// <summary>Returns whether another request occupies the id's deduplication slot.</summary>
         private static bool IsSuperseded(LinksteadException? error) =>

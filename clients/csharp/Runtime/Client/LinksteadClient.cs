@@ -10,8 +10,9 @@ namespace Linkstead
     /// <summary>
     /// One player's connection to a cluster. Use it from one thread, and call <see cref="Poll"/> every frame:
     /// events are raised and tasks complete only there and in <see cref="Dispose"/>.
+    /// <c>GAME types csharp</c> generates a subclass with a method for each protocol.
     /// </summary>
-    public sealed partial class LinksteadClient : IDisposable
+    public partial class LinksteadClient : IDisposable
     {
         /// <summary>The most that the family and the request id add to a body.</summary>
         private const int PayloadHeadMax = 10;
@@ -95,7 +96,10 @@ namespace Linkstead
             Dispatcher.Run();
         }
 
-        /// <summary>Sends a request once. The task fails with a <see cref="LinksteadException"/>.</summary>
+        /// <summary>
+        /// Sends a request. One of a <c>once</c> handler whose id is 0 is numbered and resent as by <see cref="RequestOnceAsync"/>;
+        /// no other is resent. The task fails with a <see cref="LinksteadException"/>.
+        /// </summary>
         /// <param name="protocol">A generated protocol.</param>
         /// <param name="request">The message.</param>
         /// <param name="timeout">The deadline, if not <see cref="ClientOptions.RequestTimeout"/>.</param>
@@ -105,7 +109,14 @@ namespace Linkstead
             where TRequest : class, IMessage where TReply : class, IMessage
         {
             var span = TimeoutOrDefault(timeout);
-            return Start<TReply>(task => Request(protocol.Type, request.Encode(), span, Completing(task, protocol.Reply)), cancellationToken);
+            void Begin(TaskCompletionSource<TReply> task)
+            {
+                var body = request.Encode();
+                var done = Completing(task, protocol.Reply);
+                if (IsUnnumbered(body, protocol.OnceTag)) new OnceRequest<TRequest, TReply>(this, protocol, body, span, task.Task, done).Attempt();
+                else Request(protocol.Type, body, span, done);
+            }
+            return Start<TReply>(Begin, cancellationToken);
         }
 
         /// <summary>Queues a one-way message.</summary>
@@ -130,6 +141,7 @@ namespace Linkstead
                 Close(LinksteadException.ClosedByGame());
             }
             Dispatcher.Run();
+            GC.SuppressFinalize(this);
         }
 
         /// <summary>

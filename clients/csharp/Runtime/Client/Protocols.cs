@@ -26,6 +26,13 @@ namespace Linkstead
         public Rpc(string name, int moduleId, int protocolId, Codec<TRequest> request, Codec<TReply> reply)
             : base(name, moduleId, protocolId) => (Request, Reply) = (request, reply);
 
+        /// <summary>Describes the protocol of a <c>once</c> handler.</summary>
+        public Rpc(string name, int moduleId, int protocolId, Codec<TRequest> request, Codec<TReply> reply, int onceTag)
+            : this(name, moduleId, protocolId, request, reply) => OnceTag = onceTag;
+
+        /// <summary>The tag of the request's id field, or 0 if the protocol is not marked as <c>once</c>.</summary>
+        public int OnceTag { get; }
+
         /// <summary>The request's codec.</summary>
         public Codec<TRequest> Request { get; }
 

@@ -8,7 +8,7 @@ using System.Threading.Tasks;
 namespace Linkstead
 {
     // Tickets and results of matches, and the matches that this client has joined.
-    public sealed partial class LinksteadClient
+    public partial class LinksteadClient
     {
         private readonly List<(int Module, IMatch Match)> _matches = new();
 

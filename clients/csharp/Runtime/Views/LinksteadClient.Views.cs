@@ -6,7 +6,7 @@ using System.Collections.Generic;
 namespace Linkstead
 {
     // The client's subscriptions to views.
-    public sealed partial class LinksteadClient
+    public partial class LinksteadClient
     {
         /// <summary>The most that a Subscribe adds to its arguments.</summary>
         private const int SubscribeHeadMax = 23;

@@ -26,7 +26,7 @@ namespace Tests
         private static LoginCredential? _credential;
         private static LoginStorage? _storage;
         private static DirectoryInfo? _store;
-        private static LinksteadClient? _client;
+        private static ConformanceClient? _client;
         private static Func<Amount, Task<InputReply<Amount>>>? _input;
         private static Func<ulong, ulong, Task<InputReply<Amount>>>? _predict;
         private static ZoneClient<Amount, Amount, Piece, Empty>? _world;
@@ -114,7 +114,7 @@ namespace Tests
         private static void Connect(string[] words)
         {
             _client?.Dispose();
-            _client = new LinksteadClient(new ClientOptions
+            _client = new ConformanceClient(new ClientOptions
             {
                 Gateways = { words[1] },
                 Account = Encoding.UTF8.GetString(Bytes(words[2])),
@@ -162,6 +162,7 @@ namespace Tests
         private static async Task<string> Request(string name, TimeSpan timeout, byte[] body)
         {
             if (name == "echo") return Hex(await _client!.RequestAsync(Probe.Echo, Everything.Codec.Decode(body), timeout));
+            if (name == "plain_add") return Hex(await _client!.Probe_.AddAsync(Add.Codec.Decode(body), timeout));
             if (name == "add") return Hex(await _client!.RequestOnceAsync(Probe.Add, Add.Codec.Decode(body), timeout));
             var protocols = new[] { Probe.Who, Probe.Sleep, Probe.Fail, Probe.Notify, Probe.Mail, Probe.Start };
             return Hex(await _client!.RequestAsync(protocols.Single(it => it.Name == $"Probe.{name}"), Note.Codec.Decode(body), timeout));
@@ -169,7 +170,7 @@ namespace Tests
 
         private static void Subscribe(string id, string name, byte[] body)
         {
-            var subscription = name == "purse" ? _client!.Subscribe(Probe.Purse, new Empty()) : _client!.Subscribe(Probe.Board, Note.Codec.Decode(body));
+            var subscription = name == "purse" ? _client!.Probe_.SubscribePurse() : _client!.Subscribe(Probe.Board, Note.Codec.Decode(body));
             Subscriptions[id] = subscription;
             subscription.Changed += note => Print($"value {id} {Hex(note)}");
             subscription.Ended += error => Complete(id, () => Task.FromException<string>(error));

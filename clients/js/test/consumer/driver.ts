@@ -84,6 +84,7 @@ async function request([name, timeout, body]: string[]): Promise<string> {
     return encode(rpc.reply as MessageType<A>, reply);
   };
   if (name === "echo") return call(Probe.echo, "request");
+  if (name === "plain_add") return call(Probe.add, "request");
   if (name === "add") return call(Probe.add, "requestOnce");
   return call(Probe[name as "who" | "sleep" | "fail" | "notify" | "mail" | "start"], "request");
 }

@@ -3,7 +3,7 @@
 import type { Client } from "linkstead";
 import { subscribe } from "linkstead/view.js";
 
-import { Probe } from "./conformance.js";
+import { Probe, withModules } from "./conformance.js";
 
 export async function misuse(client: Client) {
   // @ts-expect-error The message has no such field.
@@ -20,4 +20,17 @@ export async function misuse(client: Client) {
   subscribe(client, Probe.board, { text: "" }).on("change", (note) => note.txet);
   await client.request(Probe.board, { text: "" });
   return number;
+}
+
+export async function misuseMethods(plain: Client) {
+  const client = withModules(plain);
+  // @ts-expect-error The message has no such field.
+  await client.Probe.add({ amuont: 1n });
+  // @ts-expect-error The push has no such field.
+  client.Probe.onNote((note) => note.txet);
+  // @ts-expect-error A one-way message has no reply.
+  client.reconnect_.delete().then();
+  // @ts-expect-error A 64-bit number is a bigint.
+  const number: number = (await client.Probe.purse()).number;
+  return client.reconnect() && number;
 }

@@ -11,7 +11,7 @@ use super::matches::MatchMessages;
 use super::names::Scope;
 use super::protocols::{self, Protocol};
 use super::shapes::Shapes;
-use super::{ModuleDetails, TypesError, last, own_modules, used_types, views_of};
+use super::{ModuleDetails, TypesError, details_of, last, own_modules, used_types};
 use crate::descriptor::Descriptor;
 
 const HEAD: &str = "\
@@ -40,13 +40,18 @@ pub fn module(
     for (module, namespace) in namespaces {
         let _ = writeln!(out, "\nnamespace {namespace} {{");
         let mut scope = Scope::new(&["Errors"]);
-        for Protocol { class, name, id, messages } in
-            protocols::of(module, views_of(details, module), shapes)?
+        for Protocol { class, name, id, messages, once_tag, .. } in
+            protocols::of(module, details_of(details, module), shapes)?
         {
             let ty = types.instance(class, &messages);
             let constant = scope.claim(last(name));
-            let _ =
-                writeln!(out, "inline constexpr {ty} {constant}{{{}, {}, {id}}};", literal(name), module.id);
+            let once = once_tag.map(|tag| format!(", {tag}")).unwrap_or_default();
+            let _ = writeln!(
+                out,
+                "inline constexpr {ty} {constant}{{{}, {}, {id}{once}}};",
+                literal(name),
+                module.id
+            );
         }
         if let Some(details) = details.iter().find(|it| it.id == module.id && !it.codes.is_empty()) {
             errors(&mut out, details);

@@ -1,16 +1,19 @@
-//! Generates the C# file for `clients/csharp`: messages, protocols, error codes and match types.
+//! Generates the C# file for `clients/csharp`: messages, protocols and their methods, error codes and match types.
 
 mod messages;
+mod methods;
 mod names;
 
 use std::fmt::Write;
 
 use self::messages::Types;
+use self::methods::Methods;
 use self::names::{literal, new_scope, summary};
 use super::matches::MatchMessages;
+use super::names::Scope;
 use super::protocols::{self, Protocol};
 use super::shapes::Shapes;
-use super::{ModuleDetails, TypesError, last, own_modules, used_types, views_of};
+use super::{ModuleDetails, TypesError, details_of, last, own_modules, used_types};
 use crate::descriptor::Descriptor;
 
 const NAMESPACE: &str = "Linkstead.Generated";
@@ -22,10 +25,12 @@ const HEAD: &str = "\
 // </auto-generated>
 #nullable enable
 #pragma warning disable CS1591 // Only items with a comment in the game's source are documented.
+#pragma warning disable CS0108 // A module may have the name of an internal or later member of LinksteadClient.
 ";
 
 /// Generates the file. The output is deterministic.
 pub fn module(
+    game: &str,
     modules: &[Descriptor],
     details: &[ModuleDetails],
     match_types: &[MatchMessages],
@@ -38,51 +43,59 @@ pub fn module(
     let types = Types::new(shapes, used_types(modules, match_types, shapes)?, &mut scope);
 
     let mut out = format!("{HEAD}\nnamespace {NAMESPACE}\n{{");
-    for (module, class) in classes {
+    let mut properties = Vec::new();
+    for (module, class) in &classes {
         let about = summary("    ", &format!("The protocols of the module {}.", module.name));
         let _ = writeln!(out, "\n{about}    public static class {class}\n    {{");
-        protocols(&mut out, module, views_of(details, module), &class, shapes, &types)?;
-        if let Some(details) = details.iter().find(|it| it.id == module.id && !it.codes.is_empty()) {
+        let details = details_of(details, module);
+        let mut members = new_scope(&[class.as_str(), "Errors"]);
+        let constants =
+            constants(&mut out, module, protocols::of(module, details, shapes)?, &mut members, &types);
+        if !details.codes.is_empty() {
             errors(&mut out, details);
         }
+
+        let methods = Methods { module: module.name, outer: class, class: members.claim("Methods") };
+        methods.write(&mut out, &constants, shapes, &types);
+        properties.push(methods);
         out.push_str("    }\n");
     }
 
+    methods::client(&mut out, game, &properties, &mut scope);
     matches(&mut out, match_types, shapes, &types)?;
     types.write(&mut out);
     Ok(out + "}\n")
 }
 
-/// Writes a constant of an SDK type that is generic over `messages`, and whose constructor takes their codecs.
-fn constant(out: &mut String, ty: &str, name: &str, arguments: &str, messages: &[String]) {
+/// Writes a constant of an SDK type that is generic over `messages`, and whose constructor takes their codecs
+/// between `head` and `tail`.
+fn constant(out: &mut String, ty: &str, name: &str, head: &str, messages: &[String], tail: &str) {
     let _ = writeln!(
         out,
-        "        public static readonly {SDK}.{ty}<{}> {name} =\n            new({arguments}, {}.Codec);",
+        "        public static readonly {SDK}.{ty}<{}> {name} =\n            new({head}, {}.Codec{tail});",
         messages.join(", "),
         messages.join(".Codec, ")
     );
 }
 
-fn protocols(
+/// Writes the constant of each protocol, and returns the protocols with the names of their constants.
+fn constants<'a>(
     out: &mut String,
     module: &Descriptor,
-    views: &[i32],
-    class: &str,
-    shapes: &Shapes,
+    protocols: Vec<Protocol<'a>>,
+    scope: &mut Scope,
     types: &Types<'_>,
-) -> Result<(), TypesError> {
-    let mut scope = new_scope(&[class, "Errors"]);
-    for Protocol { class, name, id, messages } in protocols::of(module, views, shapes)? {
-        let paths: Vec<_> = messages.into_iter().map(|full| types.path(full)).collect();
-        constant(
-            out,
-            class,
-            &scope.claim(last(name)),
-            &format!("{}, {}, {id}", literal(name), module.id),
-            &paths,
-        );
+) -> Vec<(String, Protocol<'a>)> {
+    let mut named = Vec::new();
+    for protocol in protocols {
+        let name = scope.claim(last(protocol.name));
+        let head = format!("{}, {}, {}", literal(protocol.name), module.id, protocol.id);
+        let paths: Vec<_> = protocol.messages.iter().map(|full| types.path(full)).collect();
+        let tail = protocol.once_tag.map(|tag| format!(", onceTag: {tag}")).unwrap_or_default();
+        constant(out, protocol.class, &name, &head, &paths, &tail);
+        named.push((name, protocol));
     }
-    Ok(())
+    named
 }
 
 fn errors(out: &mut String, module: &ModuleDetails) {
@@ -124,6 +137,7 @@ fn matches(
             &scope.claim(it.name),
             &format!("{}, {}", literal(it.name), it.module),
             &paths,
+            "",
         );
     }
 

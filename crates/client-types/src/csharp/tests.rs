@@ -47,7 +47,8 @@ fn shapes(message: &str, fields: &[&str]) -> Shapes {
 #[test]
 fn keywords_and_collisions_get_valid_names() {
     let text =
-        module(&[ROOM], &[], &[], &shapes("Room", &["class", "codec", "to_string", "toString"])).unwrap();
+        module("game", &[ROOM], &[], &[], &shapes("Room", &["class", "codec", "to_string", "toString"]))
+            .unwrap();
     for expected in [
         "public static class Room\n",
         "Push<global::Linkstead.Generated.Room_> Room_ =\n            new(\"Room.Room\", 2, -7, ",
@@ -62,9 +63,40 @@ fn keywords_and_collisions_get_valid_names() {
     assert_eq!(new_scope(&[]).claim("_2D_MAP"), "_2dMap");
 }
 
+/// A member that is added to the SDK's client must be reserved too.
+#[test]
+fn members_of_the_client_are_reserved() {
+    let runtime = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/csharp/Runtime");
+    let mut source = String::new();
+    for folder in std::fs::read_dir(runtime).unwrap().flatten().filter(|it| it.path().is_dir()) {
+        for file in std::fs::read_dir(folder.path()).unwrap().flatten() {
+            let name = file.file_name().into_string().unwrap();
+            if name.starts_with("LinksteadClient.") && name.rsplit('.').next() == Some("cs") {
+                source += &std::fs::read_to_string(file.path()).unwrap();
+            }
+        }
+    }
+
+    let mut members: Vec<_> =
+        source.lines().filter_map(|line| line.strip_prefix("        public ")).map(member_name).collect();
+    members.retain(|name| *name != "LinksteadClient");
+    members.sort_unstable();
+    members.dedup();
+    assert_eq!(members.join(" "), super::methods::CLIENT_MEMBERS);
+}
+
+/// Returns `On` for `IDisposable On<T>(Push<T> protocol)`.
+fn member_name(declaration: &str) -> &str {
+    let mut head = declaration.split(['(', '{', ';', '=']).next().unwrap().trim_end();
+    if head.ends_with('>') {
+        head = head.rsplit_once('<').unwrap().0;
+    }
+    head.rsplit(' ').next().unwrap()
+}
+
 #[test]
 fn a_missing_message_is_an_error() {
-    let error = module(&[ROOM], &[], &[], &shapes("Other", &[])).unwrap_err();
+    let error = module("game", &[ROOM], &[], &[], &shapes("Other", &[])).unwrap_err();
     assert!(matches!(error, TypesError::UnknownMessage { .. }), "{error}");
 }
 

@@ -62,7 +62,7 @@ fn shapes() -> Shapes {
 fn keywords_and_equal_names_become_keys() {
     const CODES: &[wire::game_code::GameCode] =
         &[wire::game_code::GameCode::new(3, "NO_ROOM", "Say \"hi\"\n\\ first.")];
-    let details = [ModuleDetails { id: 2, codes: &[CODES], once_tags: Default::default(), views: &[] }];
+    let details = [ModuleDetails { id: 2, codes: &[CODES], ..Default::default() }];
     let duel = MatchMessages {
         module: 20,
         name: "My.Duel",

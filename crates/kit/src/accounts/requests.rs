@@ -20,11 +20,13 @@ struct Proven {
 
 #[module(id = 11202, name = "Accounts", choice = "hash_account", movable, errors(AccountError))]
 impl AccountRequests {
+    /// The account's identities, devices and last logins.
     #[view]
     fn mine(&self, tx: &mut DbTx, player: &Subscriber, _request: Empty) -> Result<AccountDetails> {
         self.0.accounts.details(tx, player.account())
     }
 
+    /// Adds an identity, at most one per method. Fails with `IDENTITY_TAKEN` if another account has it.
     #[handler]
     async fn link(&self, cx: &Cx, request: LinkIdentity) -> Result<()> {
         let LinkIdentity { method, name, secret, code } = request;
@@ -35,6 +37,7 @@ impl AccountRequests {
         self.note_proof(cx).await
     }
 
+    /// Removes an identity and its refresh tokens. Fails with `LAST_IDENTITY` for the only one.
     #[handler]
     async fn unlink(&self, tx: &mut Tx, request: LoginMethod) -> Result<()> {
         let player = tx.account().clone();
@@ -46,6 +49,7 @@ impl AccountRequests {
         self.0.accounts.end_sessions(tx, &player, Some(&link))
     }
 
+    /// Revokes a device's refresh token, and a guest's device secret.
     #[handler]
     async fn revoke_device(&self, tx: &mut Tx, device: DeviceId) -> Result<()> {
         let player = tx.account().clone();
@@ -57,12 +61,14 @@ impl AccountRequests {
         self.0.accounts.end_sessions(tx, &player, Some(&link))
     }
 
+    /// Validates the password or another credential, for the changes that need a recent proof.
     #[handler]
     async fn prove(&self, cx: &Cx, proof: IdentityProof) -> Result<()> {
         self.0.check(cx, &credential(&proof).with_name(proof.name)).await?;
         self.note_proof(cx).await
     }
 
+    /// Makes the identity's issuer revoke the game's authorization.
     #[handler]
     async fn revoke_authorization(&self, cx: &Cx, proof: IdentityProof) -> Result<()> {
         let credential = credential(&proof).with_name(proof.authorization_code);

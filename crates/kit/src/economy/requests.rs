@@ -32,16 +32,19 @@ impl WalletRequests {
 
 #[module(id = 11260, name = "Wallet", choice = "hash_account", movable, errors(LedgerError))]
 impl WalletRequests {
+    /// A page of the player's balances.
     #[view]
     fn balances(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<GoodsPage> {
         self.ledger.balances(tx, &Holder::player(player.account()), &page)
     }
 
+    /// A page of the player's unique items.
     #[view]
     fn items(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<GoodsPage> {
         self.ledger.items(tx, &Holder::player(player.account()), &page)
     }
 
+    /// A page of the changes to the player's goods.
     #[view]
     fn history(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<ChangePage> {
         self.ledger.history(tx, &Holder::player(player.account()), &page)
@@ -71,6 +74,7 @@ impl ShopRequests {
         self.0.offers(tx, &player, &page)
     }
 
+    /// Pays for an offer and grants its goods. The request names the price and goods that the player saw.
     #[handler(once = "request_id")]
     async fn buy(&self, tx: &mut Tx, request: Buy) -> Result<Bought> {
         let player = tx.account().clone();
@@ -107,29 +111,34 @@ impl TradeRequests {
     errors(TradeError)
 )]
 impl TradeRequests {
+    /// A page of the open trades, with both sides' goods and a revision.
     #[view]
     fn list(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<TradePage> {
         self.0.list(tx, player.account(), &page)
     }
 
+    /// Opens a trade with another player, or returns the open one.
     #[handler]
     async fn begin(&self, tx: &mut Tx, other: PlayerId) -> Result<Trade> {
         let player = tx.account().clone();
         self.0.begin(tx, &player, &account(&other.account)?)
     }
 
+    /// Replaces the player's goods in a trade, and withdraws both confirmations.
     #[handler]
     async fn put(&self, tx: &mut Tx, request: PutGoods) -> Result<Trade> {
         let player = tx.account().clone();
         self.0.put(tx, &player, request.id, &request.goods)
     }
 
+    /// Confirms a revision of a trade. The second confirmation exchanges the goods.
     #[handler(once = "request_id")]
     async fn confirm(&self, tx: &mut Tx, request: ConfirmTrade) -> Result<ConfirmResult> {
         let player = tx.account().clone();
         Ok(ConfirmResult { is_completed: self.0.confirm(tx, &player, request.id, request.revision)? })
     }
 
+    /// Cancels a trade and refunds both sides.
     #[handler]
     async fn cancel(&self, tx: &mut Tx, trade: TradeId) -> Result<()> {
         let player = tx.account().clone();

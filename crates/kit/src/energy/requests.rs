@@ -11,6 +11,7 @@ pub struct EnergyRequests(pub(super) Energy);
 
 #[module(id = 11267, name = "Energy", choice = "hash_account", movable, errors(EnergyError))]
 impl EnergyRequests {
+    /// The player's level of each kind of energy.
     #[view]
     fn levels(&self, tx: &mut DbTx, player: &Subscriber, _request: Empty) -> Result<EnergyLevels> {
         let data = self.0.data.current(tx)?;
@@ -19,6 +20,7 @@ impl EnergyRequests {
         Ok(EnergyLevels { levels })
     }
 
+    /// Buys a refill of one kind of energy.
     #[handler(once = "request_id")]
     async fn refill(&self, tx: &mut Tx, request: RefillEnergy) -> Result<EnergyLevel> {
         let player = tx.account().clone();

@@ -24,41 +24,48 @@ impl FriendRequests {
     errors(FriendError)
 )]
 impl FriendRequests {
+    /// A page of the friends with their online status, or of the requests or blocked players.
     #[view]
     fn list(&self, tx: &mut DbTx, player: &Subscriber, request: ListFriends) -> Result<FriendPage> {
         self.0.list(tx, player.account(), known(request.list)?, &request.page.unwrap_or_default())
     }
 
+    /// Sends a friend request. If the other player has sent one too, the two become friends.
     #[handler]
     async fn request(&self, tx: &mut Tx, other: PlayerId) -> Result<FriendRequestResult> {
         let player = tx.account().clone();
         Ok(FriendRequestResult { is_friend: self.0.request(tx, &player, &account(&other.account)?)? })
     }
 
+    /// Accepts a friend request. Its sender gets the push `FriendAdded`.
     #[handler]
     async fn accept(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
         let player = tx.account().clone();
         self.0.accept(tx, &player, &account(&other.account)?)
     }
 
+    /// Declines a friend request.
     #[handler]
     async fn decline(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
         let player = tx.account().clone();
         self.0.decline(tx, &player, &account(&other.account)?)
     }
 
+    /// Ends a friendship, or withdraws a request.
     #[handler]
     async fn remove(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
         let player = tx.account().clone();
         self.0.remove(tx, &player, &account(&other.account)?)
     }
 
+    /// Blocks a player.
     #[handler]
     async fn block(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
         let player = tx.account().clone();
         self.0.block(tx, &player, &account(&other.account)?)
     }
 
+    /// Unblocks a player.
     #[handler]
     async fn unblock(&self, tx: &mut Tx, other: PlayerId) -> Result<()> {
         let player = tx.account().clone();

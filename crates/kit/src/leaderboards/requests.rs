@@ -20,16 +20,19 @@ impl BoardRequests {
 
 #[module(id = 11270, name = "Leaderboards", choice = "hash_account", movable, errors(BoardError))]
 impl BoardRequests {
+    /// Returns a page of a board, from rank 1 down.
     #[handler]
     async fn top(&self, cx: &Cx, request: ReadBoard) -> Result<Standings> {
         self.boards.top(Some(cx.account()), &request).await
     }
 
+    /// Returns the entry of the sender or another player, with its neighbours on each side.
     #[handler]
     async fn around(&self, cx: &Cx, request: ReadAround) -> Result<Standings> {
         self.boards.around(cx.account(), &request).await
     }
 
+    /// Returns a page of the standings of the player and the friends.
     #[handler]
     async fn friends(&self, tx: &mut Tx, request: ReadBoard) -> Result<Standings> {
         let friends = self.boards.store.common.service::<dyn Friendships>()?.ok_or(KitError::Disabled)?;
@@ -39,6 +42,7 @@ impl BoardRequests {
         self.boards.among(tx, &players, &request)
     }
 
+    /// Returns a page of the standings of the guild's members.
     #[handler]
     async fn guild(&self, tx: &mut Tx, request: ReadBoard) -> Result<Standings> {
         let guilds = self.boards.store.common.service::<dyn GuildMembers>()?.ok_or(KitError::Disabled)?;

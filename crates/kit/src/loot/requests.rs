@@ -10,12 +10,14 @@ pub struct LootRequests(pub(super) Loot);
 
 #[module(id = 11266, name = "Loot", choice = "hash_account", movable, errors(LootError))]
 impl LootRequests {
+    /// Returns the player's odds for a loot table.
     #[handler]
     async fn odds(&self, tx: &mut Tx, request: LootTableId) -> Result<LootOdds> {
         let player = tx.account().clone();
         self.0.odds(tx, &player, &request.table)
     }
 
+    /// Pays for draws from a loot table, and grants the drops.
     #[handler(once = "request_id")]
     async fn buy(&self, tx: &mut Tx, request: BuyDraws) -> Result<Drawn> {
         let player = tx.account().clone();

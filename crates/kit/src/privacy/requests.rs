@@ -49,11 +49,13 @@ impl PrivacyRequests {
 
 #[module(id = 11201, name = "Privacy", choice = "hash_account", movable)]
 impl PrivacyRequests {
+    /// Starts an export of the player's data, and returns its first piece.
     #[handler(level = "sheddable")]
     async fn export_data(&self, cx: &Cx, _request: Empty) -> Result<ExportPiece> {
         self.piece(cx, Export { text: String::new(), offset: 0, next: Some(Position::default()) }).await
     }
 
+    /// Returns the piece of the export at an offset.
     #[handler]
     async fn export_more(&self, cx: &Cx, request: ExportOffset) -> Result<ExportPiece> {
         let export = cx.data::<Export>().ok_or(KitError::InvalidCursor)?;
@@ -63,6 +65,7 @@ impl PrivacyRequests {
         self.piece(cx, Export { text, offset, next: export.next.clone() }).await
     }
 
+    /// Schedules the erasure of the player's account.
     #[handler]
     async fn request_erasure(&self, tx: &mut Tx, _request: Empty) -> Result<OwnProfile> {
         let player = tx.account().clone();
@@ -70,6 +73,7 @@ impl PrivacyRequests {
         self.0.eraser.profiles.own(tx, &player)
     }
 
+    /// Cancels a scheduled erasure.
     #[handler]
     async fn cancel_erasure(&self, tx: &mut Tx, _request: Empty) -> Result<()> {
         let player = tx.account().clone();

@@ -10,6 +10,7 @@ pub struct PurchaseRequests(pub(crate) Purchases);
 
 #[module(id = 11263, name = "Purchases", choice = "hash_account", movable, errors(PurchaseError))]
 impl PurchaseRequests {
+    /// Returns the token that ties a purchase in a store to this account.
     #[handler]
     async fn account_token(&self, tx: &mut Tx, _request: Empty) -> Result<AccountToken> {
         let player = tx.account().clone();
@@ -23,6 +24,7 @@ impl PurchaseRequests {
         self.0.common.db.transact(|tx| self.0.grant(tx, cx.account(), &verified)).await
     }
 
+    /// A page of the player's purchases.
     #[view]
     fn list(&self, tx: &mut DbTx, player: &Subscriber, page: Paging) -> Result<PurchasePage> {
         self.0.list(tx, player.account(), &page)

@@ -27,11 +27,13 @@ impl QuestRequests {
         self.0.store_schedules().await
     }
 
+    /// A page of the player's quests, with their progress.
     #[view]
     fn list(&self, tx: &mut DbTx, player: &Subscriber, request: ListQuests) -> Result<QuestPage> {
         self.0.list(tx, player.account(), &request)
     }
 
+    /// Grants the reward of a finished quest.
     #[handler(once = "request_id")]
     async fn claim(&self, tx: &mut Tx, request: ClaimQuest) -> Result<Paid> {
         let player = tx.account().clone();

@@ -17,11 +17,13 @@ impl SaveRequests {
 
 #[module(id = 11273, name = "Saves", choice = "hash_account", movable, errors(SaveError))]
 impl SaveRequests {
+    /// The player's slots without their data, or those that another account shares with the player.
     #[view]
     fn list(&self, tx: &mut DbTx, player: &Subscriber, request: ListSaves) -> Result<SaveSlots> {
         Ok(SaveSlots { slots: self.0.list(tx, player.account(), &owner(player, &request.account)?)? })
     }
 
+    /// One slot with its data. The reply has no slot if it is missing or hidden.
     #[view]
     fn read(&self, tx: &mut DbTx, player: &Subscriber, request: ReadSave) -> Result<Save> {
         self.0.read(tx, player.account(), &owner(player, &request.account)?, &request.name)
@@ -34,6 +36,7 @@ impl SaveRequests {
         self.0.write(tx, &player, &request)
     }
 
+    /// Removes a slot, if it exists.
     #[handler]
     async fn remove(&self, tx: &mut Tx, request: RemoveSave) -> Result<()> {
         let player = tx.account().clone();

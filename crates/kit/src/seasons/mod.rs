@@ -227,12 +227,14 @@ pub struct SeasonRequests(pub(crate) Seasons);
 
 #[module(id = 11271, name = "Seasons", choice = "hash_account", movable, errors(SeasonError))]
 impl SeasonRequests {
+    /// Returns the season of a board that has started last, which may have ended.
     #[handler]
     async fn latest(&self, tx: &mut Tx, request: BoardName) -> Result<SeasonInfo> {
         let player = tx.account().clone();
         self.0.latest(tx, &request.board, &player)
     }
 
+    /// Pays a season's fee and joins it. It changes nothing if the player has joined already.
     #[handler]
     async fn join(&self, tx: &mut Tx, request: JoinSeason) -> Result<SeasonInfo> {
         let player = tx.account().clone();

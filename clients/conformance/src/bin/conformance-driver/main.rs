@@ -167,6 +167,7 @@ impl Driver {
         let rpc = match name {
             "echo" => return self.spawn(id, Probe::ECHO, body, Some(within)),
             "add" => return self.spawn(id, Probe::ADD, body, None),
+            "plain_add" => return self.spawn(id, Probe::ADD, body, Some(within)),
             "who" => Probe::WHO,
             "sleep" => Probe::SLEEP,
             "fail" => Probe::FAIL,
@@ -178,7 +179,7 @@ impl Driver {
         self.spawn(id, rpc, body, Some(within))
     }
 
-    /// Without a deadline, the request is a `once` request.
+    /// Without a deadline, it calls `request_once`.
     fn spawn<Q, A>(&self, id: &str, rpc: Rpc<Q, A>, body: &str, within: Option<Duration>) -> Result<()>
     where
         Q: Message + Default + 'static,
