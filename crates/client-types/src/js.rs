@@ -9,7 +9,7 @@ use super::syntax::{Property, Syntax};
 use super::{ModuleDetails, TypesError, details_of, last, own_modules, ts_methods, used_types};
 use crate::descriptor::{Descriptor, Protocol};
 
-/// The generated module's own exports, and JavaScript's reserved words.
+/// The generated module's own exports, the global that it calls, and JavaScript's reserved words.
 const TAKEN: &[&str] = &[
     "messages",
     "enums",
@@ -18,6 +18,7 @@ const TAKEN: &[&str] = &[
     "Rpc",
     "Notify",
     "Push",
+    "Object",
     "await",
     "break",
     "case",

@@ -88,21 +88,11 @@ pub struct ModuleDetails {
     pub once_tags: BTreeMap<i32, u32>,
     /// The IDs of the protocols that are views.
     pub views: &'static [i32],
-    /// The protocol ID and doc comment of each handler that has one.
-    pub comments: &'static [(i32, &'static str)],
-}
-
-impl ModuleDetails {
-    /// Returns the doc comment of a handler, which may be empty.
-    fn comment(&self, protocol: i32) -> &'static str {
-        self.comments.iter().find(|(id, _)| *id == protocol).map_or("", |&(_, text)| text)
-    }
 }
 
 /// Returns a module's details, or empty ones.
 fn details_of<'a>(details: &'a [ModuleDetails], module: &Descriptor) -> &'a ModuleDetails {
-    static EMPTY: ModuleDetails =
-        ModuleDetails { id: 0, codes: &[], once_tags: BTreeMap::new(), views: &[], comments: &[] };
+    static EMPTY: ModuleDetails = ModuleDetails { id: 0, codes: &[], once_tags: BTreeMap::new(), views: &[] };
     details.iter().find(|it| it.id == module.id).unwrap_or(&EMPTY)
 }
 

@@ -37,7 +37,7 @@ pub(super) fn of<'a>(
         let messages: Vec<&str> = messages.into_iter().map(find).collect::<Result<_, _>>()?;
         let comment = match shapes.messages.get(messages[0]) {
             Some(push) if class == "Push" => push.comment.as_str(),
-            _ => details.comment(id),
+            _ => shapes.handler_comment(module.id, id),
         };
         let once_tag = details.once_tags.get(&id).copied();
         protocols.push(Protocol { class, name, id, messages, once_tag, comment });

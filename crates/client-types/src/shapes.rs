@@ -19,6 +19,8 @@ pub struct Shapes {
     /// The prefix of the plugin that defines a message, by the message's full name.
     plugin_of_message: BTreeMap<String, &'static str>,
     plugin_of_module: BTreeMap<&'static str, &'static str>,
+    /// By the IDs of module and protocol.
+    handler_comments: BTreeMap<(i32, i32), &'static str>,
 }
 
 /// The `.proto` files of a plugin, whose messages may have the same names as the game's.
@@ -71,6 +73,16 @@ pub enum Kind {
 }
 
 impl Shapes {
+    /// Adds the doc comments of a module's handlers, by protocol ID, for the generated methods.
+    pub fn add_handler_comments(&mut self, module: i32, comments: &[(i32, &'static str)]) {
+        self.handler_comments.extend(comments.iter().map(|&(protocol, text)| ((module, protocol), text)));
+    }
+
+    /// Returns the doc comment of a handler, which may be empty.
+    pub(super) fn handler_comment(&self, module: i32, protocol: i32) -> &'static str {
+        self.handler_comments.get(&(module, protocol)).copied().unwrap_or_default()
+    }
+
     pub fn read(compiled: &[u8]) -> Result<Self, TypesError> {
         Self::read_with_prefix(compiled, "")
     }

@@ -137,12 +137,14 @@ fn view_is_marked_and_may_lack_arguments() {
 
 /// Returns the generated file of a game whose `Rooms.say` has `once` and this comment.
 fn generate(language: Language, module: &'static str, comments: &'static [(i32, &'static str)]) -> String {
+    let mut shapes = read(vec![file("game", vec![say(), message("Said", vec![])])]).unwrap();
+    shapes.add_handler_comments(2, comments);
     let game = Game {
         name: "my-game".to_owned(),
         modules: vec![Descriptor { name: module, ..ROOMS }],
-        details: vec![ModuleDetails { id: 2, once_tags: [(5, 9)].into(), comments, ..Default::default() }],
+        details: vec![ModuleDetails { id: 2, once_tags: [(5, 9)].into(), ..Default::default() }],
         match_types: Vec::new(),
-        shapes: read(vec![file("game", vec![say(), message("Said", vec![])])]),
+        shapes: Ok(shapes),
     };
     game.generate(language).unwrap()
 }
@@ -234,6 +236,8 @@ fn error_codes_are_written_with_escaped_texts() {
     .assert_eq(text.rsplit_once("export const ").unwrap().1);
     let clash = module(&[Descriptor { name: "errors", ..ROOMS }], &details, &[], &shapes);
     assert_eq!(clash, Err(TypesError::Name("errors".to_owned())));
+    let global = module(&[Descriptor { name: "Object", ..ROOMS }], &details, &[], &shapes);
+    assert_eq!(global, Err(TypesError::Name("Object".to_owned())));
 }
 
 #[test]

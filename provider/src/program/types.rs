@@ -112,6 +112,7 @@ impl Builder {
 
         let mut shapes = Shapes::read(self.descriptors.unwrap_or_default())?;
         self.plugins.iter().try_for_each(|plugin| shapes.add(plugin))?;
+        self.details.iter().for_each(|module| shapes.add_handler_comments(module.id, module.comments));
         Ok(shapes)
     }
 }
@@ -120,13 +121,7 @@ fn client_details(module: &ModuleDetails) -> client_types::ModuleDetails {
     let once_tag =
         |protocol| Some((protocol, request_field::tag_of(&module.fields, protocol, Purpose::Once)?));
     let once_tags = module.fields.iter().filter_map(|field| once_tag(field.protocol)).collect();
-    client_types::ModuleDetails {
-        id: module.id,
-        codes: module.codes,
-        once_tags,
-        views: module.views,
-        comments: module.comments,
-    }
+    client_types::ModuleDetails { id: module.id, codes: module.codes, once_tags, views: module.views }
 }
 
 #[cfg(test)]
