@@ -80,6 +80,9 @@ fn make_keys(keygen: &Keygen) -> Result<(), Failed> {
     let signer = new_signer(keygen.kid)?;
     let path = |ending| keygen.dir.join(format!("ticket-{}.{ending}", keygen.kid));
     let (private, public) = (path("key"), path("pub"));
+
+    let created = platform::files::private_dirs().recursive(true).create(&keygen.dir);
+    created.map_err(|error| Failed::Usage(format!("failed to create {}: {error}", keygen.dir.display())))?;
     write_new(&private, 0o600, &signer.secret_file())?;
     write_new(&public, 0o644, &signer.public().to_string())?;
     println!("private key (keep it at the login service): {}", private.display());
@@ -98,6 +101,10 @@ fn write_new(path: &Path, mode: u32, text: &str) -> Result<(), Failed> {
 fn sign(issue: &Issue) -> Result<(), Failed> {
     let account = Account::new(&issue.account).map_err(|error| Failed::Usage(error.to_string()))?;
     let signer = tickets::read_signer(&issue.key).map_err(Failed::Usage)?;
+    if let Some(out) = issue.out.as_ref().filter(|out| tickets::read_signer(out).is_ok()) {
+        return Err(Failed::Usage(format!("--out {} is a private key; choose another file", out.display())));
+    }
+
     let (ticket, text) = tickets::issue(&signer, account, &issue.audience, issue.seconds, issue.app_main)
         .map_err(Failed::Usage)?;
     let line = match issue.json {

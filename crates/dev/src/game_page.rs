@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::{self, State};
 use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
-use axum::http::{StatusCode, Uri};
+use axum::http::{HeaderName, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use client_types::{Game, Language};
@@ -168,5 +168,8 @@ fn content(path: &Path, mut bytes: Vec<u8>) -> Response {
         bytes = text.into_bytes();
         kind.push_str("; charset=utf-8");
     }
-    ([(CONTENT_TYPE, kind.as_str()), (CONTENT_SECURITY_POLICY, POLICY)], bytes).into_response()
+
+    // Another site's `<script>` sends no `Origin`, and could read the globals of a file.
+    let own_site = (HeaderName::from_static("cross-origin-resource-policy"), "same-origin");
+    ([(CONTENT_TYPE, kind.as_str()), (CONTENT_SECURITY_POLICY, POLICY), own_site], bytes).into_response()
 }

@@ -64,6 +64,7 @@ impl Draft {
         let target = match fs::metadata(target) {
             Ok(found) if found.is_file() => platform::files::canonical(target)?,
             Ok(_) => return Err(io::Error::other("it is not a regular file")),
+            Err(_) if target.is_symlink() => return Err(io::Error::other("it is a link to no file")),
             Err(error) if error.kind() == ErrorKind::NotFound => target.to_owned(),
             Err(error) => return Err(error),
         };
@@ -130,8 +131,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
         let link = dir.path().join("link");
-        fs::write(&path, "public").unwrap();
         std::os::unix::fs::symlink(&path, &link).unwrap();
+        assert_eq!(write(&link, b"a").unwrap_err().to_string(), "it is a link to no file");
+        fs::write(&path, "public").unwrap();
 
         Draft::private(&link).unwrap().commit().unwrap();
         write(&link, b"new").unwrap();

@@ -15,6 +15,10 @@ const RESERVED: &[(&str, &str)] = &[
     ),
     ("is a library of Rust itself", "alloc core proc_macro std test"),
     ("is a directory in cargo's build output", "build deps examples incremental"),
+    (
+        "is a device on Windows",
+        "aux con nul prn com1 com2 com3 com4 com5 com6 com7 com8 com9 lpt1 lpt2 lpt3 lpt4 lpt5 lpt6 lpt7 lpt8 lpt9",
+    ),
     ("is a dependency of the project", "linkstead mimalloc prost prost_build protox schemars serde tokio"),
 ];
 
@@ -76,6 +80,7 @@ mod tests {
             ("static", "keyword"),
             ("test", "library of Rust"),
             ("deps", "build output"),
+            ("con", "Windows"),
             ("prost-build", "dependency"),
             ("linkstead-wire", "prefix"),
         ] {

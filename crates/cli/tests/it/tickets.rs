@@ -147,7 +147,7 @@ fn path(dir: &Path, name: &str) -> String {
 #[test]
 fn the_commands_make_keys_and_tickets() {
     let dir = tempfile::tempdir().unwrap();
-    let at = dir.path();
+    let at = &dir.path().join("new keys");
     let dir_text = at.to_str().unwrap();
     let (code, out, err) = output(&["ticket", "keygen", "--kid", "7", "--dir", dir_text]);
     assert_eq!(code, 0, "{err}");
@@ -190,6 +190,9 @@ fn the_commands_make_keys_and_tickets() {
     assert!(std::fs::read_to_string(&saved).unwrap().contains("\"ticket\":"));
     let mode = platform::files::mode(&std::fs::metadata(&saved).unwrap());
     assert_eq!(mode.map(|mode| mode & 0o777), Some(0o600));
+
+    let (code, _, err) = output(&[&issue[..], &["--out", &private]].concat());
+    assert!(code == 2 && err.contains("is a private key"), "{code} {err}");
 
     std::fs::set_permissions(&private, std::os::unix::fs::PermissionsExt::from_mode(0o644)).unwrap();
     let (code, out, err) = output(&issue);

@@ -111,6 +111,8 @@ struct Watcher {
     program: Program,
     /// The file that a build with the flags of `cargo run` writes, until a build has matched it.
     first_artifact: Option<PathBuf>,
+    /// MSVC's artifact has one name for all flags, so an early save looks like other flags.
+    is_artifact_ambiguous: bool,
     scratch: Scratch,
 }
 
@@ -120,6 +122,7 @@ impl Watcher {
         let program = scratch.keep(path).map_err(Error::failed_to("keep a copy of this program"))?;
 
         let artifact = cargo::find_artifact(path);
+        let is_artifact_ambiguous = artifact.as_ref().is_some_and(|artifact| !cargo::has_hash(artifact));
         for running in artifact.as_deref().into_iter().chain([path]) {
             scratch.make_replaceable(running).map_err(Error::failed_to("move this program aside"))?;
         }
@@ -132,8 +135,11 @@ impl Watcher {
             is_config_stale: false,
             watched: Watched { ports, status_file: scratch.status_file() },
             cluster: None,
-            // Without a hash in its name, as with MSVC, only the same program proves the same flags.
-            first_artifact: Some(artifact.filter(|it| cargo::has_hash(it)).unwrap_or_else(|| program.path())),
+            is_artifact_ambiguous,
+            // In an unknown layout of `target`, only the same program proves the same flags.
+            first_artifact: Some(
+                artifact.filter(|_| !is_artifact_ambiguous).unwrap_or_else(|| program.path()),
+            ),
             program,
             scratch,
         })
@@ -237,12 +243,17 @@ impl Watcher {
 
     /// Refuses a build with other flags than `cargo run`. After one match, only a save can change the features.
     fn check_flags(&mut self, built: &Path) -> Result<(), Failure> {
-        if let Some(artifact) = &self.first_artifact
-            && !scratch::are_equal(artifact, built).unwrap_or(false)
-        {
-            return Err(Failure::new(
-                "its features, flags or dependencies differ from those of `cargo run`; start again with the \
-                 same flags in both places: `cargo run -p GAME FLAGS -- dev --watch --build-flags \"FLAGS\"`",
+        const REMEDY: &str = "start again with the same flags in both places: \
+                              `cargo run -p GAME FLAGS -- dev --watch --build-flags \"FLAGS\"`";
+
+        let Some(artifact) = &self.first_artifact else { return Ok(()) };
+        if !scratch::are_equal(artifact, built).unwrap_or(false) {
+            if !self.is_artifact_ambiguous {
+                let cause = "its features, flags or dependencies differ from those of `cargo run`";
+                return Err(Failure::new(format!("{cause}; {REMEDY}")));
+            }
+            error_line(&format!(
+                "watch: this build differs from that of `cargo run`; unless a save explains it, {REMEDY}"
             ));
         }
 

@@ -22,14 +22,17 @@ impl Scratch {
     pub fn beside(program: &Path) -> io::Result<Self> {
         let all = program.with_file_name(".linkstead-watch");
         for entry in fs::read_dir(&all).into_iter().flatten().flatten() {
-            if lock(&entry.path()).is_ok() {
+            if open_lock(&entry.path()).is_ok_and(|file| file.try_lock().is_ok()) {
                 remove(&entry.path());
             }
         }
 
         let dir = all.join(std::process::id().to_string());
         fs::create_dir_all(&dir)?;
-        Ok(Self { _lock: lock(&dir)?, dir, programs: 0 })
+        let lock = open_lock(&dir)?;
+        // A shared folder may have no locks. No watcher then removes another's directory.
+        let _ = lock.try_lock();
+        Ok(Self { dir, programs: 0, _lock: lock })
     }
 
     /// Keeps the present content of `built`. On Unix a link is enough, since a build replaces the file.
@@ -124,17 +127,29 @@ pub(super) fn are_equal(left: &Path, right: &Path) -> io::Result<bool> {
     }
 }
 
-/// Fails if a watcher has the directory.
-fn lock(dir: &Path) -> io::Result<File> {
-    let file = File::options().create(true).truncate(false).write(true).open(dir.join("lock"))?;
-    match file.try_lock() {
-        Err(fs::TryLockError::WouldBlock) => Err(io::ErrorKind::WouldBlock.into()),
-        // A shared folder may have no locks.
-        Ok(()) | Err(fs::TryLockError::Error(_)) => Ok(file),
-    }
+fn open_lock(dir: &Path) -> io::Result<File> {
+    File::options().create(true).truncate(false).write(true).open(dir.join("lock"))
 }
 
 fn remove(dir: &Path) {
     // After a failure, the next watcher or `cargo clean` removes it.
     let _ = fs::remove_dir_all(dir);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_directories_of_ended_watchers_are_removed() {
+        let target = tempfile::tempdir().unwrap();
+        let [ended, alive] = ["ended", "alive"].map(|name| target.path().join(".linkstead-watch").join(name));
+        fs::create_dir_all(&ended).unwrap();
+        fs::create_dir_all(&alive).unwrap();
+        let held = open_lock(&alive).unwrap();
+        held.try_lock().unwrap();
+
+        Scratch::beside(&target.path().join("game")).unwrap();
+        assert_eq!((ended.exists(), alive.exists()), (false, true));
+    }
 }

@@ -52,7 +52,7 @@ impl ClusterArgs {
 
 impl Connection {
     pub async fn call(&mut self, method: &str, mut arguments: Value) -> Result<Value, String> {
-        let user = std::env::var("USER").unwrap_or_default();
+        let user = std::env::var("USER").or_else(|_| std::env::var("USERNAME")).unwrap_or_default();
         arguments["name"] = format!("{user} (command line)").trim().into();
         arguments["reason"] = self.note.clone().into();
         let call = Call {

@@ -1,5 +1,7 @@
 //! redb's journal: reads across checkpoints, recovery, damage, and the conversion of a directory.
 
+#![cfg_attr(not(unix), expect(dead_code, unused_imports, reason = "the tests that use them need Unix"))]
+
 use std::ops::{Bound, ControlFlow};
 use std::path::Path;
 
@@ -17,7 +19,9 @@ fn format(dir: &Path) -> String {
     std::fs::read_to_string(dir.join("STORE")).unwrap().lines().next().unwrap().to_owned()
 }
 
-/// Returns a directory as after a crash, with 5,000 records in its journal and none in redb.
+/// Returns a directory as after a crash, with 5,000 records in its journal and none in redb. Windows would refuse to
+/// copy the locked files.
+#[cfg(unix)]
 fn crashed() -> TempDir {
     let running = tempfile::tempdir().unwrap();
     let store = store::open_redb(running.path(), true, &Options::default()).unwrap().store;
@@ -89,6 +93,7 @@ fn journal_of_one_hot_record_stays_bounded() {
 }
 
 /// Earlier releases open only format 1.
+#[cfg(unix)]
 #[test]
 fn format_is_1_only_while_there_is_no_journal() {
     let dir = crashed();
@@ -106,6 +111,7 @@ fn format_is_1_only_while_there_is_no_journal() {
     assert_eq!(ids, [ids[0]; 3]);
 }
 
+#[cfg(unix)]
 #[test]
 fn missing_file_beside_a_journal_is_detected() {
     for gone in ["STORE", "FLUSHED", "JOURNAL-0", "JOURNAL-1", "records.redb"] {
@@ -119,6 +125,7 @@ fn missing_file_beside_a_journal_is_detected() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn corrupt_journal_is_detected_and_kept() {
     let dir = crashed();

@@ -40,7 +40,7 @@ async fn dev_serves_current_files_the_client_and_types() {
     let (_, head, body) = get(&addr, "/web/?bob").await;
     assert_eq!(body, "first");
     assert!(head.contains("text/html; charset=utf-8") && head.contains("no-cache"), "{head}");
-    assert!(!head.contains("default-src"), "{head}");
+    assert!(!head.contains("default-src") && head.contains("resource-policy: same-origin"), "{head}");
     assert!(get(&addr, "/").await.1.contains("default-src 'none'"), "the playground keeps its policy");
     assert!(get(&addr, "/web/linkstead.js").await.2.contains("export function connect"));
     assert!(get(&addr, "/web/game.js").await.2.contains("Bank"));
