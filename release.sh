@@ -6,10 +6,12 @@ cd "$(dirname "$0")"
 
 usage="usage: ./release.sh [--draft]
 
-Writes the packages and their SHA256SUMS to target/dist.
+Writes the packages and their SHA256SUMS to target/dist. The CLI and the C library are built for this machine, for Arm
+Linux and for Windows.
 
   --draft   accepts uncommitted changes and an unreleased changelog. It then also takes a built CLI from LINKSTEAD_CLI,
-            and the C libraries from the directory LINKSTEAD_C_LIBRARIES"
+            the C libraries from the directory LINKSTEAD_C_LIBRARIES, and the debug builds for the other systems from
+            the target directory LINKSTEAD_CROSS_BUILDS"
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 version=$(sed -n '0,/^version = /s/^version = "\(.*\)"/\1/p' Cargo.toml)
@@ -25,8 +27,26 @@ fail() {
 
 check_tools() {
     local tool
-    for tool in cargo cmake git helm npm zip; do
+    for tool in cargo cmake dotnet git helm npm python3 zip; do
         command -v $tool > /dev/null || fail "$tool is missing; install it"
+    done
+}
+
+# Prints the C compiler for a platform, which is also its linker.
+compiler_for() {
+    case $1 in
+        "$host") echo cc ;;
+        *-windows-gnu) echo x86_64-w64-mingw32-gcc ;;
+        *) echo "${1%%-*}-linux-gnu-gcc" ;;
+    esac
+}
+
+check_platforms() {
+    local platform
+    for platform in "${platforms[@]}"; do
+        command -v "$(compiler_for "$platform")" > /dev/null || fail "$(compiler_for "$platform") is missing; install it"
+        [[ -n ${LINKSTEAD_CROSS_BUILDS:-} || -d $(rustc --print target-libdir --target "$platform") ]] ||
+            fail "Rust has no library for $platform; run \`rustup target add $platform\`"
     done
 }
 
@@ -59,20 +79,52 @@ check_changelog() {
         fail "CHANGELOG.md lists no change for it; add them"
 }
 
-# archive DIRECTORY FILE: packs a directory of $scratch with the licence.
+# archive DIRECTORY FILE: packs a directory of $scratch.
 archive() {
-    cp LICENSE "$scratch/$1"
     tar -czf "$dist/$2" -C "$scratch" --sort=name --owner=0 --group=0 "$1"
 }
 
+# archive_programs DIRECTORY SELECTION...: packs a directory of $scratch with the licences, as is usual on $platform.
+archive_programs() {
+    cp LICENSE "$scratch/$1"
+    deploy/notices.py "${@:2}" --target "$platform" > "$scratch/$1/THIRD-PARTY-NOTICES.txt"
+
+    if [[ $platform == *-windows-* ]]; then
+        (cd "$scratch" && zip -qrX "$dist/$1.zip" "$1")
+    else
+        archive "$1" "$1.tar.gz"
+    fi
+}
+
+# compile PROFILE SELECTION...: builds for $platform, and sets `built` to the directory of the result.
+compile() {
+    if [[ $platform == "$host" ]]; then
+        cargo build --locked --profile "$@"
+        built=$target/$1
+    elif [[ -n ${LINKSTEAD_CROSS_BUILDS:-} ]]; then
+        built=$LINKSTEAD_CROSS_BUILDS/$platform/debug
+    else
+        cargo build --locked --profile "$@" --target "$platform" \
+            --config "target.$platform.linker='$(compiler_for "$platform")'"
+        built=$target/$platform/$1
+    fi
+}
+
 build_cli() {
-    local name=linkstead-$version-$platform
-    [[ -n ${LINKSTEAD_CLI:-} ]] || cargo build --locked --release -p linkstead-cli --features mongodb,otlp,quic
-    install -D "${LINKSTEAD_CLI:-$target/release/linkstead}" "$scratch/$name/linkstead"
-    [[ "$("$scratch/$name/linkstead" --version) " == *" $version "* ]] || fail "the CLI reports another version; rebuild it"
+    local name=linkstead-$version-$platform selection=(-p linkstead-cli --features mongodb,otlp,quic)
+    local built file=linkstead program=${LINKSTEAD_CLI:-}
+    [[ $platform != *-windows-* ]] || file+=.exe
+    if [[ $platform != "$host" || -z $program ]]; then
+        compile release "${selection[@]}"
+        program=$built/$file
+    fi
+
+    install -D "$program" "$scratch/$name/$file"
+    [[ $platform != "$host" || "$("$program" --version) " == *" $version "* ]] ||
+        fail "the CLI reports another version; rebuild it"
 
     cp README.md CHANGELOG.md "$scratch/$name"
-    archive "$name" "$name.tar.gz"
+    archive_programs "$name" "${selection[@]}"
 }
 
 # The release lane compiles them together, so they are not also verified one by one.
@@ -102,9 +154,18 @@ build_npm() (
 # Unity expects the directory `package`, and a .meta file for each file outside directories that end with `~`.
 build_unity() {
     copy_source clients/csharp package
-    rm -r "$scratch"/package/{Tests~,{build,test}.sh{,.meta}}
-    printf 'fileFormatVersion: 2\nguid: 5b0f7c1e9d2a4e6f8a3c41d7b96e20f4\n' > "$scratch/package/LICENSE.meta"
+    rm -r "$scratch"/package/{NuGet~,Tests~,{build,test}.sh{,.meta}}
+    cp LICENSE "$scratch/package/LICENSE.md"
+    printf 'fileFormatVersion: 2\nguid: 5b0f7c1e9d2a4e6f8a3c41d7b96e20f4\n' > "$scratch/package/LICENSE.md.meta"
     archive package "dev.linkstead.client-$version.tgz"
+}
+
+build_nuget() {
+    clients/csharp/build.sh "$scratch/nuget"
+    cp clients/csharp/{README.md,NuGet~/Linkstead.nuspec} "$scratch/nuget"
+    cp LICENSE "$scratch/nuget/LICENSE.md"
+    DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 \
+        dotnet pack "$scratch/nuget/Linkstead.nuspec" --version "$version" --output "$dist" > /dev/null
 }
 
 # A source rock, because LuaRocks ties a built one to a version of Lua.
@@ -119,12 +180,15 @@ build_rock() (
 )
 
 build_c() {
-    local name=linkstead-c-$version-$platform
-    [[ -n ${LINKSTEAD_C_LIBRARIES:-} ]] || cargo build --locked --profile c-library -p linkstead-c --features quic
-    cmake -S clients/c -B "$scratch/cmake" -DCMAKE_INSTALL_LIBDIR=lib \
-        -DLINKSTEAD_LIBRARY_DIR="$(realpath "${LINKSTEAD_C_LIBRARIES:-$target/c-library}")" > /dev/null
-    cmake --install "$scratch/cmake" --prefix "$scratch/$name" > /dev/null
-    archive "$name" "$name.tar.gz"
+    local name=linkstead-c-$version-$platform selection=(-p linkstead-c --features quic)
+    local built=${LINKSTEAD_C_LIBRARIES:-} system=Linux
+    [[ $platform == "$host" && -n $built ]] || compile c-library "${selection[@]}"
+    [[ $platform != *-windows-* ]] || system=Windows
+
+    cmake -S clients/c -B "$scratch/cmake-$platform" -DCMAKE_INSTALL_LIBDIR=lib -DCMAKE_SYSTEM_NAME=$system \
+        -DCMAKE_C_COMPILER="$(compiler_for "$platform")" -DLINKSTEAD_LIBRARY_DIR="$(realpath "$built")" > /dev/null
+    cmake --install "$scratch/cmake-$platform" --prefix "$scratch/$name" > /dev/null
+    archive_programs "$name" "${selection[@]}"
 }
 
 # Its file has the name of the npm package.
@@ -133,23 +197,29 @@ build_chart() {
 }
 
 case "$*" in
-    "") is_draft=false && unset LINKSTEAD_CLI LINKSTEAD_C_LIBRARIES LINKSTEAD_COMMIT ;;
+    "") is_draft=false && unset LINKSTEAD_CLI LINKSTEAD_C_LIBRARIES LINKSTEAD_CROSS_BUILDS LINKSTEAD_COMMIT ;;
     --draft) is_draft=true ;;
     -h | --help) echo "$usage" && exit ;;
     *) echo "$usage" >&2 && exit 2 ;;
 esac
 
 check_tools
+host=$(rustc --print host-tuple)
+platforms=($(printf '%s\n' "$host" aarch64-unknown-linux-gnu x86_64-pc-windows-gnu | uniq))
+check_platforms
 check_versions
 check_changelog
 changes=$(git status --porcelain)
 [[ $is_draft == true || -z $changes ]] || fail "the checkout has uncommitted changes; commit them, or pass --draft"
 
-platform=$(rustc --print host-tuple)
 rm -rf "$target/dist"
 mkdir -p "$dist" "$target"
-for package in npm unity rock chart crates c cli; do
+for package in npm unity nuget rock chart crates; do
     "build_$package"
+done
+for platform in "${platforms[@]}"; do
+    build_c
+    build_cli
 done
 
 (cd "$dist" && find . -type f -printf '%P\n' | sort | xargs sha256sum) > "$scratch/SHA256SUMS"

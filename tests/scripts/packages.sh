@@ -1,10 +1,14 @@
 #!/usr/bin/env bash
 # packages.sh BIN_DIR: installs the packages of release.sh outside the checkout, and runs their quick starts against
-# `cards` of BIN_DIR. install.sh does so for the crates.
+# `cards` of BIN_DIR. install.sh does so for the crates. The release lane prepares Wine for it.
 set -euo pipefail
 source "$(dirname "$0")/../../clients/c/common.sh"
 
 dist=$target/dist
+host=$(rustc --print host-tuple)
+windows=x86_64-pc-windows-gnu
+arm=aarch64-unknown-linux-gnu
+qemu=(qemu-aarch64 -L /usr/aarch64-linux-gnu)
 
 # quick_start LANGUAGE PAGE: prints the page's first code block in a language.
 quick_start() {
@@ -17,16 +21,38 @@ logs_in() {
     timeout 60 "$@" | diff - first
 }
 
+# unpack NAME: unpacks an archive of programs here, and expects the notices of Rust code and of bundled C code.
+unpack() {
+    if [[ $1 == *-windows-* ]]; then
+        unzip -q "$dist"/$1.zip && mv linkstead-*/* .
+    else
+        tar -xzf "$dist"/$1.tar.gz --strip-components 1
+    fi
+    grep -q '^tokio [0-9.]*: MIT' THIRD-PARTY-NOTICES.txt
+    grep -q 'BoringSSL' THIRD-PARTY-NOTICES.txt
+}
+
 try_cli() {
-    tar -xzf "$dist"/linkstead-[0-9]*.tar.gz --strip-components 1
+    unpack "linkstead-[0-9]*-$host"
     ./linkstead up --base-port 0 --bots 20 --seconds 2
     ./linkstead new my-game --path "$root"
+}
+
+try_cli_windows() {
+    unpack "linkstead-[0-9]*-$windows"
+    wine linkstead.exe up --base-port 0 --bots 20 --seconds 2
+}
+
+try_cli_arm() {
+    unpack "linkstead-[0-9]*-$arm"
+    "${qemu[@]}" linkstead up --base-port 0 --bots 5 --seconds 2
 }
 
 # Node has no page and no storage. The system lane runs this quick start in Chromium.
 try_npm() {
     npm init --yes > /dev/null
     npm install --no-progress "$dist"/linkstead-*.tgz
+    node -e 'process.exit(require("./node_modules/linkstead/package.json").private ? 1 : 0)'
     cat > guest.mjs << 'JS'
 import fs from "node:fs";
 globalThis.localStorage = { getItem: (key) => (fs.existsSync(key) ? fs.readFileSync(key, "utf8") : null), setItem: fs.writeFileSync };
@@ -39,12 +65,22 @@ JS
 
 # .NET stands in for Unity.
 try_unity() {
-    export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
     tar -xzf "$dist"/dev.linkstead.client-*.tgz
+    ls package/LICENSE.md{,.meta}
     dotnet new console --no-restore --no-update-check -o game > /dev/null
     cp -r package/Runtime game
     quick_start csharp package/README.md | sed "s/127.0.0.1:7710/$address/" > game/Program.cs
     dotnet build game --disable-build-servers -v quiet -o built
+    logs_in dotnet built/game.dll
+}
+
+try_nuget() {
+    local -x NUGET_PACKAGES=$PWD/packages
+    dotnet new console --no-restore --no-update-check -o game > /dev/null
+    sed -i 's|</Project>|<ItemGroup><PackageReference Include="Linkstead" Version="*" /></ItemGroup>&|' game/game.csproj
+    unzip -q "$dist"/Linkstead.*.nupkg README.md
+    quick_start csharp README.md | sed "s/127.0.0.1:7710/$address/" > game/Program.cs
+    dotnet build game --source "$dist" --disable-build-servers -v quiet -o built
     logs_in dotnet built/game.dll
 }
 
@@ -56,11 +92,44 @@ try_rock() {
 }
 
 try_c() {
-    tar -xzf "$dist"/linkstead-c-*.tar.gz --strip-components 1
+    unpack "linkstead-c-*-$host"
     quick_start cpp "$root/docs/guides/c.md" > guest.cpp
     read -ra flags < <(PKG_CONFIG_PATH=lib/pkgconfig pkg-config --cflags --libs linkstead)
     g++ -std=c++17 -o guest guest.cpp "${flags[@]}"
     LD_LIBRARY_PATH=lib logs_in ./guest "tcp://$address"
+}
+
+# build_guests SYSTEM COMPILER FLAGS: builds the quick start with CMake, once for each kind of library.
+build_guests() {
+    quick_start cpp "$root/docs/guides/c.md" > guest.cpp
+    cat > CMakeLists.txt << 'CMAKE'
+cmake_minimum_required(VERSION 3.16)
+project(guest CXX)
+set(CMAKE_CXX_STANDARD 17)
+find_package(linkstead REQUIRED)
+foreach(kind shared static)
+  add_executable(${kind} guest.cpp)
+  target_link_libraries(${kind} linkstead::${kind})
+endforeach()
+CMAKE
+    cmake -B built -DCMAKE_PREFIX_PATH="$PWD" -DCMAKE_SYSTEM_NAME="$1" -DCMAKE_CXX_COMPILER="$2" \
+        -DCMAKE_EXE_LINKER_FLAGS="$3" > /dev/null
+    cmake --build built > /dev/null
+}
+
+try_c_windows() {
+    unpack "linkstead-c-*-$windows"
+    build_guests Windows x86_64-w64-mingw32-g++-posix -static
+    logs_in wine built/static.exe "tcp://$address"
+    cp bin/linkstead_c.dll built
+    logs_in wine built/shared.exe "tcp://$address"
+}
+
+try_c_arm() {
+    unpack "linkstead-c-*-$arm"
+    build_guests Linux aarch64-linux-gnu-g++ ""
+    logs_in "${qemu[@]}" built/static "tcp://$address"
+    logs_in "${qemu[@]}" built/shared "tcp://$address"
 }
 
 # The stage `helm` installs the chart's source on an API server, so the package must render the same objects.
@@ -71,13 +140,15 @@ try_chart() {
     grep -c '^kind: StatefulSet' objects.yaml
 }
 
-install_packages g++ pkg-config luarocks lua5.1 liblua5.1-0-dev lua-socket
+export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1
+install_packages g++ g++-aarch64-linux-gnu g++-mingw-w64-x86-64-posix pkg-config unzip \
+    luarocks lua5.1 liblua5.1-0-dev lua-socket
 (cd "$dist" && sha256sum --check --quiet SHA256SUMS)
 cd "$scratch"
 start_game cards
 websocket=$(await_log cards.log ' ws +\K[\d.:]+')
 
-for package in npm unity rock c chart cli; do
+for package in npm unity nuget rock c c_windows c_arm chart cli cli_windows cli_arm; do
     echo "--- $package"
     mkdir "$scratch/$package"
     cd "$scratch/$package"
