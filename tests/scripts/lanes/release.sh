@@ -215,14 +215,16 @@ tutorial() {
         CARGO_BUILD_BUILD_DIR="$target/projects" node --test --test-reporter=spec clients/js/release/tutorial.test.js
 }
 
-# A draft of a release, with this lane's CLI, and the quick start of each package.
+# A draft of a release, with this lane's builds, and the quick start of each package.
 release_packages() {
     local helm dotnet
     helm=$(from_conda helm-3 kubernetes-helm=3) && dotnet=$(from_conda dotnet dotnet-sdk=10) || return
     local -x DOTNET_ROOT="${dotnet%/bin}/lib/dotnet"
     local PATH="$helm:$DOTNET_ROOT:$PATH"
-    released linkstead --version && install_packages cmake:cmake zip:zip &&
-        LINKSTEAD_CLI="$target/release/linkstead" ./release.sh --draft &&
+    [[ -n ${LINKSTEAD_CLI:-} ]] || released linkstead --version || return
+    prepare_platforms && cross_build "$windows" && cross_build "$arm" && install_packages cmake:cmake zip:zip &&
+        LINKSTEAD_CLI="${LINKSTEAD_CLI:-$target/release/linkstead}" LINKSTEAD_CROSS_BUILDS="$target/platforms" \
+            ./release.sh --draft &&
         build_programs && tests/scripts/packages.sh "$target/debug"
 }
 
@@ -255,6 +257,7 @@ release_lane() {
     stage new new_project
     stage tutorial tutorial
     stage site docs/site/build.sh
+    stage platforms platforms
     stage dist release_packages
     stage install tests/scripts/install.sh
 }

@@ -6,10 +6,13 @@
 
 A warning of rustc or Clippy is an error. The versions and features in the game's manifest are ignored, except
 the kit's features; the release lane checks the others with the real cargo.
+
+With LINKSTEAD_TEST_RUSTFLAGS, which select another system, `tests` builds the tests and prints their paths.
 """
 
 import json
 import os
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -23,7 +26,9 @@ ROOT = Path(__file__).resolve().parents[3]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 KIT = ROOT / "crates/kit"
 KIT_BUILDS = TARGET / "prebuilt"
-OUT = Path("target/debug").resolve()
+CROSS_FLAGS = shlex.split(os.environ.get("LINKSTEAD_TEST_RUSTFLAGS", ""))
+OUT = Path("target/cross" if CROSS_FLAGS else "target/debug").resolve()
+SUFFIX = ".exe" if any("-windows-" in flag for flag in CROSS_FLAGS) else ""
 
 
 def build_messages() -> list[dict[str, Any]]:
@@ -89,13 +94,16 @@ def build_kit(libraries: dict[str, list[Path]], features: list[str]) -> Path:
     targets = [manifest, *manifest["target"].values()]
     packages = [package for target in targets for package in target["dependencies"]]
 
+    def is_built(package: str) -> bool:
+        return package.replace("-", "_") in libraries
+
     # The generated messages of all parts also serve fewer parts.
     scripts = [it for it in build_messages() if "out_dir" in it and "#linkstead-kit@" in it["package_id"]]
     env = os.environ | {"CARGO_PKG_NAME": "linkstead-kit", "OUT_DIR": scripts[0]["out_dir"]}
     command = ["rustc", "--edition=2024", "--cap-lints=allow", "--crate-name=linkstead_kit"]
     command += ["--crate-type=lib", f"-Ldependency={TARGET / 'debug/deps'}", str(KIT / "src/lib.rs")]
     command += [f'--cfg=feature="{feature}"' for feature in sorted(set(enabled))]
-    command += externs(libraries, packages, "linkstead_kit")
+    command += [*CROSS_FLAGS, *externs(libraries, filter(is_built, packages), "linkstead_kit")]
 
     # Games share the library, and may be built at the same time.
     KIT_BUILDS.mkdir(exist_ok=True)
@@ -120,6 +128,7 @@ def build_library(name: str, manifest: dict[str, dict[str, Any]]) -> list[str]:
     flags = [
         f"-Cincremental={OUT / 'incremental'}",
         f"-Ldependency={KIT_BUILDS}",
+        *CROSS_FLAGS,
         *externs(libraries, manifest["dependencies"], "linkstead"),
     ]
     if Path("src/lib.rs").exists():
@@ -131,16 +140,17 @@ def build_library(name: str, manifest: dict[str, dict[str, Any]]) -> list[str]:
 def main(command: str, *arguments: str) -> None:
     manifest = tomllib.loads(Path("Cargo.toml").read_text())
     package = manifest["package"]["name"]
-    name, program = package.replace("-", "_"), OUT / package
+    name, program = package.replace("-", "_"), OUT / f"{package}{SUFFIX}"
     os.environ.update(CARGO_PKG_NAME=package, OUT_DIR=str(OUT))
-    if command == "test":
+    if command in ("test", "tests"):
         flags = ["--test", *build_library(name, manifest)]
         for test in sorted(Path().glob("tests/*.rs")):
-            subprocess.run([compile_crate(test, test.stem, f"test-{test.stem}", flags)], check=True)
+            built = compile_crate(test, test.stem, f"test-{test.stem}{SUFFIX}", flags)
+            subprocess.run([built] if command == "test" else ["echo", built], check=True)
         return
     if not is_fresh(program):
         began = time.time()
-        compile_crate("src/main.rs", name, package, build_library(name, manifest))
+        compile_crate("src/main.rs", name, program.name, build_library(name, manifest))
         # A source that was saved during the build must count as newer.
         os.utime(program, (began, began))
     if command == "run":

@@ -1,0 +1,64 @@
+# The stage `platforms` of the release lane: Windows under Wine, Arm Linux under qemu, and type checks of the rest.
+# Sourced, not executed.
+
+source tests/scripts/platforms/targets.sh
+
+# The programs that release.sh packs, and a game with the whole kit and with data tables.
+packed=(-p linkstead-cli -p linkstead-c)
+checked=("${packed[@]}" -p cards)
+
+prepare_platforms() {
+    install_packages "${cross_packages[@]}" && use_target "$windows" && use_target "$arm" && prepare_wine
+}
+
+# With a fixed name for the commit, a new commit recompiles only the packages that it affects.
+cross_cargo() {
+    LINKSTEAD_COMMIT=draft CARGO_TARGET_DIR="$target/platforms" cargo "$@"
+}
+
+cross_build() {
+    local packages=("${packed[@]}")
+    [[ $1 != "$windows" ]] || packages=("${checked[@]}")
+    cross_cargo build --target "$1" "${packages[@]}" --message-format=json-render-diagnostics > "$target/platforms/$1.json"
+}
+
+# With all features of a release. The two C dependencies are left out, since these targets have no C compiler here.
+type_check() {
+    use_target "$1" && record_warnings cross_cargo check --target "$1" "${checked[@]}" \
+        --features linkstead-cli/mongodb,linkstead-cli/otlp,linkstead-cli/quic,linkstead-c/quic \
+        --config "target.$1.ring_core_0_17_14_.rustc-cfg=[]" --config "target.$1.mimalloc.rustc-cfg=[]" && no_warnings
+}
+
+check_workflow() {
+    local programs
+    programs=$(from_conda actionlint actionlint) && "$programs/actionlint" .github/workflows/*.yml
+}
+
+play_on_wine() {
+    cross_build "$windows" && build "${selection[@]}" --bins --examples &&
+        pg_virtualenv -t python3 -B tests/scripts/platforms/play.py --wine "$target/platforms/$windows/debug/linkstead.exe"
+}
+
+test_stores_on_wine() {
+    CARGO_TARGET_X86_64_PC_WINDOWS_GNU_RUNNER=wine \
+        cross_cargo test --target "$windows" -p linkstead-platform -p linkstead-store --tests -- --skip _needs_
+}
+
+play_on_qemu() {
+    local linkstead=(qemu-aarch64 -L /usr/aarch64-linux-gnu "$target/platforms/$arm/debug/linkstead")
+    cross_build "$arm" && rm -rf "$target/tmp/arm" &&
+        "${linkstead[@]}" up --base-port 0 --bots 10 --seconds 3 &&
+        "${linkstead[@]}" up --base-port 0 --game bazaar --data-dir "$target/tmp/arm" --bots 4 --seconds 3
+}
+
+platforms() {
+    local system status=0
+    prepare_platforms || return
+
+    check_workflow || status=1
+    for system in "${checked_targets[@]}"; do type_check "$system" || status=1; done
+    test_stores_on_wine || status=1
+    play_on_wine || status=1
+    play_on_qemu || status=1
+    return $status
+}
