@@ -225,7 +225,7 @@ fn members() -> Vec<Member> {
             dependencies: package
                 .dependencies
                 .into_iter()
-                // It is to every crate what the standard library is.
+                // Every crate may use it, like the standard library.
                 .filter(|it| it.name != "linkstead-platform")
                 // The tests of every crate may start processes and poll.
                 .filter(|it| it.name != "linkstead-servers" || it.kind != DependencyKind::Development)
