@@ -155,7 +155,7 @@ def main(command: str, *arguments: str) -> None:
         os.utime(program, (began, began))
     if command == "run":
         os.environ.update(CARGO=str(ROOT / "tests/scripts/prebuilt/cargo"), CARGO_MANIFEST_DIR=os.getcwd())
-        os.execv(program, [program, *arguments])
+        os.execv(program, [str(program), *arguments])
     if command == "messages":
         print_message(executable=str(program))
     else:
