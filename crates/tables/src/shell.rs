@@ -74,6 +74,9 @@ pub(crate) struct Shared {
     unresponsive: Mutex<Option<String>>,
     /// Tables that are to be registered, at most one for each that the game has.
     waiting: Mutex<Vec<Waiting>>,
+    /// Held during a registration, so that no table is stored before one that was opened earlier. A starting provider
+    /// would take a game's table without the framework's for the storage of an earlier release.
+    registering: tokio::sync::Mutex<()>,
     registered: Mutex<Registered>,
 }
 
@@ -328,8 +331,10 @@ fn begin(job: Job, cache: &Arc<Cache>, backend: &Arc<dyn Backend>, shared: &Arc<
             cache.raised();
         })),
         Job::Register => {
-            let (waiting, shared) = (std::mem::take(&mut *shared.waiting.lock()), shared.clone());
+            let shared = shared.clone();
             drop(tokio::spawn(async move {
+                let _turn = shared.registering.lock().await;
+                let waiting = std::mem::take(&mut *shared.waiting.lock());
                 let on_registered = |now: Registered| {
                     let mut registered = shared.registered.lock();
                     if now.revision > registered.revision {

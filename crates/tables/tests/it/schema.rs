@@ -4,9 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::Epoch;
+use bytes::Bytes;
 use servers::paused;
+use tables::backend::{Answer, Over};
 use tables::schema::{Schema, stored};
 use tables::{Backend, Db, Error, Options, Record};
+use tokio_util::sync::CancellationToken;
 
 use crate::stopping::{Fate, Stopping};
 use crate::world::{self, Purse, Seen, alone, backend, settings};
@@ -88,6 +91,45 @@ fn tables_of_two_versions_are_registered_and_those_of_memory_are_not() {
         let purses = again.table::<u64, Purse>().unwrap();
         again.run(|tx| purses.put(tx, &7, world::purse(5))).await.unwrap();
         assert_eq!((schema(&backend).await.0, again.status().schema.revision), (revision, revision));
+    });
+}
+
+/// A storage whose first registration is late.
+#[derive(Debug)]
+struct LateOnce {
+    over: Arc<dyn Backend>,
+    has_begun: CancellationToken,
+}
+
+impl Over for LateOnce {
+    fn over(&self) -> &dyn Backend {
+        &*self.over
+    }
+
+    fn register(&self, before: u64, schema: Bytes) -> Answer<'_, bool> {
+        let delay = if self.has_begun.is_cancelled() { Duration::ZERO } else { Duration::from_secs(1) };
+        self.has_begun.cancel();
+        Box::pin(async move {
+            // Sleep: a later registration has the time to overtake this one.
+            tokio::time::sleep(delay).await;
+            self.over.register(before, schema).await
+        })
+    }
+}
+
+/// Another provider decides from the stored tables whether the storage is new.
+#[test]
+fn table_is_not_stored_before_an_earlier_one() {
+    paused(async {
+        let has_begun = CancellationToken::new();
+        let late: Arc<dyn Backend> = Arc::new(LateOnce { over: backend(), has_begun: has_begun.clone() });
+        let db = alone(&late, 1);
+        let _purses = db.table::<u64, Purse>().unwrap();
+        has_begun.cancelled().await;
+
+        let scores = db.table::<(u64, String), Score>().unwrap();
+        db.run(|tx| scores.contains(tx, &(1, String::new()))).await.unwrap();
+        assert_eq!(shown(&schema(&late).await.1), ["1 purse 1=coins 2=changes", "9 score 1=best"]);
     });
 }
 
