@@ -169,7 +169,8 @@ pub mod gm {
 
 /// Types for a game's own [settings](Builder::settings).
 pub mod settings {
-    pub use node::config::{Secret, Size, Time};
+    pub use game_program::game_file::GameFile;
+    pub use node::config::{Secret, Size, Time, read_game_file};
 }
 
 #[doc(hidden)]

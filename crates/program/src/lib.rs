@@ -5,6 +5,7 @@
 //! |---|---|
 //! | [`sources`] | the flags that select the configuration |
 //! | [`settings`] | the values of the game's own settings |
+//! | [`game_file`] | the mistakes in the file that a game is built from |
 //! | [`defaults`] | dated defaults |
 //! | [`production`] | the flags of `check-config` for a live game |
 //! | [`bots`] | the game's scenarios, and the `bots` subcommand |
@@ -18,6 +19,7 @@ pub mod bots;
 pub mod defaults;
 #[cfg_attr(not(unix), path = "no_exit_watcher.rs")]
 pub mod exit_watcher;
+pub mod game_file;
 pub mod http;
 pub mod ops;
 pub mod output;

@@ -44,7 +44,8 @@ impl Builder {
 async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) -> Result<(), Error> {
     sources.default_to_dev_file();
     if args.watch && args.watched.is_none() {
-        return dev::watch::run(&args, &sources.config).await;
+        let game_file = game.program.file.map(|file| file.path);
+        return dev::watch::run_with(&args, &sources.config, game_file.as_deref()).await;
     }
 
     let ports = args.ports();

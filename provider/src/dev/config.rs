@@ -42,6 +42,7 @@ impl ClusterConfig {
         ports: Ports,
         progress: Progress,
     ) -> Result<Self, StartError> {
+        game.program.check_file()?;
         if game.modules.is_empty() {
             return Err(StartError::NoModules);
         }

@@ -20,6 +20,7 @@ use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
 use crate::runtime::unsaved::UnsavedCommits;
 use crate::shared::error::{Error, Result};
+use crate::shared::start_error::StartError;
 
 /// A provider of the game's modules.
 #[derive(Debug, Parser)]
@@ -167,6 +168,13 @@ impl Builder {
 
     async fn run_command(mut self) -> Result<()> {
         let Cli { command, sources } = Cli::read().unwrap_or_else(|error| error.exit());
+        if let Some(file) = &self.program.file
+            && !file.errors.is_empty()
+            && !matches!(command, Some(Command::Version | Command::WatchExit | Command::ReportExit { .. }))
+        {
+            exit(2, &StartError::Config(file.errors.clone()));
+        }
+
         let reads_config = matches!(
             command,
             Some(Command::Serve { .. } | Command::CheckConfig { .. } | Command::PrintConfig { .. })

@@ -63,6 +63,8 @@ impl Builder {
         sources: &Sources,
         more: &[(&'static str, Schema)],
     ) -> Result<Configuration, StartError> {
+        self.program.check_file()?;
+
         let mut sections = self.game_sections()?;
         sections.extend_from_slice(more);
         let mut loaded = config::load_with::<Root>(sources, &sections).map_err(StartError::Config)?;
@@ -178,6 +180,7 @@ impl Builder {
     pub(crate) fn warnings(&self, loaded: &Loaded<Root>) -> Vec<Problem> {
         let Root { node, provider } = &loaded.config;
         let mut warnings = startup::warnings(loaded, node);
+        warnings.extend(self.program.file.iter().flat_map(|file| file.warnings.clone()));
 
         let unknown = provider.modules.keys().filter(|key| self.modules.iter().all(|it| it.name != *key));
         let why = "no module has this name, so its settings are ignored";

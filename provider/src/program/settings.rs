@@ -4,6 +4,7 @@ use std::any::{TypeId, type_name};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use game_program::game_file::GameFile;
 use node::config::{self, BadSetting, Loaded, Problem};
 use schemars::{JsonSchema, Schema};
 use serde::Serialize;
@@ -91,6 +92,23 @@ impl Builder {
     /// Sets the value of [`Setup::settings`] for [`start`](Self::start), which reads no configuration.
     pub fn settings_value<T: Send + Sync + 'static>(mut self, value: T) -> Self {
         self.game.settings.insert_given(value);
+        self
+    }
+
+    /// Declares the file that this builder was made from, such as the `game.toml` of `linkstead-server`.
+    ///
+    /// ```
+    /// use linkstead::settings::{GameFile, read_game_file};
+    ///
+    /// #[derive(serde::Deserialize, schemars::JsonSchema)]
+    /// struct World { name: String }
+    ///
+    /// let mut file = GameFile::new("world.toml");
+    /// let world = read_game_file::<World>(&file.path).map_err(|errors| file.errors = errors);
+    /// linkstead::provider(world.as_ref().map_or("world", |it| &it.config.name)).game_file(file);
+    /// ```
+    pub fn game_file(mut self, file: GameFile) -> Self {
+        self.program.file = Some(file);
         self
     }
 

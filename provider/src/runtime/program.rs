@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use game_program::bots::Scenarios;
 use game_program::defaults::{DefaultsKey, Entries};
+use game_program::game_file::GameFile;
 use node::config::{Loaded, NodeConfig, Problem, add_keys};
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,7 @@ use super::parts::Parts;
 use super::start::Builder;
 use crate::shared::config::Config;
 use crate::shared::settings::{Check, GameSettings};
+use crate::shared::start_error::StartError;
 
 /// All sections that a provider reads.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -41,12 +43,22 @@ pub(crate) struct ProgramParts {
     pub invariants: Vec<Invariant>,
     #[cfg(feature = "data")]
     pub data: publishing::Declarations,
+    pub file: Option<GameFile>,
     pub has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.
     pub starting: Arc<OnceLock<Arc<Parts>>>,
     pub has_guests: bool,
     #[cfg_attr(not(feature = "dev"), allow(dead_code, reason = "only `dev` starts several providers"))]
     pub factory: Option<Factory>,
+}
+
+impl ProgramParts {
+    /// Fails if the game's file has a mistake that prevents a start.
+    pub fn check_file(&self) -> Result<(), StartError> {
+        let errors = self.file.iter().flat_map(|file| file.errors.iter().chain(&file.start_errors));
+        let errors: Vec<_> = errors.cloned().collect();
+        if errors.is_empty() { Ok(()) } else { Err(StartError::Config(errors)) }
+    }
 }
 
 /// A section of settings that the game declared, with the functions of its type.

@@ -235,6 +235,7 @@ impl Builder {
         shutdown: Shutdown,
         cancel: CancellationToken,
     ) -> Result<Running, StartError> {
+        self.program.check_file()?;
         self.apply_defaults_once();
         let config = checked(config, &env)?;
         if self.makes.is_empty() {

@@ -45,6 +45,15 @@ impl Files {
         files
     }
 
+    /// Also watches these paths, from their present state on.
+    pub fn add(&mut self, paths: Vec<PathBuf>) {
+        for path in paths {
+            if self.roots.insert(path.clone().into()) {
+                visit(&path, &mut self.known);
+            }
+        }
+    }
+
     /// Waits for a save, and returns the files that it has changed, added or removed. Cancel-safe.
     pub async fn next_save(&mut self) -> Vec<PathBuf> {
         loop {

@@ -1,5 +1,6 @@
 //! `dev --watch`: rebuilds the game when a source is saved, and restarts its cluster. The watcher runs no
 //! node itself. The cluster is a child process, which also reloads the data tables and writes the client types.
+//! A program that is built from a game's file needs no cargo, and is then only restarted.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -7,7 +8,7 @@
 //! | `includes` | lists the files of the configuration |
 //! | `cargo` | runs a build, and lists its sources |
 //! | `named_files` | lists the files that the errors of a build name |
-//! | `scratch` | keeps the programs that a build would overwrite, and the status for the playground |
+//! | `scratch` | keeps the files that a build or a save would overwrite, and the status for the playground |
 //! | `process` | starts and stops the child process |
 //! | `child` | the child's side of that |
 
@@ -26,6 +27,7 @@ use node::output::{error_line, print_line};
 use node::task::Boxed;
 use platform::signals::Stops;
 use serde::Serialize;
+use tokio::process::Command;
 use tokio::time::Instant;
 
 use self::cargo::Cargo;
@@ -33,7 +35,7 @@ pub use self::child::Watched;
 use self::files::Files;
 use self::includes::with_includes;
 use self::process::Process;
-use self::scratch::{Program, Scratch};
+use self::scratch::{Kept, Scratch, Version};
 use crate::{DevArgs, Error, Ports};
 
 /// The builds in a row during which a source may change. The watcher then waits for the next save.
@@ -45,13 +47,27 @@ const BUILDS_MAX: usize = 20;
 ///
 /// Fails if cargo did not start this program, or if the first start or the last stop of the cluster fails.
 pub fn run<'a>(args: &'a DevArgs, config: &'a [PathBuf]) -> Boxed<'a, Result<(), Error>> {
+    run_with(args, config, None)
+}
+
+/// Like [`run`], and also for the saves of the file that the game is built from.
+///
+/// # Errors
+///
+/// As [`run`], except that a game with such a file needs no cargo.
+pub fn run_with<'a>(
+    args: &'a DevArgs,
+    config: &'a [PathBuf],
+    game_file: Option<&'a Path>,
+) -> Boxed<'a, Result<(), Error>> {
     Box::pin(async move {
         let mut stops = Stops::listen().map_err(Error::failed_to("install signal handlers"))?;
 
         let path = std::env::current_exe().map_err(Error::failed_to("find this program"))?;
-        let cargo = Cargo::from_environment(&path, args.build_flags.as_deref().unwrap_or_default())?;
+        let cargo = Cargo::from_environment(&path, args.build_flags.as_deref().unwrap_or_default());
+        let cargo = if game_file.is_some() { cargo.ok() } else { Some(cargo?) };
         let ports = Ports::reserve(args.base_port).map_err(Error::failed_to("reserve ports"))?;
-        let mut watcher = Watcher::new(&path, cargo, ports, config)?;
+        let mut watcher = Watcher::new(&path, cargo, ports, config, game_file)?;
 
         tokio::select! {
             biased;
@@ -98,7 +114,8 @@ impl Failure {
 }
 
 struct Watcher {
-    cargo: Cargo,
+    /// `None` for a program that is never rebuilt.
+    cargo: Option<Cargo>,
     files: Files,
     /// The data files of a process that has failed. A running one reloads its own.
     data: Option<Box<Files>>,
@@ -107,8 +124,9 @@ struct Watcher {
     is_config_stale: bool,
     watched: Watched,
     cluster: Option<Process>,
-    /// The latest build that has started.
-    program: Program,
+    game_file: Option<PathBuf>,
+    /// The latest version that has started.
+    version: Version,
     /// The file that a build with the flags of `cargo run` writes, until a build has matched it.
     first_artifact: Option<PathBuf>,
     /// MSVC's artifact has one name for all flags, so an early save looks like other flags.
@@ -117,18 +135,31 @@ struct Watcher {
 }
 
 impl Watcher {
-    fn new(path: &Path, cargo: Cargo, ports: Ports, config: &[PathBuf]) -> Result<Self, Error> {
-        let mut scratch = Scratch::beside(path).map_err(Error::failed_to("create a directory in target"))?;
-        let program = scratch.keep(path).map_err(Error::failed_to("keep a copy of this program"))?;
+    fn new(
+        path: &Path,
+        cargo: Option<Cargo>,
+        ports: Ports,
+        config: &[PathBuf],
+        game_file: Option<&Path>,
+    ) -> Result<Self, Error> {
+        let scratch = if cargo.is_some() { Scratch::beside(path) } else { Scratch::temporary() };
+        let mut scratch = scratch.map_err(Error::failed_to("create a directory for the watcher"))?;
+        let mut sources: Vec<_> =
+            with_includes(config).into_iter().chain(game_file.map(Into::into)).collect();
 
-        let artifact = cargo::find_artifact(path);
-        let is_artifact_ambiguous = artifact.as_ref().is_some_and(|artifact| !cargo::has_hash(artifact));
-        for running in artifact.as_deref().into_iter().chain([path]) {
-            scratch.make_replaceable(running).map_err(Error::failed_to("move this program aside"))?;
+        let mut program = Kept::in_place(path);
+        let artifact = cargo.as_ref().and_then(|_| cargo::find_artifact(path));
+        if let Some(cargo) = &cargo {
+            program = scratch.keep(path).map_err(Error::failed_to("keep a copy of this program"))?;
+            for running in artifact.as_deref().into_iter().chain([path]) {
+                scratch.make_replaceable(running).map_err(Error::failed_to("move this program aside"))?;
+            }
+            sources.extend(cargo.own_sources(path));
         }
 
+        let is_artifact_ambiguous = artifact.as_ref().is_some_and(|artifact| !cargo::has_hash(artifact));
         Ok(Self {
-            files: Files::new(cargo.own_sources(path).into_iter().chain(with_includes(config))),
+            files: Files::new(sources),
             data: None,
             cargo,
             config: config.to_vec(),
@@ -138,15 +169,16 @@ impl Watcher {
             is_artifact_ambiguous,
             // In an unknown layout of `target`, only the same program proves the same flags.
             first_artifact: Some(
-                artifact.filter(|_| !is_artifact_ambiguous).unwrap_or_else(|| program.path()),
+                artifact.filter(|_| !is_artifact_ambiguous).unwrap_or_else(|| program.path.clone()),
             ),
-            program,
+            version: scratch.version(program, game_file),
+            game_file: game_file.map(Into::into),
             scratch,
         })
     }
 
     async fn run(&mut self) -> Result<(), Error> {
-        if let Err(Failure { cause, status, .. }) = self.restart(&self.program.path()).await {
+        if let Err(Failure { cause, status, .. }) = self.restart(self.version.command()).await {
             let text = format!("failed to start the game: {cause}");
             let is_usage = status.is_some_and(|status| status.code() == Some(2));
             return Err(if is_usage { Error::Usage(text) } else { Error::Failed(text) });
@@ -158,7 +190,7 @@ impl Watcher {
 
             let Some(saved) = self.next_save().await else { return Ok(()) };
             self.note_save(&saved);
-            announce_build(&saved);
+            self.announce(&saved);
         }
     }
 
@@ -191,33 +223,43 @@ impl Watcher {
             Ok(program) => program,
             Err(failure) => return self.report("failed to build the game", failure),
         };
+        let version = self.scratch.version(program, self.game_file.as_deref());
         let built = Instant::now();
+        let noun = self.noun();
 
-        if self.is_running() && !self.is_config_stale && program.has_content_of(&self.program) {
+        if self.is_running() && !self.is_config_stale && version.has_content_of(&self.version) {
             self.scratch.publish(&Status::Current);
-            return print_line("watch: the running build is current; waiting for a save");
+            return print_line(&format!("watch: the running {noun} is current; waiting for a save"));
         }
 
-        if let Err(failure) = self.restart(&program.path()).await {
-            self.roll_back(&program, &failure).await;
-            return self.report("failed to start the new build", failure);
+        if let Err(failure) = self.restart(version.command()).await {
+            self.roll_back(&version, &failure).await;
+            return self.report(&format!("failed to start the new {noun}"), failure);
         }
 
-        self.program = program;
+        self.version = version;
         self.scratch.publish(&Status::Current);
+        let building =
+            self.cargo.as_ref().map(|_| format!("built in {:.1} s, ", (built - began).as_secs_f64()));
         print_line(&format!(
-            "watch: the new build is running; built in {:.1} s, restarted in {:.1} s",
-            (built - began).as_secs_f64(),
+            "watch: the new {noun} is running; {}restarted in {:.1} s",
+            building.unwrap_or_default(),
             built.elapsed().as_secs_f64()
         ));
     }
 
     /// Builds until no file was saved meanwhile, so that a mix of two edits never opens the records.
-    async fn build(&mut self) -> Result<Program, Failure> {
+    async fn build(&mut self) -> Result<Kept, Failure> {
         let mut builds = 0;
         loop {
+            let Some(cargo) = &self.cargo else {
+                let config = with_includes(&self.config);
+                self.files.add(config);
+                return Ok(Kept::in_place(&self.version.program.path));
+            };
+
             let began_micros = node::clock::unix_micros();
-            let mut build = self.cargo.build().await;
+            let mut build = cargo.build().await;
             build.sources.extend(with_includes(&self.config));
             builds += 1;
 
@@ -237,7 +279,7 @@ impl Watcher {
                     describe(&saved)
                 )));
             }
-            announce_build(&saved);
+            self.announce(&saved);
         }
     }
 
@@ -262,7 +304,7 @@ impl Watcher {
     }
 
     /// Stops the running cluster only after `program` has accepted the configuration.
-    async fn restart(&mut self, program: &Path) -> Result<(), Failure> {
+    async fn restart(&mut self, program: Command) -> Result<(), Failure> {
         let next = Process::prepare(program, &self.watched).await?;
 
         if self.is_running()
@@ -278,16 +320,27 @@ impl Watcher {
     }
 
     /// Starts the previous build again, if it was stopped for a program that failed.
-    async fn roll_back(&mut self, failed: &Program, failure: &Failure) {
-        if self.is_running() || failed.has_content_of(&self.program) {
+    async fn roll_back(&mut self, failed: &Version, failure: &Failure) {
+        if self.is_running() || failed.has_content_of(&self.version) {
             return;
         }
 
-        match self.restart(&self.program.path()).await {
+        match self.restart(self.version.command()).await {
             // The lines of this start have scrolled the error away.
             Ok(()) => error_line(&format!("\n{}", failure.output)),
-            Err(again) => error_line(&format!("watch: failed to start the previous build: {}", again.cause)),
+            Err(again) => {
+                error_line(&format!("watch: failed to start the previous {}: {}", self.noun(), again.cause));
+            }
         }
+    }
+
+    fn noun(&self) -> &'static str {
+        if self.cargo.is_some() { "build" } else { "version" }
+    }
+
+    fn announce(&self, saved: &[PathBuf]) {
+        let next = if self.cargo.is_some() { "building" } else { "checking" };
+        print_line(&format!("\nwatch: {} changed; {next}", describe(saved)));
     }
 
     fn is_running(&mut self) -> bool {
@@ -296,10 +349,10 @@ impl Watcher {
 
     fn report(&mut self, event: &str, failure: Failure) {
         let next = if self.is_running() {
-            "the previous build is running"
+            format!("the previous {} is running", self.noun())
         } else {
             self.cluster = None;
-            "no build is running until the next save"
+            format!("no {} is running until the next save", self.noun())
         };
 
         let summary = format!("{event}: {}; {next}", failure.cause);
@@ -316,10 +369,6 @@ async fn next_save_of(sources: &mut Files, data: Option<Box<Files>>) -> Vec<Path
         saved = sources.next_save() => saved,
         saved = data.next_save() => saved,
     }
-}
-
-fn announce_build(saved: &[PathBuf]) {
-    print_line(&format!("\nwatch: {} changed; building", describe(saved)));
 }
 
 /// Names the first file, and counts the others.

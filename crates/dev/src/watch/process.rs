@@ -1,7 +1,6 @@
 //! The child process that runs the cluster. `child` describes the protocol.
 
 use std::collections::VecDeque;
-use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,9 +35,8 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Runs `program` with this process's flags, and waits until it has validated its configuration.
-    pub async fn prepare(program: &Path, watched: &Watched) -> Result<Self, Failure> {
-        let mut command = Command::new(program);
+    /// Runs `command` with this process's flags, and waits until it has validated its configuration.
+    pub async fn prepare(mut command: Command, watched: &Watched) -> Result<Self, Failure> {
         pass_own_name(command.as_std_mut()).args(std::env::args_os().skip(1));
         command.arg("--watched").arg(serde_json::to_string(watched).map_err(Failure::new)?);
         // In the terminal's group it would get Ctrl-C twice, and skip the waits of its stop.

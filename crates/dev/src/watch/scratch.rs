@@ -1,11 +1,13 @@
-//! The watcher's directory in `target`. It has the programs that may have to start again after cargo has
-//! replaced them, and the status that the playground shows. It has no records.
+//! The watcher's directory. It has the programs and game files that may have to start again after cargo or an editor
+//! has replaced them, and the status that the playground shows. It has no records.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
+use node::config::{WATCHED_COPY, WATCHED_FILE};
 use platform::process::CAN_REPLACE_RUNNING;
+use tokio::process::Command;
 
 use super::Status;
 
@@ -29,6 +31,15 @@ impl Scratch {
 
         let dir = all.join(std::process::id().to_string());
         fs::create_dir_all(&dir)?;
+        Self::lock(dir)
+    }
+
+    /// For an installed program, whose own directory may be read-only.
+    pub fn temporary() -> io::Result<Self> {
+        Self::lock(tempfile::Builder::new().prefix("linkstead-watch-").tempdir()?.keep())
+    }
+
+    fn lock(dir: PathBuf) -> io::Result<Self> {
         let lock = open_lock(&dir)?;
         // A shared folder may have no locks. No watcher then removes another's directory.
         let _ = lock.try_lock();
@@ -36,12 +47,27 @@ impl Scratch {
     }
 
     /// Keeps the present content of `built`. On Unix a link is enough, since a build replaces the file.
-    pub fn keep(&mut self, built: &Path) -> io::Result<Program> {
-        let program = Program { dir: self.next_dir()?, name: built.file_name().unwrap_or_default().into() };
-        if !CAN_REPLACE_RUNNING || fs::hard_link(built, program.path()).is_err() {
-            fs::copy(built, program.path())?;
+    pub fn keep(&mut self, built: &Path) -> io::Result<Kept> {
+        let program = self.place_for(built)?;
+        if !CAN_REPLACE_RUNNING || fs::hard_link(built, &program.path).is_err() {
+            fs::copy(built, &program.path)?;
         }
         Ok(program)
+    }
+
+    /// Adds the present content of the game's file to a program. Without a copy, the cluster reads the file itself
+    /// and reports why it cannot.
+    pub fn version(&mut self, program: Kept, game_file: Option<&Path>) -> Version {
+        let copy = |file: &Path| {
+            let copy = self.place_for(file).ok()?;
+            fs::copy(file, &copy.path).ok().map(|_| (file.to_owned(), copy))
+        };
+        Version { program, game_file: game_file.and_then(copy) }
+    }
+
+    fn place_for(&mut self, file: &Path) -> io::Result<Kept> {
+        let dir = self.next_dir()?;
+        Ok(Kept { path: dir.join(file.file_name().unwrap_or_default()), dir: Some(dir) })
     }
 
     /// Lets a build replace a file of this running program. Windows allows only its rename, so a copy takes its place.
@@ -87,26 +113,54 @@ impl Drop for Scratch {
     }
 }
 
-/// One build's program, which is removed on drop.
-pub(super) struct Program {
-    dir: PathBuf,
-    name: PathBuf,
+/// What one cluster runs.
+pub(super) struct Version {
+    pub program: Kept,
+    /// The game's file, and its copy.
+    game_file: Option<(PathBuf, Kept)>,
 }
 
-impl Program {
-    pub fn path(&self) -> PathBuf {
-        self.dir.join(&self.name)
+impl Version {
+    pub fn command(&self) -> Command {
+        let mut command = Command::new(&self.program.path);
+        if let Some((file, copy)) = &self.game_file {
+            command.env(WATCHED_FILE, file).env(WATCHED_COPY, &copy.path);
+        }
+        command
+    }
+
+    pub fn has_content_of(&self, other: &Self) -> bool {
+        let has_same_file = match (&self.game_file, &other.game_file) {
+            (Some((_, own)), Some((_, other))) => own.has_content_of(other),
+            (own, other) => own.is_none() && other.is_none(),
+        };
+        has_same_file && self.program.has_content_of(&other.program)
+    }
+}
+
+/// A file that nothing overwrites.
+pub(super) struct Kept {
+    pub path: PathBuf,
+    /// The directory of a copy, which is removed on drop.
+    dir: Option<PathBuf>,
+}
+
+impl Kept {
+    pub fn in_place(path: &Path) -> Self {
+        Self { path: path.to_owned(), dir: None }
     }
 
     /// Returns false if either is unreadable.
     pub fn has_content_of(&self, other: &Self) -> bool {
-        are_equal(&self.path(), &other.path()).unwrap_or(false)
+        self.path == other.path || are_equal(&self.path, &other.path).unwrap_or(false)
     }
 }
 
-impl Drop for Program {
+impl Drop for Kept {
     fn drop(&mut self) {
-        remove(&self.dir);
+        if let Some(dir) = &self.dir {
+            remove(dir);
+        }
     }
 }
 

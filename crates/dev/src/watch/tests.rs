@@ -34,7 +34,8 @@ impl Game {
             Cargo::new(dir.into(), "my-game", Path::new("debug/my-game"), &flags)
         };
         let program = cargo(run_flags).build().await.program.unwrap();
-        Watcher::new(&program, cargo(build_flags), Ports::new(0), &[dir.join("linkstead.toml")]).unwrap()
+        Watcher::new(&program, Some(cargo(build_flags)), Ports::new(0), &[dir.join("linkstead.toml")], None)
+            .unwrap()
     }
 }
 
@@ -50,7 +51,7 @@ async fn build_needs_the_features_of_cargo_run() {
     // Neither an early save nor a later change of the manifest is a mismatch.
     let mut watcher = game.watch("-F rules/hard", "-F rules/hard").await;
     game.write("src/main.rs", "fn main() {}");
-    assert!(!watcher.build().await.unwrap().has_content_of(&watcher.program));
+    assert!(!watcher.build().await.unwrap().has_content_of(&watcher.version.program));
     game.write("Cargo.toml", &format!("{MANIFEST}\n[features]\ndefault = []"));
     watcher.build().await.unwrap();
 }
@@ -65,7 +66,7 @@ async fn early_save_is_accepted_with_the_layout_of_msvc() {
 
     let flags = format!("--offline --target-dir {}/target", dir.display());
     let cargo = Cargo::new(dir.into(), "my-game", &program, &flags);
-    Watcher::new(&program, cargo, Ports::new(0), &[]).unwrap().build().await.unwrap();
+    Watcher::new(&program, Some(cargo), Ports::new(0), &[], None).unwrap().build().await.unwrap();
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ pub(crate) mod address;
 mod dynamic;
 mod extra;
 mod forms;
+mod game_file;
 mod mask;
 mod problem;
 mod raft;
@@ -30,6 +31,7 @@ use serde_path_to_error::Segment;
 
 pub use dynamic::load_with;
 pub use extra::{add_keys, print_extra};
+pub use game_file::{WATCHED_COPY, WATCHED_FILE, read_game_file};
 pub use mask::mask_passwords;
 #[deprecated(note = "renamed to `Origin`")]
 #[doc(hidden)]
@@ -121,10 +123,19 @@ fn load_by_schema<T: DeserializeOwned>(
 ) -> Result<Loaded<T>, Vec<Problem>> {
     let keys = schema::Keys::root(schema);
     let mut problems = Vec::new();
-    let mut tree = source::gather(sources, keys, &mut problems);
+    let tree = source::gather(sources, keys, &mut problems);
     let unread = sources.env.iter().filter(|(name, _)| source::env_path(name).is_none());
-    let mut warnings: Vec<_> =
-        unread.filter_map(|(name, value)| variables::misspelt(name, value, keys)).collect();
+    let warnings = unread.filter_map(|(name, value)| variables::misspelt(name, value, keys)).collect();
+    load_tree(tree, keys, problems, warnings)
+}
+
+/// Checks the merged sources, and adds to the problems and warnings of reading them.
+fn load_tree<T: DeserializeOwned>(
+    mut tree: tree::Table,
+    keys: schema::Keys<'_>,
+    mut problems: Vec<Problem>,
+    mut warnings: Vec<Problem>,
+) -> Result<Loaded<T>, Vec<Problem>> {
     forms::normalize(&mut tree, keys, "", &mut warnings);
     schema::take_unknown(&mut tree, keys, "", &mut problems);
     let config = typed(&mut tree, &mut problems);
@@ -164,7 +175,13 @@ fn typed<T: DeserializeOwned>(tree: &mut tree::Table, problems: &mut Vec<Problem
             (None, _) => why,
         };
         let origin = tree::find(tree, &path).map_or(Origin::Default, |entry| entry.origin.clone());
-        problems.push(Problem::BadValue { place: origin, key: path.join("."), why });
+        // A required key is missing because its bad value was removed.
+        let missing = why.strip_prefix("missing field `").and_then(|rest| rest.strip_suffix('`'));
+        let missing = missing.map(|field| [&path[..], &[field.to_owned()]].concat().join("."));
+        let is_cause = |it: &Problem| matches!(it, Problem::BadValue { key, .. } if missing.as_ref().is_some_and(|missing| key.starts_with(missing)));
+        if !problems.iter().any(is_cause) {
+            problems.push(Problem::BadValue { place: origin, key: path.join("."), why });
+        }
         if !tree::remove(tree, &path) {
             return None;
         }

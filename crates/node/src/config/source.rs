@@ -153,7 +153,7 @@ fn chosen(table: &Table) -> Option<(String, Origin)> {
 }
 
 fn file(path: &Path, depth: usize, keys: Keys<'_>, problems: &mut Vec<Problem>) -> Table {
-    let mut table = match read(path).and_then(|text| tree::parse(&text, path)) {
+    let mut table = match read_as(path, path).and_then(|text| tree::parse(&text, path)) {
         Ok(table) => table,
         Err(problem) => {
             problems.push(problem);
@@ -199,8 +199,9 @@ fn paths(include: Entry, path: &Path, depth: usize, problems: &mut Vec<Problem>)
     found
 }
 
-fn read(path: &Path) -> Result<String, Problem> {
-    let problem = |why: String| Problem::File { path: path.to_owned(), why };
+/// Reads `path`, and calls it `name` in an error.
+pub(super) fn read_as(path: &Path, name: &Path) -> Result<String, Problem> {
+    let problem = |why: String| Problem::File { path: name.to_owned(), why };
     let text = files::read_text(path, FILE_BYTES_MAX).map_err(|error| problem(error.to_string()))?;
     if text.trim().is_empty() {
         return Err(problem("is empty".to_owned()));

@@ -125,7 +125,11 @@ pub(super) fn find<'a>(table: &'a Table, path: &[String]) -> Option<&'a Entry> {
     let entry = table.get(first)?;
     let below = match &entry.value {
         Value::Table(inner) => find(inner, rest),
-        Value::Array(items) => rest.first().and_then(|index| items.get(index.parse::<usize>().ok()?)),
+        Value::Array(items) => rest.split_first().and_then(|(index, rest)| {
+            let item = items.get(index.parse::<usize>().ok()?)?;
+            let Value::Table(inner) = &item.value else { return Some(item) };
+            find(inner, rest).or(Some(item))
+        }),
         Value::Leaf(_) => None,
     };
     Some(below.unwrap_or(entry))

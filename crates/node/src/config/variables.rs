@@ -4,8 +4,8 @@ use super::problem::{Origin, Problem};
 use super::schema::{Keys, canonical};
 use super::source::ENV_PREFIX;
 
-/// The build script reads this variable, which may still be set when a node starts.
-const BUILD_COMMIT: &str = "LINKSTEAD_COMMIT";
+/// The variables that the build script and the ready server read.
+const KNOWN: [&str; 2] = ["LINKSTEAD_COMMIT", "LINKSTEAD_GAME_FILE"];
 
 /// Returns a warning if the variable `name`, which is not a setting, was probably meant as one. The warning
 /// does not show the value, which may be a secret.
@@ -13,7 +13,7 @@ pub(super) fn misspelt(name: &str, value: &str, keys: Keys<'_>) -> Option<Proble
     let upper = name.to_ascii_uppercase();
     let rest = upper.strip_prefix(ENV_PREFIX);
     if (rest.is_none() && !name.contains("__") && !upper.starts_with("LINKSTEAD"))
-        || name == BUILD_COMMIT
+        || KNOWN.contains(&name)
         || is_service_link(&upper, value)
     {
         return None;
