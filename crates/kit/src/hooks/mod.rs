@@ -74,8 +74,9 @@ pub trait Hooks: Send + Sync + 'static {
         Err(types::AccountError::CodesUnsupported.into())
     }
 
-    /// Describes a ready party for matchmaking, for example with a rating or a region. It must list all `members`.
-    #[cfg(feature = "parties")]
+    /// Describes a ready party for matchmaking, for example with a rating or a region. It must list all `members`. It
+    /// also runs for a player who enters a queue of relayed matches alone.
+    #[cfg(any(feature = "parties", feature = "relay"))]
     fn enqueue(&self, tx: &mut DbTx, queue: &str, members: &[Account]) -> Result<linkstead::arena::Party> {
         Ok(linkstead::arena::Party::new(members))
     }

@@ -1,0 +1,205 @@
+//! Matches without server code: queues, lobbies, and a match type that relays messages between players. It does not
+//! validate what players send.
+
+mod listing;
+mod part;
+mod queue;
+mod requests;
+mod rules;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use linkstead::arena::{self, Arena, Party, Refusal};
+use linkstead::prelude::*;
+use serde_json::{Value, json};
+
+use self::listing::Listing;
+pub use self::queue::RelayQueue;
+pub use self::requests::MatchmakingRequests;
+pub use self::rules::{Relay, RelayError};
+use crate::common::error::{KitError, ensure};
+use crate::common::{Common, PlayerData, account};
+use crate::messages::{MatchmakingStatus, NewLobby};
+use crate::profiles::Profiles;
+
+/// The errors of the module `Matchmaking`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ErrorCode)]
+#[non_exhaustive]
+pub enum MatchmakingError {
+    /// The game has no queue of this name.
+    NoSuchQueue = 1_124_101,
+    /// This queue has only lobbies; open or join one.
+    LobbiesOnly = 1_124_102,
+    /// The player is already in a queue, a lobby or a match; leave that first.
+    AlreadyEntered = 1_124_103,
+    /// No open lobby has this code, or the player is in none.
+    NoSuchLobby = 1_124_104,
+    /// The lobby has reached its player limit.
+    LobbyFull = 1_124_105,
+    /// The lobby has too few connected players for a match.
+    TooFewPlayers = 1_124_106,
+    /// The queue's list of lobbies is full; join one, or open one that is not listed.
+    ListFull = 1_124_107,
+    /// No server has room for another match; try again later.
+    NoCapacity = 1_124_108,
+}
+
+/// Puts players into the queues and lobbies of [`Kit::relay`](crate::Kit::relay). Cheap to clone.
+///
+/// The methods that take a handler's `Tx` act for the sender of its request, who must stay connected to be matched.
+///
+/// ```no_run
+/// use linkstead::prelude::*;
+/// use linkstead_kit::relay::Matchmaking;
+///
+/// fn enter_by_level(matchmaking: &Matchmaking, tx: &mut Tx, level: u32) -> Result<()> {
+///     matchmaking.enter(tx, if level < 10 { "novices" } else { "veterans" })
+/// }
+/// ```
+#[derive(Clone)]
+pub struct Matchmaking {
+    common: Arc<Common>,
+    profiles: Profiles,
+    arena: Arena<Relay>,
+    queues: Arc<BTreeMap<String, RelayQueue>>,
+    listings: Table<String, Listing>,
+}
+
+impl Matchmaking {
+    /// Returns the handle. Fails without [`Kit::relay`](crate::Kit::relay).
+    pub fn open(setup: &Setup) -> Result<Self> {
+        setup.shared(|| {
+            let common = Common::open_for(setup, "relay")?;
+            Ok(Self {
+                queues: Arc::new(part::checked_queues(&common.registry)?),
+                common,
+                profiles: Profiles::open(setup)?,
+                arena: setup.arena()?,
+                listings: setup.table()?,
+            })
+        })
+    }
+
+    /// Returns a player's place in a queue, a lobby or a match.
+    pub fn status(&self, tx: &mut DbTx, player: &Account) -> Result<MatchmakingStatus> {
+        let mut status = MatchmakingStatus::default();
+        let mut players = Vec::new();
+        if let Some(waiting) = self.arena.queue_status(tx, player)? {
+            status.queue = waiting.queue;
+            status.lobby_code = waiting.lobby.unwrap_or_default();
+            status.absent = waiting.absent;
+            players = waiting.players;
+        } else if let Some(allocation) = self.arena.open_matches(tx, player)?.pop() {
+            status.queue = allocation.queue;
+            status.match_id = allocation.id;
+            players = allocation.players;
+        }
+
+        if let Some(queue) = self.queues.get(&status.queue) {
+            status.players_min = queue.players_min;
+            status.players_max = queue.players_max;
+        }
+
+        let players = players.iter().map(|id| account(id)).collect::<Result<Vec<_>>>()?;
+        let profiles = self.profiles.get_all(tx, &players)?;
+        status.players =
+            players.iter().zip(profiles).map(|(player, profile)| profile.public(player)).collect();
+        Ok(status)
+    }
+
+    /// Puts the player into a queue alone. A repeat changes nothing while the player waits.
+    pub fn enter(&self, tx: &mut Tx, queue: &str) -> Result<()> {
+        ensure(!self.queue(queue)?.lobbies_only, MatchmakingError::LobbiesOnly)?;
+        let party = self.party(tx, queue)?;
+        self.arena.enqueue(tx, queue, &party).map_err(translate)
+    }
+
+    /// Takes a player out of a lobby, or the player's whole party out of a queue. A seat in a match stays.
+    pub fn leave(&self, tx: &mut DbTx, player: &Account) -> Result<()> {
+        Ok(self.arena.dequeue(tx, player).map(drop)?)
+    }
+
+    /// Opens a lobby that the player leads, and returns its code. Its leader can repeat this to change `is_listed`.
+    pub fn open_lobby(&self, tx: &mut Tx, request: &NewLobby) -> Result<String> {
+        self.queue(&request.queue)?;
+        let player = tx.account().clone();
+        let party = self.lobby_party(tx)?;
+        let code = self.arena.open_lobby(tx, &request.queue, &party).map_err(translate)?;
+
+        self.update_listing(tx, &player, Some(request.is_listed))?;
+        Ok(code)
+    }
+
+    /// Adds the player to the lobby with this code.
+    pub fn join_lobby(&self, tx: &mut Tx, code: &str) -> Result<()> {
+        let player = tx.account().clone();
+        let party = self.lobby_party(tx)?;
+        self.arena.join_lobby(tx, code, &party).map_err(translate)?;
+        self.update_listing(tx, &player, None)
+    }
+
+    /// Starts the match of the lobby that the player leads. Players who are not connected stay in the lobby.
+    pub fn start_lobby(&self, tx: &mut DbTx, player: &Account) -> Result<()> {
+        let lobby = self.arena.queue_status(tx, player)?.filter(|status| status.lobby.is_some());
+        let lobby = lobby.ok_or(MatchmakingError::NoSuchLobby)?;
+        self.queue(&lobby.queue)?;
+        ensure(
+            lobby.players.first().is_some_and(|leader| leader == player.as_str()),
+            KitError::NotPermitted,
+        )?;
+
+        match self.arena.start_lobby(tx, player) {
+            Err(error) if error.refusal() == Some(Refusal::RequestInvalid) => {
+                Err(MatchmakingError::TooFewPlayers.into())
+            }
+            started => started.map(drop).map_err(translate),
+        }
+    }
+
+    fn queue(&self, name: &str) -> Result<&RelayQueue> {
+        Ok(self.queues.get(name).ok_or(MatchmakingError::NoSuchQueue)?)
+    }
+
+    /// Lets the game's hook describe the player as it does a party, so that both have a rating and a region.
+    fn party(&self, tx: &mut Tx, queue: &str) -> Result<Party> {
+        let player = self.admitted(tx)?;
+        let party = self.common.hooks()?.enqueue(tx, queue, std::slice::from_ref(&player))?;
+        Ok(party.while_connected(&player, tx.link()))
+    }
+
+    fn lobby_party(&self, tx: &mut Tx) -> Result<Party> {
+        let player = self.admitted(tx)?;
+        Ok(Party::new([&player]).while_connected(&player, tx.link()))
+    }
+
+    /// Returns the request's sender. A request may still be in flight when a ban or an erasure begins.
+    fn admitted(&self, tx: &mut Tx) -> Result<Account> {
+        let player = tx.account().clone();
+        self.profiles.require(tx, &player)?;
+        self.common.require_not_banned(tx, &player)?;
+        Ok(player)
+    }
+}
+
+/// Replaces a refusal of matchmaking by this module's error.
+fn translate(error: arena::Error) -> Error {
+    match error.refusal() {
+        Some(Refusal::PlayerBusy) => MatchmakingError::AlreadyEntered.into(),
+        Some(Refusal::NoLobby) => MatchmakingError::NoSuchLobby.into(),
+        Some(Refusal::Full) => MatchmakingError::LobbyFull.into(),
+        Some(Refusal::NoCapacity) => MatchmakingError::NoCapacity.into(),
+        _ => error.into(),
+    }
+}
+
+impl PlayerData for Matchmaking {
+    fn export(&self, tx: &mut DbTx, account: &Account) -> Result<Value> {
+        Ok(json!(self.status(tx, account)?))
+    }
+
+    fn erase(&self, tx: &mut DbTx, account: &Account) -> Result<bool> {
+        self.leave(tx, account)?;
+        self.erase_from_listings(tx, account).map(|()| true)
+    }
+}
