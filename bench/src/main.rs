@@ -177,6 +177,7 @@ fn main() -> ExitCode {
         (Some(kit::progression::PROVIDER), _) => provide(kit::progression::provider()),
         (Some(kit::data::PROVIDER), _) => provide(kit::data::provider()),
         (Some(nakama::PROVIDER), _) => provide(nakama::provider()),
+        (Some(nakama::RELAY_PROVIDER), _) => provide(nakama::relay_provider()),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
         (Some(matches::PROVIDER), _) => provide(skirmish::provider()),

@@ -108,6 +108,14 @@ fn nakama_workloads_get_right_replies_from_cards() {
     }
 }
 
+/// The workload itself waits until each message has reached the other three players.
+#[test]
+fn nakama_relay_delivers_every_message() {
+    let rows = run("nakama --workload relay --form serve --players 400 --seconds 0.1 --json");
+    assert_eq!(rows[1]["workload"], "relay");
+    assert!(rows[1]["server_us"].as_f64() > Some(0.0), "{}", rows[1]);
+}
+
 /// The workloads themselves check the counters and audit the ledger.
 #[test]
 fn quests_and_draws_have_their_baselines() {

@@ -6,7 +6,6 @@ use anyhow::{Context, Result, ensure};
 use servers::Server;
 use servers::cluster::get;
 
-use super::ours::PROVIDER;
 use super::product::DATABASE;
 use crate::cluster::{self, Cluster, Node, ONE_ADDRESS, POLL, Plan};
 use crate::process::{self, Part, free_addr};
@@ -42,14 +41,20 @@ pub enum Deployment {
 
 impl Deployment {
     /// Returns once players can log in at `addr`. `game` has settings, separated by spaces.
-    pub async fn start(form: Form, database: Server, addr: &str, game: &str) -> Result<Self> {
+    pub async fn start(
+        form: Form,
+        program: &'static str,
+        database: Server,
+        addr: &str,
+        game: &str,
+    ) -> Result<Self> {
         match form {
-            Form::Serve => Self::start_serve(database, addr, game).await,
-            Form::Cluster => Self::start_cluster(database, addr, game).await,
+            Form::Serve => Self::start_serve(program, database, addr, game).await,
+            Form::Cluster => Self::start_cluster(program, database, addr, game).await,
         }
     }
 
-    async fn start_serve(database: Server, addr: &str, game: &str) -> Result<Self> {
+    async fn start_serve(program: &str, database: Server, addr: &str, game: &str) -> Result<Self> {
         let ops = free_addr()?;
         let console = free_addr()?;
         let url = database.create(DATABASE)?;
@@ -58,7 +63,7 @@ impl Deployment {
              linkd.listen={addr} linkd.ws_listen=off linkd.auth=module provider.max_online_new=1000000 \
              control.http.listen={console} provider.records.backend=postgres provider.records.url={url} {game}"
         );
-        let mut command = cluster::provider(PROVIDER)?;
+        let mut command = cluster::provider(program)?;
         command
             .arg("serve")
             .args(settings.split_whitespace().chain(ONE_ADDRESS).flat_map(|it| ["--set", it]));
@@ -73,9 +78,9 @@ impl Deployment {
         Ok(Self::Serve { process, ops, database: Box::new(database) })
     }
 
-    async fn start_cluster(database: Server, addr: &str, game: &str) -> Result<Self> {
+    async fn start_cluster(program: &'static str, database: Server, addr: &str, game: &str) -> Result<Self> {
         let plan = Plan {
-            program: PROVIDER,
+            program,
             module: "Cards",
             providers: 1,
             storage: Storage::Postgres,

@@ -1,7 +1,7 @@
 //! The fields of Nakama's API that the benchmark uses. prost encodes a `bool` or an `i32` as the wrapper message that
 //! the API has for an optional one.
 
-/// Any message whose first field is an ID: a device, a user, a channel.
+/// Any message whose first field is an ID: a device, a user, a channel, a match.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Id {
     #[prost(string, tag = "1")]
@@ -100,6 +100,16 @@ pub struct Envelope {
     pub send: Option<SendLine>,
     #[prost(message, optional, tag = "11")]
     pub error: Option<Failure>,
+    #[prost(message, optional, tag = "12")]
+    pub joined_match: Option<Id>,
+    #[prost(message, optional, tag = "13")]
+    pub create_match: Option<()>,
+    #[prost(message, optional, tag = "14")]
+    pub relayed: Option<Relayed>,
+    #[prost(message, optional, tag = "15")]
+    pub relay: Option<Relay>,
+    #[prost(message, optional, tag = "16")]
+    pub join_match: Option<Id>,
     #[prost(message, optional, tag = "24")]
     pub rpc: Option<Rpc>,
 }
@@ -126,6 +136,24 @@ pub struct SendLine {
     pub channel: String,
     #[prost(string, tag = "2")]
     pub content: String,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Relay {
+    #[prost(string, tag = "1")]
+    pub match_id: String,
+    #[prost(int64, tag = "2")]
+    pub code: i64,
+    #[prost(string, tag = "3")]
+    pub data: String,
+    #[prost(bool, tag = "5")]
+    pub is_reliable: bool,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct Relayed {
+    #[prost(string, tag = "4")]
+    pub data: String,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -30,10 +30,10 @@ use tokio::runtime::Runtime;
 
 use self::deployment::Form;
 use self::meter::{Alone, Idle, Meter, Outcome};
-pub use self::ours::{PROVIDER, provider};
+pub use self::ours::{PROVIDER, RELAY_PROVIDER, provider, relay_provider};
 use self::product::Product;
 use self::targets::Targets;
-use self::workloads::{Population, Workload};
+use self::workloads::{Population, RELAY_PLAYERS, Workload};
 use crate::report::{self, Row};
 
 const BENCH: &str = "nakama";
@@ -59,7 +59,7 @@ pub struct Options {
     /// Only this form of Linkstead.
     #[arg(long)]
     form: Option<Form>,
-    /// Only this workload; may be given more than once.
+    /// Only this workload; may be given more than once. `relay` runs only if it is named.
     #[arg(long)]
     workload: Vec<Workload>,
     /// Number of online players.
@@ -68,6 +68,12 @@ pub struct Options {
     /// One JSON object a line.
     #[arg(long)]
     json: bool,
+}
+
+impl Options {
+    fn has_relay(&self) -> bool {
+        self.workload.contains(&Workload::Relay)
+    }
 }
 
 /// The results of one product.
@@ -85,6 +91,11 @@ pub fn run(options: &Options) -> Result<()> {
     ensure!(
         f64::from(options.players) >= players_min,
         "the players would run out of coins; lower --seconds, or raise --players to {players_min}"
+    );
+
+    ensure!(
+        !options.has_relay() || options.players as usize >= RELAY_PLAYERS,
+        "the workload `relay` needs more players; raise --players to {RELAY_PLAYERS}"
     );
 
     let binary = options.binary.as_ref().map(|path| {
@@ -114,9 +125,10 @@ fn runtime() -> Result<Runtime> {
 
 /// Starts the forms together, so that they share the wait for the audit.
 async fn start_forms(options: &Options) -> Result<Vec<ours::Cards>> {
+    let program = if options.has_relay() { RELAY_PROVIDER } else { PROVIDER };
     let mut started = Vec::new();
     for form in options.form.map_or(vec![Form::Serve, Form::Cluster], |form| vec![form]) {
-        started.push(ours::Cards::start(form, start_database()?).await?);
+        started.push(ours::Cards::start(form, program, start_database()?).await?);
     }
 
     if options.binary.is_some() {
@@ -141,7 +153,11 @@ fn examine<P: Product>(options: &Options, starting: impl Future<Output = Result<
 
 async fn measure<P: Product>(options: &Options, product: &P) -> Result<Results> {
     let duration = Duration::from_secs_f64(options.seconds);
-    let population = Population::create(product, options.players as usize).await?;
+    let mut population = Population::create(product, options.players as usize).await?;
+    if options.has_relay() {
+        population.start_matches(product).await?;
+    }
+
     let meter = Meter { servers: product.pids()?, database: product.database() };
     meter.database.sql(product::DATABASE, "analyze")?;
 

@@ -1,11 +1,15 @@
 //! The example `cards`, and the Rust client over TCP.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use cards::collection::{COINS, Cards as CardRequests};
 use cards::messages::OpenPack;
+use client::arena::MatchClient;
 use client::{Client, MemoryStorage, Options, Rpc};
+use linkstead::arena::Match;
 use linkstead_kit::Kit;
 use linkstead_kit::chat::ChatRequests;
 use linkstead_kit::economy::ShopRequests;
@@ -13,20 +17,24 @@ use linkstead_kit::friends::FriendRequests;
 use linkstead_kit::leaderboards::BoardRequests;
 use linkstead_kit::mail::MailRequests;
 use linkstead_kit::messages::{
-    Buy, Conversation, DisplayName, Empty, Goods, LetterId, LineSent, ListFriends, Paging, PlayerId,
-    ReadAround, ReadBoard, SendLine, Standings,
+    Buy, Conversation, DisplayName, Empty, Goods, LetterId, LineSent, ListFriends, NewLobby, Paging,
+    PlayerId, ReadAround, ReadBoard, RelayEntity, RelayInput, RelaySend, SendLine, Standings,
 };
 use linkstead_kit::profiles::ProfileRequests;
+use linkstead_kit::relay::{MatchmakingRequests, Relay, RelayQueue};
 use prost::Message;
 use servers::Server;
 
 use super::deployment::{Deployment, Form};
-use super::product::{BOARD, Deliveries, NEIGHBOURS, Product, TOP};
+use super::product::{BOARD, Deliveries, MATCH_PLAYERS, NEIGHBOURS, Product, TOP};
 use crate::kit::RATES;
 use crate::process::free_addr;
 
 /// The program name under which this binary is a provider of `cards`.
 pub const PROVIDER: &str = "cards-provider";
+/// The same, with a queue of relayed matches.
+pub const RELAY_PROVIDER: &str = "cards-relay-provider";
+const QUEUE: &str = "relay";
 /// As in the game's table of offers.
 const EMBER_PRICE: u64 = 5;
 
@@ -35,8 +43,41 @@ const LOGIN_RETRIES_MAX: u32 = 5;
 
 /// Builds the game without analytics, cloud saves and push notifications.
 pub fn provider() -> linkstead::Builder {
-    let kit = Kit::new().passwords().friends().guilds().parties().chat();
+    provider_on(Kit::new())
+}
+
+pub fn relay_provider() -> linkstead::Builder {
+    let players = MATCH_PLAYERS as u32;
+    provider_on(Kit::new().relay(QUEUE, RelayQueue::new(players..=players)))
+}
+
+fn provider_on(kit: Kit) -> linkstead::Builder {
+    let kit = kit.passwords().friends().guilds().parties().chat();
     cards::provider_on::<cards::duels::Duel>(kit.quests().loot().energy().segments())
+}
+
+/// A player in a relayed match.
+pub struct Seat {
+    game: MatchClient,
+    /// The number of the last message that it has received.
+    received: AtomicU32,
+}
+
+impl Seat {
+    /// Reports the other players' messages. After an error, their senders time out.
+    async fn receive(self: Arc<Self>, deliveries: Deliveries) -> Result<()> {
+        while let Some(state) = self.game.next_state().await {
+            let received = self.received.load(Ordering::Relaxed);
+            for (_, bytes) in state.entities.iter().filter(|(id, _)| *id > received) {
+                let Some(message) = RelayEntity::decode(bytes)?.message else { continue };
+                self.received.store(message.number, Ordering::Relaxed);
+                if self.game.seat() != Some(message.seat) {
+                    deliveries.note(std::str::from_utf8(&message.data)?);
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
 pub struct Cards {
@@ -47,7 +88,7 @@ pub struct Cards {
 }
 
 impl Cards {
-    pub async fn start(form: Form, database: Server) -> Result<Self> {
+    pub async fn start(form: Form, program: &'static str, database: Server) -> Result<Self> {
         let rates =
             RATES.iter().chain(&["edits_per_hour"]).map(|rate| format!("game.kit.rates.{rate}=1000000 "));
         let design = design_without_progression()?;
@@ -56,7 +97,7 @@ impl Cards {
             + "game.event.pack_price=1 provider.http.listen=127.0.0.1:0";
 
         let addr = free_addr()?;
-        let deployment = Deployment::start(form, database, &addr, &game).await?;
+        let deployment = Deployment::start(form, program, database, &addr, &game).await?;
         Ok(Self { form, deployment, addr, _design: design })
     }
 }
@@ -107,6 +148,7 @@ pub async fn wait_for_daily_audit() {
 impl Product for Cards {
     type Device = MemoryStorage;
     type Player = Client;
+    type Seat = Arc<Seat>;
 
     fn name(&self) -> &'static str {
         self.form.subject()
@@ -166,6 +208,25 @@ impl Product for Cards {
         Ok(send(player, ChatRequests::JOIN_ROOM, DisplayName::default().with_name(room)).await?.id)
     }
 
+    async fn start_match(&self, players: &[Client], deliveries: &Deliveries) -> Result<Vec<Arc<Seat>>> {
+        let (leader, others) = players.split_first().context("a match has no players")?;
+        let code =
+            send(leader, MatchmakingRequests::OPEN_LOBBY, NewLobby::default().with_queue(QUEUE)).await?;
+        for player in others {
+            send(player, MatchmakingRequests::JOIN_LOBBY, code.clone()).await?;
+        }
+        send(leader, MatchmakingRequests::START_LOBBY, Empty::default()).await?;
+
+        let mut seats = Vec::new();
+        for player in players {
+            let game = MatchClient::join_current(player, Relay::MODULE).await?;
+            let seat = Arc::new(Seat { game, received: AtomicU32::new(0) });
+            tokio::spawn(seat.clone().receive(deliveries.clone()));
+            seats.push(seat);
+        }
+        Ok(seats)
+    }
+
     async fn buy_card(&self, player: &Client) -> Result<Vec<String>> {
         let request = Buy::default().with_offer("ember").with_price(Goods::new(COINS, EMBER_PRICE));
         Ok(player
@@ -190,6 +251,14 @@ impl Product for Cards {
         let line = SendLine::default().with_conversation(Conversation::room(room)).with_text(text);
         player.request_once(ChatRequests::SEND, line).await?;
         Ok(())
+    }
+
+    async fn relay(&self, _player: &Client, seat: &Arc<Seat>, text: &str) -> Result<()> {
+        let input = RelayInput::default()
+            .with_received(seat.received.load(Ordering::Relaxed))
+            .with_send(RelaySend::default().with_code(1).with_data(text));
+        let reply = seat.game.input::<()>(&input).await?;
+        reply.outcome.map_err(|code| anyhow!("the match has rejected a message with code {code}"))
     }
 
     async fn profile(&self, player: &Client) -> Result<String> {

@@ -15,12 +15,15 @@ pub const BOARD: &str = "packs";
 /// The players on each side of one's own rank.
 pub const NEIGHBOURS: u32 = 5;
 pub const TOP: u32 = 10;
+pub const MATCH_PLAYERS: usize = 4;
 
 /// A running server with its database, and a client for it.
 pub trait Product {
     /// The credentials that a device keeps between two logins.
     type Device: Default;
     type Player;
+    /// A player's place in a relayed match.
+    type Seat;
 
     /// Returns the subject of its rows.
     fn name(&self) -> &'static str;
@@ -40,6 +43,9 @@ pub trait Product {
     async fn add_friend(&self, player: &Self::Player, other: &str) -> Result<()>;
     /// Returns the room's ID. Its lines go to `deliveries` from now on.
     async fn join_room(&self, player: &Self::Player, room: &str, deliveries: Deliveries) -> Result<String>;
+    /// Puts the players into one relayed match. The messages that they get from each other go to `deliveries`.
+    async fn start_match(&self, players: &[Self::Player], deliveries: &Deliveries)
+    -> Result<Vec<Self::Seat>>;
 
     /// Returns the names of the goods.
     async fn buy_card(&self, player: &Self::Player) -> Result<Vec<String>>;
@@ -47,6 +53,8 @@ pub trait Product {
     async fn open_pack(&self, player: &Self::Player) -> Result<Vec<String>>;
     async fn rename(&self, player: &Self::Player, name: &str) -> Result<()>;
     async fn send_line(&self, player: &Self::Player, room: &str, text: &str) -> Result<()>;
+    /// Sends a message to all players of a match.
+    async fn relay(&self, player: &Self::Player, seat: &Self::Seat, text: &str) -> Result<()>;
 
     /// Reads the player's own profile, and returns its account.
     async fn profile(&self, player: &Self::Player) -> Result<String>;
@@ -56,7 +64,7 @@ pub trait Product {
     async fn top_ranks(&self, player: &Self::Player) -> Result<Vec<String>>;
 }
 
-/// The chat lines that have yet to reach some of their readers, by their text.
+/// The chat lines and relayed messages that have yet to reach some of their readers, by their text.
 #[derive(Clone, Default)]
 pub struct Deliveries(Arc<Mutex<HashMap<String, Pending>>>);
 

@@ -8,6 +8,7 @@ use crate::report::{self, Target};
 const LOGIN_COMMITS_MAX: f64 = 1.2;
 const FIRST_LOGIN_LOADS_MAX: f64 = 3.0;
 const MEMORY_RATIO_MAX: f64 = 0.6;
+const RELAY_CPU_RATIO_MAX: f64 = 1.0;
 
 /// Ratios are Linkstead's figures over Nakama's.
 pub struct Targets {
@@ -65,9 +66,15 @@ impl Targets {
 
         for ((workload, ours), (_, theirs)) in ours.workloads.iter().zip(&theirs.workloads) {
             let name = &workload.name();
+            let cpu_ratio = ours.cost.total_us() / theirs.cost.total_us();
+            if *workload == Workload::Relay {
+                self.at_most(name, "cpu_ratio", cpu_ratio, RELAY_CPU_RATIO_MAX);
+                continue;
+            }
+
             let is_like_login = workload.is_login() || matches!(workload, Workload::Rename | Workload::Chat);
             let cpu_ratio_max = if is_like_login { self.login_cpu_ratio_max } else { self.cpu_ratio_max };
-            self.at_most(name, "cpu_ratio", ours.cost.total_us() / theirs.cost.total_us(), cpu_ratio_max);
+            self.at_most(name, "cpu_ratio", cpu_ratio, cpu_ratio_max);
 
             let measured = ours.measured.ops_per_s / theirs.measured.ops_per_s;
             self.print(

@@ -22,8 +22,8 @@ use tonic::transport::{Channel, Endpoint};
 use tonic_prost::ProstCodec;
 
 use super::messages::{
-    AddFriends, Authenticate, Envelope, Friends, Id, Join, ListAround, ListFriends, ListTop, Rename, Rpc,
-    Scores, SendLine, Session, WithUser,
+    AddFriends, Authenticate, Envelope, Friends, Id, Join, ListAround, ListFriends, ListTop, Relay, Rename,
+    Rpc, Scores, SendLine, Session, WithUser,
 };
 use super::product::{BOARD, DATABASE, Deliveries, NEIGHBOURS, Product, TOP};
 use crate::process::{self, Part};
@@ -51,6 +51,8 @@ pub struct Player {
 /// The work of a player's socket.
 enum Order {
     Request(Box<Envelope>, oneshot::Sender<Envelope>),
+    /// A message that gets no reply.
+    Send(Box<Envelope>),
     Report(Deliveries),
 }
 
@@ -117,6 +119,8 @@ fn port_with_free_predecessor() -> Result<u16> {
 impl Product for Nakama {
     type Device = OnceCell<String>;
     type Player = Player;
+    /// The match's ID.
+    type Seat = String;
 
     fn name(&self) -> &'static str {
         "nakama"
@@ -180,6 +184,19 @@ impl Product for Nakama {
         Ok(reply.channel.context("the reply has no channel")?.id)
     }
 
+    async fn start_match(&self, players: &[Player], deliveries: &Deliveries) -> Result<Vec<String>> {
+        let mut seats: Vec<String> = Vec::new();
+        for player in players {
+            player.order(Order::Report(deliveries.clone())).await?;
+            let request = match seats.first() {
+                None => Envelope { create_match: Some(()), ..Envelope::default() },
+                Some(id) => Envelope { join_match: Some(Id { id: id.clone() }), ..Envelope::default() },
+            };
+            seats.push(player.request(request).await?.joined_match.context("the reply has no match")?.id);
+        }
+        Ok(seats)
+    }
+
     async fn buy_card(&self, player: &Player) -> Result<Vec<String>> {
         player.run("buy_card").await
     }
@@ -195,6 +212,11 @@ impl Product for Nakama {
     async fn send_line(&self, player: &Player, room: &str, text: &str) -> Result<()> {
         let send = Some(SendLine { channel: room.to_owned(), content: text.to_owned() });
         player.request(Envelope { send, ..Envelope::default() }).await.map(drop)
+    }
+
+    async fn relay(&self, player: &Player, seat: &String, text: &str) -> Result<()> {
+        let relay = Some(Relay { match_id: seat.clone(), code: 1, data: text.to_owned(), is_reliable: true });
+        player.order(Order::Send(Box::new(Envelope { relay, ..Envelope::default() }))).await
     }
 
     async fn profile(&self, player: &Player) -> Result<String> {
@@ -261,6 +283,7 @@ async fn serve(mut socket: WebSocketStream<TcpStream>, mut orders: mpsc::Receive
                     socket.send(Frame::binary(request.encode_to_vec())).await?;
                     calls.insert(request.call, replied);
                 }
+                Some(Order::Send(message)) => socket.send(Frame::binary(message.encode_to_vec())).await?,
                 Some(Order::Report(to)) => deliveries = to,
                 None => break,
             },
@@ -272,6 +295,8 @@ async fn serve(mut socket: WebSocketStream<TcpStream>, mut orders: mpsc::Receive
                     let _ = replied.send(message);
                 } else if let Some(line) = &message.line {
                     deliveries.note(&line.content);
+                } else if let Some(relayed) = &message.relayed {
+                    deliveries.note(&relayed.data);
                 }
             }
         }

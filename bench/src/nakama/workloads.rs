@@ -5,7 +5,7 @@ use clap::ValueEnum;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::meter::IN_FLIGHT;
-use super::product::{Deliveries, NEIGHBOURS, Product, TOP};
+use super::product::{Deliveries, MATCH_PLAYERS, NEIGHBOURS, Product, TOP};
 
 const ROOM_PLAYERS: usize = 50;
 /// The players of a circle are all friends.
@@ -15,6 +15,10 @@ const CIRCLES_MAX: usize = 10;
 const VISITORS: usize = 500;
 /// A prime, so that successive requests come from different rooms and ranks.
 const STRIDE: usize = 263;
+const MATCHES: usize = 100;
+pub const RELAY_PLAYERS: usize = MATCHES * MATCH_PLAYERS;
+const MESSAGES_PER_PLAYER_SECOND: u32 = 10;
+const MESSAGE_BYTES: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Workload {
@@ -29,12 +33,14 @@ pub enum Workload {
     RankInTop,
     RankBelow,
     TopTen,
+    Relay,
 }
 
 impl Workload {
-    /// Returns the named workloads, or all if there are none.
+    /// Returns the named workloads, or else all but `Relay`, whose match type would add to the others' idle load.
     pub fn selected(named: &[Self]) -> impl Iterator<Item = Self> {
-        Self::value_variants().iter().copied().filter(|it| named.is_empty() || named.contains(it))
+        let all = Self::value_variants().iter().copied();
+        all.filter(|it| if named.is_empty() { *it != Self::Relay } else { named.contains(it) })
     }
 
     pub fn name(self) -> String {
@@ -45,6 +51,7 @@ impl Workload {
         match self {
             Self::Wallet | Self::Rename | Self::Profile | Self::Friends => 500,
             Self::Chat => 100,
+            Self::Relay => RELAY_PLAYERS as u32 * MESSAGES_PER_PLAYER_SECOND,
             _ => 200,
         }
     }
@@ -63,6 +70,8 @@ pub struct Population<P: Product> {
     with_friends: usize,
     /// A device, and its account.
     visitors: Vec<(P::Device, String)>,
+    /// The seat of each player at the start of `online`.
+    seats: Vec<P::Seat>,
     deliveries: Deliveries,
 }
 
@@ -95,7 +104,18 @@ impl<P: Product> Population<P> {
             befriend(product, &online[at * CIRCLE_PLAYERS..][..CIRCLE_PLAYERS]).await
         })
         .await?;
-        Ok(Self { online, rooms, with_friends: circles * CIRCLE_PLAYERS, visitors, deliveries })
+        let with_friends = circles * CIRCLE_PLAYERS;
+        Ok(Self { online, rooms, with_friends, visitors, seats: Vec::new(), deliveries })
+    }
+
+    pub async fn start_matches(&mut self, product: &P) -> Result<()> {
+        let matches = for_each(MATCHES, async |at| {
+            product.start_match(&self.online[at * MATCH_PLAYERS..][..MATCH_PLAYERS], &self.deliveries).await
+        });
+        let matches = matches.await?;
+
+        self.seats = matches.into_iter().flatten().collect();
+        Ok(())
     }
 
     /// Performs one operation. Each has a new `serial`.
@@ -121,6 +141,7 @@ impl<P: Product> Population<P> {
             Workload::RankInTop => is_ranked(product, pick(leaders, serial)).await?,
             Workload::RankBelow => is_ranked(product, pick(others, serial)).await?,
             Workload::TopTen => product.top_ranks(player).await?.len() == TOP as usize,
+            Workload::Relay => return self.relay(product, serial).await,
         };
         ensure!(is_right, "operation {serial} got a wrong reply");
         Ok(())
@@ -135,6 +156,16 @@ impl<P: Product> Population<P> {
         let author = pick(&self.online[..self.rooms.len()], serial);
         product.send_line(author, pick::<String>(&self.rooms, serial), &text).await?;
         delivery.await.context("a line was sent twice")
+    }
+
+    /// Returns when the other players of the match have the message.
+    async fn relay(&self, product: &P, serial: usize) -> Result<()> {
+        let text = format!("{serial:0MESSAGE_BYTES$}");
+        let delivery = self.deliveries.expect(&text, MATCH_PLAYERS - 1);
+
+        let sender = pick(&self.online[..self.seats.len()], serial);
+        product.relay(sender, pick::<P::Seat>(&self.seats, serial), &text).await?;
+        delivery.await.context("a message was sent twice")
     }
 }
 
