@@ -24,6 +24,8 @@ const PARTS: &[&str] = &[
     "energy",
     "saves",
     "push",
+    "unverified",
+    "relay",
 ];
 /// The messages that are also parts of records.
 const STORED: &[&str] = &[

@@ -71,6 +71,7 @@ fn throttles(class: Option<Rate>, rates: &Rates, general: &Arc<Throttle>) -> Vec
             limit!(per_minute, lines_per_minute),
             limit!(per_day, lines_per_day, rates.lines_per_minute.saturating_mul(60)),
         ],
+        Some(Rate::Matchmaking) => vec![limit!(per_minute, matchmaking_per_minute)],
         Some(Rate::Postings) => vec![
             general.clone(),
             limit!(per_day, ledger_requests_per_day, rates.requests_per_minute.saturating_mul(2)),

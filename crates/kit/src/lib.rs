@@ -62,12 +62,15 @@ mod plugin;
 pub mod prelude;
 pub mod privacy;
 pub mod profiles;
+mod protection;
 #[cfg(feature = "purchases-core")]
 pub mod purchases;
 #[cfg(feature = "push")]
 pub mod push;
 #[cfg(feature = "quests")]
 pub mod quests;
+#[cfg(feature = "relay")]
+pub mod relay;
 #[cfg(feature = "rewards")]
 pub mod rewards;
 #[cfg(feature = "saves")]
@@ -78,6 +81,8 @@ pub mod seasons;
 pub mod segments;
 pub mod settings;
 mod support;
+#[cfg(feature = "unverified")]
+pub mod unverified;
 
 /// The requests, replies and pushes of all parts. Build one with its setters:
 /// `PlayerId::default().with_account("ann")`.

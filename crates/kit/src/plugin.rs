@@ -64,6 +64,9 @@ impl Plugin for Kit {
             self = self.dated_option(V2027_01, CHECK_GOODS, "goods that no player could receive are refused");
         }
 
+        // After the last steps, so that no start hook of the kit comes later.
+        self = self.with_protection();
+
         let requests = self.registry.requests.clone();
         let builder = builder
             .settings::<Settings>("game.kit")

@@ -35,6 +35,7 @@ features! {
     "parties": parties::Parties, Kit::parties;
     "chat": chat::Chat, Kit::chat;
     "mail": mail::{Draft, Mail, MailError}, Kit::mail;
+    "relay": relay::{Matchmaking, RelayQueue}, ;
     "saves": saves::Saves, Kit::saves;
     "push": push::{Notification, Push}, ;
     "economy": economy::{Entry, Holder, Ledger, LedgerError, Shop} messages::Goods, Kit::without_trades;

@@ -42,11 +42,12 @@ const CONTROL: Layers = &[
 
 const KIT: Layers = &[
     // The registry, and the parts of every game.
-    &["settings", "hooks", "common", "gate", "profiles", "support", "privacy"],
+    &["settings", "hooks", "common", "gate", "profiles", "support", "privacy", "protection"],
     &["analytics", "accounts", "external", "push"],
-    &["friends", "guilds", "parties", "chat", "saves"],
+    &["friends", "guilds", "parties", "chat", "saves", "relay"],
     &["economy", "mail", "purchases", "leaderboards", "seasons"],
     &["rewards", "counters", "segments", "quests", "energy", "loot"],
+    &["unverified"],
     &["plugin", "prelude"],
 ];
 

@@ -26,7 +26,7 @@ impl Kit {
         make: impl FnOnce(&Setup) -> Result<V> + Send + 'static,
     ) -> Self {
         self.constructors.add(Declared::new(name, make));
-        self.accounts()
+        self.choice("logins", name, "").accounts()
     }
 }
 

@@ -23,6 +23,7 @@ use crate::common::error::KitError;
 use crate::common::{Common, DAY_MS, PlayerData, now_ms};
 use crate::profiles::Profiles;
 use crate::profiles::records::is_active;
+use crate::settings::AnalyticsSettings;
 
 const NAME_BYTES_MAX: usize = 64;
 const PROPERTIES_BYTES_MAX: usize = 4_096;
@@ -71,7 +72,7 @@ impl Analytics {
     pub fn open(setup: &Setup) -> Result<Self> {
         setup.shared(|| {
             let common = Common::open_for(setup, "analytics")?;
-            let settings = &common.settings.analytics;
+            let settings = AnalyticsSettings::of(&common)?;
             let backlog = match Destination::open(settings, setup.server_id().0).map_err(StartError::from)? {
                 Some(destination) => Some(Backlog::open(setup, settings, destination)?),
                 None => None,

@@ -2,17 +2,56 @@
 
 use std::sync::Arc;
 
+use linkstead::Result;
+use linkstead::embedding::BadSetting;
+
 use super::destination::Destination;
 use super::support::AnalyticsSupport;
 use super::{Activity, Analytics};
+use crate::common::Common;
+use crate::common::error::misconfigured;
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::services::{Services, handle};
-use crate::settings::Settings;
+use crate::settings::{AnalyticsSettings, Settings};
 
 impl Kit {
     /// Enables analytics: the console's daily counts, and events for the destination in `[game.kit.analytics]`.
     pub fn analytics(self) -> Self {
         self.part::<Analytics>()
+    }
+
+    /// Enables [analytics](Self::analytics) with these settings. If `[game.kit.analytics]` names a directory or a URL,
+    /// that whole section applies instead.
+    pub fn analytics_to(self, settings: AnalyticsSettings) -> Self {
+        self.declare(settings).analytics()
+    }
+}
+
+impl AnalyticsSettings {
+    /// Validates the argument of [`Kit::analytics_to`], as a provider's start does. Only the start reports an unreadable
+    /// `ca_file`, since another machine may have it.
+    ///
+    /// # Errors
+    ///
+    /// Its `key` is the name of a field, such as `url`.
+    pub fn validate(&self) -> Result<(), BadSetting> {
+        let opened = self.check().and_then(|()| Destination::open(self, 0));
+        let Err(BadSetting { key, why }) = opened else { return Ok(()) };
+        match key.trim_start_matches("game.kit.analytics.") {
+            "ca_file" => Ok(()),
+            field => Err(BadSetting { key: field.to_owned(), why }),
+        }
+    }
+
+    /// Returns the settings that apply to a provider.
+    pub(super) fn of(common: &Common) -> Result<&Self> {
+        let configured = &common.settings.analytics;
+        let has_destination = configured.directory.is_some() || configured.url.is_some();
+        let declared = common.registry.declared::<Self>().last();
+        let Some(declared) = declared.filter(|_| !has_destination) else { return Ok(configured) };
+
+        declared.validate().map_err(|bad| misconfigured("Kit::analytics_to", bad.to_string()))?;
+        Ok(declared)
     }
 }
 

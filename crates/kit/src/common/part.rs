@@ -1,7 +1,7 @@
 //! The registration of a part, and the [`Kit`] that collects them. It names no part.
 
 use std::any::Any;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use linkstead::Defaults;
@@ -63,6 +63,7 @@ pub(crate) enum Rate {
     Exports,
     Invitations,
     Lines,
+    Matchmaking,
     Postings,
     Rankings,
     Receipts,
@@ -79,6 +80,8 @@ pub(crate) struct Registry {
     pub names: BTreeSet<&'static str>,
     /// The options that the dated defaults enable.
     pub dated: Vec<(Defaults, &'static str)>,
+    /// The boards, login methods and stores, such as `boards.best`, each with the facts that its data depends on.
+    pub choices: BTreeMap<String, String>,
     pub requests: Vec<&'static str>,
     pub disabled: Vec<String>,
     pub rates: Vec<(&'static str, Rate)>,
@@ -191,6 +194,12 @@ impl Kit {
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.registry.names.contains(name)
+    }
+
+    /// Names something under which data is stored, for [`protect_stored_data`](Self::protect_stored_data).
+    pub(crate) fn choice(mut self, kind: &str, name: &str, value: &str) -> Self {
+        self.registry.choices.insert(format!("{kind}.{name}"), value.to_owned());
+        self
     }
 
     /// Keeps a game's argument, such as a board, until the provider starts.

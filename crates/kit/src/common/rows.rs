@@ -111,6 +111,22 @@ pub(crate) fn check_audience(check: &mut Check<'_>, audience: Option<&str>) {
     }
 }
 
+/// A counter that a client's unverified reports advance, unless their allowance accepts rewards.
+pub(crate) struct Unverifiable(pub String);
+
+/// Warns if a client can advance the counter by a lie. `effect` is the gain, such as "earns this reward".
+pub(crate) fn warn_if_unverifiable(check: &mut Check<'_>, column: &str, counter: &str, effect: &str) {
+    let is_unverifiable = check.context::<Unverifiable>().any(|it| it.0 == counter);
+    check.warn_unless(
+        !is_unverifiable,
+        column,
+        format_args!(
+            "a client that lies advances {counter:?} and {effect}; use a counter that only the server advances, or set \
+             accept_rewards in the allowance"
+        ),
+    );
+}
+
 /// The prefix of the counters that end with an ID in a part's table, and whether the table has an ID.
 pub(crate) struct CounterSubjects(pub &'static str, pub fn(&Data, &str) -> bool);
 

@@ -34,6 +34,21 @@ const PARTS: [(&str, &str); 9] = [
 /// The argument of [`Kit::counter_names`](crate::Kit::counter_names).
 pub(super) struct CounterNames(pub &'static [&'static str]);
 
+/// The argument of `Kit::client_counter`.
+pub(crate) struct ClientCounter(pub String);
+
+/// Returns the game's own counters, or none if it does not call `Kit::counter_names`.
+pub(super) fn declared_names<'a>(
+    lists: impl Iterator<Item = &'a CounterNames>,
+    of_clients: impl Iterator<Item = &'a ClientCounter>,
+) -> Vec<&'a str> {
+    let mut lists = lists.peekable();
+    if lists.peek().is_none() {
+        return Vec::new();
+    }
+    lists.flat_map(|names| names.0).copied().chain(of_clients.map(|it| it.0.as_str())).collect()
+}
+
 pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
     if !is_counter_name(name) {
         let text = format!(
@@ -69,7 +84,7 @@ pub(crate) fn check_name(check: &mut Check<'_>, column: &str, name: &str) {
         return check.require(has_subject(check, name), column, text);
     }
 
-    let declared: Vec<&str> = check.context::<CounterNames>().flat_map(|names| names.0).copied().collect();
+    let declared = declared_names(check.context(), check.context());
     if !declared.is_empty() && !declared.contains(&name) {
         check.require(
             false,

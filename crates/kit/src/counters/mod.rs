@@ -20,7 +20,7 @@ use crate::common::services::Services;
 use crate::common::{Common, PlayerData, now_ms, rows};
 use crate::profiles::records::{ProfileRecord, is_active};
 
-const KIT_PREFIX: &str = "kit.";
+pub(crate) const KIT_PREFIX: &str = "kit.";
 /// The game's own counters per player. From as many of the kit's, a player keeps only those that a table names.
 const COUNTERS_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 128;
@@ -137,7 +137,7 @@ fn insert(counters: &mut Vec<Counter>, services: &Services, data: &Data, name: &
     Ok(at)
 }
 
-fn is_counter_name(name: &str) -> bool {
+pub(crate) fn is_counter_name(name: &str) -> bool {
     name.len() <= NAME_BYTES_MAX && rows::is_name(name)
 }
 

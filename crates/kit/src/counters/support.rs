@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::actions::{CounterNames, is_named};
+use super::actions::{declared_names, is_named};
 use super::{Counters, KIT_PREFIX, is_counter_name};
 use crate::common::account;
 use crate::common::error::KitError;
@@ -69,8 +69,7 @@ impl CounterSupport {
     /// Refuses a misspelt name, as far as the game has listed its own.
     fn check_new_name(&self, data: &Data, name: &str) -> Result<()> {
         let common = &self.counters.common;
-        let declared: Vec<&str> =
-            common.registry.declared::<CounterNames>().flat_map(|names| names.0).copied().collect();
+        let declared = declared_names(common.registry.declared(), common.registry.declared());
 
         let why = match name {
             _ if !is_counter_name(name) => {

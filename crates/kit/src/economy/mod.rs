@@ -12,6 +12,7 @@ mod posting;
 mod records;
 mod requests;
 mod shop;
+mod starting;
 mod support;
 mod trades;
 
@@ -27,6 +28,7 @@ pub use self::records::PostingId;
 pub use self::requests::{ShopRequests, TradeRequests, WalletRequests};
 pub(crate) use self::shop::Payer;
 pub use self::shop::{Shop, ShopError};
+pub(crate) use self::starting::StartingAsset;
 pub(crate) use self::trades::CHOSEN_TRADES;
 pub use self::trades::{TradeError, Trades};
 

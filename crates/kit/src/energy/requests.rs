@@ -1,4 +1,4 @@
-//! The client requests of energy. Only the game spends it.
+//! The client requests of energy. Only the game and the part `unverified` spend it.
 
 use linkstead::prelude::*;
 

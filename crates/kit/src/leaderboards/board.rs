@@ -51,6 +51,25 @@ impl Board {
         self
     }
 
+    /// Validates the board, as a provider's start does.
+    ///
+    /// # Errors
+    ///
+    /// Returns the rule that its name breaks.
+    pub fn check(&self) -> Result<(), String> {
+        let name = &self.name;
+        let is_plain = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it));
+        if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) {
+            return Ok(());
+        }
+        Err(format!("the board {name:?} needs a name of 1 to 48 ASCII letters, digits, `_`, `-` and `.`"))
+    }
+
+    /// The protection of stored data stores this text, so it must never change.
+    pub(crate) fn order(&self) -> &'static str {
+        if self.is_lowest_first { "lowest first" } else { "highest first" }
+    }
+
     pub(super) fn combine(&self, points: Option<i64>, score: i64) -> Result<i64> {
         let Some(points) = points else { return Ok(score) };
         Ok(match self.scoring {
@@ -68,9 +87,7 @@ pub(super) fn by_name<'a>(declared: impl Iterator<Item = &'a Board>) -> Result<B
     for board in declared {
         let name = &board.name;
         let invalid = |why| misconfigured("kit", format!("the board {name:?} {why}"));
-        let is_plain = name.bytes().all(|it| it.is_ascii_alphanumeric() || b"_-.".contains(&it));
-        let is_valid = is_plain && (1..=NAME_BYTES_MAX).contains(&name.len());
-        ensure(is_valid, invalid("needs a name of 1 to 48 ASCII letters, digits, `_`, `-` and `.`"))?;
+        board.check().map_err(|why| misconfigured("kit", why))?;
         ensure(boards.insert(name.clone(), board.clone()).is_none(), invalid("is declared twice"))?;
         ensure(boards.len() <= BOARDS_MAX, invalid("exceeds the limit of 1,000 boards"))?;
     }

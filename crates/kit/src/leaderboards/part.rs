@@ -11,7 +11,8 @@ use crate::common::services::{Services, handle};
 impl Kit {
     /// Enables leaderboards, and adds boards that never start over.
     pub fn leaderboards(self, boards: impl IntoIterator<Item = Board>) -> Self {
-        boards.into_iter().fold(self, Self::declare).part::<Leaderboards>()
+        let add = |kit: Self, board: Board| kit.choice("boards", &board.name, board.order()).declare(board);
+        boards.into_iter().fold(self, add).part::<Leaderboards>()
     }
 }
 

@@ -18,7 +18,7 @@ impl Kit {
         name: &str,
         make: impl Fn(&Setup) -> Result<S> + Send + Sync + 'static,
     ) -> Self {
-        self.declare(Declared::new(name, make)).part::<Purchases>()
+        self.declare(Declared::new(name, make)).choice("stores", name, "").part::<Purchases>()
     }
 }
 

@@ -9,7 +9,8 @@ use linkstead::scheduling::Calendar;
 
 use super::Timetable;
 use super::rows::{QuestRow, position};
-use crate::common::rows::{NEVER, Window};
+use super::timetable::names_counter;
+use crate::common::rows::{NEVER, Window, warn_if_unverifiable};
 use crate::common::{time_of, unix_ms};
 use crate::counters::records::Period;
 
@@ -24,6 +25,8 @@ pub(super) struct Overview {
     pub groups: BTreeMap<String, Group>,
     /// The id of the first quest with each schedule.
     first_users: BTreeMap<u64, String>,
+    /// The quests that others require.
+    prerequisites: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -43,6 +46,8 @@ impl Overview {
                 for key in [reset, step].into_iter().flatten() {
                     overview.first_users.entry(key).or_insert_with(|| row.id.clone());
                 }
+
+                overview.prerequisites.extend(row.requires.iter().cloned());
 
                 let group = overview.groups.entry(row.group().to_owned()).or_default();
                 group.quests += 1;
@@ -69,6 +74,7 @@ pub(super) fn check(row: &QuestRow, check: &mut Check<'_>) {
 
     check_prerequisites(row, check);
     check_claims(row, check);
+    check_unverifiable(row, check);
 
     // A stored bundle has no time, so loading it computes no schedule.
     let Some(now) = check.context::<SystemTime>().next().copied() else { return };
@@ -112,6 +118,24 @@ fn check_claims(row: &QuestRow, check: &mut Check<'_>) {
     let text =
         format!("the quest cannot be finished, because the group {name:?} has only {others} other quests");
     check.warn_unless(row.goal <= others, "goal", text);
+}
+
+/// A quest without a reward of its own may lead to another's.
+fn check_unverifiable(row: &QuestRow, check: &mut Check<'_>) {
+    // A gift needs no progress.
+    if row.goal == 0 {
+        return;
+    }
+    if !row.reward.is_empty() {
+        return warn_if_unverifiable(check, "counter", &row.counter, "earns this reward");
+    }
+
+    let data = check.data();
+    let is_counted =
+        names_counter(data, "kit.claims") || names_counter(data, &format!("kit.claims.{}", row.group()));
+    if is_counted || Overview::of(data).prerequisites.contains(&row.id) {
+        warn_if_unverifiable(check, "counter", &row.counter, "finishes this quest, on which others depend");
+    }
 }
 
 fn describe_schedule(

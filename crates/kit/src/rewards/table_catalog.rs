@@ -8,8 +8,8 @@ use linkstead::prelude::*;
 use super::{Allowed, Reward};
 use crate::common::part::Kit;
 use crate::common::rows::{FromFiles, Window, check_audience, check_id, check_row_count};
-use crate::economy::{AssetKind, Catalog, Price, Product};
-use crate::messages::Offer;
+use crate::economy::{AssetKind, Catalog, Price, Product, StartingAsset};
+use crate::messages::{Goods, Offer};
 
 const TABLE_CATALOG: &str = "table_catalog";
 /// Each request of the shop copies all offers.
@@ -83,6 +83,7 @@ impl Kit {
         let schema = Schema::new().table::<AssetRow>().optional_table::<OfferRow>().context(FromFiles);
         let schema = schema.later_columns::<OfferRow>(&["replaces"]);
         let schema = if self.has("purchases") { schema.optional_table::<ProductRow>() } else { schema };
+        let schema = self.registry.declared::<StartingAsset>().cloned().fold(schema, Schema::context);
         self.step(|builder| builder.extend_data(schema))
     }
 }
@@ -130,6 +131,15 @@ fn kind(data: &Data, name: &str) -> Option<AssetKind> {
 
 fn check_asset(row: &AssetRow, check: &mut Check<'_>) {
     check_id(check, "id", &row.id);
+
+    // Only rows have rules, so the first one reports those that are missing.
+    let data = check.data();
+    if data.rows::<AssetRow>().first().is_some_and(|first| first.id == row.id) {
+        for StartingAsset(Goods { asset, .. }) in check.context() {
+            let text = format!("the starting goods name {asset:.64?}, which is no asset; add a row for it");
+            check.require(kind(data, asset).is_some(), "", text);
+        }
+    }
 }
 
 fn check_offer(row: &OfferRow, check: &mut Check<'_>) {

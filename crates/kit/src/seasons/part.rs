@@ -17,7 +17,15 @@ use crate::leaderboards::{Board, BoardSeasons};
 impl Kit {
     /// Enables leaderboards, mail and seasons, and adds a board that starts empty in each season.
     pub fn seasons(self, board: Board, season: Season) -> Self {
-        self.declare(Declared(board.name.clone(), season)).leaderboards([board]).mail().part::<Seasons>()
+        let name = board.name.clone();
+        // This text is stored, so it must never change.
+        let choice = format!("{}, with seasons", board.order());
+        let kit = self.leaderboards([board]).choice("boards", &name, &choice);
+        kit.declare(Declared(name, season)).mail().part::<Seasons>()
+    }
+
+    pub(crate) fn has_season_rewards(&self, board: &str) -> bool {
+        self.registry.declared().any(|Declared(name, season)| name == board && season.has_rewards())
     }
 
     fn with_season_check(self) -> Self {

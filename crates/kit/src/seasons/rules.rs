@@ -85,6 +85,23 @@ impl Season {
         self
     }
 
+    /// Validates the cron expressions and the time zone, as a provider's start does.
+    ///
+    /// # Errors
+    ///
+    /// Returns the mistake, or that the season would never end.
+    pub fn check_schedule(&self) -> Result<(), String> {
+        self.schedule().map(drop)
+    }
+
+    fn schedule(&self) -> Result<Schedule, String> {
+        Schedule::new(&self.starts, self.ends.as_ref().unwrap_or(&self.starts), &self.zone)
+    }
+
+    pub(super) fn has_rewards(&self) -> bool {
+        !self.rewards.is_empty()
+    }
+
     fn check(&self, common: &Common, mail: &Mail) -> Result<(), String> {
         for reward in &self.rewards {
             let invalid = |error| format!("the letter for rank {} is invalid: {error}", reward.last_rank);
@@ -134,9 +151,7 @@ impl SeasonReward {
 impl Rules {
     pub fn new(season: &Season, common: &Common, mail: &Mail) -> Result<Self, String> {
         season.check(common, mail)?;
-        let ends = season.ends.as_ref().unwrap_or(&season.starts);
-        let schedule = Schedule::new(&season.starts, ends, &season.zone)?;
-        Ok(Self { season: season.clone(), schedule, window: Mutex::default() })
+        Ok(Self { season: season.clone(), schedule: season.schedule()?, window: Mutex::default() })
     }
 
     pub fn window(&self, now: SystemTime) -> Window {

@@ -7,7 +7,7 @@ use linkstead::prelude::*;
 
 use super::Segments;
 use super::operators::SegmentSupport;
-use super::rows::{ExperimentRow, OverrideRow, SegmentRow, check_audience, names_counter};
+use super::rows::{ExperimentRow, OverrideRow, SegmentRow, check_reward_audience, names_counter};
 use crate::common::part::{Erasure, Kit, Part, Rate, Step};
 use crate::common::rows::AudienceRule;
 use crate::common::services::{Audiences, Services, handle};
@@ -31,7 +31,8 @@ impl Part for Segments {
         let schema = Schema::new().optional_table::<SegmentRow>().optional_table::<ExperimentRow>();
         let schema = schema.later_columns::<ExperimentRow>(&["layer"]);
         let schema = schema.warn_of_changes(super::changes::changes);
-        builder.extend_data(schema.optional_table::<OverrideRow>().context(AudienceRule(check_audience)))
+        builder
+            .extend_data(schema.optional_table::<OverrideRow>().context(AudienceRule(check_reward_audience)))
     };
     const RATES: &[(&str, Rate)] = &[];
     const PLAYER_DATA: Option<Erasure<Self>> = Some((140, "segments", |it| it));

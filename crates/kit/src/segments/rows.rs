@@ -7,7 +7,9 @@ use linkstead::data::private::{Kind, check_duration_unit};
 use linkstead::data::{Check, Data, Field, ItemCount, Row, Section};
 
 use super::condition::{Condition, Fact};
-use crate::common::rows::{Window, check_id, check_row_count, is_from_files, lacks_part};
+use crate::common::rows::{
+    Window, check_id, check_row_count, is_from_files, lacks_part, warn_if_unverifiable,
+};
 use crate::counters::actions::check_name;
 
 const SEGMENTS_MAX: usize = 200;
@@ -147,6 +149,21 @@ pub fn check_audience(check: &mut Check<'_>, column: &str, audience: &str) {
         column,
         format_args!("{audience:.129?} is neither a segment nor EXPERIMENT/VARIANT"),
     );
+}
+
+/// Checks the audience of an offer, a quest or a loot table.
+pub(super) fn check_reward_audience(check: &mut Check<'_>, column: &str, audience: &str) {
+    check_audience(check, column, audience);
+
+    let data = check.data();
+    let segment = match split_audience(audience) {
+        Some((id, _)) => data.get::<ExperimentRow, _>(id).and_then(|it| it.segment.as_deref()),
+        None => Some(audience),
+    };
+    let Some(condition) = segment.and_then(|id| Conditions::of(data).by_segment.get(id)) else { return };
+    for counter in condition.counters().collect::<BTreeSet<_>>() {
+        warn_if_unverifiable(check, column, counter, "decides on its place in this audience");
+    }
 }
 
 fn check_segment(row: &SegmentRow, check: &mut Check<'_>) {

@@ -114,6 +114,8 @@ section! {
         ledger_requests_per_day: Option<u32> = None;
         /// Friend requests, applications, invitations and new trades.
         invitations_per_minute: u32 = 30;
+        /// Entries into the queues and lobbies of relayed matches, including wrong codes.
+        matchmaking_per_minute: u32 = 30;
         /// Searches by name, and requests for the odds of loot.
         searches_per_minute: u32 = 60;
         /// Reads of leaderboards.

@@ -2,6 +2,7 @@
 
 mod collector;
 mod counts;
+mod declared;
 mod restarts;
 
 use std::collections::{BTreeMap, BTreeSet};

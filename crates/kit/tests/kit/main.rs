@@ -25,14 +25,24 @@ mod privacy;
 mod profiles;
 #[cfg(all(feature = "quests", feature = "loot", feature = "energy", feature = "segments", feature = "push"))]
 mod progression;
+#[cfg(all(feature = "unverified", feature = "quests", feature = "loot", feature = "energy"))]
+#[cfg(all(feature = "segments", feature = "saves", feature = "analytics", feature = "push"))]
+mod protection;
 mod purchases;
 #[cfg(feature = "push")]
 mod push;
+#[cfg(feature = "relay")]
+mod relay;
 #[cfg(feature = "saves")]
 mod saves;
 mod seasons;
+#[cfg(feature = "rewards")]
+mod starting_goods;
 mod support;
 mod trades;
+#[cfg(all(feature = "unverified", feature = "quests", feature = "loot", feature = "energy"))]
+#[cfg(feature = "segments")]
+mod unverified;
 mod upgrade;
 mod workload;
 mod world;

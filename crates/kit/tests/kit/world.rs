@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use linkstead::authentication::Credential;
 use linkstead::client::{self, Options};
 use linkstead::prelude::*;
@@ -303,6 +304,23 @@ pub async fn texts(player: &Player, conversation: &Conversation) -> Result<Vec<S
         .into_iter()
         .map(|line| line.text)
         .collect())
+}
+
+/// Returns a directory with these data files, each a name and its text.
+pub fn design(files: &[(&str, &str)]) -> testing::Result<tempfile::TempDir> {
+    let directory = tempfile::tempdir()?;
+    files.iter().try_for_each(|(name, text)| std::fs::write(directory.path().join(name), text))?;
+    Ok(directory)
+}
+
+/// Returns the report of `data check` for these files, and the current version of the other tables.
+pub async fn check_files(cluster: &Cluster, files: &[(&str, &str)]) -> testing::Result<Value> {
+    for (file, text) in files {
+        let piece =
+            json!({ "upload": "a", "file": file, "offset": 0, "base64": BASE64_STANDARD.encode(text) });
+        cluster.call_function("data.upload", piece)?.await?;
+    }
+    Ok(cluster.call_function("data.check", json!({ "upload": "a", "files": files.len() }))?.await?)
 }
 
 /// Bans an account for a time, or permanently.

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use super::{PasswordRequests, Passwords};
+use crate::accounts::PASSWORD;
 use crate::common::part::{Erasure, Kit, NOTHING, Part, Rate, Step};
 use crate::common::services::{Services, handle};
 
 impl Kit {
     /// Enables [accounts](Self::accounts), and login with a name or an email address and a password.
     pub fn passwords(self) -> Self {
-        self.accounts().part::<Passwords>()
+        self.accounts().choice("logins", PASSWORD, "").part::<Passwords>()
     }
 }
 
