@@ -103,16 +103,22 @@ mod pages {
     struct Loot;
     #[doc = include_str!("../../docs/guides/energy.md")]
     struct Energy;
+    #[doc = include_str!("../../docs/guides/unverified.md")]
+    struct Unverified;
     #[doc = include_str!("../../docs/guides/experiments.md")]
     struct Experiments;
     #[doc = include_str!("../../docs/guides/privacy.md")]
     struct Privacy;
     #[doc = include_str!("../../docs/guides/saves.md")]
     struct Saves;
+    #[doc = include_str!("../../docs/guides/relay.md")]
+    struct Relay;
     #[doc = include_str!("../../docs/guides/restarts.md")]
     struct Restarts;
     #[doc = include_str!("../../docs/guides/modules.md")]
     struct Modules;
     #[doc = include_str!("../../docs/guides/jobs.md")]
     struct Jobs;
+    #[doc = include_str!("../../docs/guides/ready-server.md")]
+    struct ReadyServer;
 }

@@ -108,7 +108,7 @@ impl Builder {
     /// linkstead::provider(world.as_ref().map_or("world", |it| &it.config.name)).game_file(file);
     /// ```
     pub fn game_file(mut self, file: GameFile) -> Self {
-        self.program.file = Some(file);
+        self.program.file = Some(Box::new(file));
         self
     }
 

@@ -43,7 +43,7 @@ pub(crate) struct ProgramParts {
     pub invariants: Vec<Invariant>,
     #[cfg(feature = "data")]
     pub data: publishing::Declarations,
-    pub file: Option<GameFile>,
+    pub file: Option<Box<GameFile>>,
     pub has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.
     pub starting: Arc<OnceLock<Arc<Parts>>>,

@@ -225,6 +225,11 @@ impl Builder {
         self.share_data_declarations();
     }
 
+    fn check_game(&self) -> Result<(), StartError> {
+        self.program.check_file()?;
+        if self.makes.is_empty() { Err(StartError::NoModules) } else { Ok(()) }
+    }
+
     /// `shutdown` was made with the budgets of `env`.
     pub(crate) async fn begin<N: NetIo>(
         mut self,
@@ -235,12 +240,9 @@ impl Builder {
         shutdown: Shutdown,
         cancel: CancellationToken,
     ) -> Result<Running, StartError> {
-        self.program.check_file()?;
         self.apply_defaults_once();
         let config = checked(config, &env)?;
-        if self.makes.is_empty() {
-            return Err(StartError::NoModules);
-        }
+        self.check_game()?;
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
         let scope = self.game.control.scope(&self.name, &cluster)?;
         let (service_manager, epoch, linkds) = linkds.found().await?;

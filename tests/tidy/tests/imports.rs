@@ -116,6 +116,7 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("c", Some(&["base", "net", "client"])),
     // Only the public API, as a game has it.
     ("kit", Some(&["linkstead", "servers"])),
+    ("server", Some(&["linkstead", "kit", "control", "servers"])),
     ("cli", None),
     ("hello", None),
     ("bazaar", None),

@@ -20,8 +20,8 @@ impl Kit {
         self.part::<Analytics>()
     }
 
-    /// Enables [analytics](Self::analytics) with these settings. If `[game.kit.analytics]` names a directory or a URL,
-    /// that whole section applies instead.
+    /// Enables [analytics](Self::analytics) with the `directory`, or the `url` and `authorization`, of these settings,
+    /// unless `[game.kit.analytics]` names a destination. That section has the other values. A simulation ignores this one.
     pub fn analytics_to(self, settings: AnalyticsSettings) -> Self {
         self.declare(settings).analytics()
     }
@@ -44,14 +44,19 @@ impl AnalyticsSettings {
     }
 
     /// Returns the settings that apply to a provider.
-    pub(super) fn of(common: &Common) -> Result<&Self> {
+    pub(super) fn of(common: &Common) -> Result<Self> {
         let configured = &common.settings.analytics;
         let has_destination = configured.directory.is_some() || configured.url.is_some();
         let declared = common.registry.declared::<Self>().last();
-        let Some(declared) = declared.filter(|_| !has_destination) else { return Ok(configured) };
+        let Some(declared) = declared.filter(|_| !has_destination) else { return Ok(configured.clone()) };
 
         declared.validate().map_err(|bad| misconfigured("Kit::analytics_to", bad.to_string()))?;
-        Ok(declared)
+        if linkstead::crates::net::machine::simulator().is_some() {
+            return Ok(configured.clone());
+        }
+
+        let Self { directory, url, authorization, .. } = declared.clone();
+        Ok(Self { directory, url, authorization, ..configured.clone() })
     }
 }
 

@@ -12,7 +12,6 @@ fn settings(directory: Option<&Path>, url: Option<&str>) -> AnalyticsSettings {
     let mut settings = AnalyticsSettings::default();
     settings.directory = directory.map(Path::to_owned);
     settings.url = url.map(str::to_owned);
-    settings.interval = Time::millis(100);
     settings
 }
 
@@ -26,10 +25,10 @@ async fn declared_destination_yields_to_the_configuration() -> testing::Result {
     for is_configured in [false, true] {
         let declared = TempDir::new()?;
         let configured = TempDir::new()?;
-        let mut builder = game(settings(Some(declared.path()), None));
+        let mut builder =
+            game(settings(Some(declared.path()), None)).set("game.kit.analytics.interval", "100ms");
         if is_configured {
             builder = builder.set("game.kit.analytics.directory", configured.path().display());
-            builder = builder.set("game.kit.analytics.interval", "100ms");
         }
 
         let cluster = builder.start().await?;

@@ -1,0 +1,25 @@
+//! `linkstead-server`: runs the game of the `game.toml` in the working directory.
+
+use std::env;
+
+use linkstead::crates::node::output;
+use linkstead_server::Game;
+
+/// Faster than the system's allocator at the small allocations of requests.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+#[tokio::main]
+async fn main() -> linkstead::Result<()> {
+    if env::args_os().skip(1).eq(["schema"]) {
+        output::print_line(linkstead_server::schema().trim_end());
+        output::flush();
+        return Ok(());
+    }
+
+    let path = env::var_os("LINKSTEAD_GAME_FILE").filter(|path| !path.is_empty());
+    let game = Game::read(path.unwrap_or_else(|| "game.toml".into()));
+
+    // Only the kit and the clients advance counters, so any other name in a table is a mistake.
+    linkstead::run(move || game.provider_with(|kit| kit.counter_names(&["kit.logins"]))).await
+}
