@@ -57,7 +57,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Create a game project with a module, tests and a bot.
+    /// Create a game project: in Rust, or as files for linkstead-server.
     New(new::Options),
     /// Start a whole cluster with the example game in this process.
     #[cfg(feature = "examples")]

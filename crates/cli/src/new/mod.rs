@@ -1,40 +1,25 @@
-//! `linkstead new`: creates a game project from the template in `crates/cli/template`. It does not build the
-//! project or create a git repository.
+//! `linkstead new`: creates a game project from the template of its language. It does not build the project
+//! or create a git repository.
 
 mod name;
 mod source;
+mod template;
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use crate::Failed;
 use source::Source;
-
-/// The project's files. Cargo would leave the template out of this package if it had a `Cargo.toml`, and
-/// would apply its `.gitignore`, so those and the other hidden files are stored under other names.
-const FILES: &[(&str, &str)] = &[
-    ("Cargo.toml", include_str!("../../template/Cargo.toml.in")),
-    (".gitignore", include_str!("../../template/gitignore.in")),
-    (".gitattributes", include_str!("../../template/gitattributes.in")),
-    (".dockerignore", include_str!("../../template/dockerignore.in")),
-    ("Dockerfile", include_str!("../../template/Dockerfile")),
-    ("README.md", include_str!("../../template/README.md")),
-    ("build.rs", include_str!("../../template/build.rs")),
-    ("linkstead.toml", include_str!("../../template/linkstead.toml")),
-    ("proto/game.proto", include_str!("../../template/proto/game.proto")),
-    ("src/hooks.rs", include_str!("../../template/src/hooks.rs")),
-    ("src/bot.rs", include_str!("../../template/src/bot.rs")),
-    ("src/lib.rs", include_str!("../../template/src/lib.rs")),
-    ("src/main.rs", include_str!("../../template/src/main.rs")),
-    ("src/mine.rs", include_str!("../../template/src/mine.rs")),
-    ("tests/mine.rs", include_str!("../../template/tests/mine.rs")),
-];
+use template::{Language, Template};
 
 /// Options of `new`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The directory to create, such as my-game or games/my-game. Its last part names the package.
+    /// The directory to create, such as my-game or games/my-game. Its last part names the game.
     name: PathBuf,
+    /// The language of the game's rules.
+    #[arg(long, value_enum, default_value = "rust")]
+    language: Language,
     /// Depend on Linkstead at this git URL. The default is the source that this program was built from.
     #[arg(long, value_name = "URL", conflicts_with = "path")]
     git: Option<String>,
@@ -43,31 +28,52 @@ pub struct Options {
     path: Option<PathBuf>,
 }
 
+/// A template, and the values for its placeholders.
+struct Project<'a> {
+    template: &'static Template,
+    name: &'a str,
+    source: Option<Source>,
+}
+
 pub fn run(options: &Options) -> Result<(), Failed> {
     let directory: PathBuf = options.name.components().collect();
     let failed = |cause: String| format!("failed to create `{}`: {cause}", directory.display());
     let usage = |cause: String| Failed::Usage(failed(cause));
     let name = name::of(&directory).map_err(usage)?;
-    let source = match (&options.git, &options.path) {
-        (Some(url), _) => Source::git(url),
-        (None, Some(path)) => Source::checkout(path),
-        (None, None) => Source::of_this_program(),
-    };
-    let source = source.map_err(usage)?;
-    create(&directory, name, &source).map_err(|error| match error.kind() {
+    let template = options.language.template();
+    let source = choose_source(options, template).map_err(usage)?;
+    let project = Project { template, name, source };
+
+    create(&directory, &project).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => usage("it already exists; choose another name, or remove it".to_owned()),
         _ => Failed::Running(anyhow::Error::msg(failed(format!("{error}; nothing was changed")))),
     })?;
+
+    let origin = project.source.map(|source| format!(", with Linkstead from {source}")).unwrap_or_default();
     node::output::print_line(&format!(
-        "created {name}, with Linkstead from {source}\n\n  cd {}\n  cargo run -- dev --watch\n\n\
-         Then open the playground at the address that `dev` prints.",
-        shell_word(&directory)
+        "created {name}{origin}\n\n  cd {}\n  {}\n\n{}",
+        shell_word(&directory),
+        template.command,
+        template.next_step
     ));
     Ok(())
 }
 
+/// Returns `None` for a template that does not depend on Linkstead's source.
+fn choose_source(options: &Options, template: &Template) -> Result<Option<Source>, String> {
+    match (template.needs_source, &options.git, &options.path) {
+        (true, Some(url), _) => Source::git(url).map(Some),
+        (true, None, Some(path)) => Source::checkout(path).map(Some),
+        (true, None, None) => Source::of_this_program().map(Some),
+        (false, None, None) => Ok(None),
+        (false, ..) => {
+            Err("only a Rust project depends on Linkstead's source; omit --git and --path".to_owned())
+        }
+    }
+}
+
 /// Writes the project. After a failure, it removes every directory that it created.
-fn create(directory: &Path, name: &str, source: &Source) -> io::Result<()> {
+fn create(directory: &Path, project: &Project<'_>) -> io::Result<()> {
     let missing = |parent: &&Path| !parent.as_os_str().is_empty() && parent.symlink_metadata().is_err();
     let parents: Vec<&Path> = directory.ancestors().skip(1).take_while(missing).collect();
     let mut created = Vec::new();
@@ -81,7 +87,7 @@ fn create(directory: &Path, name: &str, source: &Source) -> io::Result<()> {
     });
     // `create_dir` fails if the directory exists, so nothing of the user's is ever overwritten or removed.
     let result = result.and_then(|()| std::fs::create_dir(directory)).and_then(|()| {
-        write_files(directory, name, source).inspect_err(|_| drop(std::fs::remove_dir_all(directory)))
+        write_files(directory, project).inspect_err(|_| drop(std::fs::remove_dir_all(directory)))
     });
     if result.is_err() {
         created.into_iter().rev().for_each(|parent| drop(std::fs::remove_dir(parent)));
@@ -89,21 +95,23 @@ fn create(directory: &Path, name: &str, source: &Source) -> io::Result<()> {
     result
 }
 
-fn write_files(directory: &Path, name: &str, source: &Source) -> io::Result<()> {
-    for (file, text) in FILES {
+fn write_files(directory: &Path, project: &Project<'_>) -> io::Result<()> {
+    for (file, text) in project.template.files {
         let path = directory.join(file);
         std::fs::create_dir_all(path.parent().unwrap_or(directory))?;
-        std::fs::write(path, render(text, name, source))?;
+        std::fs::write(path, render(text, project.name, project.source.as_ref()))?;
     }
     Ok(())
 }
 
 /// Fills in a file of the template. Inserted text is not searched for further placeholders.
-fn render(text: &str, name: &str, source: &Source) -> String {
+fn render(text: &str, name: &str, source: Option<&Source>) -> String {
     let library = name.replace('-', "_");
     let rename = |part: &str| {
         part.split("my-game").map(|rest| rest.replace("my_game", &library)).collect::<Vec<_>>().join(name)
     };
+    let Some(source) = source else { return rename(text) };
+
     let with_kit =
         |part: &str| part.split("{{kit}}").map(rename).collect::<Vec<_>>().join(&source.kit().toml());
     text.split("{{source}}").map(with_kit).collect::<Vec<_>>().join(&source.toml())
@@ -130,7 +138,8 @@ mod tests {
     use super::*;
 
     fn options(name: PathBuf) -> Options {
-        Options { name, git: Some("https://example.org/my-game/{{source}}.git".to_owned()), path: None }
+        let git = Some("https://example.org/my-game/{{source}}.git".to_owned());
+        Options { name, language: Language::Rust, git, path: None }
     }
 
     fn files(root: &Path, directory: &Path) -> BTreeSet<String> {
@@ -141,18 +150,24 @@ mod tests {
         std::fs::read_dir(directory).unwrap().flat_map(|entry| of(entry.unwrap().path())).collect()
     }
 
-    #[test]
-    fn project_has_every_file_of_the_template() {
-        let scratch = tempfile::tempdir().unwrap();
-        let project = scratch.path().join("games/deep/gold-rush");
-        run(&options(project.clone())).unwrap();
-        let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("template");
+    /// Returns the files of a template's directory under their names in a project. The `.d.ts` files serve only
+    /// the repository's type check.
+    fn files_of_template(directory: &str) -> BTreeSet<String> {
+        let template = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
         let renamed = |file: String| match file.strip_suffix(".in") {
             Some(name @ "Cargo.toml") => name.to_owned(),
             Some(name) => format!(".{name}"),
             None => file,
         };
-        assert_eq!(files(&project, &project), files(&template, &template).into_iter().map(renamed).collect());
+        files(&template, &template).into_iter().filter(|file| !file.ends_with(".d.ts")).map(renamed).collect()
+    }
+
+    #[test]
+    fn project_has_every_file_of_the_template() {
+        let scratch = tempfile::tempdir().unwrap();
+        let project = scratch.path().join("games/deep/gold-rush");
+        run(&options(project.clone())).unwrap();
+        assert_eq!(files(&project, &project), files_of_template("template"));
         let read = |file: &str| std::fs::read_to_string(project.join(file)).unwrap();
         let manifest: toml::Table = read("Cargo.toml").parse().unwrap();
         assert_eq!(manifest["package"]["name"].as_str(), Some("gold-rush"));
@@ -165,8 +180,20 @@ mod tests {
     }
 
     #[test]
+    fn project_without_code_has_its_files_and_name() {
+        let scratch = tempfile::tempdir().unwrap();
+        let project = scratch.path().join("gold-rush");
+        run(&Options { name: project.clone(), language: Language::None, git: None, path: None }).unwrap();
+        assert_eq!(files(&project, &project), files_of_template("template-none"));
+
+        let game: toml::Table = std::fs::read_to_string(project.join("game.toml")).unwrap().parse().unwrap();
+        assert_eq!(game["name"].as_str(), Some("gold-rush"));
+    }
+
+    #[test]
     fn names_of_dependencies_are_rejected() {
-        let manifest = render(FILES[0].1, "game", &Source::git("ssh://example.org/a").unwrap());
+        let source = Source::git("ssh://example.org/a").unwrap();
+        let manifest = render(Language::Rust.template().files[0].1, "game", Some(&source));
         let manifest: toml::Table = manifest.parse().unwrap();
         for section in ["dependencies", "build-dependencies"] {
             for dependency in manifest[section].as_table().unwrap().keys() {

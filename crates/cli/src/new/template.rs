@@ -1,0 +1,83 @@
+//! The templates of `linkstead new`, one for each language. Cargo would leave a template out of this package if
+//! it had a `Cargo.toml`, and would apply its `.gitignore`, so those and the other hidden files have other names.
+
+/// The language of a game's rules.
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum Language {
+    /// A Cargo project with a module, tests and a bot.
+    Rust,
+    /// No server code: game.toml, tables and a page, for linkstead-server.
+    None,
+}
+
+/// The files of a project, and how to start it.
+pub struct Template {
+    /// The path and the text of each file.
+    pub files: &'static [(&'static str, &'static str)],
+    /// Whether the project depends on Linkstead's source.
+    pub needs_source: bool,
+    /// The command that runs the project.
+    pub command: &'static str,
+    /// The sentence that follows the command.
+    pub next_step: &'static str,
+}
+
+impl Language {
+    pub fn template(self) -> &'static Template {
+        match self {
+            Self::Rust => &RUST,
+            Self::None => &NONE,
+        }
+    }
+}
+
+static RUST: Template = Template {
+    files: &[
+        ("Cargo.toml", include_str!("../../template/Cargo.toml.in")),
+        (".gitignore", include_str!("../../template/gitignore.in")),
+        (".gitattributes", include_str!("../../template/gitattributes.in")),
+        (".dockerignore", include_str!("../../template/dockerignore.in")),
+        ("Dockerfile", include_str!("../../template/Dockerfile")),
+        ("README.md", include_str!("../../template/README.md")),
+        ("build.rs", include_str!("../../template/build.rs")),
+        ("linkstead.toml", include_str!("../../template/linkstead.toml")),
+        ("proto/game.proto", include_str!("../../template/proto/game.proto")),
+        ("src/hooks.rs", include_str!("../../template/src/hooks.rs")),
+        ("src/bot.rs", include_str!("../../template/src/bot.rs")),
+        ("src/lib.rs", include_str!("../../template/src/lib.rs")),
+        ("src/main.rs", include_str!("../../template/src/main.rs")),
+        ("src/mine.rs", include_str!("../../template/src/mine.rs")),
+        ("tests/mine.rs", include_str!("../../template/tests/mine.rs")),
+    ],
+    needs_source: true,
+    command: "cargo run -- dev --watch",
+    next_step: "Then open the playground at the address that `dev` prints.",
+};
+
+static NONE: Template = Template {
+    files: &[
+        (".gitignore", include_str!("../../template-none/gitignore.in")),
+        (".gitattributes", include_str!("../../template-none/gitattributes.in")),
+        (".dockerignore", include_str!("../../template-none/dockerignore.in")),
+        ("Dockerfile", include_str!("../../template-none/Dockerfile")),
+        ("README.md", include_str!("../../template-none/README.md")),
+        ("game.toml", include_str!("../../template-none/game.toml")),
+        ("game.schema.json", include_str!("../../template-none/game.schema.json")),
+        ("linkstead.toml", include_str!("../../template-none/linkstead.toml")),
+        ("design/assets.csv", include_str!("../../template-none/design/assets.csv")),
+        ("design/energy.csv", include_str!("../../template-none/design/energy.csv")),
+        ("design/offers.csv", include_str!("../../template-none/design/offers.csv")),
+        ("design/quests.csv", include_str!("../../template-none/design/quests.csv")),
+        ("web/app.js", include_str!("../../template-none/web/app.js")),
+        ("web/duel.js", include_str!("../../template-none/web/duel.js")),
+        ("web/gateways.json", include_str!("../../template-none/web/gateways.json")),
+        ("web/index.html", include_str!("../../template-none/web/index.html")),
+        ("web/page.js", include_str!("../../template-none/web/page.js")),
+        ("web/progress.js", include_str!("../../template-none/web/progress.js")),
+        ("web/social.js", include_str!("../../template-none/web/social.js")),
+        ("web/style.css", include_str!("../../template-none/web/style.css")),
+    ],
+    needs_source: false,
+    command: "linkstead-server dev --watch",
+    next_step: "Then open http://127.0.0.1:7780/web/ in two tabs.",
+};
