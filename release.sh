@@ -4,20 +4,21 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 
-usage="usage: ./release.sh [--draft]
+usage="usage: ./release.sh [--draft | --programs]
 
-Writes the packages and their SHA256SUMS to target/dist. The CLI and the C library are built for this machine, for Arm
-Linux and for Windows.
+Writes the packages and their SHA256SUMS to target/dist. The CLI, the server and the C library are built for this
+machine, for Arm Linux and for Windows.
 
-  --draft   accepts uncommitted changes and an unreleased changelog. It then also takes a built CLI from LINKSTEAD_CLI,
-            the C libraries from the directory LINKSTEAD_C_LIBRARIES, and the debug builds for the other systems from
-            the target directory LINKSTEAD_CROSS_BUILDS"
+  --draft      accepts uncommitted changes and an unreleased changelog. It then also takes the built programs from
+               LINKSTEAD_CLI and LINKSTEAD_SERVER, the C libraries from the directory LINKSTEAD_C_LIBRARIES, and the
+               debug builds for the other systems from the target directory LINKSTEAD_CROSS_BUILDS
+  --programs   writes a draft of only this machine's CLI and server to target/programs: the archive and the npm packages"
 
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 version=$(sed -n '0,/^version = /s/^version = "\(.*\)"/\1/p' Cargo.toml)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-# It becomes target/dist only when it is complete.
+# It moves to the target directory only when it is complete.
 dist=$scratch/dist
 
 fail() {
@@ -27,7 +28,7 @@ fail() {
 
 check_tools() {
     local tool
-    for tool in cargo cmake dotnet git helm npm python3 zip; do
+    for tool in "$@"; do
         command -v $tool > /dev/null || fail "$tool is missing; install it"
     done
 }
@@ -110,21 +111,68 @@ compile() {
     fi
 }
 
-build_cli() {
-    local name=linkstead-$version-$platform selection=(-p linkstead-cli --features mongodb,otlp,quic)
-    local built file=linkstead program=${LINKSTEAD_CLI:-}
-    [[ $platform != *-windows-* ]] || file+=.exe
-    if [[ $platform != "$host" || -z $program ]]; then
-        compile release "${selection[@]}"
-        program=$built/$file
-    fi
+# One build has both programs, so they share their libraries and their notices.
+build_programs() {
+    local name=linkstead-$version-$platform built suffix= program
+    local selection=(-p linkstead-cli -p linkstead-server --features=linkstead-{cli,server}/{mongodb,otlp,quic})
+    local cli=${LINKSTEAD_CLI:-} server=${LINKSTEAD_SERVER:-}
+    [[ $platform == "$host" ]] || cli= server=
+    [[ $platform != *-windows-* ]] || suffix=.exe
+    [[ -n $cli && -n $server ]] || compile release "${selection[@]}"
 
-    install -D "$program" "$scratch/$name/$file"
-    [[ $platform != "$host" || "$("$program" --version) " == *" $version "* ]] ||
-        fail "the CLI reports another version; rebuild it"
+    install -D "${cli:-$built/linkstead$suffix}" "$scratch/$name/linkstead$suffix"
+    install -D "${server:-$built/linkstead-server$suffix}" "$scratch/$name/linkstead-server$suffix"
+    for program in linkstead linkstead-server; do
+        [[ $platform != "$host" || "$("$scratch/$name/$program" version) " == *" $version "* ]] ||
+            fail "$program reports another version; rebuild it"
+    done
 
     cp README.md CHANGELOG.md "$scratch/$name"
     archive_programs "$name" "${selection[@]}"
+    pack_programs "$scratch/$name"
+}
+
+# Prints a platform as Node names it, such as linux-x64.
+node_platform() {
+    local system=linux processor=${1%%-*}
+    [[ $1 != *-windows-* ]] || system=win32
+    processor=${processor/x86_64/x64}
+    echo "$system-${processor/aarch64/arm64}"
+}
+
+# pack_npm DIRECTORY FIELD=VALUE...: packs a directory, with these fields in its package.json.
+pack_npm() (
+    cd "$1"
+    echo '{ "preferUnplugged": true }' > package.json
+    npm pkg set "${@:2}" "version=$version" license=Apache-2.0
+    mkdir -p "$dist/npm"
+    npm pack --loglevel warn --pack-destination "$dist/npm"
+)
+
+# pack_programs DIRECTORY: makes the npm package of $platform from the content of its archive.
+pack_programs() {
+    local name fields
+    name=$(node_platform "$platform")
+    fields=("name=@linkstead/server-$name" "description=The programs of linkstead-server for $name.")
+    fields+=("os[]=${name%-*}" "cpu[]=${name#*-}")
+    [[ $name != linux-* ]] || fields+=("libc[]=glibc")
+
+    rm "$1"/{README,CHANGELOG}.md
+    pack_npm "$1" "${fields[@]}"
+}
+
+# The JavaScript client has the name `linkstead`. npm installs only the optional dependency that fits the machine.
+build_launchers() {
+    local platform fields=(name=linkstead-server type=module "engines.node=>=20")
+    fields+=("description=The Linkstead commands: a game backend from files, with no compiler.")
+    fields+=(bin.linkstead=linkstead.js bin.linkstead-server=linkstead-server.js)
+    for platform in "${platforms[@]}"; do
+        fields+=("optionalDependencies.@linkstead/server-$(node_platform "$platform")=$version")
+    done
+
+    copy_source deploy/npm launchers
+    cp LICENSE "$scratch/launchers"
+    pack_npm "$scratch/launchers" "${fields[@]}"
 }
 
 # The release lane compiles them together, so they are not also verified one by one.
@@ -196,33 +244,47 @@ build_chart() {
     helm package deploy/helm/linkstead --destination "$dist/helm" > /dev/null
 }
 
+output=$target/dist
+tools=(cargo cmake dotnet git helm npm python3 zip)
+packages=(npm launchers unity nuget rock chart crates)
+platform_packages=(c programs)
+other_platforms=(aarch64-unknown-linux-gnu x86_64-pc-windows-gnu)
+is_draft=true
 case "$*" in
-    "") is_draft=false && unset LINKSTEAD_CLI LINKSTEAD_C_LIBRARIES LINKSTEAD_CROSS_BUILDS LINKSTEAD_COMMIT ;;
-    --draft) is_draft=true ;;
+    "") is_draft=false && unset LINKSTEAD_{CLI,SERVER,C_LIBRARIES,CROSS_BUILDS,COMMIT} ;;
+    --draft) ;;
+    --programs)
+        output=$target/programs
+        tools=(cargo git npm python3)
+        packages=(launchers)
+        platform_packages=(programs)
+        other_platforms=()
+        ;;
     -h | --help) echo "$usage" && exit ;;
     *) echo "$usage" >&2 && exit 2 ;;
 esac
 
-check_tools
+check_tools "${tools[@]}"
 host=$(rustc --print host-tuple)
-platforms=($(printf '%s\n' "$host" aarch64-unknown-linux-gnu x86_64-pc-windows-gnu | uniq))
+platforms=($(printf '%s\n' "$host" "${other_platforms[@]}" | uniq))
 check_platforms
 check_versions
 check_changelog
 changes=$(git status --porcelain)
 [[ $is_draft == true || -z $changes ]] || fail "the checkout has uncommitted changes; commit them, or pass --draft"
 
-rm -rf "$target/dist"
+rm -rf "$output"
 mkdir -p "$dist" "$target"
-for package in npm unity nuget rock chart crates; do
+for package in "${packages[@]}"; do
     "build_$package"
 done
 for platform in "${platforms[@]}"; do
-    build_c
-    build_cli
+    for package in "${platform_packages[@]}"; do
+        "build_$package"
+    done
 done
 
 (cd "$dist" && find . -type f -printf '%P\n' | sort | xargs sha256sum) > "$scratch/SHA256SUMS"
 mv "$scratch/SHA256SUMS" "$dist"
-mv "$dist" "$target/dist"
-echo "release $version is in $target/dist"
+mv "$dist" "$output"
+echo "release $version is in $output"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks deploy/ with the real tools. No container engine is needed: the containers run as processes.
-# Usage: deploy.sh DIR, where DIR holds the programs linkstead and bazaar. A new project links the libraries of that build.
+# Usage: deploy.sh DIR, where DIR holds the programs linkstead, linkstead-server and bazaar. A new project links the
+# libraries of that build.
 set -euo pipefail
 programs=$(realpath "$1")
 cd "$(dirname "$0")/../.."

@@ -32,20 +32,44 @@ unpack() {
     grep -q 'BoringSSL' THIRD-PARTY-NOTICES.txt
 }
 
+# serves_template SUFFIX RUNNER...: runs the template of the ready server with bots, from the programs here.
+serves_template() (
+    "${@:2}" "./linkstead$1" new ready-game --language none
+    cd ready-game
+    "${@:2}" "../linkstead-server$1" dev --base-port 0 --bots 4 --seconds 2
+)
+
 try_cli() {
     unpack "linkstead-[0-9]*-$host"
     ./linkstead up --base-port 0 --bots 20 --seconds 2
     ./linkstead new my-game --path "$root"
+    serves_template ""
 }
 
 try_cli_windows() {
     unpack "linkstead-[0-9]*-$windows"
     wine linkstead.exe up --base-port 0 --bots 20 --seconds 2
+    serves_template .exe wine
 }
 
 try_cli_arm() {
     unpack "linkstead-[0-9]*-$arm"
     "${qemu[@]}" linkstead up --base-port 0 --bots 5 --seconds 2
+    serves_template "" "${qemu[@]}"
+}
+
+# The stage `server` installs this machine's package, and runs the launchers.
+try_npm_programs() {
+    local platform
+    tar -xzf "$dist"/npm/linkstead-server-[0-9]*.tgz
+    for platform in linux-arm64 win32-x64; do
+        grep -F "\"@linkstead/server-$platform\"" package/package.json
+        mkdir "$platform"
+        tar -xzf "$dist/npm/linkstead-server-$platform"-*.tgz -C "$platform" --strip-components 1
+        ls "$platform"/THIRD-PARTY-NOTICES.txt
+    done
+    "${qemu[@]}" linux-arm64/linkstead-server version
+    wine win32-x64/linkstead-server.exe version
 }
 
 # Node has no page and no storage. The system lane runs this quick start in Chromium.
@@ -148,7 +172,7 @@ cd "$scratch"
 start_game cards
 websocket=$(await_log cards.log ' ws +\K[\d.:]+')
 
-for package in npm unity nuget rock c c_windows c_arm chart cli cli_windows cli_arm; do
+for package in npm npm_programs unity nuget rock c c_windows c_arm chart cli cli_windows cli_arm; do
     echo "--- $package"
     mkdir "$scratch/$package"
     cd "$scratch/$package"

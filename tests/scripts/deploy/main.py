@@ -12,6 +12,7 @@ from chart import Pod, Release, issue_certificates, pods_of, render
 from control import check_control
 from machine import Machine, check_config, database_url, get, replace_all, run, wait
 from new_project import check_new_project
+from ready_server import check_ready_chart, check_ready_serve
 from upgrade import check_upgrade
 from values import check_values
 
@@ -166,6 +167,8 @@ def check_chart(machine: Machine) -> None:
             check_values(checks, server, certs, secrets)
         with Machine(machine.directory / "project") as project:
             check_new_project(project, server, certs, secrets)
+        with Machine(machine.directory / "ready") as ready:
+            check_ready_chart(ready, server, certs, secrets)
         check_upgrade(control_plane, server)
 
     release = Release(machine, objects, secrets)
@@ -183,6 +186,6 @@ def check_chart(machine: Machine) -> None:
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as directory:
-        for check in (check_serve, check_compose, check_chart):
+        for check in (check_serve, check_ready_serve, check_compose, check_chart):
             with Machine(Path(directory) / check.__name__) as processes:
                 check(processes)

@@ -4,7 +4,7 @@
 source tests/scripts/platforms/targets.sh
 
 # The programs that release.sh packs, and a game with the whole kit and with data tables.
-packed=(-p linkstead-cli -p linkstead-c)
+packed=(-p linkstead-cli -p linkstead-server -p linkstead-c)
 checked=("${packed[@]}" -p cards)
 
 prepare_platforms() {
@@ -25,7 +25,7 @@ cross_build() {
 # With all features of a release. The two C dependencies are left out, since these targets have no C compiler here.
 type_check() {
     use_target "$1" && record_warnings cross_cargo check --target "$1" "${checked[@]}" \
-        --features linkstead-cli/mongodb,linkstead-cli/otlp,linkstead-cli/quic,linkstead-c/quic \
+        --features=linkstead-{cli,server}/{mongodb,otlp,quic} --features=linkstead-c/quic \
         --config "target.$1.ring_core_0_17_14_.rustc-cfg=[]" --config "target.$1.mimalloc.rustc-cfg=[]" && no_warnings
 }
 

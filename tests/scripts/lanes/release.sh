@@ -22,8 +22,8 @@ build_programs() {
 # Runs a program of the one release build, which has the features of release.sh. With a fixed name for the commit, a
 # new commit recompiles only the packages that it affects.
 released() {
-    LINKSTEAD_COMMIT=draft cargo build --release -p linkstead-cli -p linkstead-bench \
-        --features linkstead-bench/quic,linkstead-cli/mongodb,linkstead-cli/otlp,linkstead-cli/quic &&
+    LINKSTEAD_COMMIT=draft cargo build --release -p linkstead-cli -p linkstead-server -p linkstead-bench \
+        --features linkstead-bench/quic --features=linkstead-{cli,server}/{mongodb,otlp,quic} &&
         "$target/release/$1" "${@:2}"
 }
 
@@ -100,7 +100,8 @@ feature_sets() {
 kit_parts() {
     local part
     for part in "" accounts passwords external friends guilds parties chat mail economy purchases leaderboards seasons \
-        external-core purchases-core seasons-core rewards counters quests loot energy segments saves analytics push; do
+        external-core purchases-core seasons-core rewards counters quests loot energy segments saves analytics push \
+        unverified unverified,leaderboards unverified,counters unverified,energy relay; do
         record_warnings cargo clippy -p linkstead-kit --no-default-features --features "$part" || return
     done
 }
@@ -215,16 +216,27 @@ tutorial() {
         CARGO_BUILD_BUILD_DIR="$target/projects" node --test --test-reporter=spec clients/js/release/tutorial.test.js
 }
 
+# Runs release.sh with the release build, or with the programs that LINKSTEAD_CLI and LINKSTEAD_SERVER name.
+draft() {
+    [[ -n ${LINKSTEAD_CLI:-} && -n ${LINKSTEAD_SERVER:-} ]] || released linkstead --version || return
+    LINKSTEAD_CLI="${LINKSTEAD_CLI:-$target/release/linkstead}" \
+        LINKSTEAD_SERVER="${LINKSTEAD_SERVER:-$target/release/linkstead-server}" ./release.sh "$@"
+}
+
+# The ready server from its archive and its npm packages, and the page of its template in Chromium.
+ready_server() {
+    draft --programs && npm --prefix clients/js ci --no-progress &&
+        node --test --test-reporter=spec clients/js/release/server.test.js
+}
+
 # A draft of a release, with this lane's builds, and the quick start of each package.
 release_packages() {
     local helm dotnet
     helm=$(from_conda helm-3 kubernetes-helm=3) && dotnet=$(from_conda dotnet dotnet-sdk=10) || return
     local -x DOTNET_ROOT="${dotnet%/bin}/lib/dotnet"
     local PATH="$helm:$DOTNET_ROOT:$PATH"
-    [[ -n ${LINKSTEAD_CLI:-} ]] || released linkstead --version || return
     prepare_platforms && cross_build "$windows" && cross_build "$arm" && install_packages cmake:cmake zip:zip &&
-        LINKSTEAD_CLI="${LINKSTEAD_CLI:-$target/release/linkstead}" LINKSTEAD_CROSS_BUILDS="$target/platforms" \
-            ./release.sh --draft &&
+        LINKSTEAD_CROSS_BUILDS="$target/platforms" draft --draft &&
         build_programs && tests/scripts/packages.sh "$target/debug"
 }
 
@@ -256,6 +268,7 @@ release_lane() {
     stage limits sdk_limits
     stage new new_project
     stage tutorial tutorial
+    stage server ready_server
     stage site docs/site/build.sh
     stage platforms platforms
     stage dist release_packages

@@ -2,8 +2,8 @@
 
 usage: play.py [--wine] LINKSTEAD
 
-The example `cards` must be beside LINKSTEAD. With the variables of `pg_virtualenv`, it also stores
-the game in that PostgreSQL.
+`linkstead-server` and the example `cards` must be beside LINKSTEAD. With the variables of `pg_virtualenv`,
+it also stores the game in that PostgreSQL.
 """
 
 import os
@@ -132,18 +132,32 @@ def try_data(system: Native, cards: Path) -> None:
     require(Path("unix.bundle").read_bytes() == Path("windows.bundle").read_bytes(), "the bundles are equal")
 
 
+def use_crlf() -> None:
+    """Gives the current directory's files the line ends of a checkout on Windows."""
+    for file in [file for file in Path().rglob("*.*") if file.is_file() and ".git" not in file.parts]:
+        file.write_bytes(file.read_bytes().replace(b"\r\n", b"\n").replace(b"\n", b"\r\n"))
+
+
+def try_ready_server(system: Native, linkstead: Path) -> None:
+    server = [*system.runner, linkstead.with_stem("linkstead-server")]
+    run(*system.runner, linkstead, "new", "ready-game", "--language=none")
+
+    with chdir("ready-game"):
+        use_crlf()
+        run(*server, "data", "check")
+        run(*server, "dev", "--base-port=0", "--bots=10", "--seconds=2")
+
+
 def play(system: Native, linkstead: Path) -> None:
     command = [*system.runner, linkstead]
     run(*command, "up", "--base-port=0", "--bots=20", "--seconds=2")
     run(*command, "up", "--base-port=0", "--game=bazaar", "--data-dir=bazaar", "--bots=10", "--seconds=2")
     try_data(system, linkstead.with_stem("cards"))
+    try_ready_server(system, linkstead)
     run(*command, "new", "my-game", "--path", system.path(ROOT))
 
     with chdir("my-game"):
-        # As Git checks it out on Windows.
-        for file in [file for file in Path().rglob("*.*") if file.is_file() and ".git" not in file.parts]:
-            file.write_bytes(file.read_bytes().replace(b"\r\n", b"\n").replace(b"\n", b"\r\n"))
-
+        use_crlf()
         game = Game(system)
         try_commands(game)
         try_kill_and_stop(game)
