@@ -127,6 +127,9 @@ pub(crate) fn warn_if_unverifiable(check: &mut Check<'_>, column: &str, counter:
     );
 }
 
+/// A rule for the tables as a whole. Only rows have rules, so it runs with the first row of `assets`.
+pub(crate) struct DataRule(pub fn(&mut Check<'_>));
+
 /// The prefix of the counters that end with an ID in a part's table, and whether the table has an ID.
 pub(crate) struct CounterSubjects(pub &'static str, pub fn(&Data, &str) -> bool);
 

@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use self::meter::{Meter, Rule, Rules};
 pub use self::requests::EnergyRequests;
+pub(crate) use self::rows::ClientEnergy;
 pub use self::rows::EnergyRow;
 use crate::common::error::ensure;
 use crate::common::{Common, PlayerData, millis, now_ms, paging, refresh_at};

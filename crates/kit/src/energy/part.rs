@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use linkstead::data::Schema;
 
-use super::rows::{EnergyRow, changes, goods_cells, has_kind};
+use super::rows::{EnergyRow, changes, check_if_empty, goods_cells, has_kind};
 use super::support::EnergySupport;
 use super::{Energy, EnergyRequests, reward};
 use crate::common::part::{Erasure, Kit, Part, Rate, Step};
-use crate::common::rows::{CounterSubjects, list_parts};
+use crate::common::rows::{CounterSubjects, DataRule, list_parts};
 use crate::common::services::{Services, handle};
 use crate::rewards::GoodsCells;
 
@@ -32,6 +32,7 @@ impl Part for Energy {
                 .optional_table::<EnergyRow>()
                 .warn_of_changes(changes)
                 .context(reward::KIND)
+                .context(DataRule(check_if_empty))
                 .context(CounterSubjects("kit.energy.", has_kind)),
         )
     };

@@ -32,6 +32,9 @@ pub struct EnergyRow {
     pub(super) full_text: Option<String>,
 }
 
+/// The argument of `Kit::client_energy`.
+pub(crate) struct ClientEnergy(pub String);
+
 impl EnergyRow {
     pub(super) fn amount_max(&self) -> u32 {
         self.cap.saturating_add(self.overfill.unwrap_or(0))
@@ -59,6 +62,10 @@ pub(super) fn changes(before: &Data, after: &Data, _at: SystemTime) -> Vec<Strin
 fn check_energy(row: &EnergyRow, check: &mut Check<'_>) {
     check_row_count(check, row, KINDS_MAX);
     check_id(check, "id", &row.id);
+    if check.data().rows::<EnergyRow>().first().is_some_and(|first| first.id == row.id) {
+        check_client_kinds(check);
+    }
+
     check.require((1..=POINTS_MAX).contains(&row.cap), "cap", format_args!("use 1 to {POINTS_MAX}"));
     check.require(INTERVALS.contains(&row.interval), "interval", "use 1s to 31d");
 
@@ -85,5 +92,22 @@ fn check_energy(row: &EnergyRow, check: &mut Check<'_>) {
             "full_text",
             format_args!("use 1 to {TEXT_CHARACTERS_MAX} printable characters"),
         );
+    }
+}
+
+/// An empty table has no row that could report the missing ones.
+pub(super) fn check_if_empty(check: &mut Check<'_>) {
+    if check.data().rows::<EnergyRow>().is_empty() {
+        check_client_kinds(check);
+    }
+}
+
+fn check_client_kinds(check: &mut Check<'_>) {
+    let data = check.data();
+    for ClientEnergy(id) in check.context() {
+        let text = format!(
+            "clients may spend the energy {id:.64?}, which the table `energy` lacks; add a row, or correct the id"
+        );
+        check.require(has_kind(data, id), "", text);
     }
 }

@@ -7,7 +7,7 @@ use linkstead::prelude::*;
 
 use super::{Allowed, Reward};
 use crate::common::part::Kit;
-use crate::common::rows::{FromFiles, Window, check_audience, check_id, check_row_count};
+use crate::common::rows::{DataRule, FromFiles, Window, check_audience, check_id, check_row_count};
 use crate::economy::{AssetKind, Catalog, Price, Product, StartingAsset};
 use crate::messages::{Goods, Offer};
 
@@ -138,6 +138,9 @@ fn check_asset(row: &AssetRow, check: &mut Check<'_>) {
         for StartingAsset(Goods { asset, .. }) in check.context() {
             let text = format!("the starting goods name {asset:.64?}, which is no asset; add a row for it");
             check.require(kind(data, asset).is_some(), "", text);
+        }
+        for DataRule(rule) in check.context() {
+            rule(check);
         }
     }
 }

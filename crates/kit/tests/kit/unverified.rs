@@ -63,7 +63,7 @@ async fn only_allowed_reports_within_their_range_apply() -> Result {
     let (cluster, _files) = start(|| {
         let kit = Kit::new().client_score("best", Allowance::new(-5..=100));
         let kit = kit.client_counter("stars", Allowance::new(1..=3));
-        let kit = kit.client_energy("stamina", any()).client_energy("later", any());
+        let kit = kit.client_energy("stamina", any());
         kit.leaderboards([Board::new("best"), Board::new("ranked")])
     })
     .await?;
@@ -84,7 +84,6 @@ async fn only_allowed_reports_within_their_range_apply() -> Result {
     assert_eq!(spend(&ann, "stamina", 6).await?, 4);
     refused(spend(&ann, "stamina", 6).await, EnergyError::NotEnoughEnergy);
     refused(spend(&ann, "mana", 1).await, UnverifiedError::NotAllowed);
-    refused(spend(&ann, "later", 1).await, EnergyError::NoSuchEnergy);
     Ok(())
 }
 
@@ -171,9 +170,9 @@ async fn mistake_in_an_allowance_fails_the_start() {
         (|kit| kit.client_score("bset", any()), "no such board; declare it, or use one of [best]"),
         (|kit| kit.client_counter("kit.logins", any()), "only the kit advances"),
         (|kit| kit.client_counter("a b", any()), "no space"),
-        (|kit| kit.client_energy("", any()), "1 to 64 bytes"),
+        (|kit| kit.client_energy("stamna", any()), "which the table `energy` lacks"),
         (|kit| kit.client_counter("a", Allowance::new(-1..=1)), "min: only a score may be negative"),
-        (|kit| kit.client_energy("a", Allowance::new(0..=1 << 32)), "max: it is out of range"),
+        (|kit| kit.client_energy("mana", Allowance::new(0..=1 << 32)), "max: it is out of range"),
         (|kit| kit.client_score("best", any().per_minute(0)), "per_minute: it allows no request"),
         (|kit| kit.client_score("best", any().per_day(0)), "per_day: it allows no request"),
         (|kit| kit.client_score("best", any()).client_score("best", any()), "two allowances"),

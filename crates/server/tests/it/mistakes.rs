@@ -129,6 +129,16 @@ url = "http://collector.example"
 }
 
 #[tokio::test]
+async fn client_energy_needs_its_table() -> Result {
+    let folder = Folder::new();
+    fs::remove_file(folder.path("design/energy.csv"))?;
+
+    let refusal = folder.refusal(&template()).await;
+    assert!(refusal.contains(r#"the energy "stamina", which the table `energy` lacks"#), "{refusal}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn missing_name_names_the_file() {
     let refusal = Folder::new().refusal("parts = []").await;
     assert!(refusal.ends_with("game.toml: add the required key `name`"), "{refusal}");
