@@ -67,7 +67,10 @@ impl Declarations {
             .contents
             .iter()
             .find_map(|it| if let Content::Tables(files) = it { Some(files) } else { None });
-        files.ok_or_else(|| "this game declares no data tables; add `.data(path, schema)`".to_owned())
+        files.ok_or_else(|| {
+            "this game declares no data tables; add `.data(path, schema)`, or `tables` in game.toml"
+                .to_owned()
+        })
     }
 }
 

@@ -10,6 +10,9 @@ use serde::Deserialize;
 
 use crate::file::{Amounts, Mistakes};
 
+/// The highest value of `game.kit.mail.subject_max`.
+const SUBJECT_CHARS_MAX: usize = 200;
+
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct BoardToml {
@@ -85,10 +88,13 @@ impl BoardToml {
         }
     }
 
-    pub fn has_goods(&self) -> bool {
-        let has_goods =
-            |it: &SeasonToml| !it.fee.is_empty() || it.rewards.iter().any(|it| !it.goods.is_empty());
-        self.season.as_ref().is_some_and(has_goods)
+    /// Returns the fee and the goods of each reward, with their keys.
+    pub fn goods(&self, name: &str) -> Vec<(String, &Amounts)> {
+        let Some(season) = &self.season else { return Vec::new() };
+        let rewards = season.rewards.iter().enumerate();
+        let rewards =
+            rewards.map(|(index, it)| (format!("boards.{name}.season.rewards.{index}.goods"), &it.goods));
+        rewards.chain([(format!("boards.{name}.season.fee"), &season.fee)]).collect()
     }
 
     pub fn add_to(&self, name: &str, kit: Kit) -> Kit {
@@ -125,7 +131,6 @@ impl SeasonToml {
 
         let is_size = self.brackets.is_none_or(|size| (2..=1_000).contains(&size));
         mistakes.require(is_size, &format!("{table}.brackets"), "use 2 to 1,000 players");
-        mistakes.check_amounts(&format!("{table}.fee"), &self.fee);
 
         let mut previous = 0;
         for (index, reward) in self.rewards.iter().enumerate() {
@@ -136,11 +141,10 @@ impl SeasonToml {
                 why,
             );
             mistakes.require(
-                !reward.subject.is_empty(),
+                (1..=SUBJECT_CHARS_MAX).contains(&reward.subject.chars().count()),
                 &format!("{table}.rewards.{index}.subject"),
-                "enter a text",
+                "enter 1 to 100 characters, or up to 200 with game.kit.mail.subject_max",
             );
-            mistakes.check_amounts(&format!("{table}.rewards.{index}.goods"), &reward.goods);
             previous = reward.last_rank();
         }
     }

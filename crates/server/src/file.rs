@@ -95,12 +95,20 @@ impl GameToml {
             "use 1 to 64 ASCII letters, digits, `-` and `_`, as in \"my-game\"",
         );
 
-        mistakes.check_amounts("starting_goods", &self.starting_goods);
+        for (key, _, amount) in self.goods() {
+            mistakes.require(amount > 0, &key, "use at least 1, or remove this asset");
+        }
         for (name, board) in &self.boards {
             board.check(name, mistakes);
         }
         for (name, queue) in &self.matches {
             mistakes.add_below(&format!("matches.{name}"), queue.check(name));
+        }
+
+        for (index, name) in self.abandon.iter().enumerate() {
+            let is_name = ["parts.", "boards.", "logins.", "stores."].iter().any(|it| name.starts_with(it));
+            let why = "copy the name from the refused start, such as \"boards.laps\"";
+            mistakes.require(is_name, &format!("abandon.{index}"), why);
         }
 
         self.check_clients(mistakes);
@@ -136,11 +144,24 @@ impl GameToml {
         }
     }
 
+    /// Returns every amount of goods in the file, after its key and its asset.
+    pub fn goods(&self) -> impl Iterator<Item = (String, &str, u64)> {
+        let of_boards = self.boards.iter().flat_map(|(name, board)| board.goods(name));
+        let tables = [("starting_goods".to_owned(), &self.starting_goods)].into_iter().chain(of_boards);
+        tables.flat_map(|(table, amounts)| {
+            amounts.iter().map(move |(asset, amount)| (format!("{table}.{asset}"), asset.as_str(), *amount))
+        })
+    }
+
+    /// Returns whether the game itself verifies any login.
+    pub fn has_login(&self) -> bool {
+        self.parts().contains(&Part::Accounts) || !self.logins.is_empty()
+    }
+
     /// Returns the listed parts, and those that they or other keys need.
     pub fn parts(&self) -> BTreeSet<Part> {
-        let has_goods = !self.starting_goods.is_empty() || self.boards.values().any(BoardToml::has_goods);
         let implied = [
-            (has_goods || !self.stores.is_empty(), Part::Economy),
+            (self.goods().next().is_some() || !self.stores.is_empty(), Part::Economy),
             (!self.clients.counters.is_empty(), Part::Counters),
             (!self.clients.energy.is_empty(), Part::Energy),
             (self.analytics.is_some(), Part::Analytics),
@@ -205,12 +226,6 @@ impl<'a> Mistakes<'a> {
     pub fn add_below<T>(&mut self, table: &str, checked: Result<T, BadSetting>) {
         if let Err(BadSetting { key, why }) = checked {
             self.add(format!("{table}.{key}").trim_end_matches('.'), Err(why));
-        }
-    }
-
-    pub fn check_amounts(&mut self, table: &str, amounts: &Amounts) {
-        for (asset, amount) in amounts {
-            self.require(*amount > 0, &format!("{table}.{asset}"), "use at least 1, or remove this asset");
         }
     }
 }

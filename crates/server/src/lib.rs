@@ -78,6 +78,7 @@ impl Game {
                 loaded.config.check_services(directory_of(&file.path), &mut mistakes);
                 file.start_errors = mistakes.found;
                 file.warnings = loaded.warnings().to_vec();
+                file.warnings.extend((!loaded.config.has_login()).then(|| no_login(&file.path)));
             }
             Err(_) if !file.path.exists() => file.errors = vec![missing(&file.path)],
             Err(errors) => file.errors = errors.iter().map(|error| explain(error, &file.path)).collect(),
@@ -88,11 +89,17 @@ impl Game {
     /// Builds a provider. `extend` adds to the file's kit, for example the game's hooks.
     pub fn provider_with(&self, extend: impl FnOnce(Kit) -> Kit) -> Builder {
         let mut file = self.file.clone();
-        let Some(loaded) = &self.loaded else { return linkstead::provider("game").game_file(file) };
+        let Some(loaded) = &self.loaded else {
+            return linkstead::provider("linkstead-server").game_file(file);
+        };
         let toml = &loaded.config;
         let directory = directory_of(&self.file.path);
 
-        let kit = extend(toml.kit(directory));
+        // A name such as `energy/stamina` is no asset, and the start checks it.
+        let assets = toml.goods().filter(|(_, asset, _)| !asset.contains('/'));
+        let kit = extend(assets.fold(toml.kit(directory), |kit, (key, asset, _)| {
+            kit.needs_asset(asset, &loaded.place(&key).to_string())
+        }));
         let place = Origin::File { path: file.path.as_path().into(), line: 0 };
         file.warnings
             .extend(kit.warnings().into_iter().map(|why| Problem::Syntax { place: place.clone(), why }));
@@ -114,6 +121,12 @@ fn directory_of(file: &Path) -> &Path {
 fn missing(path: &Path) -> Problem {
     let why = "this file does not exist; start in the game's folder, or create one with \
                `linkstead new my-game --language none`";
+    Problem::File { path: path.to_owned(), why: why.to_owned() }
+}
+
+fn no_login(path: &Path) -> Problem {
+    let why =
+        "no player can log in unless the gateway verifies tokens; for guests, add \"accounts\" to `parts`";
     Problem::File { path: path.to_owned(), why: why.to_owned() }
 }
 

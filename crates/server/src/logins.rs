@@ -47,6 +47,10 @@ trait Login: Clone + Send + 'static {
 }
 
 impl Logins {
+    pub fn is_empty(&self) -> bool {
+        matches!(self, Self { apple: None, google: None, firebase: None, steam: None, wechat: None, open_id } if open_id.is_empty())
+    }
+
     pub fn check(&self, mistakes: &mut Mistakes<'_>) {
         for name in self.open_id.keys() {
             let is_free = (1..=32).contains(&name.len()) && !TAKEN.contains(&name.as_str());

@@ -39,6 +39,7 @@ impl Secret {
 
         match text.trim() {
             "" => Err(bad(key, format!("{source} is empty; put the secret there"))),
+            text if text.len() > FILE_BYTES_MAX => Err(bad(key, format!("{source} has more than 64 KiB"))),
             text => Ok(text.to_owned()),
         }
     }

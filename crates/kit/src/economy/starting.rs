@@ -18,7 +18,6 @@ const SOURCE: &str = "starting_goods";
 const GOODS_MAX: usize = 32;
 
 /// One of the arguments of [`Kit::starting_goods`].
-#[derive(Clone)]
 pub(crate) struct StartingAsset(pub Goods);
 
 impl Kit {
@@ -88,7 +87,9 @@ impl StartingGoods {
         // A rollback can delete an asset, and published data must not prevent a restart.
         let is_deleted =
             self.ledger.has_accepted(tx, &goods.asset)? && self.ledger.kind_of(tx, &goods.asset)?.is_none();
-        ensure(is_deleted, misconfigured("kit", &problem))?;
+        let hint =
+            "If it is a new row, publish the tables before this restart, or set game.data.publish_at_start";
+        ensure(is_deleted, misconfigured("kit", format!("{problem}. {hint}")))?;
         tracing::warn!("{problem}");
         Ok(())
     }

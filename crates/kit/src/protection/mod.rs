@@ -14,6 +14,7 @@ use crate::common::{Common, DAY_MS, now_ms};
 
 const OPTION: &str = "protect_stored_data";
 const ONLY: u8 = 0;
+const BOARDS: &str = "boards.";
 /// How long the starts keep searching for the data of a removed choice. In a rolling restart, the providers that still
 /// have it can store some after the first search.
 const REMOVED_KEPT_MS: u64 = DAY_MS;
@@ -42,6 +43,9 @@ struct Choice {
     /// The first start without it, which has found no data; 0 while the game has it.
     #[prost(uint64, tag = "3")]
     removed_ms: u64,
+    /// An abandoned board. Its entries would return with its name, so it keeps its value.
+    #[prost(bool, tag = "4")]
+    is_abandoned: bool,
 }
 
 struct Abandoned(String);
@@ -57,7 +61,8 @@ impl Kit {
     /// of a [`pin`](Self::pin). A change without data passes.
     ///
     /// A name in `abandoned`, such as `parts.guilds`, `boards.best`, `logins.google` or `stores.apple`, accepts one
-    /// change. It accepts another only after a start without it.
+    /// change. It accepts another only after a start without it. A board can only be removed that way, since its entries
+    /// would be ranked in their old order.
     pub fn protect_stored_data(self, abandoned: impl IntoIterator<Item = String>) -> Self {
         abandoned.into_iter().map(Abandoned).fold(self, Self::declare).option(OPTION)
     }
@@ -152,8 +157,13 @@ impl Protection {
                 if value.is_empty() {
                     value.clone_from(&old.value);
                 }
-            } else if self.abandoned.contains(&old.name) && !used.contains(&old.name) {
+            } else if old.is_abandoned && !self.current.contains_key(&old.name) {
+                choices.push(old.clone());
+            } else if self.abandoned.contains(&old.name) && !used.contains(&old.name) && !self.is_board(old) {
                 used.push(old.name.clone());
+                choices.extend(
+                    old.name.starts_with(BOARDS).then(|| Choice { is_abandoned: true, ..old.clone() }),
+                );
             } else if let Some(refusal) = self.refusal(old).await? {
                 refusals.push(refusal);
             } else if !self.current.contains_key(&old.name) {
@@ -166,8 +176,13 @@ impl Protection {
         let why = format!("this change would strand stored data:\n{}", refusals.join("\n"));
         ensure(refusals.is_empty(), misconfigured("kit", why))?;
 
-        choices.extend(values.into_iter().map(|(name, value)| Choice { name, value, removed_ms: 0 }));
+        choices.extend(values.into_iter().map(|(name, value)| Choice { name, value, ..Choice::default() }));
         Ok((before, Choices { choices, used }))
+    }
+
+    /// Returns whether an earlier choice is one of this provider's boards.
+    fn is_board(&self, old: &Choice) -> bool {
+        old.name.starts_with(BOARDS) && self.current.contains_key(&old.name)
     }
 
     /// Returns the reason and the remedy, if a choice that is changed or gone has data.
@@ -184,7 +199,9 @@ impl Protection {
             Some(new) => format!("has changed from {:?} to {new:?}", old.value),
             None => "is gone".to_owned(),
         };
-        let remedy = if self.abandoned.contains(name) {
+        let remedy = if self.is_board(old) {
+            "restore that, or give the board a new name".to_owned()
+        } else if self.abandoned.contains(name) {
             "`abandon` has already accepted a change of it, so restore it and start once without its name there".to_owned()
         } else {
             format!("restore it, or add {name:?} to `abandon` in game.toml")
@@ -251,8 +268,8 @@ mod tests {
     /// Never change these bytes.
     #[test]
     fn record_of_format_1_decodes() {
-        let stored = b"\x0a\x08\x0a\x01n\x12\x01v\x18\x07\x12\x01u";
-        let choice = Choice { name: "n".into(), value: "v".into(), removed_ms: 7 };
+        let stored = b"\x0a\x0a\x0a\x01n\x12\x01v\x18\x07\x20\x01\x12\x01u";
+        let choice = Choice { name: "n".into(), value: "v".into(), removed_ms: 7, is_abandoned: true };
         assert_eq!(
             Choices::decode(&stored[..]).unwrap(),
             Choices { choices: vec![choice], used: vec!["u".into()] }

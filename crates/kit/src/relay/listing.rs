@@ -6,7 +6,6 @@ use linkstead::prelude::*;
 
 use super::{Matchmaking, MatchmakingError};
 use crate::common::account;
-use crate::common::error::ensure;
 use crate::messages::{ListedLobby, LobbyList};
 
 /// A view may read 1,000 records, and a lobby takes up to 17.
@@ -45,14 +44,23 @@ impl Matchmaking {
         let listing = self.listings.get(tx, &queue.to_owned())?.unwrap_or_default();
         let lobbies = self.remaining(tx, &listing)?;
 
-        let listed = tx.each(lobbies, |tx, Lobby { code, members }| -> Result<_> {
+        Ok(LobbyList { lobbies: self.shown(tx, &lobbies, players_max)?.into_iter().flatten().collect() })
+    }
+
+    /// Returns each lobby as players see it, or `None` while it is hidden.
+    fn shown(&self, tx: &mut DbTx, lobbies: &[Lobby], players_max: u32) -> Result<Vec<Option<ListedLobby>>> {
+        tx.each(lobbies, |tx, Lobby { code, members }| {
             let leader = account(&members[0].account)?;
             let profile = self.profiles.table.get(tx, &leader)?.unwrap_or_default();
             let players = members.len() as u32;
-            let lobby = ListedLobby { code, leader: Some(profile.public(&leader)), players, players_max };
+            let lobby = ListedLobby {
+                code: code.clone(),
+                leader: Some(profile.public(&leader)),
+                players,
+                players_max,
+            };
             Ok((profile.is_online && players < players_max).then_some(lobby))
-        });
-        Ok(LobbyList { lobbies: listed?.into_iter().flatten().collect() })
+        })
     }
 
     /// Stores the members of a player's lobby if that is listed. `is_listed` adds it to the list, or removes it.
@@ -79,7 +87,10 @@ impl Matchmaking {
             (Some(at), _) => lobbies[at].members = members,
             (None, Some(true)) => {
                 lobbies = self.remaining(tx, &listing)?;
-                ensure(lobbies.len() < LOBBIES_MAX, MatchmakingError::ListFull)?;
+                if lobbies.len() >= LOBBIES_MAX {
+                    let shown = self.shown(tx, &lobbies, self.queue(&queue)?.players_max)?;
+                    lobbies.remove(shown.iter().position(Option::is_none).ok_or(MatchmakingError::ListFull)?);
+                }
                 lobbies.push(Lobby { code, members });
             }
         }

@@ -85,7 +85,9 @@ impl Matchmaking {
     pub fn status(&self, tx: &mut DbTx, player: &Account) -> Result<MatchmakingStatus> {
         let mut status = MatchmakingStatus::default();
         let mut players = Vec::new();
-        if let Some(waiting) = self.arena.queue_status(tx, player)? {
+        if let Some(waiting) =
+            self.arena.queue_status(tx, player)?.filter(|it| self.queues.contains_key(&it.queue))
+        {
             status.queue = waiting.queue;
             status.lobby_code = waiting.lobby.unwrap_or_default();
             status.absent = waiting.absent;
@@ -143,7 +145,7 @@ impl Matchmaking {
     pub fn start_lobby(&self, tx: &mut DbTx, player: &Account) -> Result<()> {
         let lobby = self.arena.queue_status(tx, player)?.filter(|status| status.lobby.is_some());
         let lobby = lobby.ok_or(MatchmakingError::NoSuchLobby)?;
-        self.queue(&lobby.queue)?;
+        let players_max = self.queue(&lobby.queue)?.players_max as usize;
         ensure(
             lobby.players.first().is_some_and(|leader| leader == player.as_str()),
             KitError::NotPermitted,
@@ -151,7 +153,10 @@ impl Matchmaking {
 
         match self.arena.start_lobby(tx, player) {
             Err(error) if error.refusal() == Some(Refusal::RequestInvalid) => {
-                Err(MatchmakingError::TooFewPlayers.into())
+                // A restart may have lowered the limit.
+                let is_over = lobby.players.len() > players_max;
+                Err(if is_over { MatchmakingError::LobbyFull } else { MatchmakingError::TooFewPlayers }
+                    .into())
             }
             started => started.map(drop).map_err(translate),
         }
@@ -178,6 +183,11 @@ impl Matchmaking {
         let player = tx.account().clone();
         self.profiles.require(tx, &player)?;
         self.common.require_not_banned(tx, &player)?;
+
+        // A restart may have removed the queue in which the player waits.
+        if self.arena.queue_status(tx, &player)?.is_some_and(|it| !self.queues.contains_key(&it.queue)) {
+            self.leave(tx, &player)?;
+        }
         Ok(player)
     }
 }

@@ -85,6 +85,9 @@ pub struct Relay {
     /// The oldest first.
     #[prost(message, repeated, tag = "6")]
     messages: Vec<Pending>,
+    /// The IDs of the values whose player has left, in the order of leaving. They use the shares of the free seats.
+    #[prost(uint32, repeated, tag = "7")]
+    inherited: Vec<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -169,9 +172,11 @@ impl Match for Relay {
                 player.account.clear();
                 // The seat's next player must not see this one's messages.
                 self.confirm(seat, u32::MAX);
+                self.inherit_values(seat);
             }
             _ => {}
         }
+        self.trim_inherited();
 
         let is_connected = |seat: &u32| self.seats[*seat as usize].player.is_connected;
         self.leader = self.leader.into_iter().chain(0..self.seats.len() as u32).find(is_connected);
@@ -221,6 +226,7 @@ impl Relay {
         }
 
         let mut values = self.values.clone();
+        let mut inherited = self.inherited.clone();
         let mut last_id = self.last_id;
         for RelaySet { key, data, is_locked } in changes {
             if !(1..=KEY_BYTES_MAX).contains(&key.len()) {
@@ -233,6 +239,7 @@ impl Relay {
             }
 
             let id = old.map_or(last_id + 1, |(id, _)| *id);
+            inherited.retain(|other| *other != id);
             if data.is_empty() {
                 values.remove(&id);
             } else {
@@ -241,14 +248,33 @@ impl Relay {
             }
         }
 
-        let sizes = values.values().filter(|it| it.seat == seat).map(|it| it.key.len() + it.data.len());
-        if sizes.clone().count() > VALUES_MAX || sizes.sum::<usize>() > VALUE_BYTES_MAX {
+        let own = values.iter().filter(|(id, value)| value.seat == seat && !inherited.contains(id));
+        if !fits(own.map(|(_, value)| value), 1) {
             return Err(RelayError::TooManyValues);
         }
 
         self.values = values;
+        self.inherited = inherited;
         self.last_id = last_id;
         Ok(())
+    }
+
+    /// Keeps a leaving player's values, without their locks and apart from the share of the seat's next player.
+    fn inherit_values(&mut self, seat: u32) {
+        for (id, value) in &mut self.values {
+            if value.seat == seat && !self.inherited.contains(id) {
+                value.is_locked = false;
+                self.inherited.push(*id);
+            }
+        }
+    }
+
+    /// They have one more share than there are free seats in the largest match.
+    fn trim_inherited(&mut self) {
+        let shares = Self::SEATS_MAX as usize + 1 - self.occupied_seats().count();
+        while !fits(self.inherited.iter().filter_map(|id| self.values.get(id)), shares) {
+            self.values.remove(&self.inherited.remove(0));
+        }
     }
 
     /// Removes a seat from the recipients of the messages up to this number.
@@ -300,4 +326,10 @@ impl Relay {
 
 fn seats_of(bits: u32) -> impl Iterator<Item = u32> {
     (0..Relay::SEATS_MAX).filter(move |seat| bits >> seat & 1 == 1)
+}
+
+/// Returns whether values stay within the limits of this many seats.
+fn fits<'a>(values: impl Iterator<Item = &'a RelayValue> + Clone, seats: usize) -> bool {
+    let bytes: usize = values.clone().map(|it| it.key.len() + it.data.len()).sum();
+    values.count() <= seats * VALUES_MAX && bytes <= seats * VALUE_BYTES_MAX
 }

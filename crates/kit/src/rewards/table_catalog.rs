@@ -1,5 +1,6 @@
 //! A catalog in the data tables `assets`, `offers` and `products`. A game with other columns implements `Catalog`.
 
+use std::collections::BTreeMap;
 use std::time::SystemTime;
 
 use linkstead::data::{Check, Data, Live, Row, Schema};
@@ -9,7 +10,7 @@ use super::{Allowed, Reward};
 use crate::common::part::Kit;
 use crate::common::rows::{DataRule, FromFiles, Window, check_audience, check_id, check_row_count};
 use crate::economy::{AssetKind, Catalog, Price, Product, StartingAsset};
-use crate::messages::{Goods, Offer};
+use crate::messages::Offer;
 
 const TABLE_CATALOG: &str = "table_catalog";
 /// Each request of the shop copies all offers.
@@ -83,10 +84,25 @@ impl Kit {
         let schema = Schema::new().table::<AssetRow>().optional_table::<OfferRow>().context(FromFiles);
         let schema = schema.later_columns::<OfferRow>(&["replaces"]);
         let schema = if self.has("purchases") { schema.optional_table::<ProductRow>() } else { schema };
-        let schema = self.registry.declared::<StartingAsset>().cloned().fold(schema, Schema::context);
+
+        let starting = self
+            .registry
+            .declared::<StartingAsset>()
+            .map(|it| (it.0.asset.clone(), "the starting goods".to_owned()));
+        let named = self.registry.declared::<NeededAssets>().flat_map(|it| it.0.clone());
+        let schema = schema.context(NeededAssets(starting.chain(named).collect()));
         self.step(|builder| builder.extend_data(schema))
     }
+
+    /// Refuses data files whose table `assets` lacks this asset. The error names `user`, such as a line of another file.
+    /// It has an effect only with [`economy_from_tables`](Self::economy_from_tables).
+    pub fn needs_asset(self, asset: &str, user: &str) -> Self {
+        self.declare(NeededAssets([(asset.to_owned(), user.to_owned())].into()))
+    }
 }
+
+/// Assets, each with what uses it.
+struct NeededAssets(BTreeMap<String, String>);
 
 #[derive(Open)]
 struct TableCatalog(Live<Data>);
@@ -135,8 +151,8 @@ fn check_asset(row: &AssetRow, check: &mut Check<'_>) {
     // Only rows have rules, so the first one reports those that are missing.
     let data = check.data();
     if data.rows::<AssetRow>().first().is_some_and(|first| first.id == row.id) {
-        for StartingAsset(Goods { asset, .. }) in check.context() {
-            let text = format!("the starting goods name {asset:.64?}, which is no asset; add a row for it");
+        for (asset, user) in check.context::<NeededAssets>().flat_map(|it| &it.0) {
+            let text = format!("{asset:.64?} of {user} is no asset; add a row for it, or correct the name");
             check.require(kind(data, asset).is_some(), "", text);
         }
         for DataRule(rule) in check.context() {

@@ -104,7 +104,11 @@ impl Season {
 
     fn check(&self, common: &Common, mail: &Mail) -> Result<(), String> {
         for reward in &self.rewards {
-            let invalid = |error| format!("the letter for rank {} is invalid: {error}", reward.last_rank);
+            let invalid = |error| {
+                let rank = Some(reward.last_rank).filter(|it| *it != u64::MAX);
+                let ranks = rank.map_or("the last ranks".to_owned(), |rank| format!("rank {rank}"));
+                format!("the letter for {ranks} is invalid: {error}; [game.kit.mail] has the limits")
+            };
             mail.check(&reward.draft(reward.last_rank)).map_err(invalid)?;
         }
         let ranks = [0].into_iter().chain(self.rewards.iter().map(|reward| reward.last_rank));

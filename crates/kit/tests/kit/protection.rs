@@ -188,7 +188,25 @@ async fn abandoned_name_accepts_one_change() -> Result {
     game.start("").await
 }
 
-/// Each failed start would have accepted another order of the board `best`.
+/// Entries keep their order, so they would be ranked wrongly among new ones.
+#[simulated]
+async fn abandoned_board_cannot_return_with_another_order() -> Result {
+    let mut game = Game::new().await?;
+    game.start("board:best").await?;
+    game.submit("best").await?;
+    game.refuses("lowest:best abandon:boards.best", "give the board a new name").await;
+
+    game.start("abandon:boards.best").await?;
+    game.cluster.advance(2 * DAY).await?;
+    game.start("").await?;
+    game.refuses("lowest:best", "give the board a new name").await;
+
+    game.start("board:best").await?;
+    game.refuses("", "boards.best is gone").await;
+    Ok(())
+}
+
+/// Each failed start would have accepted the removal of the board `best`.
 #[simulated]
 async fn failed_start_stores_no_choice() -> Result {
     let mut game = Game::new().await?;
@@ -196,8 +214,9 @@ async fn failed_start_stores_no_choice() -> Result {
     game.submit("best").await?;
     game.submit("other").await?;
 
-    game.refuses("lowest:best abandon:boards.best", "boards.other is gone").await;
-    game.refuses("lowest:best abandon:boards.best board:other goods:typo", "starting goods").await;
+    game.refuses("abandon:boards.best", "boards.other is gone").await;
+    game.refuses("abandon:boards.best board:other goods:typo", "starting goods").await;
+    game.refuses("board:other", "boards.best is gone").await;
     game.start("board:best board:other").await
 }
 

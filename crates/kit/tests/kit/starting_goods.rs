@@ -67,7 +67,7 @@ async fn data_check_reports_a_missing_asset_once() -> Result {
     assert_eq!(report["error_count"], 1, "{report}");
     assert_eq!(
         report["errors"][0]["text"],
-        r#"the starting goods name "gems", which is no asset; add a row for it"#
+        r#""gems" of the starting goods is no asset; add a row for it, or correct the name"#
     );
     Ok(())
 }

@@ -129,6 +129,31 @@ url = "http://collector.example"
 }
 
 #[tokio::test]
+async fn unknown_assets_name_their_lines() {
+    let text = r#"name = "game"
+starting_goods.coinz = 1
+
+[boards.week.season]
+starts = "0 4 * * MON"
+fee.gemz = 1
+rewards = [{ subject = "Thanks", goods = { hatz = 1 } }]
+"#;
+    let refusal = Folder::new().refusal(text).await;
+    for (asset, line) in [("coinz", 2), ("gemz", 6), ("hatz", 7)] {
+        assert!(refusal.contains(&format!("{asset:?} of game.toml:{line} is no asset")), "{refusal}");
+    }
+}
+
+#[tokio::test]
+async fn misspelt_abandoned_name_and_long_subject_name_their_lines() {
+    let season = format!("starts = '0 4 * * MON'\nrewards = [{{ subject = '{}' }}]", "x".repeat(201));
+    let text = format!("name = 'game'\nabandon = ['bords.x']\n[boards.week.season]\n{season}");
+    let refusal = Folder::new().refusal(&text).await;
+    assert!(refusal.contains("game.toml:2: abandon.0: copy the name"), "{refusal}");
+    assert!(refusal.contains("game.toml:5: boards.week.season.rewards.0.subject: enter 1 to"), "{refusal}");
+}
+
+#[tokio::test]
 async fn client_energy_needs_its_table() -> Result {
     let folder = Folder::new();
     fs::remove_file(folder.path("design/energy.csv"))?;

@@ -1,12 +1,14 @@
 //! Lobbies, and their list.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use linkstead::client::{self, Subscription};
-use linkstead::testing::{Player, Result, eventually, expect_value, simulated};
-use linkstead_kit::KitError;
+use linkstead::testing::{Cluster, Player, Result, eventually, expect_value, simulated};
 use linkstead_kit::messages::*;
-use linkstead_kit::relay::{MatchmakingError, MatchmakingRequests};
+use linkstead_kit::relay::{MatchmakingError, MatchmakingRequests, RelayQueue};
+use linkstead_kit::{Kit, KitError};
 use serde_json::json;
 
 use super::{join, players, queue, start, status};
@@ -111,9 +113,10 @@ async fn list_drops_banned_absent_and_expired_players() -> Result {
 #[simulated]
 async fn full_list_takes_a_lobby_once_one_has_closed() -> Result {
     let cluster = start().await?;
-    let [late, leaders @ ..] = players::<51>(&cluster).await?;
+    let [late, later, guest, other_guest, leaders @ ..] = players::<54>(&cluster).await?;
+    let mut code = LobbyCode::default();
     for leader in &leaders {
-        open(leader, true).await?;
+        code = open(leader, true).await?;
     }
 
     refused(open(&late, true).await, MatchmakingError::ListFull);
@@ -121,6 +124,38 @@ async fn full_list_takes_a_lobby_once_one_has_closed() -> Result {
     leaders[7].request(MatchmakingRequests::LEAVE, empty()).await?;
     open(&late, true).await?;
     assert_eq!(watch(&late).await?.current()?.lobbies.len(), 50);
+
+    // A full lobby is hidden, and so gives up its place.
+    enter(&guest, &code).await?;
+    enter(&other_guest, &code).await?;
+    open(&later, true).await?;
+    assert_eq!(watch(&later).await?.current()?.lobbies.len(), 50);
+    Ok(())
+}
+
+#[simulated]
+async fn changed_queues_strand_no_player() -> Result {
+    let is_changed = Arc::new(AtomicBool::new(false));
+    let shared = is_changed.clone();
+    let game = move || {
+        let (name, players_max) = if shared.load(Ordering::Relaxed) { ("new", 2) } else { ("old", 3) };
+        let kit = Kit::new().relay(name, RelayQueue::default());
+        linkstead::provider("game").with(kit.relay("friends", RelayQueue::new(2..=players_max)))
+    };
+    let mut cluster = Cluster::builder(game).providers(1).start().await?;
+    let [waiting, leader, guests @ ..] = players::<4>(&cluster).await?;
+    waiting.request(MatchmakingRequests::ENTER, queue("old")).await?;
+    let code = open(&leader, false).await?;
+    for guest in &guests {
+        enter(guest, &code).await?;
+    }
+
+    is_changed.store(true, Ordering::Relaxed);
+    cluster.restart_provider(0).await?;
+    assert_eq!(status(&waiting).await?, empty());
+    waiting.request(MatchmakingRequests::ENTER, queue("new")).await?;
+    assert_eq!(status(&waiting).await?.queue, "new");
+    refused(leader.request(MatchmakingRequests::START_LOBBY, empty()).await, MatchmakingError::LobbyFull);
     Ok(())
 }
 

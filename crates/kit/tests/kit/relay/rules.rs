@@ -160,6 +160,19 @@ fn each_seat_has_its_own_share_of_the_state() -> Result {
 }
 
 #[test]
+fn keys_of_a_leaver_are_unlocked_and_use_no_share() -> Result {
+    let mut table = Table::new(3)?;
+    (0..32).for_each(|key| table.accepts(1, store(set(&key.to_string(), "x").with_is_locked(true))));
+    table.0.leave(1);
+    table.accepts(2, store(set("0", "y")));
+
+    table.0.connect(1, "next");
+    table.accepts(1, store(set("new", "x")));
+    assert_eq!(table.seen(1).values.len(), 33);
+    Ok(())
+}
+
+#[test]
 fn leader_is_always_connected() -> Result {
     let mut table = Table::new(3)?;
     table.0.disconnect(0);
@@ -206,13 +219,27 @@ fn match_ends_when_its_last_player_leaves() -> Result {
 #[test]
 fn view_fits_when_every_seat_is_at_its_limits() -> Result {
     let mut table = Table(MatchTester::new(&request(16))?);
+    let fill = |table: &mut Table, seat: u32, prefix: u32| {
+        for key in 0..32 {
+            let change = set(&format!("{prefix:032}{key:032}"), &"v".repeat(64)).with_is_locked(true);
+            table.0.input(seat, &store(change));
+        }
+    };
+
+    // Only the keys of the last player who has left have room.
+    for leaver in 100..103 {
+        table.0.advance(2 * SECOND);
+        fill(&mut table, 1, leaver);
+        table.0.tick()?;
+        table.0.leave(1);
+        table.0.connect(1, &format!("{leaver:0128}"));
+        table.0.tick()?;
+    }
+
     for round in 0..2 {
         table.0.advance(2 * SECOND);
         for seat in 0..16 {
-            for key in 0..32 {
-                let change = set(&format!("{seat:032}{key:032}"), &"v".repeat(64)).with_is_locked(true);
-                table.0.input(seat, &store(change));
-            }
+            fill(&mut table, seat, seat);
             let send = RelaySend::default().with_code(u32::MAX).with_data([round; 67]);
             (0..70).for_each(|_| table.0.input(seat, &RelayInput::default().with_send(send.clone())));
         }
@@ -220,7 +247,7 @@ fn view_fits_when_every_seat_is_at_its_limits() -> Result {
     }
 
     let seen = table.seen(15);
-    assert!(seen.values.len() == 512 && seen.messages.len() > 2_000, "{}", seen.messages.len());
+    assert!(seen.values.len() == 544 && seen.messages.len() > 2_000, "{}", seen.messages.len());
     Ok(())
 }
 
