@@ -198,6 +198,8 @@ TABLES: dict[str, Callable[[list[Run]], str]] = {
     "nakama-latency": partial(nakama, title="median latency, ms", field="p50_us", divisor=1e3),
     "nakama-log": nakama_log,
     "nakama-idle": nakama_idle,
+    "relay": partial(nakama, title="CPU time, µs", field="server_us+database_us"),
+    "relay-latency": partial(nakama, title="median latency, ms", field="p50_us", divisor=1e3),
     "transfer": partial(versus, peer="pgbench"),
     "ledger": partial(versus, peer="pgbench"),
     "cold": partial(versus, peer="tokio-postgres", subject="records"),
