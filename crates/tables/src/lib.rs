@@ -54,6 +54,8 @@ mod migration;
 pub mod operator;
 pub mod outbox;
 pub mod rank;
+pub mod raw;
+mod raw_record;
 mod record;
 pub mod scan;
 pub mod schema;

@@ -75,6 +75,9 @@ pub trait Record: Shape + prost::Message + Default + Clone + PartialEq + Send + 
     const INDEXES: &'static [IndexSpec] = &[];
     /// The names of former indexes, which a provider removes when it opens the table.
     const REMOVED_INDEXES: &'static [&'static str] = &[];
+    /// The table's description is a value, and not these constants.
+    #[doc(hidden)]
+    const IS_RAW: bool = false;
 }
 
 impl TableShape {

@@ -161,7 +161,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         let mut bytes = Vec::with_capacity(16);
         key.encode(&mut bytes);
         if bytes.len() > KEY_BYTES_MAX {
-            return Err(Error::Key { table: V::TABLE, bytes: bytes.len() });
+            return Err(Error::Key { table: self.erased().meta().name, bytes: bytes.len() });
         }
         Ok(bytes)
     }

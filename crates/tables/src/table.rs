@@ -5,6 +5,7 @@ mod hold;
 mod registrar;
 mod removal;
 mod shortcuts;
+mod spec;
 
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -16,14 +17,17 @@ use storage::KEY_BYTES_MAX;
 
 pub(crate) use self::registrar::Registrar;
 pub(crate) use self::removal::RemovalSchedule;
+pub(crate) use self::spec::Spec;
 use crate::cache::Cache;
 use crate::cell::{CellRef, ErasedTable, Held, LockCell, Meta, Value, address};
 use crate::error::Error;
 use crate::global_cache_client::Mode;
+use crate::index_spec::IndexSpec;
 use crate::key::Key;
+use crate::raw_record::RawSchema;
 use crate::record::Record;
+use crate::schema::Graph;
 use crate::schema::registration::Registration;
-use crate::schema::{Graph, shape};
 use crate::tx::{Tx, WriteHook};
 
 /// The records of one type, by key. Clones share the same table.
@@ -81,6 +85,8 @@ struct Inner<K> {
     /// Maintains the indexes. It is set before the registration opens.
     hook: OnceLock<Arc<dyn WriteHook>>,
     decode: fn(&[u8]) -> Result<Held, prost::DecodeError>,
+    /// Replaces `decode`.
+    raw: Option<&'static RawSchema>,
     listeners: ArcSwap<Vec<Listener<K>>>,
     /// Whether there are listeners. Every commit checks this.
     listened_to: AtomicBool,
@@ -92,7 +98,10 @@ impl<K: Key> ErasedTable for Inner<K> {
     }
 
     fn decode(&self, bytes: &[u8]) -> Result<Held, prost::DecodeError> {
-        (self.decode)(bytes)
+        match self.raw {
+            Some(schema) => Ok(Some(Arc::new(schema.decode(bytes)?))),
+            None => (self.decode)(bytes),
+        }
     }
 
     fn shape(&self) -> &Graph {
@@ -132,16 +141,20 @@ pub(crate) fn typed<V: Record>(value: &Arc<dyn Value>) -> Option<Arc<V>> {
 impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// The table is unusable until `registration` is open.
     pub(crate) fn new(cache: Arc<Cache>, registration: Arc<Registration>) -> Self {
-        let meta = Meta { id: V::ID, name: V::TABLE, durability: V::DURABILITY, history: V::HISTORY };
+        Self::with_spec(Spec::of::<V>(), cache, registration)
+    }
+
+    pub(crate) fn with_spec(spec: Spec, cache: Arc<Cache>, registration: Arc<Registration>) -> Self {
         let map = papaya::HashMap::with_hasher(foldhash::fast::RandomState::default());
         let inner = Arc::new(Inner {
-            meta,
+            meta: spec.meta,
             map,
             inserts: AtomicU32::new(0),
-            shape: shape::graph::<V>(),
+            shape: spec.shape.graph,
             registration,
             hook: OnceLock::new(),
             decode: decode::<V>,
+            raw: spec.raw,
             listeners: ArcSwap::default(),
             listened_to: AtomicBool::new(false),
         });
@@ -165,6 +178,11 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         &self.cache
     }
 
+    /// Returns the table's indexes by position.
+    pub(crate) fn index_specs(&self) -> &'static [IndexSpec] {
+        self.inner.raw.map_or(V::INDEXES, |schema| &schema.indexes)
+    }
+
     pub(crate) fn hook(&self) -> &OnceLock<Arc<dyn WriteHook>> {
         &self.inner.hook
     }
@@ -185,7 +203,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
 
     pub(crate) fn cell(&self, tx: &mut Tx, key: &K) -> Result<CellRef, Error> {
         self.check_open(tx)?;
-        if !V::INDEXES.is_empty()
+        if (V::IS_RAW || !V::INDEXES.is_empty())
             && let Some(hook) = self.inner.hook.get()
         {
             tx.add_hook(hook);

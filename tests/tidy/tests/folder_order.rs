@@ -15,7 +15,7 @@ type Layers = &'static [&'static [&'static str]];
 
 const TABLES: Layers = &[
     // Keys and schema.
-    &["lock_order", "error", "key", "game_clock", "turns", "index_spec", "schema", "record"],
+    &["lock_order", "error", "key", "game_clock", "turns", "index_spec", "schema", "record", "raw_record"],
     &["global_cache_client"],
     // The engine.
     &["cell", "history", "flush", "commit_log", "cache", "tx", "shell"],
@@ -23,7 +23,7 @@ const TABLES: Layers = &[
     &["table", "scan", "auto_key", "groups"],
     // Features.
     &["delayed", "outbox", "collections", "rank", "jobs", "dependents", "index", "migration", "operator"],
-    &["db", "sim"],
+    &["raw", "db", "sim"],
 ];
 
 const ARENA: Layers = &[

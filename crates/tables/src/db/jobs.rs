@@ -18,7 +18,7 @@ use crate::migration::{self, Change, Migration};
 use crate::operator::jobs::Declared;
 use crate::record::{Durability, Record};
 use crate::schema::registration::Registration;
-use crate::table::Table;
+use crate::table::{Spec, Table};
 use crate::tx::Tx;
 
 pub(super) struct TableJobs {
@@ -127,21 +127,26 @@ impl Db {
         Ok(())
     }
 
-    pub(super) fn indexed_table<K: Key, V: Record<Key = K>>(&self) -> Result<Table<K, V>, OpenError> {
+    pub(super) fn indexed_table<K: Key, V: Record<Key = K>>(
+        &self,
+        spec: Spec,
+    ) -> Result<Table<K, V>, OpenError> {
         let jobs = self.start_jobs()?;
         let registrar = &self.shared.registrar;
         let stored = self.index_tables()?;
         let registration = Registration::pending();
         let gate = Registration::pending();
-        let indexes = Arc::new(Indexes::new::<V>(stored, gate.clone()));
+        let indexes = Arc::new(Indexes::new::<K>(&spec, stored, gate.clone()));
+        let id = spec.meta.id;
+        let removed = spec.declared.removed;
         // A removal needs a lease, which a provider does not wait for at its start.
-        if V::REMOVED_INDEXES.is_empty() {
+        if removed.is_empty() {
             registrar.await_too(gate.clone());
         }
-        let table = registrar.table_behind::<K, V>(registration.clone(), gate.clone());
+        let table = registrar.table_behind::<K, V>(spec, registration.clone(), gate.clone());
         table.hook().get_or_init(|| indexes.clone());
-        let entry = registrar.catalog().get(V::ID).expect("the table was just added");
-        let declared = index::open(&jobs, &entry, &indexes, V::REMOVED_INDEXES, registration, gate);
+        let entry = registrar.catalog().get(id).expect("the table was just added");
+        let declared = index::open(&jobs, &entry, &indexes, removed, registration, gate);
         self.shared.table_jobs.declared.lock().indexes.extend(declared);
         Ok(table)
     }

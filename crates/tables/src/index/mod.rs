@@ -28,8 +28,9 @@ pub use self::query::{IndexPage, IndexPrefix, PAGE_RECORDS_MAX, Query};
 use crate::dependents::Switch;
 use crate::error::{Duplicate, Error};
 use crate::index_spec::{IndexSpec, describe};
+use crate::key::Key;
 use crate::schema::registration::Registration;
-use crate::table::Table;
+use crate::table::{Spec, Table};
 use crate::tx::{Dependent, Tx};
 
 /// The state of an index. The key is the table's id and the index's name.
@@ -77,12 +78,12 @@ pub(crate) struct Indexes {
 }
 
 impl Indexes {
-    pub fn new<V: crate::record::Record>(stored: IndexTables, gate: Arc<Registration>) -> Self {
+    pub fn new<K: Key>(spec: &Spec, stored: IndexTables, gate: Arc<Registration>) -> Self {
         Self {
-            id: V::ID,
-            table: V::TABLE,
-            specs: V::INDEXES,
-            describe_key: describe::<V::Key>,
+            id: spec.meta.id,
+            table: spec.meta.name,
+            specs: spec.declared.indexes,
+            describe_key: describe::<K>,
             stored,
             original: OnceLock::new(),
             gate,

@@ -87,9 +87,9 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         value: &I,
     ) -> Result<Option<(K, Arc<V>)>, Error> {
         let indexes = self.indexes(tx)?;
-        let spec = &V::INDEXES[index.position];
+        let spec = &self.index_specs()[index.position];
         let read = |tx: &mut Tx, key: &[u8]| self.read_encoded(tx, key);
-        let found = indexes.find(tx, spec, &encoded(spec, value), V::DURABILITY, &read)?;
+        let found = indexes.find(tx, spec, &encoded(spec, value), self.erased().meta().durability, &read)?;
         Ok(found.and_then(decoded))
     }
 
@@ -103,7 +103,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
         value: &I,
     ) -> Result<(), Error> {
         let indexes = self.indexes(tx)?;
-        let spec = &V::INDEXES[index.position];
+        let spec = &self.index_specs()[index.position];
         let key = indexes.entry_key(spec, &encoded(spec, value), &[]);
         if key.fits() { indexes.stored.entries.prefetch_mut(tx, &[key]) } else { Ok(()) }
     }
@@ -115,7 +115,7 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     /// One that changes its value meanwhile may be missed, or appear on two pages.
     pub fn query<I, const UNIQUE: bool>(&self, index: Index<V, I, UNIQUE>) -> Query<'_, K, V, I> {
         let range = EntryRange {
-            spec: &V::INDEXES[index.position],
+            spec: &self.index_specs()[index.position],
             start: Vec::new(),
             end: None,
             order: Order::Ascending,
@@ -128,7 +128,10 @@ impl<K: Key, V: Record<Key = K>> Table<K, V> {
     fn indexes(&self, tx: &mut Tx) -> Result<&Indexes, Error> {
         self.check_open(tx)?;
         let indexes = self.hook().get().and_then(|hook| (&**hook as &dyn Any).downcast_ref());
-        indexes.ok_or(Error::Unfit { table: V::TABLE, what: "it was opened without its indexes" })
+        indexes.ok_or(Error::Unfit {
+            table: self.erased().meta().name,
+            what: "it was opened without its indexes",
+        })
     }
 
     fn read_encoded(&self, tx: &mut Tx, key: &[u8]) -> Result<Held, Error> {

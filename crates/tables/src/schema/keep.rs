@@ -42,6 +42,35 @@ pub fn merged(shape: &Graph, stored: &[u8], encoded: &[u8]) -> Merged {
     }
 }
 
+/// Returns a record without its unknown fields, or `None` if it is malformed.
+pub(crate) fn without_unknown(shape: &Graph, stored: &[u8]) -> Option<Vec<u8>> {
+    strip(shape, 0, stored, 0).ok()
+}
+
+fn strip(shape: &Graph, message: usize, bytes: &[u8], depth: usize) -> Result<Vec<u8>, Malformed> {
+    if depth > DEPTH_MAX {
+        return Err(Malformed);
+    }
+
+    let mut out = Vec::with_capacity(bytes.len());
+    for piece in pieces(bytes)? {
+        let Some(field) = shape.field(message, piece.tag) else { continue };
+        match (field.kind, field.kind.message()) {
+            (Kind::Map(..), Some(inner)) => {
+                let entry = Entry::read(piece)?;
+                let mut body = entry.written.to_vec();
+                put_counted(2, &strip(shape, inner, entry.value, depth + 1)?, &mut body);
+                put_counted(piece.tag, &body, &mut out);
+            }
+            (_, Some(inner)) => {
+                put_counted(piece.tag, &strip(shape, inner, piece.body, depth + 1)?, &mut out)
+            }
+            (_, None) => out.extend_from_slice(piece.whole),
+        }
+    }
+    Ok(out)
+}
+
 fn has_unknown(shape: &Graph, message: usize, bytes: &[u8], depth: usize) -> Result<bool, Malformed> {
     if depth > DEPTH_MAX {
         return Err(Malformed);

@@ -61,19 +61,13 @@ pub(crate) struct CatalogEntry {
 pub(crate) struct Catalog(Mutex<BTreeMap<TableId, Arc<CatalogEntry>>>);
 
 impl Catalog {
-    pub fn add<K: Key, V: Record<Key = K>>(&self, table: Table<K, V>, has_dependents: bool) {
-        let info = TableInfo {
-            name: V::TABLE,
-            id: V::ID,
-            key: K::shape(),
-            durability: V::DURABILITY,
-            history: V::HISTORY,
-            internal: V::ID.0 >= INTERNAL_ID_MIN,
-        };
+    pub fn add<K: Key, V: Record<Key = K>>(&self, table: Table<K, V>, key: String, has_dependents: bool) {
         let erased = table.erased().clone();
+        let Meta { id, name, durability, history } = *erased.meta();
+        let info = TableInfo { name, id, key, durability, history, internal: id.0 >= INTERNAL_ID_MIN };
         let registration = table.registration().clone();
         let find_cell = Box::new(move |tx: &mut Tx, key: &[u8]| {
-            let key = decode(key).ok_or(Error::Unfit { table: V::TABLE, what: "the key is invalid" })?;
+            let key = decode(key).ok_or(Error::Unfit { table: name, what: "the key is invalid" })?;
             table.cell(tx, &key)
         });
         self.insert(CatalogEntry {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use node::lock::Mutex;
 
-use super::Table;
 use super::catalog::Catalog;
+use super::{Spec, Table};
 use crate::cache::Cache;
 use crate::error::Error;
 use crate::key::Key;
@@ -42,49 +42,50 @@ impl Registrar {
 
     /// Creates a table, which is unusable until it is registered.
     pub fn table<K: Key, V: Record<Key = K>>(&self) -> Table<K, V> {
-        let registration = match V::DURABILITY {
+        self.table_of(Spec::of::<V>())
+    }
+
+    pub fn table_of<K: Key, V: Record<Key = K>>(&self, spec: Spec) -> Table<K, V> {
+        let registration = match spec.meta.durability {
             // Memory tables are not stored, so they need no registration.
             Durability::Memory => Registration::open(),
             _ => Registration::pending(),
         };
-        self.table_behind(registration.clone(), registration)
+        self.table_behind(spec, registration.clone(), registration)
     }
 
     /// Creates a table that is unusable until `gate` opens. The result of its registration goes to `registration`.
     pub fn table_behind<K: Key, V: Record<Key = K>>(
         &self,
+        spec: Spec,
         registration: Arc<Registration>,
         gate: Arc<Registration>,
     ) -> Table<K, V> {
-        let declared = Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES, has_dependents: false };
-        self.create(declared, registration, gate)
+        self.register(&spec, registration, &gate);
+
+        let key = spec.shape.key.clone();
+        let has_dependents = spec.declared.has_dependents;
+        let table = Table::with_spec(spec, self.cache.clone(), gate);
+        self.catalog.add(table.clone(), key, has_dependents);
+        table
     }
 
     /// Like [`table`](Self::table), and declares that it has dependent records.
     pub fn table_of_dependents<K: Key, V: Record<Key = K>>(&self) -> Table<K, V> {
         let registration = Registration::pending();
-        self.create(
-            Declared { has_dependents: true, ..Declared::default() },
-            registration.clone(),
-            registration,
-        )
+        let declared = Declared { has_dependents: true, ..Declared::default() };
+        self.table_behind(Spec { declared, ..Spec::of::<V>() }, registration.clone(), registration)
     }
 
-    fn create<K: Key, V: Record<Key = K>>(
-        &self,
-        declared: Declared,
-        registration: Arc<Registration>,
-        gate: Arc<Registration>,
-    ) -> Table<K, V> {
+    fn register(&self, spec: &Spec, registration: Arc<Registration>, gate: &Arc<Registration>) {
         if !registration.is_open() {
-            self.cache.survey.add_table(V::ID, V::TABLE, declared, gate.clone());
+            self.cache.survey.add_table(spec.meta.id, spec.meta.name, spec.declared, gate.clone());
             self.await_too(registration.clone());
-            self.work
-                .register(Waiting { subject: Subject::Table(TableShape::of::<V>(), declared), registration });
+            self.work.register(Waiting {
+                subject: Subject::Table(spec.shape.clone(), spec.declared),
+                registration,
+            });
         }
-        let table = Table::new(self.cache.clone(), gate);
-        self.catalog.add(table.clone(), declared.has_dependents);
-        table
     }
 
     /// Makes [`registered`](Self::registered) wait for this too.

@@ -1,0 +1,47 @@
+//! The description of a table that is being opened, from a record's constants or from a [`RawSchema`].
+
+use crate::cell::Meta;
+use crate::raw_record::RawSchema;
+use crate::record::Record;
+use crate::schema::TableShape;
+use crate::schema::declarations::Declared;
+
+pub(crate) struct Spec {
+    pub meta: Meta,
+    pub shape: TableShape,
+    pub declared: Declared,
+    pub write_back: bool,
+    pub raw: Option<&'static RawSchema>,
+}
+
+impl Spec {
+    pub fn of<V: Record>() -> Self {
+        Self {
+            meta: Meta { id: V::ID, name: V::TABLE, durability: V::DURABILITY, history: V::HISTORY },
+            shape: TableShape::of::<V>(),
+            declared: Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES, has_dependents: false },
+            write_back: V::WRITE_BACK,
+            raw: None,
+        }
+    }
+
+    pub fn of_raw(schema: &'static RawSchema) -> Self {
+        let RawSchema { name, id, durability, history, .. } = *schema;
+        Self {
+            meta: Meta { id, name, durability, history },
+            shape: TableShape {
+                id,
+                names: vec![name.to_owned()],
+                key: schema.key.clone(),
+                graph: schema.graph.clone(),
+            },
+            declared: Declared {
+                indexes: &schema.indexes,
+                removed: &schema.removed_indexes,
+                has_dependents: false,
+            },
+            write_back: false,
+            raw: Some(schema),
+        }
+    }
+}
