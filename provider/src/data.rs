@@ -35,8 +35,8 @@ pub use game_data::client::Page;
 #[doc(hidden)]
 pub use game_data::private;
 pub use game_data::{
-    Built, Bundle, Check, CompositeKey, Data, Field, ItemCount, Json, Problem, Problems, ReadOptions, Row,
-    Schema,
+    Built, Bundle, Check, Code, CodeFiles, CompositeKey, Data, Field, ItemCount, Json, Problem, Problems,
+    ReadOptions, Row, Schema,
 };
 pub use publishing::Section;
 pub use redirect_macros::{Choice, Row};

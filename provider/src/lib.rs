@@ -93,7 +93,7 @@ pub use shared::error::{Error, Result};
 #[cfg(feature = "cluster")]
 pub use topics::named_services;
 pub use topics::{
-    authentication, collections, embedding, identifiers, players, prelude, ranks, redirects, requests,
+    authentication, collections, embedding, identifiers, players, prelude, ranks, raw, redirects, requests,
     scheduling, transactions,
 };
 pub use tx::Tx;
@@ -112,7 +112,7 @@ pub use tokio;
 pub mod crates {
     #[cfg(feature = "cluster")]
     pub use mesh;
-    pub use {base, net, node, tables, wire};
+    pub use {base, net, node, platform, tables, wire};
 }
 
 /// Authoritative matches that survive the death of their host. Implement [`Match`](arena::Match), add it with

@@ -86,6 +86,18 @@ pub mod requests {
     pub use crate::shared::descriptor::{Descriptor, Protocol};
 }
 
+/// Modules, tables and pushes that are described at run time, for a binding of another language such as
+/// `linkstead-script`. A Rust game uses the macros.
+pub mod raw {
+    pub use tables::raw::{
+        RAW_INDEXES_MAX, RawField, RawMessage, RawPage, RawQuery, RawRow, RawSchema, RawTable,
+    };
+
+    pub use crate::dispatch::raw::{RawHandlers, RawModule};
+    pub use crate::runtime::matches::raw::RawMatchType;
+    pub use crate::runtime::raw::Receivers;
+}
+
 /// Calls to a module's methods on other providers. See [`Setup::redirect`](crate::Setup::redirect).
 pub mod redirects {
     pub use tables::Groups;

@@ -44,6 +44,12 @@ impl Host {
             .then(|| Arena::new(self.0.clone()))
     }
 
+    /// Returns the handle of a type that was [declared at run time](crate::host::MatchType::declared_as).
+    #[doc(hidden)]
+    pub fn raw_arena<M: Match>(&self) -> Arena<M> {
+        Arena::new(self.0.clone())
+    }
+
     /// Like [`Arena::dequeue`], for a caller that does not know the match type.
     pub fn dequeue(&self, tx: &mut Tx, account: &str) -> Result<Dequeued, Error> {
         self.0.allocator.dequeue(tx, account)

@@ -4,13 +4,15 @@ use std::any::Any;
 use std::borrow::Borrow;
 use std::sync::{Arc, OnceLock};
 
-use crate::row::{CompositeKey, Row, TypedRows};
+use crate::code::LoadedCode;
+use crate::row::{CompositeKey, RawRows, Row, TypedRows};
 
 /// One version of a game's data tables. Cheap to clone. Reading takes no lock and allocates nothing.
 #[derive(Debug, Clone)]
 pub struct Data {
     tables: Arc<[TypedRows]>,
     derived: Arc<OnceLock<Derived>>,
+    pub(crate) code: Option<LoadedCode>,
 }
 
 /// A list of values that only grows.
@@ -22,7 +24,24 @@ struct Derived {
 
 impl Data {
     pub(crate) fn new(tables: Arc<[TypedRows]>) -> Self {
-        Self { tables, derived: Arc::default() }
+        Self { tables, derived: Arc::default(), code: None }
+    }
+
+    /// Returns the result of [`Code::load`](crate::Code::load), if this version has code.
+    pub fn code<T: Send + Sync + 'static>(&self) -> Option<Arc<T>> {
+        self.code.as_ref()?.value.clone().downcast().ok()
+    }
+
+    /// Returns the SHA-256 of this version's code, if it has any.
+    pub fn code_hash(&self) -> Option<&str> {
+        self.code.as_ref().map(|code| code.hash.as_str())
+    }
+
+    /// Returns the stored values of a [raw table](crate::Schema::raw_table), sorted by key.
+    #[doc(hidden)]
+    pub fn raw_rows(&self, table: &str) -> Option<&[Vec<serde_json::Value>]> {
+        let mut all = self.tables.iter().filter_map(|rows| rows.downcast_ref::<RawRows>());
+        all.find(|it| it.table == table).map(|it| &it.rows[..])
     }
 
     /// Returns this version's value of type `T`, such as an index, and computes it at the first call. Concurrent first

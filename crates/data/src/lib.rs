@@ -16,6 +16,7 @@
 
 mod bundle;
 pub mod client;
+mod code;
 mod convert;
 mod data;
 pub mod diff;
@@ -25,8 +26,10 @@ mod problem;
 mod row;
 mod schema;
 mod source;
+mod with_code;
 
 pub use bundle::{BUNDLE_BYTES_MAX, Bundle, Document, StoredTable};
+pub use code::{CODE_TABLE, Code, CodeFiles};
 pub use data::Data;
 pub use field::{Field, ItemCount, Json};
 pub use problem::{Problem, Problems};

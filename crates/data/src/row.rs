@@ -128,6 +128,12 @@ pub(crate) enum Level {
 /// A `Vec` of one row type, sorted by key.
 pub(crate) type TypedRows = Box<dyn Any + Send + Sync>;
 
+/// The rows of a table without a row type.
+pub(crate) struct RawRows {
+    pub table: &'static str,
+    pub rows: Vec<Vec<Value>>,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct TableSpec {
     pub name: &'static str,
@@ -136,7 +142,7 @@ pub(crate) struct TableSpec {
     pub key: usize,
     pub further_keys: &'static [usize],
     /// Leaves out the rows that do not convert.
-    pub collect: fn(&[&[Value]]) -> TypedRows,
+    pub collect: fn(&'static str, &[&[Value]]) -> TypedRows,
     pub run_rules: fn(&[Value], &Data, &[Context]) -> Vec<Finding>,
     /// It is empty in a bundle or a directory that lacks it.
     pub is_optional: bool,
@@ -155,6 +161,28 @@ impl TableSpec {
             collect: collect::<R>,
             run_rules: run_rules::<R>,
             is_optional: false,
+            later_columns: &[],
+        }
+    }
+
+    /// Describes an optional table without rules.
+    pub fn raw(
+        name: &'static str,
+        columns: &'static [Column],
+        key: usize,
+        further_keys: &'static [usize],
+    ) -> Self {
+        Self {
+            name,
+            aliases: &[],
+            columns,
+            key,
+            further_keys,
+            collect: |table, rows| {
+                Box::new(RawRows { table, rows: rows.iter().map(|row| row.to_vec()).collect() })
+            },
+            run_rules: |_, _, _| Vec::new(),
+            is_optional: true,
             later_columns: &[],
         }
     }
@@ -186,7 +214,7 @@ pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
     letters(one).eq(letters(other))
 }
 
-fn collect<R: Row>(rows: &[&[Value]]) -> TypedRows {
+fn collect<R: Row>(_table: &'static str, rows: &[&[Value]]) -> TypedRows {
     let mut rows: Vec<R> = rows.iter().filter_map(|values| R::from_values(values)).collect();
     rows.sort_by(R::compare_keys);
     Box::new(rows)

@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use crate::bundle::{Bundle, Document, StoredTable};
 use crate::client::{self, Pages};
+use crate::code::{self, CODE_TABLE, Code};
 use crate::convert::{Cell, Medium};
 use crate::data::Data;
 use crate::draft::{Draft, Origin};
@@ -24,6 +25,7 @@ pub struct Schema {
     pub(crate) tables: Vec<TableSpec>,
     context: Vec<Context>,
     comparisons: Vec<Comparison>,
+    pub(crate) code: Option<Arc<dyn Code>>,
 }
 
 /// The argument of [`Schema::warn_of_changes`].
@@ -86,6 +88,25 @@ impl Schema {
         self
     }
 
+    /// Adds an optional table whose columns are known only at run time. `key` and `further_keys` are their positions.
+    #[doc(hidden)]
+    pub fn raw_table(
+        mut self,
+        name: &'static str,
+        columns: &'static [Column],
+        key: usize,
+        further_keys: &'static [usize],
+    ) -> Self {
+        self.tables.push(TableSpec::raw(name, columns, key, further_keys));
+        self
+    }
+
+    /// Lets bundles carry the game's code, so that it is published and rolled back with the tables.
+    pub fn code(mut self, code: impl Code) -> Self {
+        self.code = Some(Arc::new(code));
+        self
+    }
+
     /// Names the optional columns of an added table that are newer than its files. A file may omit them beside an
     /// unknown column, unless that has a similar name.
     pub fn later_columns<R: Row>(mut self, names: &'static [&'static str]) -> Self {
@@ -134,6 +155,7 @@ impl Schema {
         self.tables.extend(other.tables);
         self.context.extend(other.context);
         self.comparisons.extend(other.comparisons);
+        self.code = other.code.or(self.code);
         self
     }
 
@@ -168,7 +190,7 @@ impl Schema {
         if let [(name, bytes)] = files
             && is_bundle(Path::new(name))
         {
-            return self.build_bundle(bytes.clone());
+            return self.build_uploaded_bundle(bytes.clone(), current);
         }
         let mut draft = self.draft()?;
         let mut reader = Reader::new(options, &mut draft);
@@ -197,7 +219,24 @@ impl Schema {
             kept.push(spec.name.to_owned());
         }
         let ignored = reader.finish("the upload");
-        Ok(Built { kept, ..Built::from_draft(draft, ignored)? })
+        Built { kept, ..Built::from_draft(draft, ignored)? }.with_code_of(current)
+    }
+
+    /// Code is refused before it is evaluated, since an upload needs only a designer's permission.
+    fn build_uploaded_bundle(&self, bytes: Bytes, current: &Bundle) -> Result<Built, Problems> {
+        let bundle = Bundle::from_bytes(bytes)?;
+        let mut document = bundle.document()?;
+        if document
+            .remove(CODE_TABLE)
+            .is_some_and(|new| current.document().is_ok_and(|it| it.get(CODE_TABLE) != Some(&new)))
+        {
+            let why =
+                "this bundle changes it, which needs another permission; upload it with `data upload --code`";
+            return Err(code_problem(why.to_owned()));
+        }
+
+        let tables = if self.code.is_some() { Bundle::pack(&document)? } else { bundle };
+        self.read_bundle(&tables)?.0.with_code_of(current)
     }
 
     fn build_bundle(&self, bytes: Bytes) -> Result<Built, Problems> {
@@ -233,8 +272,11 @@ impl Schema {
             }
         }
 
-        let (data, document) = draft.finish()?;
-        Ok((Built::new(draft, data, &document, bundle.clone()), document))
+        let (mut data, tables) = draft.finish()?;
+        if let Some(own) = &self.code {
+            data.code = code::load(&**own, &document).map_err(code_problem)?;
+        }
+        Ok((Built::new(draft, data, &tables, bundle.clone()), tables))
     }
 
     /// Checks the declarations first.
@@ -290,6 +332,10 @@ impl Schema {
             Some(_) => Err(format!("its type differs from the key of table {target}")),
         }
     }
+}
+
+pub(crate) fn code_problem(why: String) -> Problems {
+    Problem::in_file("the code", why).into()
 }
 
 fn is_bundle(path: &Path) -> bool {

@@ -21,6 +21,8 @@ pub struct Declarations {
     early: Schema,
     /// The files are published whenever they are saved, as in `dev`.
     pub reloads_on_save: bool,
+    /// Asks `dev --watch` for a new process, because saved code has other declarations.
+    pub request_restart: Option<fn()>,
 }
 
 impl Declarations {

@@ -71,19 +71,34 @@ impl Files {
         if config.path.as_os_str().is_empty() { self.path.clone() } else { config.path.clone() }
     }
 
-    pub(crate) fn is_bundle(&self, config: &FilesConfig) -> bool {
+    pub fn is_bundle(&self, config: &FilesConfig) -> bool {
         self.path(config).extension().is_some_and(|it| it.eq_ignore_ascii_case("bundle"))
     }
 
+    /// Reads the tables, and the game's code if it has any.
     pub async fn build(&self, config: &FilesConfig) -> Result<Built> {
-        // The wall clock only selects the times that the rules' warnings and notes name.
-        self.build_at(config, SystemTime::UNIX_EPOCH + Duration::from_secs(node::clock::unix_seconds())).await
+        self.build_at(config, wall_time()).await
     }
 
     pub(crate) async fn build_at(&self, config: &FilesConfig, now: SystemTime) -> Result<Built> {
+        let built = self.build_tables(config, now).await?;
+        if self.is_bundle(config) || !self.schema.has_code() {
+            return Ok(built);
+        }
+
+        let schema = self.schema.clone();
+        in_background(move || schema.add_code(built).map_err(invalid)).await
+    }
+
+    pub(crate) async fn build_tables(&self, config: &FilesConfig, now: SystemTime) -> Result<Built> {
         let schema = self.schema.clone().context(now);
         let path = self.path(config);
         let options = config.options().map_err(|bad| invalid(bad.why))?;
         in_background(move || schema.build(path, &options).map_err(invalid)).await
     }
+}
+
+/// It only selects the times that the rules' warnings and notes name.
+pub(crate) fn wall_time() -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_secs(node::clock::unix_seconds())
 }

@@ -16,6 +16,7 @@ use crate::files::{Files, FilesConfig};
 use crate::operations::Subjects;
 use crate::preview::Checks;
 use crate::records::{Publication, Vote, Votes};
+use crate::scripts::CHANGES_CODE;
 use crate::settings::Overrides;
 use crate::subject::Subject;
 
@@ -27,6 +28,8 @@ const FAILURES_PER_WARNING: u32 = 50;
 /// The wall clock may jump, so a scheduled time is compared again after this long.
 const CLOCK_POLL: Duration = Duration::from_secs(1);
 const FILE_POLL: Duration = Duration::from_millis(200);
+/// A programmer waits for a saved function.
+const CODE_POLL: Duration = Duration::from_millis(50);
 const REFUSAL_BYTES_MAX: usize = 2_000;
 const WARNINGS_LOGGED_MAX: usize = 20;
 
@@ -138,7 +141,8 @@ impl Subject {
 
     /// Returns the current hash. No operator compares these versions, so the log gets the warnings.
     async fn publish_own(self: &Arc<Self>, own: Publication, checks: Checks) -> Result<String> {
-        for warning in self.change_warnings(&own.hash, 0).await?.iter().take(WARNINGS_LOGGED_MAX) {
+        let warnings = self.change_warnings(&own.hash, 0).await?;
+        for warning in warnings.iter().filter(|it| !it.starts_with(CHANGES_CODE)).take(WARNINGS_LOGGED_MAX) {
             tracing::warn!(target: LOG_TARGET, "check the change of the data files: {warning}");
         }
         Ok(self.publish(own, checks).await?.hash)
@@ -157,8 +161,9 @@ impl Subject {
     }
 
     async fn vote(self: &Arc<Self>, round: u64, hash: &str) -> Result<()> {
-        let refusal = match self.load(hash).await {
-            Ok(_) => None,
+        let checked = async { self.check_code(&*self.load(hash).await?).await };
+        let refusal = match checked.await {
+            Ok(()) => None,
             Err(error) => Some(
                 error
                     .permanent_cause()
@@ -226,22 +231,23 @@ impl Subject {
     /// Lists the files at once, so that a save during the start is not missed.
     fn publish_on_save(self: Arc<Self>, files: &Files) -> impl Future<Output = ()> + use<> {
         let path = files.path(&FilesConfig::of(&self.provider.settings));
-        let mut published = modification_marks(&path);
+        let sources = files.schema.code_sources();
+        let pause = if sources.is_empty() { FILE_POLL } else { CODE_POLL };
+        let marks =
+            move || sources.iter().chain([&path]).flat_map(|it| modification_marks(it)).collect::<Vec<_>>();
+        let mut published = marks();
         let mut seen = published.clone();
 
         async move {
             loop {
-                tokio::time::sleep(FILE_POLL).await;
+                tokio::time::sleep(pause).await;
                 // An editor saves in several steps, so the files must rest for one interval.
-                if std::mem::replace(&mut seen, modification_marks(&path)) != seen || seen == published {
+                if std::mem::replace(&mut seen, marks()) != seen || seen == published {
                     continue;
                 }
 
                 published.clone_from(&seen);
-                let publish = || async {
-                    self.publish_own(self.upload_own("a file was saved").await?, Checks::Run).await
-                };
-                if let Err(error) = self.persist("publish the saved files", publish).await {
+                if let Err(error) = self.persist("publish the saved files", || self.publish_saved()).await {
                     tracing::error!(
                         target: LOG_TARGET,
                         "failed to reload the data, so the last version stays: {error}"
@@ -249,6 +255,19 @@ impl Subject {
                 }
             }
         }
+    }
+
+    async fn publish_saved(self: &Arc<Self>) -> Result<()> {
+        let own = self.upload_own("a file was saved").await?;
+        if let Content::Tables(files) = &self.content
+            && let Some(request_restart) = Declarations::of(&self.provider.settings).request_restart
+            && let Some(data) = self.load(&own.hash).await?.value.downcast_ref()
+            && !files.schema.has_same_declarations(data)
+        {
+            request_restart();
+            return Ok(());
+        }
+        self.publish_own(own, Checks::Run).await.map(drop)
     }
 
     /// Repeats an operation until it succeeds or fails for good.

@@ -13,6 +13,7 @@
 //! | `upload`, `retention` | stores bundles, and frees unused ones |
 //! | `staging` | the files that designers upload in the console |
 //! | `kept` | refuses an upload that would undo a later change of another table |
+//! | `scripts` | the rules for bundles with code |
 //! | `publish`, `preview` | votes and versions, and the game's checks against its records |
 //! | `warnings` | the losses that a publication would cause, and the refusal of a forgotten file |
 //! | `follow` | each provider's start and background tasks |
@@ -30,6 +31,7 @@ mod provider;
 mod publish;
 mod records;
 mod retention;
+mod scripts;
 mod settings;
 mod staging;
 mod subject;

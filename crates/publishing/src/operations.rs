@@ -284,6 +284,10 @@ impl Subjects {
             }
             "set" => json!(self.set(arguments(call)?, &caller).await?),
             "cancel" => json!(self.cancel(arguments(call)?).await?),
+            "keep_code" => {
+                let Publish { hash, .. } = arguments(call)?;
+                json!(self.tables()?.keep_code(&hash, &name_of(&caller)).await?)
+            }
             "upload" => {
                 let Upload { hash, bytes, position, base64 } = arguments(call)?;
                 let entry = StoredBundle { hash, bytes, by: name_of(&caller), ..StoredBundle::default() };

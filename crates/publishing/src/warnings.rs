@@ -48,6 +48,7 @@ impl Subject {
         if let Content::Tables(files) = &self.content
             && let Some(after) = self.load_if_accepted(hash).await?
         {
+            warnings.splice(..0, self.code_warning(&after).await?);
             let emptied = self.emptied_tables(&after).await?;
             warnings.extend(
                 emptied.iter().map(|table| format!("table {table} has no file, and loses all its rows")),
@@ -95,7 +96,7 @@ impl Subject {
         in_background(move || schema.emptied_tables(&omitted, &current).map_err(invalid)).await
     }
 
-    async fn load_if_accepted(self: &Arc<Self>, hash: &str) -> Result<Option<Arc<Loaded>>> {
+    pub(crate) async fn load_if_accepted(self: &Arc<Self>, hash: &str) -> Result<Option<Arc<Loaded>>> {
         match self.load(hash).await {
             Err(error) if error.is_permanent() => Ok(None),
             result => result.map(Some),

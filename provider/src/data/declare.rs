@@ -194,8 +194,9 @@ impl Builder {
     }
 
     #[cfg(feature = "dev")]
-    pub(crate) fn reload_data_on_save(mut self) -> Self {
+    pub(crate) fn reload_data_on_save(mut self, is_watched: bool) -> Self {
         self.program.data.reloads_on_save = true;
+        self.program.data.request_restart = is_watched.then_some(dev::watch::Watched::request_restart);
         self
     }
 

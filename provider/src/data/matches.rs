@@ -37,7 +37,10 @@ impl Builder {
         let config = self.read_data_config(sources.clone()).map_err(|error| error.to_string())?;
         let options = config.options().map_err(|bad| bad.why)?;
 
-        let built = files.schema.build(files.path(&config), &options);
+        let mut built = files.schema.build(files.path(&config), &options);
+        if !files.is_bundle(&config) {
+            built = built.and_then(|tables| files.schema.add_code(tables));
+        }
         let built =
             built.map_err(|problems| format!("failed to read the tables in game.data.path:\n{problems}"))?;
         Ok(Some(DataFiles { loaded: Arc::new(built.data), hash: built.bundle.hash().to_owned() }))

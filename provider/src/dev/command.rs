@@ -71,7 +71,7 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
 
     let games = copies(game, args.providers)?;
     #[cfg(feature = "data")]
-    let games = games.into_iter().map(Builder::reload_data_on_save).collect();
+    let games = games.into_iter().map(|game| game.reload_data_on_save(args.watched.is_some())).collect();
 
     if let Some(watched) = &args.watched {
         watched.wait_for_handover().await?;
@@ -94,6 +94,7 @@ fn check_data(game: &Builder, watched: &dev::watch::Watched) -> Boxed<'static, R
     let Ok(files) = game.program.data.files().cloned() else { return Box::pin(async { Ok(()) }) };
     let config = publishing::FilesConfig::of(&game.game.settings);
     watched.report_data(&files.path(&config));
+    files.schema.code_sources().iter().for_each(|path| watched.report_data(path));
     Box::pin(async move { files.build(&config).await.map(drop).map_err(Error::usage) })
 }
 

@@ -50,6 +50,8 @@ impl ClusterConfig {
         let more = [("linkd", schema_of::<LinkdConfig>())];
         let Configuration { loaded, http, key } = game.load_with_services(sources, &more)?;
 
+        game.game.is_development = true;
+
         let is_set = |key| loaded.is_set(key);
         let mut services = Plan::new(ports, progress);
         let mut linkd: LinkdConfig = loaded.section("linkd").map_err(StartError::Config)?;

@@ -59,10 +59,10 @@ impl<M: Module> Handlers<M> {
 }
 
 /// Starts one attempt on a call's arguments.
-type CallHandler = Box<dyn Fn(Tx, &Value) -> Result<Running<Value>> + Send + Sync>;
+pub(super) type CallHandler = Box<dyn Fn(Tx, &Value) -> Result<Running<Value>> + Send + Sync>;
 
 /// Runs a function as a transaction.
-fn transaction(
+pub(super) fn transaction(
     cx: Cx,
     spec: GmSpec,
     codes: GameCodes,

@@ -74,8 +74,10 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
     const ERROR_CODES: &'static [&'static [GameCode]] = &[Refusal::CODES];
 
     fn handlers(handlers: &mut Handlers<Self>) {
-        let protocols = Protocols::of(M::MODULE);
-        let ticket = Rpc::<PolledTicketRequest, _>::new(M::MODULE, TICKET.id, TICKET.name);
+        // It differs from `M::MODULE` for a type that is described at run time.
+        let id = handlers.list.module_id;
+        let protocols = Protocols::of(id);
+        let ticket = Rpc::<PolledTicketRequest, _>::new(id, TICKET.id, TICKET.name);
         handlers.request(&TICKET, ticket, |module: Arc<Self>, cx: Cx, polled| async move {
             let ticket = Box::pin(issue_ticket(&module.host, &cx, polled)).await;
             reply(cx, ticket)
@@ -84,7 +86,7 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
             let joined = Box::pin(module.host.join(&connection(&cx), cx.account().as_str(), join)).await;
             reply(cx, joined)
         });
-        let input = Rpc::<TimedInput, _>::new(M::MODULE, INPUT.id, INPUT.name);
+        let input = Rpc::<TimedInput, _>::new(id, INPUT.id, INPUT.name);
         handlers.request(&INPUT, input, |module: Arc<Self>, cx: Cx, input| async move {
             let applied = module.host.timed_input(&connection(&cx), input);
             reply(cx, applied.await)
@@ -106,7 +108,7 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
             reply(cx, result)
         });
         if IS_ZONE {
-            let protocols = wire::arena::zone::Protocols::of(M::MODULE);
+            let protocols = wire::arena::zone::Protocols::of(id);
             handlers.request(&ENTER, protocols.enter, |module: Arc<Self>, cx: Cx, enter| async move {
                 let ticket = Box::pin(module.host.enter(cx.account().as_str(), &enter)).await;
                 reply(cx, ticket)

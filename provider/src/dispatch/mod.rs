@@ -9,6 +9,7 @@ pub(crate) mod matches;
 pub(crate) mod methods;
 pub(crate) mod module;
 mod ranges;
+pub(crate) mod raw;
 pub(crate) mod reader;
 mod replier;
 mod session_module;

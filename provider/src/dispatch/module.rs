@@ -123,7 +123,7 @@ pub(crate) struct HandlerList {
 }
 
 impl HandlerList {
-    fn new(
+    pub(super) fn new(
         module_id: i32,
         codes: GameCodes,
         fields: Vec<RequestField>,
@@ -148,7 +148,7 @@ impl HandlerList {
         self.entries.push(Entry { type_id, protocol, start, index: HandlerIndex::NONE, is_bean });
     }
 
-    fn add_transaction(
+    pub(super) fn add_transaction(
         &mut self,
         protocol: &'static Protocol,
         field: u32,
@@ -167,8 +167,8 @@ impl HandlerList {
 }
 
 impl<M: Module> Handlers<M> {
-    pub(crate) fn of(module: Arc<M>, interceptors: Option<Arc<Interceptors>>) -> HandlerList {
-        let list = HandlerList::new(M::DESCRIPTOR.id, M::ERROR_CODES, M::request_fields(), interceptors);
+    pub(crate) fn of(module: Arc<M>, id: i32, interceptors: Option<Arc<Interceptors>>) -> HandlerList {
+        let list = HandlerList::new(id, M::ERROR_CODES, M::request_fields(), interceptors);
         let mut handlers = Self { module, list };
         M::handlers(&mut handlers);
         handlers.list

@@ -9,6 +9,7 @@ use net::machine::{Usage, report};
 use super::interceptor::AllInterceptors;
 use super::methods::Methods;
 use super::module::{Entry, HandlerList, Handlers, Hook, LifecycleHook, Module};
+use super::raw::{RawHandlers, RawModule};
 use super::{bans, ranges, session_module};
 use crate::api::cx::Cx;
 use crate::functions::entry;
@@ -79,9 +80,30 @@ impl Table {
 
     /// Refuses a second module of the same id or name.
     pub fn add<M: Module>(&mut self, module: M) -> Result<(), StartError> {
+        self.add_as(module, M::DESCRIPTOR)
+    }
+
+    /// Like [`add`](Self::add), with another ID and name.
+    pub fn add_as<M: Module>(&mut self, module: M, descriptor: Descriptor) -> Result<(), StartError> {
         let module = Arc::new(module);
-        let handlers = Handlers::of(module.clone(), self.interceptors.of_module(M::DESCRIPTOR.id));
-        self.add_lists(M::DESCRIPTOR, handlers, Methods::of(module).entries)
+        let handlers =
+            Handlers::of(module.clone(), descriptor.id, self.interceptors.of_module(descriptor.id));
+        self.add_lists(descriptor, handlers, Methods::of(module).entries)
+    }
+
+    /// Like [`add`](Self::add). `fill` adds the handlers.
+    pub fn add_raw(
+        &mut self,
+        module: &RawModule,
+        fill: impl FnOnce(&mut RawHandlers) -> Result<()>,
+    ) -> Result<(), StartError> {
+        let Descriptor { id, name, .. } = module.descriptor;
+        let list =
+            HandlerList::new(id, module.codes, module.request_fields(), self.interceptors.of_module(id));
+        let mut handlers = RawHandlers(list);
+
+        fill(&mut handlers).map_err(|error| StartError::Module { name, why: error.to_string() })?;
+        self.add_lists(module.descriptor, handlers.0, Vec::new())
     }
 
     fn add_lists(

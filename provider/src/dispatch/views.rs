@@ -93,7 +93,7 @@ impl<M: Module> Handlers<M> {
 }
 
 impl HandlerList {
-    fn add_view(
+    pub(super) fn add_view(
         &mut self,
         protocol: &'static Protocol,
         compute: Compute,

@@ -73,6 +73,13 @@ impl<C: Send + 'static> Entry<C> {
         spec.description.clone_into(&mut function.description);
         (function.task, function.retries, function.timeout_ms) = (spec.task, spec.retries, spec.timeout_ms);
         (function.input, function.output) = (schema::of_input::<Q>(), schema::of_output::<A>());
+        Self::described(function, run)
+    }
+
+    pub fn described(
+        function: Function,
+        run: impl Fn(C, Value, GmCall) -> Reply + Send + Sync + 'static,
+    ) -> Self {
         Self { function, start: Box::new(run) }
     }
 

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use base::{Account, Role};
+use bytes::BytesMut;
 use tables::Tx;
 use wire::session::CHANNELS_MAX;
-use wire::{Push, code};
+use wire::{Level, Push, code};
 
 use super::delivery::{self, check_channel};
 use super::hooks::{LogoutReason, SessionInfo};
@@ -169,11 +170,23 @@ impl Presence {
 
     /// Pushes to the connected members of a channel. See [`Links::publish`].
     pub fn publish<P: Push>(&self, tx: &mut Tx, channel: &str, push: &P) -> Result<()> {
+        self.publish_frame(tx, channel, P::LEVEL, send::whole(P::TYPE_ID, push))
+    }
+
+    pub(crate) fn publish_frame(
+        &self,
+        tx: &mut Tx,
+        channel: &str,
+        level: Level,
+        frame: BytesMut,
+    ) -> Result<()> {
         Service::of(&self.0)?;
         check_channel(channel)?;
-        let (gateways, channel, frame) = (self.0.clone(), channel.to_owned(), send::whole(P::TYPE_ID, push));
+
+        let gateways = self.0.clone();
+        let channel = channel.to_owned();
         tx.add_effect(move || {
-            delivery::publish(&gateways, &channel, P::LEVEL, &frame);
+            delivery::publish(&gateways, &channel, level, &frame);
         });
         Ok(())
     }
@@ -222,7 +235,7 @@ impl Presence {
 
 impl Service {
     /// Returns the connections of the selected sessions, each once.
-    pub(super) fn links(&self, tx: &mut Tx, to: &[Recipient]) -> Result<Vec<LinkRef>> {
+    pub(crate) fn links(&self, tx: &mut Tx, to: &[Recipient]) -> Result<Vec<LinkRef>> {
         let mut links: Vec<_> = self.resolve(tx, to)?.iter().filter_map(|(_, it)| it.connection()).collect();
         links.sort();
         links.dedup();

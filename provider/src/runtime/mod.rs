@@ -29,6 +29,7 @@ mod prepare;
 mod presence;
 pub(crate) mod program;
 pub(crate) mod publication_checks;
+pub(crate) mod raw;
 pub(crate) mod setup;
 pub(crate) mod start;
 pub(crate) mod supervisor;

@@ -113,7 +113,7 @@ pub struct Builder {
     /// One per entry of `modules`.
     pub(crate) details: Vec<ModuleDetails>,
     /// The ids of the movable modules.
-    movable: Vec<i32>,
+    pub(super) movable: Vec<i32>,
     pub(super) interceptors: Vec<MakeInterceptor>,
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,

@@ -62,6 +62,7 @@ pub(crate) struct GameInputs {
     /// Only `serve` on a database server has one.
     pub claim: Option<Arc<tables::backend::Claim>>,
     pub are_defaults_applied: bool,
+    pub is_development: bool,
     /// Only a simulation of bots has one.
     pub audit: Option<arena::host::Audit>,
 }

@@ -67,6 +67,18 @@ impl MatchType {
         }
     }
 
+    /// Replaces the constants of a type that serves as several, which are described at run time.
+    #[doc(hidden)]
+    pub fn declared_as(
+        self,
+        module: i32,
+        name: &'static str,
+        duration_max: Duration,
+        matches_per_player: u32,
+    ) -> Self {
+        Self { module, name, duration_max, matches_per_player: matches_per_player.clamp(1, 100), ..self }
+    }
+
     /// Returns whether its matches are zones.
     pub fn is_zone(&self) -> bool {
         self.zone.is_some()

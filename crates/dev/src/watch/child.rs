@@ -16,6 +16,7 @@ use crate::{Error, Ports};
 pub(super) const DATA: &str = "linkstead-watch: data ";
 pub(super) const PREPARED: &str = "linkstead-watch: prepared";
 pub(super) const STARTED: &str = "linkstead-watch: started";
+pub(super) const OUTDATED: &str = "linkstead-watch: outdated";
 /// The line that stops the cluster.
 pub(super) const STOP: &str = "stop";
 /// The longest stop. It exceeds a provider's budget, so it ends only a process that hangs.
@@ -29,7 +30,7 @@ pub struct Watched {
 }
 
 impl Watched {
-    /// Reports the place of the data files. If this process fails, their next save starts another.
+    /// Reports a place of data files or scripts. If this process fails, their next save starts another.
     pub fn report_data(&self, path: &Path) {
         node::output::error_line(&format!("{DATA}{}", path.display()));
     }
@@ -47,6 +48,11 @@ impl Watched {
 
         node::output::error_line(PREPARED);
         handover.await.map_err(|_| Error::Failed("failed to start: the watcher has exited".to_owned()))
+    }
+
+    /// Reports that saved scripts have other declarations than this process.
+    pub fn request_restart() {
+        node::output::error_line(OUTDATED);
     }
 
     /// Reports that the cluster serves clients.

@@ -197,17 +197,22 @@ impl Watcher {
     /// Returns the saved files, or `None` if an operator has stopped the cluster.
     async fn next_save(&mut self) -> Option<Vec<PathBuf>> {
         if let Some(cluster) = &mut self.cluster {
+            let outdated = cluster.outdated();
             let exit = tokio::select! {
                 biased;
                 exit = cluster.exited() => exit,
-                saved = next_save_of(&mut self.files, self.data.take()) => return Some(saved),
+                () = outdated => {
+                    self.is_config_stale = true;
+                    return Some(vec!["a declaration".into()]);
+                }
+                saved = next_save_of(&mut self.files, &mut self.data) => return Some(saved),
             };
             if exit.status.is_some_and(|status| status.success()) {
                 return None;
             }
             self.report("the game has crashed", exit);
         }
-        Some(next_save_of(&mut self.files, self.data.take()).await)
+        Some(next_save_of(&mut self.files, &mut self.data).await)
     }
 
     fn note_save(&mut self, saved: &[PathBuf]) {
@@ -316,6 +321,7 @@ impl Watcher {
 
         self.cluster.insert(next).start().await?;
         self.is_config_stale = false;
+        self.data = None;
         Ok(())
     }
 
@@ -358,12 +364,14 @@ impl Watcher {
         let summary = format!("{event}: {}; {next}", failure.cause);
         self.scratch.publish(&Status::Failed { summary: &summary, output: &failure.output });
         print_line(&format!("watch: {summary}"));
-        self.data = failure.data;
+
+        // A process whose scripts do not load fails before it has named any file.
+        self.data = failure.data.or(self.data.take().filter(|_| self.cluster.is_none()));
     }
 }
 
-async fn next_save_of(sources: &mut Files, data: Option<Box<Files>>) -> Vec<PathBuf> {
-    let Some(mut data) = data else { return sources.next_save().await };
+async fn next_save_of(sources: &mut Files, data: &mut Option<Box<Files>>) -> Vec<PathBuf> {
+    let Some(data) = data else { return sources.next_save().await };
     tokio::select! {
         biased;
         saved = sources.next_save() => saved,

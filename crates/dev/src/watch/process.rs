@@ -9,11 +9,12 @@ use parking_lot::Mutex;
 use platform::process::{pass_own_name, set_own_group, was_terminated};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdin, Command};
+use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::Failure;
-use super::child::{DATA, PREPARED, STARTED, STOP, STOP_MAX, Watched};
+use super::child::{DATA, OUTDATED, PREPARED, STARTED, STOP, STOP_MAX, Watched};
 use super::files::Files;
 use crate::Error;
 
@@ -72,6 +73,12 @@ impl Process {
         }
     }
 
+    /// Waits until the process asks for a restart. Cancel-safe.
+    pub fn outdated(&self) -> impl Future<Output = ()> + use<> {
+        let stderr = self.stderr.clone();
+        async move { stderr.outdated.notified().await }
+    }
+
     pub fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
@@ -128,6 +135,7 @@ pub(super) struct Stderr {
     prepared: CancellationToken,
     started: CancellationToken,
     closed: CancellationToken,
+    outdated: Notify,
 }
 
 impl Stderr {
@@ -172,7 +180,12 @@ impl Stderr {
     /// Records a report of the child. Returns the text before it, since the game may have left a line unfinished.
     fn take_report<'a>(&self, line: &'a str) -> Option<&'a str> {
         if let Some((before, path)) = line.split_once(DATA) {
-            *self.data.lock() = Some(Box::new(Files::new([path.into()])));
+            self.data.lock().get_or_insert_with(|| Box::new(Files::new([]))).add(vec![path.into()]);
+            return Some(before);
+        }
+
+        if let Some(before) = line.strip_suffix(OUTDATED) {
+            self.outdated.notify_one();
             return Some(before);
         }
 

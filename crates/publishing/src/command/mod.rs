@@ -10,8 +10,9 @@ use game_data::Built;
 use node::task::Boxed;
 use serde_json::{Value, json};
 
+use crate::files::wall_time;
 use crate::{Declarations, FilesConfig, TABLES};
-use connection::ClusterArgs;
+use connection::{ClusterArgs, Connection};
 
 #[derive(Debug, Args)]
 pub struct DataArgs {
@@ -34,14 +35,14 @@ enum Action {
     /// Store the data in the cluster, so that operators can compare and publish it in the console.
     Upload {
         #[command(flatten)]
-        files: FileArgs,
+        files: UploadArgs,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
     /// Store the data and make it the current version, if every provider accepts it.
     Publish {
         #[command(flatten)]
-        files: FileArgs,
+        files: UploadArgs,
         /// Publish at this time, such as 2030-01-31T18:00+08:00.
         #[arg(long, value_name = "TIME")]
         at: Option<String>,
@@ -99,6 +100,15 @@ struct FileArgs {
 }
 
 #[derive(Debug, Args)]
+struct UploadArgs {
+    #[command(flatten)]
+    files: FileArgs,
+    /// Also replace the game's scripts. Without it, the tables keep the current ones.
+    #[arg(long)]
+    code: bool,
+}
+
+#[derive(Debug, Args)]
 struct SubjectArgs {
     /// A section of live settings, instead of the tables.
     #[arg(long, default_value = TABLES, hide_default_value = true)]
@@ -115,31 +125,27 @@ impl DataArgs {
 
     async fn perform(self, declared: &Declarations, config: FilesConfig) -> Result<String, String> {
         match *self.action {
-            Action::Check(files) => Ok(print::built(&files.build(declared, config).await?)),
+            Action::Check(files) => Ok(print::built(&files.build(declared, config, false).await?)),
             Action::Build { files, out } => {
                 if out.extension().is_none_or(|it| it != "bundle") {
                     return Err("--out: the name of a bundle ends in .bundle".to_owned());
                 }
 
-                let built = files.build(declared, config).await?;
+                let built = files.build(declared, config, true).await?;
                 let written = node::out_file::write(&out, built.bundle.bytes());
                 written.map_err(|error| format!("failed to write {}: {error}", out.display()))?;
 
                 Ok(format!("{}\nwrote {}", print::built(&built), out.display()))
             }
             Action::Upload { files, cluster } => {
-                let bundle = files.build(declared, config).await?.bundle;
-                let mut provider = cluster.connect().await?;
-                provider.upload(&bundle).await?;
-                provider.print_warnings("publish_warnings", json!({ "hash": bundle.hash() })).await;
-                Ok(bundle.hash().to_owned())
+                let (mut provider, hash) = files.upload(declared, config, cluster).await?;
+                provider.print_warnings("publish_warnings", json!({ "hash": hash })).await;
+                Ok(hash)
             }
             Action::Publish { files, at, cluster } => {
-                let bundle = files.build(declared, config).await?.bundle;
-                let mut provider = cluster.connect().await?;
-                provider.upload(&bundle).await?;
+                let (mut provider, hash) = files.upload(declared, config, cluster).await?;
 
-                let request = json!({ "hash": bundle.hash(), "at": at });
+                let request = json!({ "hash": hash, "at": at });
                 provider.print_warnings("publish_warnings", request.clone()).await;
                 Ok(print::outcome(&provider.call("publish", request).await?))
             }
@@ -169,11 +175,51 @@ impl DataArgs {
     }
 }
 
+impl UploadArgs {
+    /// Returns the connection, and the hash of the stored bundle.
+    async fn upload(
+        self,
+        declared: &Declarations,
+        config: FilesConfig,
+        cluster: ClusterArgs,
+    ) -> Result<(Connection, String), String> {
+        let has_code = declared.files()?.schema.has_code();
+        if self.code && !has_code {
+            return Err("--code: this game has no scripts".to_owned());
+        }
+
+        let built = self.files.build(declared, config, self.code).await?;
+        if !self.code && built.data.code_hash().is_some() {
+            return Err("this bundle has code; add --code to replace the game's scripts".to_owned());
+        }
+
+        let mut provider = cluster.connect().await?;
+        provider.upload(&built.bundle).await?;
+        if self.code || !has_code {
+            return Ok((provider, built.bundle.hash().to_owned()));
+        }
+
+        let hash = provider.call("keep_code", json!({ "hash": built.bundle.hash() })).await?;
+        Ok((provider, hash.as_str().unwrap_or_default().to_owned()))
+    }
+}
+
 impl FileArgs {
-    async fn build(self, declared: &Declarations, mut config: FilesConfig) -> Result<Built, String> {
+    async fn build(
+        self,
+        declared: &Declarations,
+        mut config: FilesConfig,
+        has_code: bool,
+    ) -> Result<Built, String> {
         config.path = self.path.unwrap_or(config.path);
         config.encoding = self.encoding.unwrap_or(config.encoding);
-        let built = declared.files()?.build(&config).await.map_err(|error| error.to_string())?;
+        let files = declared.files()?;
+        let built = if has_code {
+            files.build(&config).await
+        } else {
+            files.build_tables(&config, wall_time()).await
+        };
+        let built = built.map_err(|error| error.to_string())?;
 
         for place in &built.ignored {
             node::output::error_line(&format!("warning: {place} belongs to no table and is ignored"));

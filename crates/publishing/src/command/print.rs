@@ -13,7 +13,8 @@ pub(super) fn built(built: &Built) -> String {
         [] => String::new(),
         tables => format!("\nwithout a file: {}", tables.join(", ")),
     };
-    format!("the data is valid\nrows: {}{omitted}\nhash: {}", rows.join(", "), built.bundle.hash())
+    let code = built.data.code_hash().map(|hash| format!("\ncode: {hash}")).unwrap_or_default();
+    format!("the data is valid\nrows: {}{omitted}{code}\nhash: {}", rows.join(", "), built.bundle.hash())
 }
 
 pub(super) fn outcome(outcome: &Value) -> String {

@@ -3,6 +3,7 @@
 #[cfg(feature = "data")]
 mod data;
 mod environment;
+pub(crate) mod raw;
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -119,9 +120,12 @@ impl Builder {
         Ok(())
     }
 
-    /// Leaves out the plugins' messages, which may have the same name as one of the game's without a descriptor.
+    /// Leaves out the plugins' messages, which may have the same name as one of the game's without a descriptor. Those
+    /// without a prefix are the game's own.
     pub(crate) fn match_catalog(&self) -> Catalog {
-        Catalog::new(self.match_types.clone(), self.descriptors.unwrap_or_default())
+        let own = self.plugins.iter().filter(|it| it.prefix.is_empty()).map(|it| &it.compiled[..]);
+        let compiled: Vec<_> = self.descriptors.into_iter().chain(own).collect();
+        Catalog::new(self.match_types.clone(), &compiled.concat())
     }
 
     /// Returns the step that creates the hosts, if the game has match types.

@@ -1,0 +1,110 @@
+//! Adds the modules, tables and pushes that are described at run time.
+
+use base::{Account, TypeId};
+use client_types::shapes::PluginMessages;
+use tables::raw::{RawMessage, RawSchema, RawTable};
+use wire::{Level, code};
+
+use super::setup::Setup;
+use super::start::Builder;
+use crate::dispatch::raw::{RawHandlers, RawModule};
+use crate::gateway::broadcast::{self, Audience};
+use crate::gateway::link_ref::LinkRef;
+use crate::gateway::send;
+use crate::presence::handle::{Presence, Recipient};
+use crate::presence::service::Service;
+use crate::shared::descriptor::ModuleDetails;
+use crate::shared::error::{Error, Result};
+
+/// The receivers of [`Presence::push_raw`].
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Receivers<'a> {
+    /// One connection.
+    Link(&'a LinkRef),
+    /// The sessions of these accounts.
+    Accounts(&'a [Account]),
+    /// The members of a channel.
+    Channel(&'a str),
+    /// Every client.
+    Everyone,
+}
+
+impl Builder {
+    /// Adds a module whose sessions may move between providers. `fill` adds its handlers once, at the start.
+    pub fn raw_module(
+        mut self,
+        module: RawModule,
+        fill: impl FnOnce(&Setup, &mut RawHandlers) -> Result<()> + Send + 'static,
+    ) -> Self {
+        let RawModule { descriptor, codes, views, comments, .. } = module;
+        self.modules.push(descriptor);
+        self.movable.push(descriptor.id);
+        self.details.push(ModuleDetails {
+            id: descriptor.id,
+            codes,
+            fields: module.request_fields(),
+            views,
+            comments,
+        });
+        self.makes
+            .push(Box::new(move |setup, table| table.add_raw(&module, |handlers| fill(setup, handlers))));
+        self
+    }
+
+    /// Adds the compiled `.proto` files of these modules, beside the game's own [`descriptors`](Self::descriptors).
+    pub fn raw_descriptors(mut self, compiled: &'static [u8], modules: Vec<&'static str>) -> Self {
+        self.plugins.push(PluginMessages { prefix: "", compiled: compiled.into(), modules });
+        self
+    }
+}
+
+impl Setup {
+    /// Opens a table. Open it once, and clone the handle.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the records cannot be opened, or another table has its ID.
+    pub fn raw_table(&self, schema: &'static RawSchema) -> Result<RawTable> {
+        self.db()?.raw_table(schema).map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))
+    }
+
+    /// Returns whether the provider runs under `dev` or `simulate`, or in a test cluster.
+    pub fn is_development(&self) -> bool {
+        self.parts.common.game.is_development
+    }
+}
+
+impl Presence {
+    /// Sends an encoded push after the commit.
+    ///
+    /// # Errors
+    ///
+    /// For accounts and channels, as [`push_all`](Self::push_all) and [`publish`](Self::publish).
+    pub fn push_raw(
+        &self,
+        tx: &mut tables::Tx,
+        to: Receivers<'_>,
+        type_id: TypeId,
+        push: &RawMessage,
+    ) -> Result<()> {
+        let gateways = self.0.clone();
+        let frame = send::whole(type_id, push);
+        let links = match to {
+            Receivers::Link(link) => vec![link.clone()],
+            Receivers::Accounts(accounts) => {
+                Service::of(&self.0)?.links(tx, &accounts.iter().map(Recipient::from).collect::<Vec<_>>())?
+            }
+            Receivers::Channel(channel) => return self.publish_frame(tx, channel, Level::Normal, frame),
+            Receivers::Everyone => {
+                tx.add_effect(move || {
+                    _ = broadcast::cast(&gateways, Audience::Everybody, Level::Normal, &frame)
+                });
+                return Ok(());
+            }
+        };
+
+        tx.add_effect(move || _ = crate::api::links::Links(gateways).send_all(&links, Level::Normal, &frame));
+        Ok(())
+    }
+}
