@@ -22,7 +22,7 @@ use crate::services::{Analytics, Push, Stores};
 /// Leaves room for the server ID in a node's name.
 const NAME_BYTES_MAX: usize = 64;
 
-/// A Linkstead game without server code.
+/// A Linkstead game.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "game.toml")]
@@ -37,6 +37,8 @@ pub(crate) struct GameToml {
     parts: BTreeSet<Part>,
     /// The directory of the data tables, or a bundle. Unless it is set, `design`.
     tables: Option<PathBuf>,
+    /// The directory of a TypeScript project with the game's own rules, such as `.`.
+    pub scripts: Option<PathBuf>,
     /// The assets that each new player gets, with their amounts.
     #[serde(default)]
     starting_goods: Amounts,
@@ -175,7 +177,8 @@ impl GameToml {
     /// Returns the place of the data tables, if the game has any.
     pub fn tables(&self) -> Option<&Path> {
         let parts = self.parts();
-        let is_needed = parts.contains(&Part::Economy) || parts.contains(&Part::Counters);
+        let is_needed =
+            self.scripts.is_some() || parts.contains(&Part::Economy) || parts.contains(&Part::Counters);
         self.tables.as_deref().or(is_needed.then_some(Path::new("design")))
     }
 

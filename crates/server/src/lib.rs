@@ -20,6 +20,7 @@ mod bots;
 mod file;
 mod logins;
 mod parts;
+mod scripts;
 mod secret;
 mod services;
 
@@ -34,6 +35,7 @@ use linkstead_kit::Kit;
 
 use self::bots::Player;
 use self::file::{GameToml, Mistakes};
+use self::scripts::Scripts;
 
 /// Builds a provider from a `game.toml`. A mistake in the file fails the start.
 pub fn provider(path: impl Into<PathBuf>) -> Builder {
@@ -60,15 +62,21 @@ pub struct Game {
     file: GameFile,
     /// `None` if the file has errors.
     loaded: Option<Arc<Loaded<GameToml>>>,
+    scripts: Option<Scripts>,
 }
 
 impl Game {
     /// Reads and checks the file. Its paths are relative to its directory. The builder reports any mistake.
     pub fn read(path: impl Into<PathBuf>) -> Self {
         let mut file = GameFile::new(path);
+        let mut scripts = None;
         let loaded = read_game_file::<GameToml>(&file.path).and_then(|loaded| {
             let mut mistakes = Mistakes::new(&loaded);
             loaded.config.check(&mut mistakes);
+            if let Some(project) = &loaded.config.scripts {
+                let found = scripts::load(&directory_of(&file.path).join(project));
+                mistakes.add("scripts", found.map(|it| scripts = Some(it)));
+            }
             if mistakes.found.is_empty() { Ok(Arc::new(loaded)) } else { Err(mistakes.found) }
         });
 
@@ -83,7 +91,12 @@ impl Game {
             Err(_) if !file.path.exists() => file.errors = vec![missing(&file.path)],
             Err(errors) => file.errors = errors.iter().map(|error| explain(error, &file.path)).collect(),
         }
-        Self { file, loaded: loaded.ok() }
+        Self { file, loaded: loaded.ok(), scripts }
+    }
+
+    /// Returns whether the file names a TypeScript project.
+    pub fn has_scripts(&self) -> bool {
+        self.scripts.is_some()
     }
 
     /// Builds a provider. `extend` adds to the file's kit, for example the game's hooks.
@@ -97,9 +110,10 @@ impl Game {
 
         // A name such as `energy/stamina` is no asset, and the start checks it.
         let assets = toml.goods().filter(|(_, asset, _)| !asset.contains('/'));
-        let kit = extend(assets.fold(toml.kit(directory), |kit, (key, asset, _)| {
-            kit.needs_asset(asset, &loaded.place(&key).to_string())
-        }));
+        let kit = self.scripts.iter().fold(toml.kit(directory), |kit, scripts| scripts.add_hooks(kit));
+        let kit = extend(
+            assets.fold(kit, |kit, (key, asset, _)| kit.needs_asset(asset, &loaded.place(&key).to_string())),
+        );
         let place = Origin::File { path: file.path.as_path().into(), line: 0 };
         file.warnings
             .extend(kit.warnings().into_iter().map(|why| Problem::Syntax { place: place.clone(), why }));
@@ -109,8 +123,10 @@ impl Game {
             builder = builder.data(directory.join(tables), Schema::new());
         }
 
+        // The scripts' bot is the default scenario, since it comes first.
+        let builder = self.scripts.iter().fold(builder.with(kit), |builder, scripts| scripts.add_to(builder));
         let loaded = loaded.clone();
-        builder.with(kit).bots(move || Player::new(&loaded.config))
+        builder.bots(move || Player::new(&loaded.config))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::env;
 
 use linkstead::crates::node::output;
+use linkstead_kit::Kit;
 use linkstead_server::Game;
 
 /// Faster than the system's allocator at the small allocations of requests.
@@ -20,6 +21,8 @@ async fn main() -> linkstead::Result<()> {
     let path = env::var_os("LINKSTEAD_GAME_FILE").filter(|path| !path.is_empty());
     let game = Game::read(path.unwrap_or_else(|| "game.toml".into()));
 
-    // Only the kit and the clients advance counters, so any other name in a table is a mistake.
-    linkstead::run(move || game.provider_with(|kit| kit.counter_names(&["kit.logins"]))).await
+    // Without scripts, only the kit and the clients advance counters, so any other name in a table is a mistake.
+    let has_scripts = game.has_scripts();
+    let extend = move |kit: Kit| if has_scripts { kit } else { kit.counter_names(&["kit.logins"]) };
+    linkstead::run(move || game.provider_with(extend)).await
 }

@@ -22,8 +22,11 @@ cross_build() {
     cross_cargo build --target "$1" "${packages[@]}" --message-format=json-render-diagnostics > "$target/platforms/$1.json"
 }
 
-# With all features of a release. The two C dependencies are left out, since these targets have no C compiler here.
+# With all features of a release. The C dependencies are left out, since these targets have no C compiler here. Cargo
+# cannot skip the build script of QuickJS, so that gets tools which only create their outputs.
 type_check() {
+    local tool="$PWD/tests/scripts/platforms/empty_output.sh"
+    local -x "CC_${1//-/_}=$tool" "AR_${1//-/_}=$tool"
     use_target "$1" && record_warnings cross_cargo check --target "$1" "${checked[@]}" \
         --features=linkstead-{cli,server}/{mongodb,otlp,quic} --features=linkstead-c/quic \
         --config "target.$1.ring_core_0_17_14_.rustc-cfg=[]" --config "target.$1.mimalloc.rustc-cfg=[]" && no_warnings

@@ -116,7 +116,8 @@ const TABLE: &[(&str, Option<&[&str]>)] = &[
     ("c", Some(&["base", "net", "client"])),
     // Only the public API, as a game has it.
     ("kit", Some(&["linkstead", "servers"])),
-    ("server", Some(&["linkstead", "kit", "control", "servers"])),
+    ("script", Some(&["linkstead", "kit"])),
+    ("server", Some(&["linkstead", "kit", "script", "control", "servers"])),
     ("cli", None),
     ("hello", None),
     ("bazaar", None),
@@ -154,6 +155,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ("mongodb", &["storage", "servers", "bench"]),
     ("redis", &["control-store"]),
     ("quinn", &["net"]),
+    ("rquickjs", &["script"]),
     ("socket2", &["net", "tests", "bench"]),
     (
         "tokio-tungstenite",

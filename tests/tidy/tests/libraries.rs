@@ -9,6 +9,9 @@ use tidy::repo;
 /// The packages that the quick and system lanes build.
 const DEFAULT_LANE: &[&str] = &["--workspace", "--exclude", "linkstead-bench"];
 
+/// The script engine enables more of its features. A game without scripts must not get their dependency.
+const WIDENED_BY_SCRIPTS: &str = "hashbrown v0.17";
+
 /// The feature sets of each crate. A crate has two if build scripts or macros use it differently.
 type Features = BTreeMap<String, BTreeSet<String>>;
 
@@ -51,6 +54,10 @@ fn games_and_benchmarks_reuse_the_build_of_the_cli() {
         ["tavern", "hello", "bazaar", "cards", "leaderboard", "skirmish", "village", "linkstead-bench"]
     {
         let mut wanted = features(&["-p", package], "normal");
+        if package == "linkstead-bench" {
+            wanted = features(&["-p", package], "normal,no-proc-macro");
+            wanted.retain(|name, _| !name.starts_with(WIDENED_BY_SCRIPTS));
+        }
         // A game leaves out the server of the global cache on purpose.
         wanted.retain(|name, _| !name.starts_with("linkstead-global-cache "));
         let rebuilt = rebuilt(&cli, &wanted);
@@ -66,6 +73,7 @@ fn tests_reuse_the_dependencies_of_the_cli() {
     let mut cli = features(&["-p", "linkstead-cli"], "normal,no-proc-macro");
     // Clippy compiles our packages again, and only they depend on the subscriber.
     cli.retain(|name, _| !name.starts_with("linkstead") && !name.starts_with("tracing-subscriber "));
+    cli.retain(|name, _| !name.starts_with(WIDENED_BY_SCRIPTS));
     let rebuilt = rebuilt(&features(DEFAULT_LANE, "normal,build,dev"), &cli);
     assert!(rebuilt.is_empty(), "request the first features in crates/dev/Cargo.toml: {rebuilt:#?}");
 }
@@ -96,4 +104,15 @@ fn cli_links_no_benchmark_baseline_or_test_server() {
     };
     assert!(!linked(&[], "async-nats") && !linked(&[], "linkstead-servers"));
     assert!(linked(&[], "linkstead-tavern") && !linked(&["--no-default-features"], "linkstead-tavern"));
+}
+
+#[test]
+fn game_without_scripts_has_no_engine() {
+    let has_engine =
+        |selection: &[&str]| features(selection, "normal").keys().any(|key| key.starts_with("rquickjs"));
+    assert!(has_engine(&["-p", "linkstead-server"]));
+    assert!(
+        !has_engine(&["-p", "linkstead-server", "--no-default-features"])
+            && !has_engine(&["-p", "linkstead-cli"])
+    );
 }

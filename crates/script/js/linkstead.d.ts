@@ -1,0 +1,469 @@
+// The module "linkstead", as scripts see it. `linkstead-server` writes this file; do not change it.
+
+declare module "linkstead" {
+  /** A message of the game's `.proto` files. Import it from `messages.ts`. */
+  export interface MessageType<T> {
+    readonly name: string;
+    /** Only for the type checker. */
+    readonly type?: T;
+  }
+
+  /** A message to send or store. An absent field has its default, and a 64-bit field also takes a safe integer. */
+  export type Input<T> = T extends bigint ? bigint | number
+    : T extends Uint8Array | string | number | boolean | undefined ? T
+    : T extends ReadonlyMap<infer K, infer V> ? ReadonlyMap<Input<K>, Input<V>>
+    : T extends readonly (infer E)[] ? readonly Input<E>[]
+    : { readonly [K in keyof T]?: Input<T[K]> };
+
+  /** A copy, whose changes would not be stored. */
+  export type Frozen<T> = T extends Uint8Array | bigint | string | number | boolean | undefined ? T
+    : T extends Map<infer K, infer V> ? ReadonlyMap<K, Frozen<V>>
+    : T extends (infer E)[] ? readonly Frozen<E>[]
+    : { readonly [K in keyof T]: Frozen<T[K]> };
+
+  /** No message. */
+  export type Empty = Record<string, never>;
+  export const Empty: MessageType<Empty>;
+  type Reply<A> = A extends Empty ? Input<A> | void : Input<A>;
+
+  /** A refusal of the game or the kit. Thrown out of a handler, it undoes the transaction and reaches the client. */
+  export class GameError extends Error {
+    private constructor();
+    /** Its name, such as `INSUFFICIENT_FUNDS`. */
+    readonly code: string;
+    readonly number: number;
+  }
+
+  /** Declares error codes, from 1, each with an optional text for players. List the result in a module, and write `throw Errors.TIRED`. */
+  export function errors<T extends Record<string, number | [number, string]>>(codes: T): { readonly [K in keyof T]: GameError };
+
+  export interface Random {
+    /** Returns a whole number from 0 to `bound - 1`. */
+    below(bound: number): number;
+    pick<T>(items: readonly T[]): T | undefined;
+  }
+
+  /** One attempt of a transaction. Its function may run several times, so it causes effects only through `tx`. */
+  export interface Tx {
+    /** The sender. Reading it fails in a timer, a job, a hook, a shared view or a game-master function. */
+    readonly account: string;
+    /** The game clock, in milliseconds since 1970. `Date` has the same time. */
+    readonly now: number;
+    /** Players cannot predict these. `Math.random` uses them too. */
+    readonly random: Random;
+    readonly kit: Kit;
+
+    /** Pushes to the sender after the commit. A module must list the message in `pushes`. */
+    push<T>(type: MessageType<T>, message: Input<NoInfer<T>>): void;
+    pushTo<T>(accounts: string | readonly string[], type: MessageType<T>, message: Input<NoInfer<T>>): void;
+    /** Pushes to the members of a channel. */
+    publish<T>(channel: string, type: MessageType<T>, message: Input<NoInfer<T>>): void;
+    broadcast<T>(type: MessageType<T>, message: Input<NoInfer<T>>): void;
+    /** Adds the account's sessions to a channel. */
+    join(account: string, channel: string): void;
+    leave(account: string, channel: string): void;
+    isOnline(account: string): boolean;
+    /** Returns a number that no other transaction of the game gets. */
+    nextId(): bigint;
+    /** Makes a view run again at this time. */
+    refreshAt(time: number): void;
+    /** Like `map`, but it fetches the records that are not cached in one round instead of one by one. */
+    each<T, R>(items: Iterable<T>, step: (item: T) => R): R[];
+  }
+
+  export interface FetchRequest {
+    method?: string;
+    headers?: Record<string, string>;
+    body?: string;
+  }
+
+  export interface FetchResponse {
+    status: number;
+    /** By their names in lower case. */
+    headers: Record<string, string>;
+    body: string;
+  }
+
+  /** The context of an action or an invariant. It is no transaction, and runs once. */
+  export interface Context {
+    readonly account: string;
+    readonly random: Random;
+    /** Runs a transaction, and returns the result of the attempt that has committed. */
+    transact<R>(run: (tx: Tx) => R): Promise<R>;
+    /** Requests a URL at one of `game.scripts.hosts`. It follows no redirect. */
+    fetch(url: string, request?: FetchRequest): Promise<FetchResponse>;
+    /** Calls a named service, such as `room` or `game-2:room`, with JSON values. */
+    call(service: string, method: string, values?: unknown): Promise<unknown>;
+    /** Returns a value of `[game.scripts.secrets]`. */
+    secret(name: string): string;
+  }
+
+  interface KeyParts {
+    account: string;
+    string: string;
+    bool: boolean;
+    int32: number;
+    uint32: number;
+    int64: bigint;
+    uint64: bigint;
+  }
+  type KeyType = keyof KeyParts | readonly (keyof KeyParts)[];
+  type KeyOf<K> = K extends keyof KeyParts ? KeyParts[K] : { readonly [I in keyof K]: KeyOf<K[I]> };
+  type KeyInput<K> = K extends readonly unknown[] ? { readonly [I in keyof K]: Input<K[I]> } : Input<K>;
+  /** The value of an index with one field, or the values of its first fields. */
+  type Parts = string | number | bigint | boolean | readonly (string | number | bigint | boolean)[];
+
+  export interface Row<K, T> {
+    key: K;
+    value: Frozen<T>;
+  }
+
+  export interface Range {
+    /** Stands for equal `from` and `to`. */
+    equal?: Parts;
+    from?: Parts;
+    /** Included. */
+    to?: Parts;
+    reverse?: boolean;
+    /** The `next` of the previous page. */
+    after?: string;
+    /** Up to 1,000. Unless it is set, 100. */
+    count?: number;
+  }
+
+  export interface Page<K, T> {
+    rows: Row<K, T>[];
+    /** Absent after the last page. */
+    next?: string;
+  }
+
+  export interface Table<K, T, Index> {
+    get(tx: Tx, key: KeyInput<K>): Frozen<T> | undefined;
+    getMany(tx: Tx, keys: readonly KeyInput<K>[]): (Frozen<T> | undefined)[];
+    /** Returns the record, or a new one with the defaults. It is stored as it is when the transaction ends. */
+    edit(tx: Tx, key: KeyInput<K>): T;
+    put(tx: Tx, key: KeyInput<K>, value: Input<T>): void;
+    /** Returns whether the record existed. */
+    remove(tx: Tx, key: KeyInput<K>): boolean;
+    /** Looks a value up in a unique index. */
+    find(tx: Tx, index: Index, value: Parts): Row<K, T> | undefined;
+    /** Reads a range of an index, in a view or an action. */
+    query(tx: Tx, index: Index, range?: Range): Page<K, T>;
+    query(cx: Context, index: Index, range?: Range): Promise<Page<K, T>>;
+    /** Reads records in the order of their keys. Only an empty result marks the end. */
+    scan(cx: Context, range?: { prefix?: Parts; after?: KeyInput<K>; count?: number }): Promise<Row<K, T>[]>;
+    /** Reads a small table whole, as for an invariant. */
+    all(cx: Context): Promise<Row<K, T>[]>;
+  }
+
+  export interface TableOptions<K, T, Index extends string> {
+    /** It is stored, so never change or reuse it. */
+    id: number;
+    key: K;
+    /** Unless it is set, the message's name in snake case. */
+    name?: string;
+    /** With the default, `grouped`, a crash loses the commits since the last flush. */
+    durability?: "grouped" | "sync";
+    /** Whether operators see every change. */
+    history?: boolean;
+    /** Up to 8. With `lowercase`, texts are compared in lower case. */
+    indexes?: Record<Index, { fields: (keyof T)[]; unique?: boolean; lowercase?: boolean }>;
+    removedIndexes?: string[];
+  }
+
+  /** Declares a table of records. */
+  export function table<T, const K extends KeyType, Index extends string = never>(
+    message: MessageType<T>,
+    options: TableOptions<K, T, Index>,
+  ): Table<KeyOf<K>, T, Index>;
+
+  export interface DataTable<T> {
+    get(tx: Tx | Play<never, never>, key: Parts): Frozen<T> | undefined;
+    /** Returns the rows in the order of their keys, or only those whose key begins with `first`. */
+    rows(tx: Tx | Play<never, never>, first?: Parts): Frozen<T>[];
+  }
+
+  /** Declares a table of the designers. The fields of the message are its columns. */
+  export function data<T>(
+    message: MessageType<T>,
+    options: {
+      key: keyof T | (keyof T)[];
+      /** The name of its file or sheet. Unless it is set, the message's name in snake case. */
+      name?: string;
+      /** The columns that clients can download. */
+      client?: (keyof T)[];
+      /** The table whose keys a column has. */
+      references?: { [K in keyof T]?: string };
+    },
+  ): DataTable<T>;
+
+  export interface Timer<T> {
+    /** Schedules it after milliseconds, or a time such as "1h". Returns its ID. */
+    after(tx: Tx, delay: number | string, message: Input<T>): string;
+    at(tx: Tx, time: number, message: Input<T>): string;
+    /** Returns whether it was pending. */
+    cancel(tx: Tx, id: string): boolean;
+  }
+
+  /** Declares a durable timer. The name is stored, so never change it. */
+  export function timer<T>(name: string, message: MessageType<T>, run: (tx: Tx, message: T) => void): Timer<T>;
+
+  /** A request of a module. */
+  export interface Protocol<Q, A> {
+    readonly name: string;
+    /** Only for the type checker. */
+    readonly types?: [Q, A];
+  }
+
+  export interface ProtocolOptions {
+    /** The priority under overload. */
+    level?: "sheddable" | "normal" | "critical";
+    /** Whether it may overlap with the session's other requests. */
+    parallel?: boolean;
+    /** The comment of the clients' generated method. */
+    comment?: string;
+  }
+
+  type Declare<C> = <Q, A>(
+    request: MessageType<Q>,
+    reply: MessageType<A>,
+    run: (context: C, request: Q) => C extends Context ? Promise<Reply<NoInfer<A>>> : Reply<NoInfer<A>>,
+    options?: ProtocolOptions,
+  ) => Protocol<Q, A>;
+
+  /** A request that is one transaction. */
+  export const handler: Declare<Tx>;
+  /** The same, and a resent request runs only once. Its message needs the field `uint64 request_id`. */
+  export const once: Declare<Tx>;
+  /** A value that clients read or subscribe to. It only reads, and runs again when its records change. */
+  export const view: Declare<Tx>;
+  /** A view that is the same for all players. */
+  export const sharedView: Declare<Tx>;
+  /** A request that may wait for outside services. */
+  export const action: Declare<Context>;
+
+  /** A member of a module that clients cannot call. */
+  export interface Member {
+    readonly kind: string;
+  }
+
+  /** A transaction that operators call in the console. */
+  export function gmFunction<Q, A>(
+    request: MessageType<Q>,
+    reply: MessageType<A>,
+    options: { id: string; risk: "read" | "write" | "danger"; description?: string },
+    run: (tx: Tx, request: Q, operator: string) => Reply<NoInfer<A>>,
+  ): Member;
+
+  /** A transaction that one provider runs at an interval such as "5m", or by a cron expression. */
+  export function every(schedule: string | { cron: string; zone: string }, run: (tx: Tx, due: number) => void): Member;
+
+  /** Declares a module. Clients know its member `buyItem` as `buy_item`, like a Rust method of that name. */
+  export function module<M extends Record<string, Protocol<unknown, unknown> | Member>>(
+    name: string,
+    options: { id: number; errors?: Record<string, GameError>; pushes?: MessageType<unknown>[] },
+    members: M,
+  ): M;
+
+  /** The context of a match's rules. Its effects take place only if the function returns. */
+  export interface Play<Event, Summary> {
+    /** The milliseconds since the start, without downtime. `Date` has the same time. */
+    readonly elapsed: number;
+    readonly random: Random;
+    /** Calls `deadline` after milliseconds, or a time such as "30s". It replaces the one with the same key. */
+    setDeadline(key: number, delay: number | string): void;
+    cancelDeadline(key: number): void;
+    /** Calls `onTurn` for the players in these seats. */
+    startTurn(seats: readonly number[]): void;
+    /** Commits an event, which `onEvent` gets exactly once. */
+    emit(event: Input<Event>): void;
+    /** Ends the match. `winners` are seats. */
+    finish(summary: Input<Summary>, winners?: readonly number[]): void;
+  }
+
+  export interface Seat<Payload> {
+    /** Absent for a bot. */
+    account?: string;
+    team: number;
+    /** The rules play this seat. */
+    isBot: boolean;
+    payload: Payload;
+  }
+
+  export interface Entrant<Payload> {
+    matchId: bigint;
+    account: string;
+    /** Empty after `start`. */
+    queue: string;
+    payload: Payload;
+  }
+
+  export interface Outcome<Summary> {
+    matchId: bigint;
+    players: { seat: number; account: string }[];
+    /** The accounts in the winning seats. */
+    winners: string[];
+    summary?: Summary;
+    /** The cause, in place of a summary. */
+    aborted?: string;
+  }
+
+  /** The times are texts such as "5s". */
+  export interface Queue {
+    /** The smallest and the largest match. */
+    players: [number, number];
+    teams?: number;
+    /** Bots fill a match after this wait. */
+    botsAfter?: string;
+    /** The wait for a full match. Unless it is set, 10s. */
+    fillWait?: string;
+    /** Unless it is set, 10m. */
+    waitMax?: string;
+    /** The spread of ratings in a match, which widens while a party waits. */
+    ratingWindow?: { from: number; to: number; perSecond: number };
+  }
+
+  export interface Party<Payload> {
+    /** Unless it is set, the sender. They must have agreed. */
+    players?: readonly string[];
+    /** One for each player. */
+    payloads?: readonly Input<Payload>[];
+    rating?: number;
+  }
+
+  /** Its methods throw refusals such as `PLAYER_BUSY`. */
+  export interface MatchType<Setup, Payload, In, Out, Entity> {
+    readonly name: string;
+    /** Only for the type checker. */
+    readonly types?: [In, Out, Entity];
+    enqueue(tx: Tx, queue: string, party?: Party<Payload>): void;
+    /** Returns whether the player's party has left a queue or a lobby. */
+    dequeue(tx: Tx, player: string): boolean;
+    /** Returns its code. */
+    openLobby(tx: Tx, queue: string, party?: Party<Payload>): string;
+    joinLobby(tx: Tx, code: string, party?: Party<Payload>): void;
+    startLobby(tx: Tx, leader: string): bigint;
+    /** Starts a match without a queue. A repeated `id` returns the same match. */
+    start(tx: Tx, id: string, match: Omit<Party<Payload>, "rating"> & { players: readonly string[]; bots?: number; setup?: Input<Setup> }): bigint;
+    /** Returns the player's newest open match. */
+    current(tx: Tx, player: string): bigint | undefined;
+  }
+
+  /** The rules keep the code of the match's start, and change `state` in place. The others are transactions. */
+  export interface Rules<State, Setup, Payload, In, Out, Entity, Event, Summary> {
+    init(play: Play<Event, Summary>, setup: Setup, seats: Seat<Payload>[]): Input<State>;
+    /** A throw rejects the input, and changes nothing. */
+    apply(play: Play<Event, Summary>, state: State, seat: number, input: In): Reply<Out>;
+    /** A throw here or in the next function aborts the match. */
+    deadline?(play: Play<Event, Summary>, state: State, key: number): void;
+    seatChanged?(play: Play<Event, Summary>, state: State, seat: number, change: "connected" | "disconnected" | "left"): void;
+    /** Shows entities to all, or only to some seats. Without it, all see the state as entity 0. */
+    view?(state: State, show: (id: number, entity: Input<Entity>, seats?: readonly number[]) => void): void;
+
+    /** Runs when a player gets a seat, and may return another payload. A throw refuses the player. */
+    onEntry?(tx: Tx, entrant: Entrant<Payload>): Input<Payload> | void;
+    /** Undoes `onEntry` if the match fails to start. */
+    onRefund?(tx: Tx, entrant: Entrant<Payload>): void;
+    /** Runs when matchmaking removes a party without a match. */
+    onRemoval?(tx: Tx, removal: { queue: string; players: string[] }): void;
+    onTurn?(tx: Tx, turn: { matchId: bigint; account: string }): void;
+    onEvent?(tx: Tx, delivery: { matchId: bigint; event: Event }): void;
+    /** Commits exactly once, also for an aborted match. After a throw it is repeated. */
+    onResult?(tx: Tx, outcome: Outcome<Summary>): void;
+  }
+
+  /** Declares a type of turn-based match. Its ID is that of a module. */
+  export function match<State, In, Summary = Empty, Out = Empty, Entity = State, Setup = Empty, Payload = Empty, Event = Empty>(
+    name: string,
+    options: {
+      id: number;
+      state: MessageType<State>;
+      input: MessageType<In>;
+      reply?: MessageType<Out>;
+      /** Unless it is set, the state. */
+      entity?: MessageType<Entity>;
+      summary?: MessageType<Summary>;
+      setup?: MessageType<Setup>;
+      /** A player's data, such as a deck. */
+      payload?: MessageType<Payload>;
+      event?: MessageType<Event>;
+      /** The codes that reject inputs. */
+      errors?: Record<string, GameError>;
+      queues?: Record<string, Queue>;
+      /** It is aborted after this time. Unless it is set, 2h. */
+      durationMax?: string;
+      /** Up to 100. Unless it is set, 1. */
+      matchesPerPlayer?: number;
+    },
+    rules: NoInfer<Rules<State, Setup, Payload, In, Out, Entity, Event, Summary>>,
+  ): MatchType<Setup, Payload, In, Out, Entity>;
+
+  /** Assets with their amounts, such as `{ coins: 100 }`. */
+  export type Amounts = Readonly<Record<string, bigint | number>>;
+
+  export interface Letter {
+    subject: string;
+    body?: string;
+    sender?: string;
+    goods?: Amounts;
+    /** How long it is kept. */
+    lifeMs?: number;
+  }
+
+  export interface Notification {
+    title: string;
+    body?: string;
+    data?: string;
+    sound?: string;
+    link?: string;
+    channel?: string;
+    badge?: number;
+  }
+
+  /** They run inside the kit's transactions. A thrown `GameError` undoes the action. */
+  export interface Hooks {
+    /** Runs after the kit has made the changes of an action. */
+    action(tx: Tx, player: string, action: Action): void;
+    /** Returns the text to store in place of a player's. */
+    filter(tx: Tx, author: string, kind: "DisplayName" | "GuildName" | "GuildDescription" | "RankName" | "ChatLine", text: string): string;
+    /** Accepts an attachment of a letter that is not an asset. */
+    canGrant(tx: Tx, attachment: Attachment): boolean;
+    /** Gives it to the player who claims the letter. */
+    grant(tx: Tx, player: string, attachment: Attachment): void;
+    /** Returns the notification to send, or nothing to drop it. */
+    notification(tx: Tx, player: string, key: string, notification: Notification): Notification | undefined;
+    /** Returns the player's data in the script's tables. */
+    export(tx: Tx, player: string): unknown;
+    /** Removes that data. After "more", it runs again in a new transaction. */
+    erase(tx: Tx, player: string): "more" | boolean | void;
+  }
+
+  export function hooks(hooks: Partial<Hooks>): void;
+
+  /** A simulated player. */
+  export interface Bot {
+    readonly account: string;
+    /** Its number, from 0. */
+    readonly index: number;
+    readonly random: Random;
+    /** Returns the account of a bot at random, which may be this one. */
+    otherAccount(): string;
+    /** A refusal is a `GameError`. An outage ends the round. */
+    request<Q, A>(protocol: Protocol<Q, A>, message?: Input<NoInfer<Q>>): Promise<A>;
+    /** Pauses like a player. */
+    think(): Promise<void>;
+    /** Waits for its match, and joins it. An input after the end throws `ENDED`. */
+    join<S, P, In, Out, Entity>(
+      type: MatchType<S, P, In, Out, Entity>,
+    ): Promise<{ seat: number; input(message?: Input<In>): Promise<Out>; entities(): Map<number, Entity> }>;
+  }
+
+  /** Declares one round of a bot, for `simulate`, `bots` and `dev --bots`. An uncaught error fails the run. */
+  export function bot(round: (bot: Bot) => Promise<void>): void;
+
+  /** Declares a rule that `simulate` checks at its end. Throw an error if it is broken. */
+  export function invariant(name: string, check: (cx: Context) => Promise<void>): void;
+}
+
+/** Its lines go to the server's log; in a transaction, only those of the last attempt. */
+declare const console: Record<"debug" | "log" | "info" | "warn" | "error", (...values: unknown[]) => void>;

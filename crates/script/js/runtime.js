@@ -1,0 +1,540 @@
+// The module "linkstead" inside a VM, and the entries through which Rust calls a script. Its state is that of one
+// call; the records, the clock and the random numbers are Rust's. linkstead.d.ts documents what scripts see.
+
+/**
+ * @param {(name: string, ...values: any[]) => any} host
+ * @param {string[]} kitNames the functions of the kit, such as "wallet.grant"
+ */
+// eslint-disable-next-line @typescript-eslint/no-unused-vars -- Rust calls it.
+function createRuntime(host, kitNames) {
+  /** @type {Record<string, any[]>} */
+  const declared = { modules: [], tables: [], data: [], timers: [], hooks: [], matches: [], bots: [], invariants: [] };
+  /** @type {Map<string, Function>} */
+  const functions = new Map();
+  let isLoading = true;
+  /** @type {Tx | undefined} */
+  let current;
+
+  /** @type {(list: string, declaration: object, code?: Record<string, any>) => void} */
+  function declare(list, declaration, code = {}) {
+    if (!isLoading) throw new Error("declare modules, tables and timers at the top level of a file");
+    declared[list].push(declaration);
+
+    for (const [key, run] of Object.entries(code)) {
+      if (functions.has(key)) throw new Error(`${key} is declared twice`);
+      if (typeof run !== "function") throw new TypeError(`${key} needs a function`);
+      functions.set(key, run);
+    }
+  }
+
+  /** @param {string} name */
+  const snakeCase = (name) => name.replace(/([a-z0-9])([A-Z])/g, "$1_$2").toLowerCase();
+  /** @param {{ name: string }} message */
+  const tableName = (message) => snakeCase(message.name.slice(message.name.lastIndexOf(".") + 1));
+
+  class GameError extends Error {
+    /** @param {string} code @param {number} number */
+    constructor(code, number, message = code) {
+      super(message);
+      this.code = code;
+      this.number = number;
+    }
+  }
+
+  // The clock and the random numbers.
+
+  const SystemDate = Date;
+  globalThis.Date = new Proxy(SystemDate, {
+    apply: () => new SystemDate(host("now")).toString(),
+    construct: (target, values, type) => Reflect.construct(target, values.length ? values : [host("now")], type),
+  });
+  SystemDate.now = () => host("now");
+  SystemDate.prototype.constructor = Date;
+  Math.random = () => host("below", 2 ** 53) / 2 ** 53;
+
+  const random = Object.freeze({
+    /** @param {number} bound */
+    below: (bound) => host("below", bound),
+    /** @param {any[]} items */
+    pick: (items) => items[host("below", items.length)],
+  });
+
+  /** @param {any} value */
+  function show(value) {
+    if (typeof value !== "object" || value instanceof Error) return String(value);
+    return toJson(value);
+  }
+
+  /** @param {any} value */
+  function toJson(value) {
+    const plain = (/** @type {string} */ _, /** @type {any} */ it) => {
+      if (typeof it === "bigint") return Number.isSafeInteger(Number(it)) ? Number(it) : `${it}`;
+      return it instanceof Map ? Object.fromEntries(it) : it instanceof Uint8Array ? [...it] : it;
+    };
+    return JSON.stringify(value, plain) ?? "null";
+  }
+  /** @type {(level: string) => (...values: any[]) => void} */
+  const logger = (level) => (...values) => host("log", level, values.map(show).join(" "));
+  Object.assign(globalThis, {
+    console: { debug: logger("debug"), log: logger("info"), info: logger("info"), warn: logger("warn"), error: logger("error") },
+  });
+
+  // Transactions.
+
+  /** @typedef {{ table: string, key: any, value: any }} Edit */
+
+  class Tx {
+    /** The records that `edit` has returned. They are written when the function returns. @type {Map<string, Edit>} */
+    edits = new Map();
+    random = random;
+
+    get account() {
+      return this.call("account");
+    }
+    get now() {
+      return this.call("now");
+    }
+    get kit() {
+      return kitOf(this);
+    }
+
+    /** @param {string} name @param {any[]} values */
+    call(name, ...values) {
+      if (this !== current) throw new Error("this transaction has ended; do not keep `tx` in a variable");
+      return host(name, ...values);
+    }
+    flush() {
+      for (const { table, key, value } of this.edits.values()) this.call("put", table, key, value);
+    }
+    /** A hook runs in another VM, and may read and write the edited records. @type {(name: string, ...values: any[]) => any} */
+    withHooks(name, ...values) {
+      if (!declared.hooks.length && name === "kit") return this.call(name, ...values);
+
+      this.flush();
+      const result = this.call(name, ...values);
+      this.reload();
+      return result;
+    }
+    reload() {
+      for (const [id, { table, key, value }] of this.edits) {
+        const stored = this.call("get", table, key);
+        if (stored) mergeInto(value, stored);
+        else this.edits.delete(id);
+      }
+    }
+
+    /** @type {(type: any, message: any) => void} */
+    push(type, message) {
+      this.call("push", type.name, message, "sender");
+    }
+    /** @type {(accounts: string | string[], type: any, message: any) => void} */
+    pushTo(accounts, type, message) {
+      this.call("push", type.name, message, "accounts", [accounts].flat());
+    }
+    /** @type {(channel: string, type: any, message: any) => void} */
+    publish(channel, type, message) {
+      this.call("push", type.name, message, "channel", channel);
+    }
+    /** @type {(type: any, message: any) => void} */
+    broadcast(type, message) {
+      this.call("push", type.name, message, "everyone");
+    }
+    /** @type {(account: string, channel: string) => void} */
+    join(account, channel) {
+      this.call("join", account, channel);
+    }
+    /** @type {(account: string, channel: string) => void} */
+    leave(account, channel) {
+      this.call("leave", account, channel);
+    }
+    /** @param {string} account */
+    isOnline(account) {
+      return this.call("isOnline", account);
+    }
+    nextId() {
+      return this.call("nextId");
+    }
+    /** @param {number} time */
+    refreshAt(time) {
+      this.call("refreshAt", time);
+    }
+
+    /** After a cache miss, the attempt cannot commit. It goes on to find its other misses. @type {(items: Iterable<any>, step: Function) => any[]} */
+    each(items, step) {
+      const failures = [];
+      const results = [];
+      for (const item of items) {
+        try {
+          results.push(step(item));
+        } catch (error) {
+          if (!this.call("hasFailed")) throw error;
+          failures.push(error);
+        }
+      }
+
+      if (failures.length) throw failures[0];
+      return results;
+    }
+  }
+
+  /** Keeps the nested objects that the script may hold. @type {(target: any, source: any) => any} */
+  function mergeInto(target, source) {
+    const isPlain = (/** @type {any} */ it) => Array.isArray(it) || it?.constructor === Object;
+    if (target instanceof Map && source instanceof Map) {
+      for (const key of target.keys()) if (!source.has(key)) target.delete(key);
+      for (const [key, value] of source) target.set(key, mergeInto(target.get(key), value));
+      return target;
+    }
+    if (!isPlain(target) || !isPlain(source)) return source;
+
+    for (const key of Object.keys(target)) if (!(key in source)) delete target[key];
+    for (const key of Object.keys(source)) target[key] = mergeInto(target[key], source[key]);
+    if (Array.isArray(target)) target.length = source.length;
+    return target;
+  }
+
+  /** @type {Record<string, Record<string, Function>> | undefined} */
+  let kit;
+  /** @param {Tx} tx */
+  function kitOf(tx) {
+    if (tx !== current) tx.call("now");
+    if (kit) return kit;
+
+    kit = {};
+    for (const name of kitNames) {
+      const [part, method] = name.split(".");
+      (kit[part] ??= {})[method] = (/** @type {any[]} */ ...values) => callKit(name, values);
+    }
+    return kit;
+  }
+
+  /** @type {(name: string, values: any[]) => any} */
+  function callKit(name, values) {
+    if (!current) throw new Error("the kit needs a transaction");
+    return current.withHooks("kit", name, ...values);
+  }
+
+  /** @type {(run: Function, values: any[]) => any} */
+  function transact(run, values) {
+    const tx = (current = new Tx());
+    try {
+      const result = synchronous(run(tx, ...values), "a transaction");
+      tx.flush();
+      return result;
+    } finally {
+      current = undefined;
+    }
+  }
+
+  // Tables.
+
+  class Table {
+    /** @param {string} name */
+    constructor(name) {
+      this.name = name;
+    }
+
+    /** @param {any} key */
+    id(key) {
+      return JSON.stringify([this.name, ...[key].flat().map(String)]);
+    }
+    /** @type {(tx: Tx, key: any) => any} */
+    get(tx, key) {
+      const edit = tx.edits.size && tx === current && tx.edits.get(this.id(key));
+      return edit ? edit.value : tx.call("get", this.name, key);
+    }
+    /** @type {(tx: Tx, keys: any[]) => any[]} */
+    getMany(tx, keys) {
+      return tx.each(keys, (/** @type {any} */ key) => this.get(tx, key));
+    }
+    /** @type {(tx: Tx, key: any) => any} */
+    edit(tx, key) {
+      const id = this.id(key);
+      if (tx !== current || !tx.edits.has(id)) {
+        const value = tx.call("edit", this.name, key);
+        tx.edits.set(id, { table: this.name, key: Array.isArray(key) ? [...key] : key, value });
+      }
+      return tx.edits.get(id)?.value;
+    }
+    /** @type {(tx: Tx, key: any, value: any) => void} */
+    put(tx, key, value) {
+      tx.call("put", this.name, key, value);
+      const edit = tx.edits.get(this.id(key));
+      if (edit) mergeInto(edit.value, tx.call("get", this.name, key));
+    }
+    /** @type {(tx: Tx, key: any) => boolean} */
+    remove(tx, key) {
+      const wasEdited = tx.edits.delete(this.id(key));
+      return tx.call("remove", this.name, key) || wasEdited;
+    }
+    /** @type {(tx: Tx, index: string, value: any) => any} */
+    find(tx, index, value) {
+      tx.flush();
+      return tx.call("find", this.name, index, value);
+    }
+    /** @type {(where: Tx | Context, index: string, range?: any) => any} */
+    query(where, index, range = {}) {
+      return where instanceof Tx ? where.call("query", this.name, index, range) : wait("query", this.name, index, range);
+    }
+    /** @type {(cx: Context, range?: any) => Promise<any>} */
+    scan(_cx, range = {}) {
+      return wait("scan", this.name, range);
+    }
+    /** @param {Context} cx */
+    async all(cx) {
+      /** @type {any[]} */
+      const rows = [];
+      for (let page; (page = await this.scan(cx, { after: rows.at(-1)?.key, count: 1000 })).length; ) rows.push(...page);
+      return rows;
+    }
+  }
+
+  // Actions, invariants and bots.
+
+  /** @type {Map<number, { resolve: Function, reject: Function, run?: Function, result?: any }>} */
+  const waiting = new Map();
+
+  /** Starts an operation in Rust, which settles it later. @type {(name: string, ...values: any[]) => Promise<any>} */
+  function wait(name, ...values) {
+    const id = host(name, ...values);
+    return new Promise((resolve, reject) => waiting.set(id, { resolve, reject }));
+  }
+
+  class Context {
+    random = random;
+
+    get account() {
+      return host("account");
+    }
+    /** @param {Function} run */
+    transact(run) {
+      const id = host("transact");
+      return new Promise((resolve, reject) => waiting.set(id, { resolve, reject, run }));
+    }
+    /** @type {(url: string, request?: any) => Promise<any>} */
+    fetch(url, { method = "GET", headers = {}, body = "" } = {}) {
+      return wait("fetch", url, method, Object.entries(headers), body);
+    }
+    /** @type {(service: string, method: string, values: any) => Promise<any>} */
+    async call(service, method, values) {
+      return JSON.parse(await wait("service", service, method, toJson(values)));
+    }
+    /** @param {string} name */
+    secret(name) {
+      return host("secret", name);
+    }
+  }
+
+  class Bot {
+    random = random;
+
+    get account() {
+      return host("account");
+    }
+    get index() {
+      return host("index");
+    }
+    otherAccount() {
+      return host("otherAccount");
+    }
+    /** @type {(protocol: any, message?: any) => Promise<any>} */
+    request(protocol, message = {}) {
+      return wait("request", protocol.name, message);
+    }
+    think() {
+      return wait("think");
+    }
+    /** @param {{ name: string }} type */
+    async join(type) {
+      const seat = await wait("join", type.name);
+      return { seat, input: (message = {}) => wait("input", message), entities: () => new Map(host("entities")) };
+    }
+  }
+
+  // Matches.
+
+  const ROLES = ["state", "setup", "payload", "input", "reply", "entity", "event", "summary"];
+
+  /** The context of the rules. Data tables read their rows through its `call`. */
+  const play = {
+    random,
+    call: host,
+    get elapsed() {
+      return host("now");
+    },
+    /** @type {(key: number, delay: any) => void} */
+    setDeadline: (key, delay) => host("setDeadline", key, delay),
+    /** @param {number} key */
+    cancelDeadline: (key) => host("cancelDeadline", key),
+    /** @param {number[]} seats */
+    startTurn: (seats) => host("startTurn", seats),
+    /** @param {any} event */
+    emit: (event) => host("emit", event),
+    /** @type {(summary?: any, winners?: number[]) => void} */
+    finish: (summary = {}, winners = []) => host("finish", summary, winners),
+  };
+
+  /** @type {(name: string, options: any, code: Record<string, Function>) => object} */
+  function match(name, { errors = {}, ...options }, code) {
+    /** @type {Record<string, string>} */
+    const messages = {};
+    options.entity ??= options.state;
+    for (const role of ROLES) {
+      messages[role] = options[role]?.name ?? "";
+      delete options[role];
+    }
+
+    const declaration = { ...options, name, messages, errors: listErrors(errors), functions: Object.keys(code) };
+    declare("matches", declaration, Object.fromEntries(Object.entries(code).map(([key, run]) => [`${name}.${key}`, run])));
+
+    /** @type {(method: string) => [string, (tx: Tx, text: string, options?: object) => any]} */
+    const method = (method) => [method, (tx, text, options = {}) => tx.withHooks("match", name, method, text, options)];
+    return { name, ...Object.fromEntries(["enqueue", "dequeue", "openLobby", "joinLobby", "startLobby", "start", "current"].map(method)) };
+  }
+
+  /** @type {(result: any, what: string) => any} */
+  function synchronous(result, what) {
+    if (result instanceof Promise) throw new TypeError(`${what} cannot be async; use an action`);
+    return result;
+  }
+
+  // The module "linkstead".
+
+  /** @type {(kind: string) => (request: any, reply: any, run: Function, options?: object) => object} */
+  const member = (kind) => (request, reply, run, options) => ({ ...options, kind, request: request.name, reply: reply.name, run });
+
+  const api = {
+    Empty: Object.freeze({ name: "" }),
+    GameError,
+    match,
+    handler: member("handler"),
+    once: member("once"),
+    view: member("view"),
+    sharedView: member("shared_view"),
+    action: member("action"),
+    /** @type {(request: any, reply: any, options: object, run: Function) => object} */
+    gmFunction: (request, reply, options, run) => member("function")(request, reply, run, { function: options }),
+    /** @type {(schedule: any, run: Function) => object} */
+    every: (schedule, run) => ({ kind: "job", run, ...(typeof schedule === "string" ? { schedule } : { schedule: schedule.cron, zone: schedule.zone }) }),
+
+    /** @param {Record<string, number | [number, string]>} codes */
+    errors(codes) {
+      const getter = (/** @type {[string, any]} */ [code, declared]) => {
+        const [number, text] = [declared].flat();
+        return [code, { enumerable: true, get: () => new GameError(code, number, text ? `${code}: ${text}` : code) }];
+      };
+      return Object.defineProperties({}, Object.fromEntries(Object.entries(codes).map(getter)));
+    },
+
+    /** @type {(name: string, options: any, members: Record<string, any>) => object} */
+    module(name, { errors = {}, pushes = [], ...options }, members) {
+      const listed = Object.entries(members).map(([key, member]) => ({ key, member: { ...member, name: `${name}.${snakeCase(key)}` } }));
+      const declaration = {
+        ...options,
+        name,
+        errors: listErrors(errors),
+        pushes: pushes.map((/** @type {any} */ type) => type.name),
+        members: listed.map(({ member }) => member),
+      };
+
+      declare("modules", declaration, Object.fromEntries(listed.map(({ member }) => [member.name, member.run])));
+      return Object.fromEntries(listed.map(({ key, member }) => [key, { name: member.name }]));
+    },
+
+    /** @type {(message: any, options: any) => Table} */
+    table(message, { name = tableName(message), key, ...options }) {
+      declare("tables", { ...options, name, message: message.name, key: [key].flat() });
+      return new Table(name);
+    },
+
+    /** @type {(message: any, options: any) => object} */
+    data(message, { name = tableName(message), key, ...options }) {
+      declare("data", { ...options, name, message: message.name, key: [key].flat() });
+      return {
+        get: (/** @type {Tx} */ tx, /** @type {any} */ wanted) => tx.call("row", name, [wanted].flat()),
+        rows: (/** @type {Tx} */ tx, /** @type {any} */ first = []) => tx.call("rows", name, [first].flat()),
+      };
+    },
+
+    /** @type {(name: string, message: any, run: Function) => object} */
+    timer(name, message, run) {
+      declare("timers", { name, message: message.name }, { [`timer ${name}`]: run });
+      return {
+        after: (/** @type {Tx} */ tx, /** @type {any} */ delay, value = {}) => tx.call("schedule", name, tx.now + tx.call("millis", delay), value),
+        at: (/** @type {Tx} */ tx, /** @type {number} */ time, value = {}) => tx.call("schedule", name, time, value),
+        cancel: (/** @type {Tx} */ tx, /** @type {string} */ id) => tx.call("cancel", name, id),
+      };
+    },
+
+    /** @param {Record<string, Function>} hooks */
+    hooks(hooks) {
+      for (const [name, run] of Object.entries(hooks)) declare("hooks", { name }, { [`hook ${name}`]: run });
+    },
+    /** @type {(name: string, run: Function) => void} */
+    invariant: (name, run) => declare("invariants", { name }, { [`invariant ${name}`]: run }),
+    /** @param {Function} run */
+    bot: (run) => declare("bots", { name: "bot" }, { bot: run }),
+  };
+
+  /** @param {Record<string, GameError>} errors */
+  function listErrors(errors) {
+    return Object.fromEntries(Object.entries(errors).map(([code, error]) => [code, [error.number, error.message.slice(code.length + 2)]]));
+  }
+
+  // The entries.
+
+  return {
+    toJson,
+
+    /** @param {Function} bundle */
+    load(bundle) {
+      const require = (/** @type {string} */ name) => {
+        if (name === "linkstead") return api;
+        throw new Error(`scripts have no module ${JSON.stringify(name)}; use a package that needs neither Node nor a browser`);
+      };
+      const module = { exports: {} };
+      bundle(require, module, module.exports);
+      isLoading = false;
+    },
+    describe: () => JSON.stringify(declared),
+    /** @type {(code: string, number: number, message: string) => GameError} */
+    gameError: (code, number, message) => new GameError(code, number, message),
+    /** @param {unknown} thrown */
+    isGameError: (thrown) => thrown instanceof GameError,
+
+    /** Runs a declared function as a transaction. @type {(key: string, ...values: any[]) => any} */
+    call: (key, ...values) => transact(/** @type {Function} */ (functions.get(key)), values),
+
+    /** Runs a rule of a match. @type {(name: string, rule: string, state: any, first: any, second: any) => any} */
+    play(name, rule, state, first, second) {
+      const values = rule === "init" ? [first, second] : [state, first, second];
+      return synchronous(functions.get(`${name}.${rule}`)?.(play, ...values), "a rule of a match");
+    },
+    /** Lists the entities of a match. @type {(name: string, state: any) => void} */
+    show(name, state) {
+      /** @type {(id: number, entity: any, seats?: number[]) => void} */
+      const show = (id, entity, seats) => host("show", id, entity, seats);
+      const view = functions.get(`${name}.view`);
+      if (view) synchronous(view(state, show), "a view");
+      else show(0, state);
+    },
+
+    /** Starts a declared async function, which ends with the host's `resolve` or `reject`. @type {(key: string, value: any) => void} */
+    begin(key, value) {
+      const run = async () => functions.get(key)?.(key === "bot" ? new Bot() : new Context(), value);
+      run().then((result) => host("resolve", result)).catch((error) => host("reject", error));
+    },
+    /** Runs one attempt of a `transact`. @param {number} id */
+    attempt(id) {
+      const entry = waiting.get(id);
+      if (entry?.run) entry.result = transact(entry.run, []);
+    },
+    /** @type {(id: number, isResolved: boolean, value: any) => void} */
+    settle(id, isResolved, value) {
+      const entry = waiting.get(id);
+      waiting.delete(id);
+      if (isResolved) entry?.resolve(entry.run ? entry.result : value);
+      else entry?.reject(value);
+    },
+  };
+}

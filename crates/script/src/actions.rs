@@ -1,0 +1,179 @@
+//! Actions and invariants: async functions that may request outside services, scan tables and run transactions.
+
+use std::sync::Arc;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use linkstead::prelude::{DbExt, Setup};
+use linkstead::raw::RawQuery;
+use linkstead::{Error, code};
+use rquickjs::{IntoJs, Value};
+use tokio::time::{Instant, timeout};
+
+use crate::fault::{Result, exception, misuse};
+use crate::fetch::{self, Fetch};
+use crate::program::cause_of;
+use crate::provider::{Provider, Version};
+use crate::records::{PAGE_ROWS, Table};
+use crate::task::{Outcome, Served, Service, Task, outcome};
+use crate::transaction::{Call, Sender};
+use crate::values::{Arguments, integer, object, optional, unix_millis};
+use crate::vm::{Vm, entry};
+
+enum Operation {
+    Transact,
+    Fetch(Box<Fetch>),
+    Service { target: String, method: String, arguments: serde_json::Value },
+    Query(Table, RawQuery),
+    Scan { table: Table, prefix: Vec<u8>, after: Option<Vec<u8>>, count: usize },
+}
+
+struct Action<'a> {
+    call: &'a Call<'a>,
+    /// The game clock at the start, in milliseconds.
+    began_ms: f64,
+    began: Instant,
+}
+
+impl Provider {
+    /// Runs an async function. It keeps the version that is current now.
+    pub async fn act(&self, key: &str, sender: &Sender, request: &[u8]) -> Result<Vec<u8>, Error> {
+        let busy = |_| Error::framework(&code::BUSY, "game.scripts.actions_max actions are running");
+        let _permit = self.actions.try_acquire().map_err(busy)?;
+
+        let limit = self.settings.action_timeout;
+        let late = |_| {
+            Error::framework(&code::TIMEOUT, format!("{key} exceeded game.scripts.action_timeout, {limit}"))
+        };
+        timeout(limit.0, self.run_async(key, sender, request)).await.map_err(late)?
+    }
+
+    async fn run_async(&self, key: &str, sender: &Sender, request: &[u8]) -> Result<Vec<u8>, Error> {
+        let (version, now): (Version, _) = self.db.transact(|tx| Ok((self.version(tx)?, tx.now()))).await?;
+        let call = Call { provider: self, version: &version, sender, key };
+        let action = Action { call: &call, began_ms: unix_millis(now), began: Instant::now() };
+
+        let vm = version.program.take_vm(self.is_fresh)?;
+        let mut task = Task::begin(action, &version.program, &vm, self.settings.limits(), key, request)?;
+        let mut running = FuturesUnordered::new();
+
+        // An operation that the script does not await still ends first, so that no transaction is cut off.
+        while !task.is_idle() {
+            for (number, operation) in task.requested.drain(..) {
+                let performed = operation.perform(&call, &vm, number);
+                running.push(async move { (number, performed.await) });
+            }
+            let Some((number, performed)) = running.next().await else { break };
+            task.settle(number, performed?)?;
+
+            // Operations on cached records never wait, so an endless loop of them would not time out.
+            tokio::task::yield_now().await;
+        }
+
+        let result = task.result.take();
+        drop((task, running));
+        if matches!(result, Some(Ok(_) | Err(Error::Game { .. }))) && !self.is_fresh {
+            version.program.return_vm(vm);
+        }
+        result.unwrap_or_else(|| Err(exception(format_args!("{key} awaits a promise that nothing resolves"))))
+    }
+}
+
+/// Adds the invariants of the code at the start, if this is a simulation.
+pub(crate) fn add_invariants(setup: &Setup, provider: &Arc<Provider>) {
+    for invariant in &provider.declarations.program.manifest.invariants {
+        let provider = Arc::downgrade(provider);
+        let key = format!("invariant {}", invariant.name);
+        setup.invariant(&invariant.name, async move |_| {
+            let provider = provider.upgrade().ok_or_else(|| exception("the provider has stopped"))?;
+            match provider.run_async(&key, &Sender::default(), &[]).await {
+                Err(error @ Error::Game { .. }) => Err(exception(cause_of(error))),
+                result => result.map(drop),
+            }
+        });
+    }
+}
+
+impl Service for Action<'_> {
+    type Operation = Operation;
+
+    fn serve<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Served<'js, Operation>> {
+        let Call { provider, sender, .. } = self.call;
+        let table = || provider.table(&arguments.text(0)?).cloned();
+
+        Ok(match name {
+            "account" => Served::Now(arguments.result(sender.account()?.as_str())?),
+            "now" => Served::Now(arguments.result(self.began_ms + self.began.elapsed().as_millis() as f64)?),
+            "below" => {
+                let number = (u128::from(linkstead::random_number())
+                    * u128::from(integer::<u64>(&arguments.at(0))?))
+                    >> 64;
+                Served::Now(arguments.result(number as f64)?)
+            }
+            "secret" => {
+                let name = arguments.text(0)?;
+                let unset = || misuse(format_args!("set game.scripts.secrets.{name}"));
+                Served::Now(
+                    arguments.result(provider.settings.secrets.get(&name).ok_or_else(unset)?.expose())?,
+                )
+            }
+            "transact" => Served::Later(Operation::Transact),
+            "fetch" => Served::Later(Operation::Fetch(Box::new(provider.hosts.prepare(arguments)?))),
+            "service" => Served::Later(Operation::Service {
+                target: arguments.text(0)?,
+                method: arguments.text(1)?,
+                arguments: serde_json::from_str(&arguments.text(2)?).map_err(misuse)?,
+            }),
+            "query" => Served::Later(Operation::Query(table()?, table()?.kind.query(arguments)?)),
+            "scan" => Served::Later(scan(table()?, &arguments.at(1))?),
+            _ => return Err(misuse(format_args!("`{name}` needs a transaction; call it in `transact`"))),
+        })
+    }
+}
+
+fn scan(table: Table, range: &Value<'_>) -> Result<Operation> {
+    let range = object(range)?;
+    let key = &table.kind.key;
+    Ok(Operation::Scan {
+        prefix: optional(range, "prefix", |it| key.encode_prefix(it))?.unwrap_or_default(),
+        after: optional(range, "after", |it| key.encode(it))?,
+        count: optional(range, "count", integer)?.unwrap_or(PAGE_ROWS),
+        table,
+    })
+}
+
+impl Operation {
+    /// A failure of the storage or a mistake in a transaction ends the action. The script can catch the others.
+    async fn perform(self, call: &Call<'_>, vm: &Vm, number: u32) -> Result<Outcome, Error> {
+        let provider = call.provider;
+        Ok(match self {
+            Self::Transact => {
+                let attempt =
+                    |tx: &mut _| call.run_in(vm, tx, |ctx| Ok(entry(ctx, "attempt", (number,)).map(drop)?));
+                match provider.db.transact(attempt).await {
+                    Ok(()) => outcome(|ctx| Ok(().into_js(ctx)?)),
+                    Err(refusal @ Error::Game { .. }) => outcome(|_| Err(refusal.into())),
+                    Err(error) => return Err(error),
+                }
+            }
+            Self::Fetch(request) => {
+                let response = request.send().await.map_err(|why| Error::framework(&code::UNAVAILABLE, why));
+                outcome(move |ctx| fetch::response(ctx, &response?))
+            }
+            Self::Service { target, method, arguments } => {
+                let limit = provider.settings.action_timeout.0;
+                let result =
+                    provider.nodes.call::<_, serde_json::Value>(&target, &method, &arguments, limit).await;
+                outcome(move |ctx| Ok(result?.to_string().into_js(ctx)?))
+            }
+            Self::Query(table, query) => {
+                let page = table.raw.page(&query).await?;
+                outcome(move |ctx| table.kind.page(ctx, &page))
+            }
+            Self::Scan { table, prefix, after, count } => {
+                let rows = table.raw.scan(&prefix, after.as_deref(), count).await?;
+                outcome(move |ctx| table.kind.rows(ctx, &rows))
+            }
+        })
+    }
+}

@@ -1,0 +1,215 @@
+//! Runs the round of a script's `bot`. Its operations go one after another.
+
+use std::time::Duration;
+
+use linkstead::arena::Refusal;
+use linkstead::client::arena::MatchClient;
+use linkstead::client::bots::{Bot, Failure, Scenario};
+use linkstead::client::{self, Rpc};
+use linkstead::crates::base::Retry;
+use linkstead::raw::{RawMatchType, RawMessage};
+use linkstead::requests::Protocol;
+use linkstead::{Error, code};
+use rquickjs::{IntoJs, Value};
+use tokio::time::Instant;
+
+use crate::codec::Codec;
+use crate::declarations::{Declarations, ModuleType};
+use crate::fault::{Result, misuse};
+use crate::matches::Messages;
+use crate::program::cause_of;
+use crate::task::{Outcome, Served, Service, Task, outcome};
+use crate::transaction::declared;
+use crate::values::{Arguments, array, integer};
+use crate::vm::Limits;
+
+const LIMITS: Limits =
+    Limits { time: Duration::from_secs(2), heap_bytes: 64 * 1024 * 1024, is_replayed: true };
+
+/// The command line names a scenario by its type.
+pub(crate) struct Script(pub &'static Declarations);
+
+struct Round<'a> {
+    bot: &'a mut Bot,
+    declarations: &'static Declarations,
+    began: Instant,
+    /// The match that it has joined last.
+    joined: Option<(&'static RawMatchType, MatchClient)>,
+}
+
+enum Operation {
+    Request { module: &'static ModuleType, protocol: &'static Protocol, message: RawMessage, reply: Codec },
+    Join(&'static RawMatchType),
+    Input(RawMessage),
+    Think,
+}
+
+impl Scenario for Script {
+    async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
+        let result = self.round(bot).await;
+        bot.think().await;
+
+        match result {
+            // The next round reads the state again.
+            Err(Failure::Request { error, .. }) if is_outage(&error) => Ok(()),
+            result => result,
+        }
+    }
+}
+
+impl Script {
+    async fn round(&self, bot: &mut Bot) -> Result<(), Failure> {
+        let failed = |error| Failure::Check(cause_of(error));
+        let program = self.0.program;
+        let vm = program.take_vm(false).map_err(failed)?;
+        let round = Round { bot, declarations: self.0, began: Instant::now(), joined: None };
+        let mut task = Task::begin(round, program, &vm, LIMITS, "bot", &[]).map_err(failed)?;
+
+        while !task.requested.is_empty() && !task.service.bot.is_over() {
+            let (number, operation) = task.requested.remove(0);
+            let performed = task.service.perform(operation).await.or_else(catchable)?;
+            task.settle(number, performed).map_err(failed)?;
+        }
+
+        let Some(result) = task.result.take() else { return Ok(()) };
+        let is_idle = task.is_idle();
+        drop(task);
+        if is_idle {
+            program.return_vm(vm);
+        }
+        result.map(drop).map_err(failed)
+    }
+}
+
+impl Service for Round<'_> {
+    type Operation = Operation;
+
+    fn serve<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Served<'js, Operation>> {
+        let bot = &mut *self.bot;
+        let now = match name {
+            "account" => arguments.result(bot.account())?,
+            "index" => arguments.result(bot.index)?,
+            "now" => arguments.result(self.began.elapsed().as_millis() as f64)?,
+            "below" => arguments.result(bot.random.below(integer(&arguments.at(0))?) as f64)?,
+            "otherAccount" => {
+                let other = bot.random.below(bot.bots().into()) as u32;
+                arguments.result(bot.account_of(other))?
+            }
+            "entities" => self.entities(arguments)?,
+            _ => return self.prepare(name, arguments).map(Served::Later),
+        };
+        Ok(Served::Now(now))
+    }
+}
+
+impl Round<'_> {
+    fn prepare(&self, name: &str, arguments: &Arguments<'_, '_>) -> Result<Operation> {
+        match name {
+            "request" => self.prepare_request(arguments),
+            "think" => Ok(Operation::Think),
+            "input" => {
+                Ok(Operation::Input(RawMessage::new(self.joined()?.1.input.encode(&arguments.at(0))?)))
+            }
+            "join" => {
+                let name = arguments.text(0)?;
+                let found = self.declarations.matches.iter().find(|it| it.name == name);
+                found.map(Operation::Join).ok_or_else(|| misuse(format_args!("{name} is no match")))
+            }
+            _ => Err(misuse(format_args!("a bot is a client, and cannot call `{name}`"))),
+        }
+    }
+
+    fn prepare_request(&self, arguments: &Arguments<'_, '_>) -> Result<Operation> {
+        let name = arguments.text(0)?;
+        let find = |module: &'static ModuleType| {
+            Some((module, module.raw.descriptor.protocols.iter().find(|it| it.name == name)?))
+        };
+        let found = self.declarations.modules.iter().find_map(find);
+        let (module, protocol) = found.ok_or_else(|| misuse(format_args!("{name} is no request")))?;
+
+        let signature = declared(self.declarations.program, &name)?;
+        let message = RawMessage::new(signature.request.encode(&arguments.at(1))?);
+        Ok(Operation::Request { module, protocol, message, reply: signature.reply.clone() })
+    }
+
+    async fn perform(&mut self, operation: Operation) -> Result<Outcome, Failure> {
+        match operation {
+            Operation::Request { module, protocol, message, reply } => {
+                let rpc =
+                    Rpc::<RawMessage, RawMessage>::new(module.raw.descriptor.id, protocol.id, protocol.name);
+                let received = match module.raw.once_tags.iter().find(|(id, _)| *id == protocol.id) {
+                    Some((_, tag)) => self.bot.request_once(rpc.with_once_tag(*tag), message).await?,
+                    None => self.bot.request(rpc, message).await?,
+                };
+                Ok(outcome(move |ctx| reply.decode(ctx, &received.bytes)))
+            }
+            Operation::Join(game) => {
+                let client = self.bot.client();
+                let joined =
+                    self.bot.match_step("join", MatchClient::join_current(&client, game.module)).await?;
+                let seat = joined.seat();
+                self.joined = Some((game, joined));
+                Ok(outcome(move |ctx| Ok(seat.into_js(ctx)?)))
+            }
+            Operation::Input(input) => self.send_input(&input).await,
+            Operation::Think => {
+                self.bot.think().await;
+                Ok(outcome(|ctx| Ok(().into_js(ctx)?)))
+            }
+        }
+    }
+
+    async fn send_input(&mut self, input: &RawMessage) -> Result<Outcome, Failure> {
+        let Some((game, client)) = &self.joined else {
+            return Err(Failure::Check("join a match first".to_owned()));
+        };
+        let reply = self.bot.match_step("input", client.input::<RawMessage>(input)).await?;
+        let codec = &self.declarations.program.matches[game.name].reply;
+
+        match reply.outcome.map_err(|code| (code, game.rejections.iter().find(|it| it.code == code))) {
+            Ok(reply) => Ok(outcome(move |ctx| codec.decode(ctx, &reply.bytes))),
+            Err((code, Some(listed))) => Ok(refusal(code, listed.name)),
+            Err((code, None)) if code == Refusal::Ended as i32 => Ok(refusal(code, "ENDED")),
+            Err((code, None)) => {
+                Err(Failure::Check(format!("{} has rejected an input with code {code}", game.name)))
+            }
+        }
+    }
+
+    /// Returns pairs of an ID and an entity.
+    fn entities<'js>(&self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let (client, messages) = self.joined()?;
+        let entities = client.state().map(|it| it.decode::<RawMessage>()).transpose().map_err(misuse)?;
+
+        let ctx = arguments.ctx;
+        let pair = |(id, entity): (u32, RawMessage)| {
+            array(ctx, [arguments.result(f64::from(id)), messages.entity.decode(ctx, &entity.bytes)])
+        };
+        array(ctx, entities.into_iter().flatten().map(pair))
+    }
+
+    fn joined(&self) -> Result<(&MatchClient, &Messages)> {
+        let (game, client) = self.joined.as_ref().ok_or_else(|| misuse("join a match first"))?;
+        Ok((client, &self.declarations.program.matches[game.name]))
+    }
+}
+
+/// Passes a refusal on to the script.
+fn catchable(failure: Failure) -> Result<Outcome, Failure> {
+    if let Failure::Request { error: error @ client::Error::Refused { name, .. }, .. } = &failure
+        && let Some((_, number)) = error.game_code()
+    {
+        return Ok(refusal(number, name));
+    }
+    Err(failure)
+}
+
+fn refusal(number: i32, name: &str) -> Outcome {
+    let error = Error::code(number, name.to_owned());
+    outcome(move |_| Err(error.into()))
+}
+
+fn is_outage(error: &client::Error) -> bool {
+    let is_bug = matches!(error, client::Error::BadReply { .. }) || error.code() == Some(&code::EXCEPTION);
+    error.retry() != Retry::Never && !is_bug
+}

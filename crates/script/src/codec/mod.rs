@@ -1,0 +1,54 @@
+//! Converts between protobuf and the objects of a script. They have the shape of the JavaScript client's: fields in
+//! camel case, `bigint` for 64 bits, numbers for enums, `Map` and `Uint8Array`.
+
+mod decode;
+mod encode;
+
+use linkstead::{Error, code};
+use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
+use rquickjs::{Ctx, Object, Value};
+
+use crate::fault::Result;
+use crate::values::is_absent;
+
+/// A type of message. The default is the empty one.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Codec(pub Option<MessageDescriptor>);
+
+impl Codec {
+    /// Finds a message by its full name. An empty name is the empty message.
+    pub fn find(messages: &DescriptorPool, name: &str) -> Result<Self, String> {
+        if name.is_empty() {
+            return Ok(Self(None));
+        }
+        let found = messages.get_message_by_name(name);
+        found.map(|it| Self(Some(it))).ok_or_else(|| format!("no .proto file has the message {name}"))
+    }
+
+    /// Returns the name without its package, as protocols list it.
+    pub fn name(&self) -> &str {
+        self.0.as_ref().map_or("", MessageDescriptor::name)
+    }
+
+    pub fn decode<'js>(&self, ctx: &Ctx<'js>, bytes: &[u8]) -> Result<Value<'js>> {
+        let Some(descriptor) = &self.0 else { return Ok(Object::new(ctx.clone())?.into_value()) };
+        let undecodable = |error| Error::framework(&code::DECODE_ERROR, format!("{}: {error}", self.name()));
+        decode::message(ctx, &DynamicMessage::decode(descriptor.clone(), bytes).map_err(undecodable)?)
+    }
+
+    /// Equal values get equal bytes, also if they have maps.
+    pub fn encode(&self, value: &Value<'_>) -> Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        match &self.0 {
+            Some(descriptor) if !is_absent(value) => {
+                encode::message(descriptor, value, 0, &mut bytes)
+                    .map_err(|fault| fault.within(self.name()))?;
+            }
+            _ => {}
+        }
+        Ok(bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests;

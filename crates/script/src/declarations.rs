@@ -1,0 +1,253 @@
+//! The modules, tables and timers of a process. They come from the code at its start and then stay, so a later version
+//! can run only if it declares nothing else.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use linkstead::ErrorCode;
+use linkstead::arena::Refusal;
+use linkstead::crates::base::hash::hash32;
+use linkstead::gm::Function;
+use linkstead::raw::{RawMatchType, RawModule};
+use linkstead::requests::{Descriptor, GameCode, Level, Protocol};
+use prost_reflect::Kind;
+
+use crate::codec::Codec;
+use crate::data_tables::DataType;
+use crate::functions::describe;
+use crate::manifest::{self, Errors, Member, MemberKind};
+use crate::program::Program;
+use crate::records::{TableType, graph, is_name};
+
+/// It is made once per process and never freed, because the framework's descriptions are `'static`.
+pub(crate) struct Declarations {
+    /// The code at the start.
+    pub program: &'static Program,
+    pub modules: Vec<ModuleType>,
+    pub tables: Vec<TableType>,
+    pub data: Vec<DataType>,
+    pub matches: Vec<RawMatchType>,
+    items: BTreeMap<String, String>,
+}
+
+pub(crate) struct ModuleType {
+    pub raw: RawModule,
+    pub members: &'static [Member],
+    /// The game-master functions, by the name of their member.
+    pub functions: Vec<(&'static str, Function)>,
+}
+
+impl Declarations {
+    pub fn new(program: &'static Program) -> Result<Self, String> {
+        let manifest = &program.manifest;
+        manifest.hooks.iter().try_for_each(|hook| crate::kit::check_hook(&hook.name))?;
+        require_distinct("table ID", manifest.tables.iter().map(|it| it.id.to_string()))?;
+        require_distinct("table", manifest.tables.iter().map(|it| it.name.clone()))?;
+        let ids = manifest.modules.iter().map(|it| it.id).chain(manifest.matches.iter().map(|it| it.id));
+        require_distinct("module ID", ids.map(|id| id.to_string()))?;
+
+        let module = |it: &'static manifest::Module| {
+            ModuleType::new(it, program).map_err(|why| format!("module {}: {why}", it.name))
+        };
+        let table = |it: &'static manifest::Table| {
+            TableType::new(it, &program.messages).map_err(|why| format!("table {}: {why}", it.name))
+        };
+        let data = |it: &'static manifest::DataTable| {
+            DataType::new(it, program).map_err(|why| format!("data table {}: {why}", it.name))
+        };
+        let game = |it: &'static manifest::MatchType| {
+            crate::matches::describe(it, program).map_err(|why| format!("match {}: {why}", it.name))
+        };
+        Ok(Self {
+            program,
+            matches: manifest.matches.iter().map(game).collect::<Result<_, _>>()?,
+            modules: manifest.modules.iter().map(module).collect::<Result<_, _>>()?,
+            tables: manifest.tables.iter().map(table).collect::<Result<_, _>>()?,
+            data: manifest.data.iter().map(data).collect::<Result<_, _>>()?,
+            items: items(program),
+        })
+    }
+
+    /// Returns the declarations of a version that this process lacks, or has in another form.
+    pub fn lacks(&self, version: &Program) -> Vec<String> {
+        let is_changed = |(name, form): &(String, String)| match name.strip_prefix("the message of table ") {
+            Some(table) => !self.has_fields_of(table, version),
+            None => self.items.get(name) != Some(form),
+        };
+        items(version).into_iter().filter(is_changed).map(|(name, _)| name).collect()
+    }
+
+    /// Returns whether a version has this process's declarations, and the same messages for clients.
+    pub fn are_those_of(&self, version: &Program) -> bool {
+        self.items == items(version)
+            && self.program.messages.encode_to_vec() == version.messages.encode_to_vec()
+    }
+
+    /// Older code has fewer fields, so a rollback needs no restart.
+    fn has_fields_of(&self, table: &str, version: &Program) -> bool {
+        let graph_in = |program: &Program| {
+            let declared = program.manifest.tables.iter().find(|it| it.name == table)?;
+            Some(graph(&program.messages.get_message_by_name(&declared.message)?))
+        };
+        let Some((own, other)) = graph_in(self.program).zip(graph_in(version)) else { return false };
+
+        let mut seen = BTreeSet::new();
+        let mut pairs = vec![(0, 0)];
+        while let Some((own_at, other_at)) = pairs.pop() {
+            for field in &other.messages[other_at] {
+                let Some(known) = own.field(own_at, field.tag) else { return false };
+                if known.names != field.names || known.kind.with_message(0) != field.kind.with_message(0) {
+                    return false;
+                }
+                pairs
+                    .extend(known.kind.message().zip(field.kind.message()).filter(|pair| seen.insert(*pair)));
+            }
+        }
+        true
+    }
+}
+
+/// Lists the declarations, each with its form.
+fn items(program: &Program) -> BTreeMap<String, String> {
+    let manifest = &program.manifest;
+    let mut items = BTreeMap::new();
+
+    for module in &manifest.modules {
+        let owner = &module.name;
+        items.insert(format!("module {owner}"), module.id.to_string());
+        items.extend(
+            module.errors.iter().map(|(name, (code, _))| (format!("error {owner}.{name}"), code.to_string())),
+        );
+        items.extend(module.pushes.iter().map(|name| (format!("push {name} of {owner}"), String::new())));
+        for member in &module.members {
+            let Member { kind, request, reply, level, parallel, function, schedule, zone, .. } = member;
+            let form =
+                (kind, request, reply, level, parallel, function, schedule, zone, once_tag(member, program));
+            items.insert(member.name.clone(), format!("{form:?}"));
+        }
+    }
+
+    for table in &manifest.tables {
+        let manifest::Table { name, id, key, durability, history, indexes, .. } = table;
+        items.insert(format!("table {name}"), format!("{:?}", (id, key, durability, history)));
+        items.insert(format!("the message of table {name}"), String::new());
+        items.extend(indexes.iter().map(|(index, it)| (format!("index {name}.{index}"), format!("{it:?}"))));
+    }
+
+    items.extend(manifest.timers.iter().map(|it| (format!("timer {}", it.name), it.message.clone())));
+    items.extend(manifest.hooks.iter().map(|it| (format!("hook {}", it.name), String::new())));
+    items.extend(crate::data_tables::items(program));
+    items.extend(crate::matches::items(program));
+    items
+}
+
+impl ModuleType {
+    fn new(module: &'static manifest::Module, program: &'static Program) -> Result<Self, String> {
+        check_module(module.id, &module.name, &module.errors)?;
+        module.members.iter().try_for_each(|it| check_name(&it.name[module.name.len() + 1..]))?;
+
+        let served =
+            || module.members.iter().filter(|it| !matches!(it.kind, MemberKind::Function | MemberKind::Job));
+        let of_kind = |kinds: &'static [MemberKind]| served().filter(move |it| kinds.contains(&it.kind));
+        let id = |member: &Member| hash32(&member.name);
+        let tag = |member: &Member| {
+            let missing = || format!("the request of {} needs the field `uint64 request_id`", member.name);
+            Ok::<_, String>((id(member), once_tag(member, program).ok_or_else(missing)?))
+        };
+        let push = |full_name: &String| {
+            let name =
+                &*format!("{}.{}", module.name, full_name.rsplit('.').next().unwrap_or_default()).leak();
+            (name, hash32(name))
+        };
+
+        let mut raw = RawModule::new(Descriptor {
+            id: module.id,
+            name: &module.name,
+            choice: "hash_account",
+            dynamic: false,
+            package: env!("CARGO_PKG_NAME"),
+            protocols: leak(served().map(|member| protocol(member, program))),
+            pushes: leak(module.pushes.iter().map(push)),
+            methods: &[],
+        });
+        let of_matches = (!program.matches.is_empty()).then_some(Refusal::CODES);
+        raw.codes = leak([game_codes(&module.errors)].into_iter().chain(of_matches));
+        raw.views = leak(of_kind(&[MemberKind::View, MemberKind::SharedView]).map(id));
+        raw.once_tags = of_kind(&[MemberKind::Once]).map(tag).collect::<Result<Vec<_>, _>>()?.leak();
+        raw.comments =
+            leak(served().filter(|it| !it.comment.is_empty()).map(|it| (id(it), it.comment.as_str())));
+
+        let function = |member: &'static Member| {
+            Some((
+                member.name.as_str(),
+                describe(member.function.as_ref()?, program.signature(&member.name)?),
+            ))
+        };
+        Ok(Self {
+            raw,
+            members: &module.members,
+            functions: module.members.iter().filter_map(function).collect(),
+        })
+    }
+}
+
+/// Checks the declaration of a module or a match type.
+pub(crate) fn check_module(id: i32, name: &str, errors: &Errors) -> Result<(), String> {
+    if matches!(id, i32::MIN..=0 | 10_000 | 11_000..=11_999) {
+        return Err("use an ID from 1, other than 10000 and 11000 to 11999".to_owned());
+    }
+    if errors.values().any(|(code, _)| *code < 1) {
+        return Err("error codes begin with 1".to_owned());
+    }
+
+    errors.keys().map(String::as_str).chain([name]).try_for_each(check_name)?;
+    require_distinct("error code", errors.values().map(|(code, _)| code.to_string()))
+}
+
+pub(crate) fn game_codes(errors: &'static Errors) -> &'static [GameCode] {
+    leak(errors.iter().map(|(name, (code, text))| GameCode::new(*code, name, text)))
+}
+
+fn check_name(name: &str) -> Result<(), String> {
+    if is_name(name) {
+        Ok(())
+    } else {
+        Err(format!("{name:?} is no name of up to 64 ASCII letters, digits and `_`"))
+    }
+}
+
+fn protocol(member: &'static Member, program: &'static Program) -> Protocol {
+    let signature = program.signature(&member.name);
+    Protocol {
+        id: hash32(&member.name),
+        name: &member.name,
+        route_by: 0,
+        level: match member.level {
+            manifest::Level::Sheddable => Level::Sheddable,
+            manifest::Level::Normal => Level::Normal,
+            manifest::Level::Critical => Level::Critical,
+        },
+        parallel: member.parallel,
+        notify: false,
+        request: signature.map_or("", |it| it.request.name()),
+        reply: signature.map_or("", |it| it.reply.name()),
+    }
+}
+
+fn once_tag(member: &Member, program: &Program) -> Option<u32> {
+    let Codec(request) =
+        &program.signature(&member.name).filter(|_| member.kind == MemberKind::Once)?.request;
+    let field = request.as_ref()?.get_field_by_name("request_id")?;
+    (field.kind() == Kind::Uint64 && !field.is_list()).then(|| field.number())
+}
+
+pub(crate) fn leak<T>(items: impl IntoIterator<Item = T>) -> &'static [T] {
+    items.into_iter().collect::<Vec<_>>().leak()
+}
+
+fn require_distinct(what: &str, values: impl Iterator<Item = String>) -> Result<(), String> {
+    let mut seen = BTreeSet::new();
+    values
+        .filter_map(|value| seen.replace(value))
+        .next()
+        .map_or(Ok(()), |it| Err(format!("the {what} {it} is used twice")))
+}

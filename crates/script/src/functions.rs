@@ -1,0 +1,87 @@
+//! Game-master functions. Their arguments and results are messages, which operators see as protobuf's JSON.
+
+use linkstead::gm::{Function, GmCall};
+use linkstead::prelude::DbTx;
+use linkstead::{Error, code};
+use prost::Message;
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, SerializeOptions};
+use serde_json::{Map, Value, json};
+
+use crate::codec::Codec;
+use crate::fault::exception;
+use crate::manifest;
+use crate::program::Signature;
+use crate::provider::Provider;
+use crate::transaction::{Call, Sender, declared};
+use crate::vm::entry;
+
+/// A form has no fields for deeper messages, which may contain themselves.
+const DEPTH_MAX: usize = 4;
+
+pub(crate) fn describe(declared: &manifest::Function, signature: &Signature) -> Function {
+    let schema =
+        |Codec(message): &Codec| message.as_ref().map_or(json!({ "type": "object" }), |it| schema(it, 0));
+
+    let mut function = Function::new(&declared.id, declared.risk);
+    function.description.clone_from(&declared.description);
+    function.input = schema(&signature.request);
+    function.output = schema(&signature.reply);
+    function
+}
+
+impl Provider {
+    pub fn call_function(
+        &self,
+        tx: &mut DbTx,
+        key: &str,
+        arguments: &Value,
+        call: &GmCall,
+    ) -> Result<Value, Error> {
+        let version = self.version(tx)?;
+        let Signature { request, reply } = declared(&version.program, key)?;
+        let parsed =
+            request.0.clone().map(|message| DynamicMessage::deserialize(message, arguments)).transpose();
+        let parsed = parsed
+            .map_err(|error| Error::framework(&code::DECODE_ERROR, format!("invalid arguments: {error}")))?;
+        let bytes = parsed.map(|it| it.encode_to_vec()).unwrap_or_default();
+
+        let result = Call { provider: self, version: &version, sender: &Sender::default(), key }
+            .run(tx, |ctx| {
+                reply.encode(&entry(ctx, "call", (key, request.decode(ctx, &bytes)?, call.operator()))?)
+            })?;
+
+        let Some(message) = reply.0.clone() else { return Ok(json!({})) };
+        let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false);
+        let result = DynamicMessage::decode(message, &result[..]).map_err(exception)?;
+        result.serialize_with_options(serde_json::value::Serializer, &options).map_err(exception)
+    }
+}
+
+fn schema(message: &MessageDescriptor, depth: usize) -> Value {
+    if depth == DEPTH_MAX || message.package_name() == "google.protobuf" {
+        return json!({});
+    }
+
+    let property = |field: FieldDescriptor| (field.name().to_owned(), field_schema(&field, depth));
+    json!({ "type": "object", "properties": message.fields().map(property).collect::<Map<_, _>>(), "additionalProperties": false })
+}
+
+fn field_schema(field: &FieldDescriptor, depth: usize) -> Value {
+    let one = match field.kind() {
+        Kind::Message(entry) if field.is_map() => {
+            return json!({ "type": "object", "additionalProperties": field_schema(&entry.map_entry_value_field(), depth) });
+        }
+        Kind::Message(inner) => schema(&inner, depth + 1),
+        Kind::Enum(values) => {
+            json!({ "type": "string", "enum": values.values().map(|it| it.name().to_owned()).collect::<Vec<_>>() })
+        }
+        Kind::Double | Kind::Float => json!({ "type": "number" }),
+        Kind::Bool => json!({ "type": "boolean" }),
+        Kind::String | Kind::Bytes => json!({ "type": "string" }),
+        Kind::Uint32 | Kind::Fixed32 | Kind::Uint64 | Kind::Fixed64 => {
+            json!({ "type": "integer", "minimum": 0 })
+        }
+        _ => json!({ "type": "integer" }),
+    };
+    if field.is_list() { json!({ "type": "array", "items": one }) } else { one }
+}

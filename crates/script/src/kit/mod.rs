@@ -1,0 +1,46 @@
+//! The binding of the kit: `tx.kit`, the hooks, and their typings.
+
+mod actions;
+mod convert;
+mod functions;
+mod hooks;
+
+use linkstead::prelude::DbTx;
+use rquickjs::Value;
+
+use self::functions::{FUNCTIONS, Function};
+pub(crate) use self::hooks::{ScriptHooks, check_hook};
+use crate::fault::{Result, misuse};
+use crate::provider::Provider;
+use crate::typings::interfaces;
+use crate::values::Arguments;
+
+pub(crate) fn names() -> Vec<&'static str> {
+    FUNCTIONS.iter().map(|function| function.name).collect()
+}
+
+pub(crate) fn call<'js>(
+    provider: &Provider,
+    tx: &mut DbTx,
+    arguments: &Arguments<'_, 'js>,
+) -> Result<Value<'js>> {
+    functions::call(provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?, tx, arguments)
+}
+
+/// Returns the generated part of `linkstead.d.ts`.
+pub(crate) fn typings() -> String {
+    let part_of = |function: &Function| function.name.split('.').next().unwrap_or_default();
+    let mut out = "export interface Kit {\n".to_owned();
+
+    for functions in FUNCTIONS.chunk_by(|one, other| part_of(one) == part_of(other)) {
+        let part = part_of(&functions[0]);
+        out += &format!("  readonly {part}: {{\n");
+        for Function { name, comment, signature } in functions {
+            out += &format!("    /**{comment} */\n    {}{};\n", &name[part.len() + 1..], signature());
+        }
+        out += "  };\n";
+    }
+
+    out = out + "}\n" + &actions::typings() + &interfaces(convert::descriptors());
+    format!("\ndeclare module \"linkstead\" {{\n{out}}}\n")
+}

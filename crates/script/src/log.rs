@@ -1,0 +1,49 @@
+//! The lines of a script's `console`.
+
+use linkstead::{Error, code};
+
+use crate::fault::Result;
+use crate::values::Arguments;
+
+/// Further lines of one call are dropped.
+const LINES_MAX: usize = 100;
+const LINE_CHARS_MAX: usize = 4_000;
+
+/// Logs why the rules of a match have failed on an input. A client can cause a decoding error at will.
+pub(crate) fn rejected_input(game: &str, error: &Error) {
+    metrics::counter!("linkstead_script_failed_inputs_total").increment(1);
+    if !matches!(error, Error::Framework { code, .. } if code.name == code::DECODE_ERROR.name) {
+        tracing::error!(game, %error, "failed to apply an input; rejecting it with INPUT_INVALID");
+    }
+}
+
+/// The lines of one call, each with its level.
+#[derive(Clone, Default)]
+pub(crate) struct Lines(Vec<(String, String)>);
+
+impl Lines {
+    pub fn add(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
+        if self.0.len() < LINES_MAX {
+            self.0.push((arguments.text(0)?, format!("{:.LINE_CHARS_MAX$}", arguments.text(1)?)));
+        } else {
+            metrics::counter!("linkstead_script_log_lines_dropped_total").increment(1);
+        }
+        Ok(())
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// A player's line break must not begin a line of the log, so the text is a field.
+    pub fn write(&mut self, function: &str) {
+        for (level, text) in self.0.drain(..) {
+            match level.as_str() {
+                "debug" => tracing::debug!(function, text),
+                "warn" => tracing::warn!(function, text),
+                "error" => tracing::error!(function, text),
+                _ => tracing::info!(function, text),
+            }
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! The declarations of one version of the code, as its runtime reports them.
+
+use std::collections::BTreeMap;
+
+use linkstead::gm::Risk;
+use linkstead::settings::Time;
+use serde::Deserialize;
+
+/// The number and the text of each error code, by name.
+pub(crate) type Errors = BTreeMap<String, (i32, String)>;
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Manifest {
+    pub modules: Vec<Module>,
+    pub tables: Vec<Table>,
+    pub data: Vec<DataTable>,
+    pub timers: Vec<Timer>,
+    pub matches: Vec<MatchType>,
+    pub hooks: Vec<Named>,
+    pub bots: Vec<Named>,
+    pub invariants: Vec<Named>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Module {
+    pub name: String,
+    pub id: i32,
+    pub errors: Errors,
+    /// The full names of messages.
+    pub pushes: Vec<String>,
+    pub members: Vec<Member>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Member {
+    /// `Module.member`.
+    pub name: String,
+    pub kind: MemberKind,
+    #[serde(default)]
+    pub request: String,
+    #[serde(default)]
+    pub reply: String,
+    #[serde(default)]
+    pub level: Level,
+    #[serde(default)]
+    pub parallel: bool,
+    #[serde(default)]
+    pub comment: String,
+    pub function: Option<Function>,
+    /// The interval or the cron expression of a job.
+    #[serde(default)]
+    pub schedule: String,
+    pub zone: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum MemberKind {
+    Handler,
+    Once,
+    View,
+    SharedView,
+    Action,
+    Function,
+    Job,
+}
+
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Level {
+    Sheddable,
+    #[default]
+    Normal,
+    Critical,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Function {
+    pub id: String,
+    pub risk: Risk,
+    #[serde(default)]
+    pub description: String,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct Table {
+    pub name: String,
+    pub message: String,
+    pub id: u32,
+    pub key: Vec<KeyPart>,
+    #[serde(default)]
+    pub durability: Durability,
+    #[serde(default)]
+    pub history: bool,
+    #[serde(default)]
+    pub indexes: BTreeMap<String, Index>,
+    #[serde(default)]
+    pub removed_indexes: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum KeyPart {
+    Account,
+    String,
+    Bool,
+    Int32,
+    Uint32,
+    Int64,
+    Uint64,
+}
+
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Durability {
+    #[default]
+    Grouped,
+    Sync,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Index {
+    /// In camel case.
+    pub fields: Vec<String>,
+    #[serde(default)]
+    pub unique: bool,
+    #[serde(default)]
+    pub lowercase: bool,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DataTable {
+    pub name: String,
+    pub message: String,
+    /// This and the next name fields in camel case.
+    pub key: Vec<String>,
+    #[serde(default)]
+    pub client: Vec<String>,
+    /// The referenced table of each such field.
+    #[serde(default)]
+    pub references: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Timer {
+    pub name: String,
+    pub message: String,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct MatchType {
+    pub name: String,
+    pub id: i32,
+    /// The full names of the messages by their role, such as `state`.
+    pub messages: BTreeMap<String, String>,
+    /// The names of its functions.
+    pub functions: Vec<String>,
+    pub errors: Errors,
+    #[serde(default)]
+    pub queues: BTreeMap<String, Queue>,
+    pub duration_max: Option<Time>,
+    pub matches_per_player: Option<u32>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct Queue {
+    /// The smallest and the largest match.
+    pub players: [u32; 2],
+    pub teams: Option<u32>,
+    pub bots_after: Option<Time>,
+    pub fill_wait: Option<Time>,
+    pub wait_max: Option<Time>,
+    pub rating_window: Option<RatingWindow>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct RatingWindow {
+    pub from: u32,
+    pub to: u32,
+    pub per_second: u32,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Named {
+    pub name: String,
+}

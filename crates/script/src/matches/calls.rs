@@ -1,0 +1,97 @@
+//! The calls of a transaction on a match type: queues, lobbies and direct starts.
+
+use linkstead::Error;
+use linkstead::arena::{Arena, Dequeued, MatchRequest, Party};
+use linkstead::prelude::{Account, DbTx};
+use linkstead::raw::RawMessage;
+use rquickjs::{BigInt, Object, Value};
+
+use super::rules::Setup;
+use super::{Messages, Script};
+use crate::fault::{Result, misuse};
+use crate::transaction::{Call, Sender};
+use crate::values::{Arguments, account, elements, integer, object, optional};
+
+/// The most seats of a match, and one more for the framework to refuse.
+const LISTED_MAX: usize = 101;
+
+/// The arguments are the type's name, the method, a text and an object of options.
+pub(crate) fn call<'js>(
+    call: &Call<'_>,
+    tx: &mut DbTx,
+    arguments: &Arguments<'_, 'js>,
+) -> Result<Value<'js>> {
+    let name = arguments.text(0)?;
+    let found = call.provider.arenas.get(name.as_str()).zip(call.version.program.matches.get(&name));
+    let (arena, messages) =
+        found.ok_or_else(|| misuse(format_args!("this provider has no match {name}; restart it")))?;
+
+    let text = arguments.text(2)?;
+    let options = arguments.at(3);
+    let party = || party(object(&options)?, call.sender, messages);
+    let id = |id: Option<u64>| {
+        arguments.result(id.map(|id| BigInt::from_u64(arguments.ctx.clone(), id)).transpose()?)
+    };
+
+    match arguments.text(1)?.as_str() {
+        "enqueue" => arguments.result(arena.enqueue(tx, &text, &party()?).map_err(Error::from)?),
+        "openLobby" => arguments.result(arena.open_lobby(tx, &text, &party()?).map_err(Error::from)?),
+        "joinLobby" => arguments.result(arena.join_lobby(tx, &text, &party()?).map_err(Error::from)?),
+        "startLobby" => id(Some(arena.start_lobby(tx, &text).map_err(Error::from)?.id)),
+        "dequeue" => arguments.result(arena.dequeue(tx, &text).map_err(Error::from)? == Dequeued::Cancelled),
+        "current" => id(arena.current(tx, &text).map_err(Error::from)?),
+        _ => id(Some(start(arena, tx, name, &text, object(&options)?, messages)?)),
+    }
+}
+
+fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<Party> {
+    let players = match optional(options, "players", accounts)? {
+        Some(players) => players,
+        None => vec![sender.account()?.clone()],
+    };
+
+    let mut party = Party::new(&players).rating(optional(options, "rating", integer)?.unwrap_or(0));
+    for (player, payload) in players.iter().zip(payloads(options, messages)?) {
+        party = party.payload(player, &payload);
+    }
+
+    // A player who has gone must not be matched.
+    if let Sender { account: Some(account), link: Some(link) } = sender
+        && players.contains(account)
+    {
+        party = party.while_connected(account, link.clone());
+    }
+    Ok(party)
+}
+
+fn start(
+    arena: &Arena<Script>,
+    tx: &mut DbTx,
+    name: String,
+    request_id: &str,
+    options: &Object<'_>,
+    messages: &Messages,
+) -> Result<u64> {
+    let bytes = optional(options, "setup", |it| messages.setup.encode(it))?.unwrap_or_default();
+    let players = optional(options, "players", accounts)?.unwrap_or_default();
+    let bots = optional(options, "bots", integer::<usize>)?.unwrap_or(0).min(LISTED_MAX);
+
+    let mut request =
+        players.iter().fold(MatchRequest::new(request_id, &Setup { name, bytes }), MatchRequest::player);
+    for (player, payload) in players.iter().zip(payloads(options, messages)?) {
+        request = request.payload(player, &payload);
+    }
+    request = (0..bots).fold(request, |request, _| request.bot());
+
+    Ok(arena.allocate(tx, &request).map_err(Error::from)?.id)
+}
+
+fn accounts(list: &Value<'_>) -> Result<Vec<Account>> {
+    elements(list)?.take(LISTED_MAX).map(|it| account(&it?)).collect()
+}
+
+fn payloads(options: &Object<'_>, messages: &Messages) -> Result<Vec<RawMessage>> {
+    let encode = |payload: Result<Value<'_>>| messages.payload.encode(&payload?).map(RawMessage::new);
+    Ok(optional(options, "payloads", |list| elements(list)?.take(LISTED_MAX).map(encode).collect())?
+        .unwrap_or_default())
+}

@@ -1,0 +1,146 @@
+//! The hooks and queues of a script's match type. A hook is a transaction, so it runs the current code.
+
+use std::sync::Arc;
+
+use linkstead::Error;
+use linkstead::arena::{Entrant, Hooks, Outcome, Queue};
+use linkstead::prelude::DbTx;
+use linkstead::raw::RawMessage;
+use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
+
+use super::rules::Setup;
+use super::{Messages, Script};
+use crate::fault::Result;
+use crate::manifest::{self, MatchType};
+use crate::provider::Provider;
+use crate::transaction::{Call, Sender};
+use crate::values::{array, is_absent};
+use crate::vm::entry;
+
+/// One declared hook.
+struct Hook {
+    provider: Arc<Provider>,
+    game: &'static str,
+    name: &'static str,
+}
+
+pub(crate) fn open(provider: &Arc<Provider>, declared: &'static MatchType) -> Hooks<Script> {
+    let mut hooks = Hooks::new();
+    for name in &declared.functions {
+        hooks = Hook { provider: provider.clone(), game: &declared.name, name }.add_to(hooks);
+    }
+
+    let setup = Setup { name: declared.name.clone(), bytes: Vec::new() };
+    declared.queues.iter().fold(hooks, |hooks, (name, it)| hooks.queue(queue(name, it, &setup)))
+}
+
+impl Hook {
+    fn add_to(self, hooks: Hooks<Script>) -> Hooks<Script> {
+        match self.name {
+            "onEntry" => hooks.on_entry(move |tx, entrant| {
+                let payload = self.run(tx, |ctx, messages| describe_entrant(ctx, entrant, messages))?;
+                payload.inspect(|payload| entrant.set_payload(payload));
+                Ok::<_, Error>(())
+            }),
+            "onRefund" => hooks.on_refund(move |tx, entrant| {
+                self.run(tx, |ctx, messages| describe_entrant(ctx, entrant, messages)).map(drop)
+            }),
+            "onRemoval" => hooks.on_removal(move |tx, removal| {
+                let ran = self.run(tx, |ctx, _| {
+                    let object = Object::new(ctx.clone())?;
+                    object.set("queue", &removal.queue)?;
+                    object.set("players", removal.accounts.clone())?;
+                    Ok(object)
+                });
+                ran.map(drop)
+            }),
+            "onTurn" => hooks.on_turn(move |tx, turn| {
+                self.run(tx, |ctx, _| with_id(ctx, turn.match_id, "account", &turn.account)).map(drop)
+            }),
+            "onEvent" => hooks.on_event(move |tx, delivery| {
+                let ran = self.run(tx, |ctx, messages| {
+                    with_id(
+                        ctx,
+                        delivery.match_id,
+                        "event",
+                        messages.event.decode(ctx, &delivery.event.bytes)?,
+                    )
+                });
+                ran.map(drop)
+            }),
+            "onResult" => hooks.on_result(move |tx, outcome| {
+                self.run(tx, |ctx, messages| describe_outcome(ctx, outcome, messages)).map(drop)
+            }),
+            _ => hooks,
+        }
+    }
+
+    /// Returns the payload that `onEntry` has returned. A version without the hook does nothing.
+    fn run(
+        &self,
+        tx: &mut DbTx,
+        argument: impl for<'js> FnOnce(&Ctx<'js>, &Messages) -> Result<Object<'js>>,
+    ) -> Result<Option<RawMessage>, Error> {
+        let version = self.provider.version(tx)?;
+        let Some(messages) = version.program.matches.get(self.game).filter(|it| it.has(self.name)) else {
+            return Ok(None);
+        };
+
+        let key = &format!("{}.{}", self.game, self.name);
+        Call { provider: &self.provider, version: &version, sender: &Sender::default(), key }.run(tx, |ctx| {
+            let returned = entry(ctx, "call", (key, argument(ctx, messages)?))?;
+            if self.name != "onEntry" || is_absent(&returned) {
+                return Ok(None);
+            }
+            Ok(Some(RawMessage::new(messages.payload.encode(&returned)?)))
+        })
+    }
+}
+
+fn queue(name: &str, declared: &manifest::Queue, setup: &Setup) -> Queue<Script> {
+    let [smallest, largest] = declared.players;
+    let mut queue = Queue::new(name, smallest..=largest, setup);
+    queue = declared.teams.into_iter().fold(queue, Queue::teams);
+    queue = declared.bots_after.iter().fold(queue, |queue, time| queue.bots_after(time.0));
+    queue = declared.fill_wait.iter().fold(queue, |queue, time| queue.fill_wait(time.0));
+    queue = declared.wait_max.iter().fold(queue, |queue, time| queue.wait_max(time.0));
+    declared.rating_window.iter().fold(queue, |queue, it| queue.rating_window(it.from..=it.to, it.per_second))
+}
+
+fn with_id<'js>(ctx: &Ctx<'js>, id: u64, name: &str, value: impl IntoJs<'js>) -> Result<Object<'js>> {
+    let object = Object::new(ctx.clone())?;
+    object.set("matchId", BigInt::from_u64(ctx.clone(), id)?)?;
+    object.set(name, value)?;
+    Ok(object)
+}
+
+fn describe_entrant<'js>(ctx: &Ctx<'js>, entrant: &Entrant, messages: &Messages) -> Result<Object<'js>> {
+    let payload: RawMessage = entrant.payload().map_err(Error::from)?;
+    let object = with_id(ctx, entrant.match_id, "account", &entrant.account)?;
+    object.set("queue", &entrant.queue)?;
+    object.set("payload", messages.payload.decode(ctx, &payload.bytes)?)?;
+    Ok(object)
+}
+
+fn describe_outcome<'js>(
+    ctx: &Ctx<'js>,
+    outcome: &Outcome<Script>,
+    messages: &Messages,
+) -> Result<Object<'js>> {
+    let winners: Vec<_> = outcome.winners().iter().map(ToString::to_string).collect();
+    let object = with_id(ctx, outcome.match_id, "winners", winners)?;
+
+    let player = |player: &linkstead::arena::Player| -> Result<Value<'js>> {
+        let object = Object::new(ctx.clone())?;
+        object.set("seat", player.seat)?;
+        object.set("account", &player.account)?;
+        Ok(object.into_value())
+    };
+    object.set("players", array(ctx, outcome.players.iter().map(player))?)?;
+
+    match &outcome.summary {
+        Ok(summary) => object.set("summary", messages.summary.decode(ctx, &summary.bytes)?)?,
+        Err(cause) => object.set("aborted", cause.name())?,
+    }
+    Ok(object)
+}

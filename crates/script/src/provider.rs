@@ -1,0 +1,135 @@
+//! The shared state of one provider's scripts: its tables, timers and settings, and the current version of the code.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, Weak};
+
+use linkstead::arena::Arena;
+use linkstead::data::{Data, Live};
+use linkstead::named_services::Nodes;
+use linkstead::prelude::*;
+use linkstead::raw::RawMessage;
+use linkstead::scheduling::Timer;
+use linkstead::transactions::AutoKey;
+use linkstead::{Error, code};
+use linkstead_kit::Parts;
+use tokio::sync::Semaphore;
+
+use crate::declarations::Declarations;
+use crate::fault::{Fault, exception, misuse};
+use crate::fetch::Hosts;
+use crate::matches::Script;
+use crate::program::Program;
+use crate::records::Table;
+use crate::settings::Settings;
+use crate::transaction::Sender;
+
+pub(crate) struct Provider {
+    pub declarations: &'static Declarations,
+    pub settings: Arc<Settings>,
+    /// Each call gets a new VM.
+    pub is_fresh: bool,
+    pub db: Db,
+    pub data: Live<Data>,
+    pub presence: Presence,
+    pub nodes: Nodes,
+    /// `None` in a game without the kit.
+    pub kit: Option<Parts>,
+    pub ids: AutoKey,
+    pub hosts: Hosts,
+    /// One permit for each action that may run.
+    pub actions: Semaphore,
+    pub arenas: BTreeMap<&'static str, Arena<Script>>,
+    tables: BTreeMap<&'static str, Table>,
+    timers: BTreeMap<&'static str, Timer<RawMessage>>,
+}
+
+/// The code and the data tables of one transaction.
+#[derive(Clone)]
+pub(crate) struct Version {
+    pub program: Arc<Program>,
+    pub data: Arc<Data>,
+}
+
+impl Provider {
+    /// Returns the one of this provider.
+    pub fn open(setup: &Setup, declarations: &'static Declarations) -> Result<Arc<Self>> {
+        setup.shared(|| {
+            // The provider holds the timers, so their handlers must not hold it.
+            let own = Arc::new(OnceLock::new());
+            let provider = Arc::new(Self::new(setup, declarations, &own)?);
+            own.get_or_init(|| Arc::downgrade(&provider));
+
+            crate::actions::add_invariants(setup, &provider);
+            Ok(provider)
+        })
+    }
+
+    fn new(
+        setup: &Setup,
+        declarations: &'static Declarations,
+        own: &Arc<OnceLock<Weak<Self>>>,
+    ) -> Result<Self> {
+        let mut tables = BTreeMap::new();
+        for kind in &declarations.tables {
+            tables.insert(kind.schema.name, Table { raw: setup.raw_table(&kind.schema)?, kind });
+        }
+
+        let mut timers = BTreeMap::new();
+        for timer in &declarations.program.manifest.timers {
+            let own = own.clone();
+            let key = format!("timer {}", timer.name);
+            let fire = move |tx: &mut Tx, fired: linkstead::scheduling::Fired<RawMessage>| {
+                let stopped = || Error::framework(&code::BUSY, "the provider is starting or stopping");
+                let provider = own.get().and_then(Weak::upgrade).ok_or_else(stopped)?;
+                provider.handle(tx, &key, &Sender::default(), &fired.message.bytes).map(drop)
+            };
+            timers.insert(timer.name.as_str(), setup.timer(&timer.name, fire)?);
+        }
+
+        let mut arenas = BTreeMap::new();
+        for raw in &declarations.matches {
+            arenas.insert(raw.name, setup.raw_arena(raw.module)?);
+        }
+
+        let settings = setup.settings::<Settings>()?;
+        settings.check().map_err(linkstead::embedding::StartError::from)?;
+        Ok(Self {
+            declarations,
+            is_fresh: settings.fresh_vms.unwrap_or_else(|| setup.is_development()),
+            db: setup.db()?,
+            data: setup.data()?,
+            presence: setup.presence(),
+            nodes: setup.nodes(),
+            kit: Parts::open(setup).ok(),
+            ids: setup.auto_key("scripts")?,
+            hosts: Hosts::new(&settings.hosts).map_err(linkstead::embedding::StartError::from)?,
+            actions: Semaphore::new(settings.actions_max),
+            settings,
+            arenas,
+            tables,
+            timers,
+        })
+    }
+
+    pub fn version(&self, tx: &mut DbTx) -> Result<Version> {
+        let missing = || exception("the published data has no code; publish it with `data publish --code`");
+        self.version_if_any(tx)?.ok_or_else(missing)
+    }
+
+    pub fn version_if_any(&self, tx: &mut DbTx) -> Result<Option<Version>> {
+        let data = self.data.current(tx)?;
+        Ok(data.code().map(|program| Version { program, data }))
+    }
+
+    pub fn table(&self, name: &str) -> Result<&Table, Fault> {
+        self.tables
+            .get(name)
+            .ok_or_else(|| misuse(format_args!("this provider has no table {name}; restart it")))
+    }
+
+    pub fn timer(&self, name: &str) -> Result<&Timer<RawMessage>, Fault> {
+        self.timers
+            .get(name)
+            .ok_or_else(|| misuse(format_args!("this provider has no timer {name}; restart it")))
+    }
+}

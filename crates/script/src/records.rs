@@ -1,0 +1,226 @@
+//! The tables of a script: their schemas, and the calls that read and write them.
+
+use std::collections::BTreeMap;
+
+use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape};
+use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
+use linkstead::transactions::{DbTx, Durability, TableId};
+use prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
+use rquickjs::{Ctx, Object, Value};
+
+use crate::codec::Codec;
+use crate::fault::{Result, misuse};
+use crate::keys::KeyType;
+use crate::manifest::{self, KeyPart};
+use crate::values::{Arguments, array, boolean, integer, object, optional, text};
+
+/// The lowest ID of the framework's own tables.
+const INTERNAL_ID_MIN: u32 = 0xF000_0000;
+const PARTS_MAX: usize = 4;
+pub(crate) const PAGE_ROWS: usize = 100;
+
+/// A table as this process has declared it. Every version of the code uses this message, so an older one keeps the
+/// fields that it does not know.
+pub(crate) struct TableType {
+    pub schema: RawSchema,
+    pub key: KeyType,
+    codec: Codec,
+    /// The position and the fields of each index, and whether it is unique.
+    indexes: BTreeMap<String, (usize, KeyType, bool)>,
+}
+
+#[derive(Clone)]
+pub(crate) struct Table {
+    pub raw: RawTable,
+    pub kind: &'static TableType,
+}
+
+impl TableType {
+    pub fn new(table: &'static manifest::Table, messages: &DescriptorPool) -> Result<Self, String> {
+        let codec = Codec::find(messages, &table.message)?;
+        let Some(message) = &codec.0 else { return Err("give it a message of its own".to_owned()) };
+        if table.id >= INTERNAL_ID_MIN {
+            return Err(format!("use an ID below {INTERNAL_ID_MIN}"));
+        }
+        if !(1..=PARTS_MAX).contains(&table.key.len()) {
+            return Err(format!("a key has 1 to {PARTS_MAX} parts"));
+        }
+        if !is_name(&table.name) || !table.indexes.keys().all(|name| is_name(name)) {
+            return Err("name it and its indexes with ASCII letters, digits and `_`".to_owned());
+        }
+
+        let key = KeyType(table.key.clone());
+        let mut schema = RawSchema::new(&table.name, TableId(table.id), key.shape(), graph(message));
+        schema.history = table.history;
+        schema.removed_indexes = table.removed_indexes.iter().map(String::as_str).collect();
+        schema.durability = match table.durability {
+            manifest::Durability::Grouped => Durability::Grouped,
+            manifest::Durability::Sync => Durability::Sync,
+        };
+
+        let mut indexes = BTreeMap::new();
+        for (position, (name, index)) in table.indexes.iter().enumerate() {
+            let within = |why| format!("index {name}: {why}");
+            let (fields, parts) = index_fields(message, index).map_err(within)?;
+            schema.add_index(name, index.unique, fields).map_err(within)?;
+            indexes.insert(name.clone(), (position, KeyType(parts), index.unique));
+        }
+        Ok(Self { schema, key, codec, indexes })
+    }
+
+    fn index(&self, name: &Value<'_>) -> Result<&(usize, KeyType, bool)> {
+        let name = text(name)?;
+        self.indexes
+            .get(&name)
+            .ok_or_else(|| misuse(format_args!("table {} has no index {name}", self.schema.name)))
+    }
+
+    /// Reads the index and the range that follow the table's name.
+    pub fn query(&self, arguments: &Arguments<'_, '_>) -> Result<RawQuery> {
+        let (position, fields, _) = self.index(&arguments.at(1))?;
+        let range = arguments.at(2);
+        let range = object(&range)?;
+        let value = |name| optional(range, name, |it| fields.encode_prefix(it));
+
+        let mut query = RawQuery::default();
+        query.index = *position;
+        query.from = value("from")?.or(value("equal")?);
+        query.to = value("to")?.or(value("equal")?);
+        query.is_reversed = optional(range, "reverse", boolean)?.unwrap_or(false);
+        query.after = optional(range, "after", text)?.unwrap_or_default();
+        query.count = optional(range, "count", integer)?.unwrap_or(PAGE_ROWS);
+        Ok(query)
+    }
+
+    pub fn page<'js>(&self, ctx: &Ctx<'js>, (rows, next): &RawPage) -> Result<Value<'js>> {
+        let page = Object::new(ctx.clone())?;
+        page.set("rows", self.rows(ctx, rows)?)?;
+        page.set("next", next.as_deref())?;
+        Ok(page.into_value())
+    }
+
+    pub fn rows<'js>(&self, ctx: &Ctx<'js>, rows: &[RawRow]) -> Result<Value<'js>> {
+        array(ctx, rows.iter().map(|row| self.row(ctx, row)))
+    }
+
+    fn row<'js>(&self, ctx: &Ctx<'js>, row: &RawRow) -> Result<Value<'js>> {
+        let object = Object::new(ctx.clone())?;
+        object.set("key", self.key.decode(ctx, row.key())?)?;
+        object.set("value", self.codec.decode(ctx, row.record())?)?;
+        Ok(object.into_value())
+    }
+}
+
+impl Table {
+    /// Serves a call whose first argument has named this table.
+    pub fn call<'js>(&self, tx: &mut DbTx, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let Self { raw, kind } = self;
+        let ctx = arguments.ctx;
+        let key = || kind.key.encode(&arguments.at(1));
+
+        match name {
+            "get" => arguments
+                .result(raw.get(tx, &key()?)?.map(|it| kind.codec.decode(ctx, it.record())).transpose()?),
+            "edit" => {
+                kind.codec.decode(ctx, raw.get_to_write(tx, &key()?)?.as_ref().map_or(&[], RawRow::record))
+            }
+            "put" => {
+                let record = arguments.at(2);
+                object(&record)?;
+                arguments.result(raw.put(tx, &key()?, kind.codec.encode(&record)?)?)
+            }
+            "remove" => arguments.result(raw.remove(tx, &key()?)?),
+            "find" => {
+                let (position, fields, true) = kind.index(&arguments.at(1))? else {
+                    return Err(misuse("`find` needs a unique index; use `query`"));
+                };
+                let found = raw.find(tx, *position, &fields.encode(&arguments.at(2))?)?;
+                arguments.result(found.map(|row| kind.row(ctx, &row)).transpose()?)
+            }
+            _ => kind.page(ctx, &raw.live_page(tx, &kind.query(arguments)?)?),
+        }
+    }
+}
+
+pub(crate) fn is_name(name: &str) -> bool {
+    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    is_plain && name.len() <= 64 && name.starts_with(|first: char| first.is_ascii_alphabetic())
+}
+
+fn index_fields(
+    message: &MessageDescriptor,
+    index: &manifest::Index,
+) -> Result<(Vec<RawField>, Vec<KeyPart>), String> {
+    if !(1..=PARTS_MAX).contains(&index.fields.len()) {
+        return Err(format!("list 1 to {PARTS_MAX} fields"));
+    }
+
+    let describe = |name: &String| {
+        let field = message
+            .get_field_by_json_name(name)
+            .ok_or_else(|| format!("{} has no field {name}", message.name()))?;
+        let scalar = scalar(&field).filter(|_| !field.is_list());
+        let unfit = || format!("{name} is no single integer, enum, bool or string");
+        let (scalar, part) = scalar.and_then(|it| Some((it, key_part(it)?))).ok_or_else(unfit)?;
+
+        let mut raw = RawField::new(field.name(), field.number(), scalar);
+        raw.is_optional = field.supports_presence();
+        raw.is_lowercase = index.lowercase && scalar == Scalar::String;
+        Ok((raw, part))
+    };
+    index.fields.iter().map(describe).collect()
+}
+
+fn key_part(scalar: Scalar) -> Option<KeyPart> {
+    Some(match scalar {
+        Scalar::Int32 | Scalar::Sint32 | Scalar::Sfixed32 => KeyPart::Int32,
+        Scalar::Int64 | Scalar::Sint64 | Scalar::Sfixed64 => KeyPart::Int64,
+        Scalar::Uint32 | Scalar::Fixed32 => KeyPart::Uint32,
+        Scalar::Uint64 | Scalar::Fixed64 => KeyPart::Uint64,
+        Scalar::Bool => KeyPart::Bool,
+        Scalar::String => KeyPart::String,
+        Scalar::Float | Scalar::Double | Scalar::Bytes => return None,
+    })
+}
+
+/// Returns `None` for a message.
+fn scalar(field: &FieldDescriptor) -> Option<Scalar> {
+    match field.kind() {
+        prost_reflect::Kind::Message(_) => None,
+        prost_reflect::Kind::Enum(_) => Some(Scalar::Int32),
+        // Both print the name in a `.proto` file.
+        kind => Scalar::ALL.into_iter().find(|scalar| scalar.to_string() == format!("{kind:?}")),
+    }
+}
+
+/// Returns the layout that `#[derive(Shape)]` gives the same message.
+pub(crate) fn graph(record: &MessageDescriptor) -> Graph {
+    let mut known = vec![record.clone()];
+    let mut graph = Graph::default();
+
+    while let Some(message) = known.get(graph.messages.len()).cloned() {
+        let mut shape = |field: &FieldDescriptor| match (field.kind(), scalar(field)) {
+            (prost_reflect::Kind::Message(inner), _) => {
+                Shape::Message(known.iter().position(|it| *it == inner).unwrap_or_else(|| {
+                    known.push(inner);
+                    known.len() - 1
+                }))
+            }
+            (_, scalar) => Shape::Scalar(scalar.unwrap_or(Scalar::Bytes)),
+        };
+
+        let mut describe = |field: FieldDescriptor| {
+            let kind = match field.kind() {
+                prost_reflect::Kind::Message(entry) if field.is_map() => {
+                    let key = scalar(&entry.map_entry_key_field()).unwrap_or(Scalar::Bytes);
+                    Kind::Map(key, shape(&entry.map_entry_value_field()))
+                }
+                _ if field.is_list() => Kind::Many(shape(&field)),
+                _ => Kind::One(shape(&field)),
+            };
+            Field { tag: field.number(), names: vec![field.name().to_owned()], kind }
+        };
+        graph.messages.push(message.fields().map(&mut describe).collect());
+    }
+    graph
+}

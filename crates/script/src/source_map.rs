@@ -1,0 +1,41 @@
+//! Translates the engine's stack traces into the lines of the TypeScript files.
+
+use std::sync::OnceLock;
+
+use crate::vm::FILE;
+
+const FRAMES_MAX: usize = 5;
+
+/// It is parsed at the first error.
+pub(crate) struct SourceMap {
+    json: String,
+    parsed: OnceLock<Option<sourcemap::SourceMap>>,
+}
+
+impl SourceMap {
+    pub fn new(json: String) -> Self {
+        Self { json, parsed: OnceLock::new() }
+    }
+
+    /// Returns the game's frames as ` at src/camp.ts:12:5, from src/index.ts:3:1`, or an empty text.
+    pub fn describe(&self, stack: &str) -> String {
+        let frames: Vec<_> = stack.lines().filter_map(|frame| self.place(frame)).take(FRAMES_MAX).collect();
+        if frames.is_empty() { String::new() } else { format!(" at {}", frames.join(", from ")) }
+    }
+
+    fn place(&self, frame: &str) -> Option<String> {
+        let (_, position) = frame.trim_end_matches(')').rsplit_once(&format!("{FILE}:"))?;
+        let (line, column) = position.split_once(':')?;
+        let line = line.parse::<u32>().ok()?.checked_sub(1)?;
+        let column = column.parse::<u32>().ok()?.saturating_sub(1);
+
+        let map = self.parsed.get_or_init(|| sourcemap::SourceMap::from_slice(self.json.as_bytes()).ok());
+        let Some(map) = map else { return Some(format!("{FILE}:{position}")) };
+
+        // A position in the indentation precedes the first token of its line.
+        let token = map.lookup_token(line, column).filter(|token| token.get_dst_line() == line);
+        let token = token.or_else(|| map.tokens().find(|token| token.get_dst_line() >= line))?;
+        let file = token.get_source()?.trim_start_matches("../");
+        Some(format!("{file}:{}:{}", token.get_src_line() + 1, token.get_src_col() + 1))
+    }
+}

@@ -1,0 +1,142 @@
+//! An async function of a script, on a VM of its own. The caller starts the operations that it waits for, and passes
+//! each outcome in. No executor runs inside the engine, so a simulation replays it.
+
+use linkstead::Error;
+use rquickjs::{Ctx, Value};
+
+use crate::codec::Codec;
+use crate::fault::{Fault, Result, misuse};
+use crate::log::Lines;
+use crate::program::Program;
+use crate::values::Arguments;
+use crate::vm::{Host, Limits, Vm, entry, error_of_thrown, thrown_of};
+
+/// The operations that one function may wait for at once.
+const WAITING_MAX: usize = 64;
+/// A larger number would reach the script as a negative one.
+const NUMBERS: u32 = 1 << 31;
+
+/// Builds the result of an operation. An error of the host rejects its promise.
+pub(crate) type Outcome = Box<dyn for<'js> FnOnce(&Ctx<'js>) -> Result<Value<'js>> + Send>;
+
+pub(crate) fn outcome(
+    build: impl for<'js> FnOnce(&Ctx<'js>) -> Result<Value<'js>> + Send + 'static,
+) -> Outcome {
+    Box::new(build)
+}
+
+/// The answer to a call of the script.
+pub(crate) enum Served<'js, Operation> {
+    Now(Value<'js>),
+    Later(Operation),
+}
+
+/// The calls of one kind of async function.
+pub(crate) trait Service {
+    type Operation;
+
+    fn serve<'js>(
+        &mut self,
+        name: &str,
+        arguments: &Arguments<'_, 'js>,
+    ) -> Result<Served<'js, Self::Operation>>;
+}
+
+pub(crate) struct Task<'a, S: Service> {
+    pub service: S,
+    /// The operations that the caller has yet to start, with their numbers.
+    pub requested: Vec<(u32, S::Operation)>,
+    /// Set when the function has ended.
+    pub result: Option<Result<Vec<u8>, Error>>,
+    program: &'a Program,
+    vm: &'a Vm,
+    limits: Limits,
+    key: &'a str,
+    reply: Codec,
+    last_number: u32,
+    waiting: usize,
+    lines: Lines,
+}
+
+impl<'a, S: Service> Task<'a, S> {
+    /// Runs a declared function until it first waits.
+    pub fn begin(
+        service: S,
+        program: &'a Program,
+        vm: &'a Vm,
+        limits: Limits,
+        key: &'a str,
+        request: &[u8],
+    ) -> Result<Self, Error> {
+        let signature = crate::transaction::declared(program, key)?;
+        let mut task = Self {
+            service,
+            requested: Vec::new(),
+            result: None,
+            program,
+            vm,
+            limits,
+            key,
+            reply: signature.reply.clone(),
+            last_number: 0,
+            waiting: 0,
+            lines: Lines::default(),
+        };
+
+        task.step(|ctx| Ok(entry(ctx, "begin", (key, signature.request.decode(ctx, request)?)).map(drop)?))?;
+        Ok(task)
+    }
+
+    /// Passes an outcome in, and runs the function until it waits again.
+    pub fn settle(&mut self, number: u32, outcome: Outcome) -> Result<(), Error> {
+        self.waiting -= 1;
+        self.step(|ctx| {
+            let (is_resolved, value) = match outcome(ctx) {
+                Ok(value) => (true, value),
+                Err(Fault::Host(error)) => (false, thrown_of(ctx, &error)?),
+                Err(fault) => return Err(fault),
+            };
+            Ok(entry(ctx, "settle", (number, is_resolved, value)).map(drop)?)
+        })
+    }
+
+    /// Returns whether the function waits for no operation.
+    pub fn is_idle(&self) -> bool {
+        self.waiting == 0
+    }
+
+    fn step(&mut self, work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<()>) -> Result<(), Error> {
+        let Self { vm, limits, .. } = *self;
+        let result = vm.enter(self, limits, |ctx| {
+            work(ctx)?;
+            Ok(ctx.drain_jobs().map_err(|_| rquickjs::Error::Exception)?)
+        });
+        self.lines.write(self.key);
+        result
+    }
+}
+
+impl<S: Service> Host for Task<'_, S> {
+    fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        match name {
+            "resolve" => self.result = Some(Ok(self.reply.encode(&arguments.at(0))?)),
+            "reject" => self.result = Some(Err(error_of_thrown(&arguments.at(0), &self.program.map))),
+            "log" => self.lines.add(arguments)?,
+            _ => match self.service.serve(name, arguments)? {
+                Served::Now(value) => return Ok(value),
+                Served::Later(_) if self.waiting == WAITING_MAX => {
+                    return Err(misuse(format_args!(
+                        "a function waits for at most {WAITING_MAX} operations at once"
+                    )));
+                }
+                Served::Later(operation) => {
+                    self.waiting += 1;
+                    self.last_number = (self.last_number + 1) % NUMBERS;
+                    self.requested.push((self.last_number, operation));
+                    return arguments.result(self.last_number);
+                }
+            },
+        }
+        Ok(arguments.undefined())
+    }
+}

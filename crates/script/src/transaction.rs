@@ -1,0 +1,193 @@
+//! Runs a function of a script in one attempt of a transaction, and serves its calls. A cache miss is thrown through
+//! the script, and the framework then runs the attempt again.
+
+use linkstead::players::LinkRef;
+use linkstead::prelude::{Account, DbTx};
+use linkstead::raw::{RawMessage, Receivers};
+use linkstead::scheduling::TimerId;
+use linkstead::{Error, code};
+use prost::Message;
+use rquickjs::{BigInt, Ctx, Value};
+
+use crate::fault::{Result, exception, misuse};
+use crate::log::Lines;
+use crate::program::{Program, Signature};
+use crate::provider::{Provider, Version};
+use crate::values::{Arguments, account, elements, integer, millis, time, unix_millis};
+use crate::vm::{Host, Vm, entry};
+
+/// The client of a request. A view has no connection, and a timer neither.
+#[derive(Clone, Default)]
+pub(crate) struct Sender {
+    pub account: Option<Account>,
+    pub link: Option<LinkRef>,
+}
+
+/// One call of a script in a transaction.
+pub(crate) struct Call<'a> {
+    pub provider: &'a Provider,
+    pub version: &'a Version,
+    pub sender: &'a Sender,
+    /// The function's key in the runtime.
+    pub key: &'a str,
+}
+
+struct Attempt<'a> {
+    call: &'a Call<'a>,
+    tx: &'a mut DbTx,
+    lines: Lines,
+}
+
+impl Provider {
+    /// Runs a function of the current version on an encoded message, and returns its encoded result.
+    pub fn handle(
+        &self,
+        tx: &mut DbTx,
+        key: &str,
+        sender: &Sender,
+        request: &[u8],
+    ) -> Result<Vec<u8>, Error> {
+        let version = self.version(tx)?;
+        let signature = declared(&version.program, key)?;
+
+        Call { provider: self, version: &version, sender, key }.run(tx, |ctx| {
+            let reply = entry(ctx, "call", (key, signature.request.decode(ctx, request)?))?;
+            signature.reply.encode(&reply).map_err(|fault| fault.within(format_args!("the reply of {key}")))
+        })
+    }
+}
+
+/// Fails for a function that the provider has started with, and that the published code lacks.
+pub(crate) fn declared<'a>(program: &'a Program, key: &str) -> Result<&'a Signature, Error> {
+    let missing = || Error::framework(&code::UNKNOWN_PROTOCOL, format!("the published code lacks {key}"));
+    program.signature(key).ok_or_else(missing)
+}
+
+impl Call<'_> {
+    /// Runs `work` in an idle VM. It starts the function with the runtime's entry `call`.
+    pub fn run<T>(
+        &self,
+        tx: &mut DbTx,
+        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
+    ) -> Result<T, Error> {
+        let program = &self.version.program;
+        let vm = program.take_vm(self.provider.is_fresh)?;
+        let result = self.run_in(&vm, tx, work);
+
+        if result.is_ok() && vm.has_jobs() {
+            return Err(exception(format_args!(
+                "{} has started async work in a transaction; use an action",
+                self.key
+            )));
+        }
+        if !self.provider.is_fresh {
+            program.return_vm(vm);
+        }
+        result
+    }
+
+    pub fn run_in<T>(
+        &self,
+        vm: &Vm,
+        tx: &mut DbTx,
+        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
+    ) -> Result<T, Error> {
+        let mut attempt = Attempt { call: self, tx, lines: Lines::default() };
+        let result = vm.enter(&mut attempt, self.provider.settings.limits(), work);
+
+        let Attempt { tx, lines, .. } = attempt;
+        if !lines.is_empty() {
+            let key = self.key.to_owned();
+            let mut lines = lines;
+            let write = move || lines.write(&key);
+            tx.on_commit(write.clone());
+            tx.on_abort(write);
+        }
+        result
+    }
+}
+
+impl Host for Attempt<'_> {
+    fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let Call { provider, version, sender, .. } = self.call;
+        let presence = &provider.presence;
+        let tx = &mut *self.tx;
+        let first = arguments.at(0);
+
+        match name {
+            "get" | "edit" | "put" | "remove" | "find" | "query" => {
+                provider.table(&arguments.text(0)?)?.call(tx, name, arguments)
+            }
+            "kit" => crate::kit::call(provider, tx, arguments),
+            "match" => crate::matches::call(self.call, tx, arguments),
+            "row" | "rows" => crate::data_tables::call(provider.declarations, &version.data, name, arguments),
+            "account" => arguments.result(sender.account()?.as_str()),
+            "now" => arguments.result(unix_millis(tx.now())),
+            "below" => arguments.result(tx.random().below(integer(&first)?) as f64),
+            "nextId" => arguments.result(BigInt::from_u64(arguments.ctx.clone(), provider.ids.next(tx)?)?),
+            "refreshAt" => arguments.result(time(&first).map(|at| tx.refresh_at(at))?),
+            "millis" => arguments.result(millis(&first)?.as_millis() as f64),
+            "schedule" => self.schedule(arguments),
+            "cancel" => self.cancel(arguments),
+            "push" => arguments.result(self.push(arguments)?),
+            "join" => arguments.result(presence.join(tx, account(&first)?, &arguments.text(1)?).map(drop)?),
+            "leave" => arguments.result(presence.leave(tx, account(&first)?, &arguments.text(1)?).map(drop)?),
+            "isOnline" => arguments.result(presence.is_online(tx, account(&first)?)?),
+            "log" => arguments.result(self.lines.add(arguments)?),
+            _ => Err(misuse(format_args!("a transaction cannot wait for `{name}`; call it in an action"))),
+        }
+    }
+}
+
+impl Attempt<'_> {
+    /// A timer's ID is text, so that a record can have it as a `string`.
+    fn schedule<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let name = arguments.text(0)?;
+        let message = declared(&self.call.version.program, &format!("timer {name}"))?
+            .request
+            .encode(&arguments.at(2))?;
+        let id = self.call.provider.timer(&name)?.schedule_at(
+            self.tx,
+            time(&arguments.at(1))?,
+            RawMessage::new(message),
+        )?;
+        arguments.result(hex::encode(id.encode_to_vec()))
+    }
+
+    fn cancel<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let id = hex::decode(arguments.text(1)?).ok().and_then(|bytes| TimerId::decode(&bytes[..]).ok());
+        let id = id.ok_or_else(|| misuse("expected the ID of a timer"))?;
+        arguments.result(self.call.provider.timer(&arguments.text(0)?)?.cancel(self.tx, id)?)
+    }
+
+    fn push(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
+        let (type_id, codec) = self.call.version.program.push(&arguments.text(0)?)?;
+        let message = RawMessage::new(codec.encode(&arguments.at(1))?);
+        let mut send =
+            |to: Receivers<'_>| Ok(self.call.provider.presence.push_raw(self.tx, to, *type_id, &message)?);
+
+        match arguments.text(2)?.as_str() {
+            "accounts" => {
+                let accounts =
+                    elements(&arguments.at(3))?.map(|it| account(&it?)).collect::<Result<Vec<_>>>()?;
+                send(Receivers::Accounts(&accounts))
+            }
+            "channel" => send(Receivers::Channel(&arguments.text(3)?)),
+            "everyone" => send(Receivers::Everyone),
+            _ => {
+                let link = self.call.sender.link.as_ref();
+                send(Receivers::Link(
+                    link.ok_or_else(|| misuse("only a handler has a sender; use `pushTo`"))?,
+                ))
+            }
+        }
+    }
+}
+
+impl Sender {
+    pub fn account(&self) -> Result<&Account> {
+        self.account
+            .as_ref()
+            .ok_or_else(|| misuse("this function has no sender; pass the account in its message"))
+    }
+}

@@ -1,0 +1,158 @@
+//! Reads the plain values that a script passes. Nothing is converted silently: a text is no number, and a 64-bit
+//! integer is exact or refused.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use linkstead::identifiers::Account;
+use linkstead::settings::Time;
+use rquickjs::{Array, Coerced, Object, Value};
+
+use crate::fault::{Fault, Result, misuse};
+
+const SAFE_INTEGER_MAX: f64 = 9_007_199_254_740_991.0;
+/// The end of the year 9999.
+const MILLIS_MAX: u64 = 253_402_300_799_999;
+
+/// The arguments of a call from a script. An absent one is `undefined`.
+pub(crate) struct Arguments<'a, 'js> {
+    pub ctx: &'a rquickjs::Ctx<'js>,
+    pub values: &'a [Value<'js>],
+}
+
+impl<'js> Arguments<'_, 'js> {
+    pub fn at(&self, index: usize) -> Value<'js> {
+        self.values.get(index).cloned().unwrap_or_else(|| self.undefined())
+    }
+
+    pub fn text(&self, index: usize) -> Result<String> {
+        text(&self.at(index))
+    }
+
+    pub fn undefined(&self) -> Value<'js> {
+        Value::new_undefined(self.ctx.clone())
+    }
+
+    /// Converts a result of Rust.
+    pub fn result(&self, value: impl rquickjs::IntoJs<'js>) -> Result<Value<'js>> {
+        Ok(value.into_js(self.ctx)?)
+    }
+}
+
+pub(crate) fn is_absent(value: &Value<'_>) -> bool {
+    value.is_undefined() || value.is_null()
+}
+
+pub(crate) fn expected(what: &str, value: &Value<'_>) -> Fault {
+    misuse(format_args!("expected {what}, got {}", value.type_name()))
+}
+
+pub(crate) fn text(value: &Value<'_>) -> Result<String> {
+    // A player's text that a script has cut may end in half a character.
+    Ok(value.as_string().ok_or_else(|| expected("a string", value))?.to_string_lossy()?)
+}
+
+pub(crate) fn account(value: &Value<'_>) -> Result<Account> {
+    Account::new(&text(value)?).map_err(|error| misuse(format_args!("expected an account: {error}")))
+}
+
+pub(crate) fn boolean(value: &Value<'_>) -> Result<bool> {
+    value.as_bool().ok_or_else(|| expected("a boolean", value))
+}
+
+pub(crate) fn number(value: &Value<'_>) -> Result<f64> {
+    value.as_number().ok_or_else(|| expected("a number", value))
+}
+
+/// Reads a `bigint` or a safe integer.
+pub(crate) fn integer<T: TryFrom<i128>>(value: &Value<'_>) -> Result<T> {
+    let outside = |shown: &dyn std::fmt::Display| {
+        misuse(format_args!("{shown} is no integer in the range of {}", std::any::type_name::<T>()))
+    };
+
+    if value.is_big_int() {
+        // The engine's own conversion wraps around.
+        let Coerced::<String>(digits) = value.get()?;
+        return digits
+            .parse::<i128>()
+            .ok()
+            .and_then(|it| T::try_from(it).ok())
+            .ok_or_else(|| outside(&digits));
+    }
+
+    let number = value.as_number().ok_or_else(|| expected("an integer", value))?;
+    if number.is_finite() && number.abs() > SAFE_INTEGER_MAX {
+        return Err(misuse(format_args!("{number} may be inexact; use a bigint")));
+    }
+    T::try_from(number as i128).ok().filter(|_| number.fract() == 0.0).ok_or_else(|| outside(&number))
+}
+
+pub(crate) fn bytes(value: &Value<'_>) -> Result<Vec<u8>> {
+    let array = value.as_object().and_then(Object::as_typed_array::<u8>);
+    let array = array.ok_or_else(|| expected("a Uint8Array", value))?;
+    // The engine lends its buffer only to `unsafe` code.
+    (0..array.len() as u32).map(|index| Ok(array.as_object().get::<_, u8>(index)?)).collect()
+}
+
+pub(crate) fn object<'a, 'js>(value: &'a Value<'js>) -> Result<&'a Object<'js>> {
+    value
+        .as_object()
+        .filter(|_| !value.is_array() && !value.is_function())
+        .ok_or_else(|| expected("an object", value))
+}
+
+pub(crate) fn elements<'js>(
+    value: &Value<'js>,
+) -> Result<impl Iterator<Item = Result<Value<'js>>> + use<'js>> {
+    let array = value.as_array().ok_or_else(|| expected("an array", value))?;
+    // `Array::len` panics beyond 2³¹ elements.
+    let length: f64 = array.as_object().get("length")?;
+    let array = array.as_object().clone();
+    Ok((0..length as u32).map(move |index| Ok(array.get(index)?)))
+}
+
+pub(crate) fn array<'js>(
+    ctx: &rquickjs::Ctx<'js>,
+    items: impl IntoIterator<Item = Result<Value<'js>>>,
+) -> Result<Value<'js>> {
+    let array = Array::new(ctx.clone())?;
+    for (index, item) in items.into_iter().enumerate() {
+        array.set(index, item?)?;
+    }
+    Ok(array.into_value())
+}
+
+/// Reads a property that may be absent.
+pub(crate) fn optional<'js, T>(
+    object: &Object<'js>,
+    name: &str,
+    read: impl FnOnce(&Value<'js>) -> Result<T>,
+) -> Result<Option<T>> {
+    let value: Value<'js> = object.get(name)?;
+    if is_absent(&value) { Ok(None) } else { read(&value).map(Some).map_err(|fault| fault.within(name)) }
+}
+
+/// Reads milliseconds since 1970.
+pub(crate) fn time(value: &Value<'_>) -> Result<SystemTime> {
+    let millis = number(value)?.ceil();
+    if !(0.0..=MILLIS_MAX as f64).contains(&millis) {
+        return Err(misuse(format_args!("{millis} is no time between 1970 and 9999, in milliseconds")));
+    }
+    Ok(UNIX_EPOCH + Duration::from_millis(millis as u64))
+}
+
+/// Reads milliseconds, or a time such as "1h". A negative delay has passed.
+pub(crate) fn millis(delay: &Value<'_>) -> Result<Duration> {
+    if let Some(text) = delay.as_string() {
+        return Ok(text.to_string()?.parse::<Time>().map_err(misuse)?.0);
+    }
+
+    let millis = number(delay)?.ceil();
+    if millis.is_nan() || millis > MILLIS_MAX as f64 {
+        return Err(misuse(format_args!("{millis} is no delay in milliseconds")));
+    }
+    Ok(Duration::from_millis(millis as u64))
+}
+
+pub(crate) fn unix_millis(time: SystemTime) -> f64 {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as f64
+}

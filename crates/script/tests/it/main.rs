@@ -1,0 +1,109 @@
+//! Tests of scripts in a cluster. They share the game in `game.cjs`.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod actions;
+mod matches;
+mod mistakes;
+mod publishing;
+mod rust_modules;
+mod transactions;
+
+use std::fs;
+
+use linkstead::Builder;
+use linkstead::client::{Client, Error, Rpc};
+use linkstead::crates::base::hash::hash32;
+use linkstead::data::{CodeFiles, Schema};
+use linkstead::testing::{Cluster, ClusterBuilder};
+use linkstead_kit::Kit;
+use linkstead_script::Scripts;
+use prost::Message;
+use tempfile::TempDir;
+
+const CODE: &str = include_str!("game.cjs");
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Order {
+    #[prost(uint64, tag = "1")]
+    request_id: u64,
+    #[prost(string, tag = "2")]
+    name: String,
+    #[prost(int64, tag = "3")]
+    amount: i64,
+}
+
+/// The script does not know `title`.
+#[derive(Clone, PartialEq, Message, linkstead::Record)]
+#[record(table = "hero", id = 1, key = linkstead::prelude::Account, durability = "sync")]
+#[record(unique(by_name: str::to_lowercase(name)), index(by_power: power))]
+pub struct Hero {
+    #[prost(string, tag = "1")]
+    name: String,
+    #[prost(int64, tag = "2")]
+    power: i64,
+    #[prost(string, tag = "3")]
+    title: String,
+}
+
+/// The scripts and the tables of a game.
+struct Game {
+    scripts: Scripts,
+    design: std::sync::Arc<TempDir>,
+}
+
+impl Game {
+    fn new() -> Self {
+        Self::with_code(CODE)
+    }
+
+    fn with_code(code: &str) -> Self {
+        let design = TempDir::new().unwrap();
+        fs::write(design.path().join("assets.csv"), "id\ncoins\n").unwrap();
+        fs::write(design.path().join("offers.csv"), "id,goods,price\n").unwrap();
+        fs::write(design.path().join("price.csv"), "id,coins\nsword,10\n").unwrap();
+        Self { scripts: Scripts::from_files(files(code)).unwrap(), design: design.into() }
+    }
+
+    fn provider(&self) -> impl Fn() -> Builder + use<> {
+        let scripts = self.scripts.clone();
+        let design = self.design.clone();
+        move || {
+            let kit = scripts.add_hooks(Kit::new().economy_from_tables());
+            scripts.add_to(linkstead::provider("game").data(design.path(), Schema::new()).with(kit))
+        }
+    }
+
+    /// Its VMs are reused, as in production.
+    fn cluster(&self) -> ClusterBuilder {
+        Cluster::builder(self.provider()).set("game.scripts.fresh_vms", false)
+    }
+}
+
+fn files(code: &str) -> CodeFiles {
+    let compiled =
+        protox::compile(["game.proto"], [concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it")]).unwrap();
+    let texts =
+        [("game.js", code), ("game.js.map", "{}"), ("messages.hex", &hex::encode(compiled.encode_to_vec()))];
+    texts.map(|(name, text)| (name.to_owned(), text.to_owned())).into()
+}
+
+fn order(name: &str, amount: i64) -> Order {
+    Order { request_id: 0, name: name.to_owned(), amount }
+}
+
+fn rpc(member: &str) -> Rpc<Order, Hero> {
+    Rpc::new(1, hash32(&format!("Camp.{member}")), "Camp")
+}
+
+async fn call(client: &Client, member: &str, name: &str, amount: i64) -> Result<Hero, Error> {
+    client.request(rpc(member), order(name, amount)).await
+}
+
+async fn train(client: &Client, amount: i64) -> Result<Hero, Error> {
+    client.request_once(rpc("train").with_once_tag(1), order("", amount)).await
+}
+
+async fn power(client: &Client, account: &str) -> Result<i64, Error> {
+    Ok(call(client, "hero", account, 0).await?.power)
+}

@@ -1,0 +1,163 @@
+//! New versions of the code.
+
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use linkstead::crates::node::admin::{Call, Client};
+use linkstead::data::{Bundle, Code, CodeFiles, ReadOptions, Schema};
+use linkstead::testing::{Cluster, Result, simulated};
+use serde_json::{Value, json};
+
+use crate::matches::{bid, start};
+use crate::{CODE, Game, call, files};
+
+/// Puts code into a bundle without evaluating it.
+struct Unchecked(CodeFiles);
+
+impl Code for Unchecked {
+    fn read(&self) -> Result<CodeFiles, String> {
+        Ok(self.0.clone())
+    }
+
+    fn sources(&self) -> Vec<std::path::PathBuf> {
+        Vec::new()
+    }
+
+    fn load(&self, _: &CodeFiles) -> Result<std::sync::Arc<dyn std::any::Any + Send + Sync>, String> {
+        Ok(std::sync::Arc::new(()))
+    }
+
+    fn lacks(&self, _: &dyn std::any::Any) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn has_same_declarations(&self, _: &dyn std::any::Any) -> bool {
+        true
+    }
+}
+
+#[expect(dead_code, reason = "it only describes columns")]
+#[derive(linkstead::data::Row)]
+#[row(table = "price")]
+struct Price {
+    #[row(key)]
+    id: String,
+    coins: i64,
+}
+
+#[derive(linkstead::data::Row)]
+#[row(table = "assets")]
+struct Asset {
+    #[row(key)]
+    id: String,
+}
+
+#[expect(dead_code, reason = "it only describes columns")]
+#[derive(linkstead::data::Row)]
+#[row(table = "offers")]
+struct Offer {
+    #[row(key)]
+    id: String,
+    goods: String,
+    price: String,
+}
+
+fn bundle(game: &Game, code: &str) -> Bundle {
+    let schema =
+        Schema::new().table::<Asset>().table::<Offer>().table::<Price>().code(Unchecked(files(code)));
+    schema.add_code(schema.build(game.design.path(), &ReadOptions::default()).unwrap()).unwrap().bundle
+}
+
+fn version(number: u32) -> String {
+    CODE.replace("VERSION = 1", &format!("VERSION = {number}"))
+}
+
+/// Uploads as `data upload --code` does, and publishes in the console.
+async fn publish(cluster: &Cluster, bundle: &Bundle) -> Result<Value> {
+    let topology = Client::connect(&cluster.ops_addr().unwrap().to_string()).await?.topology().await?;
+    let provider = topology.as_array().unwrap().iter().find(|it| it["node"] == "game-1").unwrap();
+    let ops = provider["ops"].as_str().unwrap();
+
+    let base64 = BASE64_STANDARD.encode(bundle.bytes());
+    let json = json!({ "name": "ann", "hash": bundle.hash(), "bytes": bundle.bytes().len(), "position": 0, "base64": base64 });
+    let call = Call {
+        service: "_data".into(),
+        method: "upload".into(),
+        json: json.to_string(),
+        timeout: Duration::from_secs(60),
+    };
+    Client::connect(ops).await?.call(call).await?.unwrap();
+
+    Ok(cluster.call_function("data.publish", json!({ "hash": bundle.hash() }))?.await?)
+}
+
+/// Returns the report about a designer's upload.
+async fn upload(cluster: &Cluster, file: &str, bytes: &[u8]) -> Result<Value> {
+    let piece = json!({ "upload": "a", "file": file, "offset": 0, "base64": BASE64_STANDARD.encode(bytes) });
+    cluster.call_function("data.upload", piece)?.await?;
+    Ok(cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?)
+}
+
+async fn current(cluster: &Cluster) -> Result<(String, i64)> {
+    let reply = call(&*cluster.player("eve").await?, "version", "", 0).await?;
+    Ok((reply.name, reply.power))
+}
+
+#[tokio::test]
+async fn open_match_keeps_its_code_until_a_rollback() -> Result {
+    let game = Game::new();
+    let mut cluster = game.cluster().providers(2).start().await?;
+    let earlier = start(&cluster, ["ann", "bob"]).await?;
+
+    let next = bundle(&game, &version(10));
+    publish(&cluster, &next).await?;
+    assert_eq!(current(&cluster).await?.0, "10");
+    cluster.hand_over_match(earlier[0].1.match_id()).await?;
+    assert_eq!(bid(&earlier[0].1, "").await?, Ok(1));
+    assert_eq!(bid(&start(&cluster, ["cy", "di"]).await?[0].1, "").await?, Ok(10));
+
+    // The providers have the first version in their files.
+    for provider in 0..2 {
+        cluster.stop_provider(provider).await?;
+        cluster.restart_provider(provider).await?;
+    }
+    assert_eq!(current(&cluster).await?.0, "10");
+
+    cluster.call_function("data.rollback", json!({}))?.await?;
+    assert_eq!(current(&cluster).await?.0, "1");
+    let diff = cluster.call_function("data.diff", json!({ "to": next.hash() }))?.await?;
+    assert!(diff["warnings"][0].as_str().unwrap().contains("changes the game's code"), "{diff}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn unfit_code_is_refused_and_the_old_runs_on() -> Result {
+    let game = Game::new();
+    let cluster = game.cluster().providers(2).start().await?;
+
+    for (old, new, cause) in [
+        ("let kept;", "throw new Error('too early');", "too early"),
+        ("  count:", "  counted:", "Camp.counted"),
+        ("fields: [\"power\"]", "fields: [\"name\"]", "index hero.by_power"),
+    ] {
+        let refusal = publish(&cluster, &bundle(&game, &version(2).replace(old, new))).await.unwrap_err();
+        assert!(refusal.to_string().contains(cause), "{refusal}");
+    }
+    assert_eq!(current(&cluster).await?.0, "1");
+    Ok(())
+}
+
+#[simulated]
+async fn designer_changes_tables_and_never_code() -> Result {
+    let game = Game::new();
+    let cluster = game.cluster().start().await?;
+
+    let report =
+        upload(&cluster, "new.bundle", bundle(&game, "throw new Error('evaluated')").bytes()).await?;
+    assert!(report["errors"][0]["text"].as_str().unwrap().contains("needs another permission"), "{report}");
+
+    let report = upload(&cluster, "price.csv", b"id,coins\nsword,25").await?;
+    cluster.call_function("data.publish", json!({ "hash": report["hash"] }))?.await?;
+    assert_eq!(current(&cluster).await?, ("1".to_owned(), 25));
+    Ok(())
+}
