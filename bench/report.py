@@ -25,6 +25,9 @@ def workloads(names: str) -> str:
 COMMANDS = {
     "nakama": "nakama --binary PATH --seconds 3 --idle-seconds 15",
     "relay": "nakama --binary PATH --seconds 3 --workload relay",
+    "javascript": "nakama --binary PATH --seconds 3 --workload script",
+    "script": "script --seconds 3 --workload transfer",
+    "reloads": "script " + workloads("publication memory"),
     "transfer": "transfer --seconds 2 " + workloads("uniform parallel-hot shared shared-hot"),
     "ledger": "kit --seconds 2 --workload transfers",
     "cold": "txn --backend postgres --seconds 0.6",
@@ -89,7 +92,7 @@ def main() -> None:
     arguments = parser.parse_args()
 
     names = [] if arguments.readmes else arguments.only or list(COMMANDS)
-    if {"nakama", "relay"} & set(names) and not arguments.nakama:
+    if {"nakama", "relay", "javascript"} & set(names) and not arguments.nakama:
         parser.error("pass --nakama, or select other benchmarks with --only")
 
     cargo = ["cargo", "run", "-q", "--release", f"--manifest-path={ROOT / 'Cargo.toml'}", "--", "bench"]

@@ -191,6 +191,30 @@ def restart(runs: list[Run]) -> str:
     )
 
 
+def script(runs: list[Run]) -> str:
+    fields = {"transfers per second": "ops_per_s", "CPU time of the provider, µs": "provider_cpu_us"}
+    rows = []
+    for label, field in fields.items():
+        ours, theirs = (values(runs, field, subject=it) for it in ("linkstead", "rust"))
+        rows.append([label, spread(ours), spread(theirs), ratio(ours, theirs, field)])
+    return table(["measure", "script", "Rust", "ratio"], rows)
+
+
+def reloads(runs: list[Run]) -> str:
+    publication = partial(values, runs, workload="publication", subject="linkstead")
+    memory = partial(values, runs, workload="memory", subject="linkstead")
+    figures = {
+        "requests during 100 publications": spread(publication("requests")),
+        "failed requests": spread(publication("errors")),
+        "p99 of all requests": millis(publication("p99_us")),
+        "median time until all replies are from the new code": millis(publication("publication_p50_us")),
+        "memory after 100,000 requests and 100 publications": spread(memory("early_mib"), "MiB"),
+        "memory after 1,000,000 requests and 1,000 publications": spread(memory("final_mib"), "MiB"),
+        "ratio of the two": spread(values(runs, "measured", figure="memory_ratio")),
+    }
+    return results(figures)
+
+
 # A further table of the benchmark NAME is called NAME-PART.
 TABLES: dict[str, Callable[[list[Run]], str]] = {
     "nakama": partial(nakama, title="CPU time, µs", field="server_us+database_us"),
@@ -200,6 +224,10 @@ TABLES: dict[str, Callable[[list[Run]], str]] = {
     "nakama-idle": nakama_idle,
     "relay": partial(nakama, title="CPU time, µs", field="server_us+database_us"),
     "relay-latency": partial(nakama, title="median latency, ms", field="p50_us", divisor=1e3),
+    "javascript": partial(nakama, title="CPU time, µs", field="server_us+database_us"),
+    "javascript-rate": partial(nakama, title="per second", field="ops_per_s"),
+    "script": script,
+    "reloads": reloads,
     "transfer": partial(versus, peer="pgbench"),
     "ledger": partial(versus, peer="pgbench"),
     "cold": partial(versus, peer="tokio-postgres", subject="records"),

@@ -41,6 +41,7 @@ mod restart;
 mod rounds;
 mod runtime;
 mod scale;
+mod script;
 mod service_manager;
 mod service_manager_load;
 mod sessions;
@@ -124,6 +125,8 @@ enum Bench {
     Query(query::Options),
     /// Measure the kit's logins, social features, ledger and ranks, and data tables, on PostgreSQL with two providers.
     Kit(kit::Options),
+    /// Measure a handler in a script against Rust, and publications of code under load.
+    Script(script::Options),
     /// Measure the example `cards` against Nakama, each on its own PostgreSQL.
     Nakama(nakama::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
@@ -178,6 +181,8 @@ fn main() -> ExitCode {
         (Some(kit::data::PROVIDER), _) => provide(kit::data::provider()),
         (Some(nakama::PROVIDER), _) => provide(nakama::provider()),
         (Some(nakama::RELAY_PROVIDER), _) => provide(nakama::relay_provider()),
+        (Some(nakama::SCRIPT_PROVIDER), _) => nakama::script_provider().and_then(provide),
+        (Some(script::game::PROVIDER), _) => script::game::provider().and_then(provide),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
         (Some(matches::PROVIDER), _) => provide(skirmish::provider()),
@@ -225,6 +230,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Growth(options) => growth::run(&options),
         Bench::Query(options) => block_on(query::run(&options)),
         Bench::Kit(options) => block_on(kit::run(&options)),
+        Bench::Script(options) => block_on(script::run(&options)),
         Bench::Nakama(options) => nakama::run(&options),
         Bench::Part(part) => parts::run(part),
     }

@@ -116,6 +116,21 @@ fn nakama_relay_delivers_every_message() {
     assert!(rows[1]["server_us"].as_f64() > Some(0.0), "{}", rows[1]);
 }
 
+#[test]
+fn nakama_script_gets_right_replies_from_cards() {
+    let rows = run("nakama --workload script --form serve --players 100 --seconds 0.1 --json");
+    assert_eq!(rows[1]["workload"], "script");
+}
+
+/// The workloads themselves audit the accounts, and wait for replies from each new version of the code.
+#[test]
+fn script_publications_fail_no_request() {
+    let rows = run("script --accounts 1000 --publications 2 --seconds 0.1 --json");
+    let workloads: Vec<_> = rows.iter().map(|row| &row["workload"]).collect();
+    assert_eq!(workloads, ["transfer", "transfer", "publication", "memory"]);
+    assert!(rows.iter().all(|row| row["errors"] == 0), "{rows:?}");
+}
+
 /// The workloads themselves check the counters and audit the ledger.
 #[test]
 fn quests_and_draws_have_their_baselines() {

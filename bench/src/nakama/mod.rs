@@ -30,7 +30,7 @@ use tokio::runtime::Runtime;
 
 use self::deployment::Form;
 use self::meter::{Alone, Idle, Meter, Outcome};
-pub use self::ours::{PROVIDER, RELAY_PROVIDER, provider, relay_provider};
+pub use self::ours::{PROVIDER, RELAY_PROVIDER, SCRIPT_PROVIDER, provider, relay_provider, script_provider};
 use self::product::Product;
 use self::targets::Targets;
 use self::workloads::{Population, RELAY_PLAYERS, Workload};
@@ -59,7 +59,7 @@ pub struct Options {
     /// Only this form of Linkstead.
     #[arg(long)]
     form: Option<Form>,
-    /// Only this workload; may be given more than once. `relay` runs only if it is named.
+    /// Only this workload; may be given more than once. `relay` and `script` run only if they are named.
     #[arg(long)]
     workload: Vec<Workload>,
     /// Number of online players.
@@ -73,6 +73,10 @@ pub struct Options {
 impl Options {
     fn has_relay(&self) -> bool {
         self.workload.contains(&Workload::Relay)
+    }
+
+    fn has_script(&self) -> bool {
+        self.workload.contains(&Workload::Script)
     }
 }
 
@@ -97,6 +101,7 @@ pub fn run(options: &Options) -> Result<()> {
         !options.has_relay() || options.players as usize >= RELAY_PLAYERS,
         "the workload `relay` needs more players; raise --players to {RELAY_PLAYERS}"
     );
+    ensure!(!(options.has_relay() && options.has_script()), "run `relay` and `script` separately");
 
     let binary = options.binary.as_ref().map(|path| {
         path.canonicalize().with_context(|| format!("failed to find Nakama at {}", path.display()))
@@ -113,7 +118,8 @@ pub fn run(options: &Options) -> Result<()> {
     }
 
     if let Some(binary) = binary {
-        let theirs = examine(options, theirs::Nakama::start(&binary, start_database()?))?;
+        let starting = theirs::Nakama::start(&binary, start_database()?, options.has_script());
+        let theirs = examine(options, starting)?;
         ours.iter().for_each(|(targets, results)| targets.print_ratios(results, &theirs));
     }
     Ok(())
@@ -125,7 +131,14 @@ fn runtime() -> Result<Runtime> {
 
 /// Starts the forms together, so that they share the wait for the audit.
 async fn start_forms(options: &Options) -> Result<Vec<ours::Cards>> {
-    let program = if options.has_relay() { RELAY_PROVIDER } else { PROVIDER };
+    let program = if options.has_relay() {
+        RELAY_PROVIDER
+    } else if options.has_script() {
+        SCRIPT_PROVIDER
+    } else {
+        PROVIDER
+    };
+
     let mut started = Vec::new();
     for form in options.form.map_or(vec![Form::Serve, Form::Cluster], |form| vec![form]) {
         started.push(ours::Cards::start(form, program, start_database()?).await?);

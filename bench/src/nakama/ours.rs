@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
+use base::hash::hash32;
 use cards::collection::{COINS, Cards as CardRequests};
 use cards::messages::OpenPack;
 use client::arena::MatchClient;
@@ -29,11 +30,15 @@ use super::deployment::{Deployment, Form};
 use super::product::{BOARD, Deliveries, MATCH_PLAYERS, NEIGHBOURS, Product, TOP};
 use crate::kit::RATES;
 use crate::process::free_addr;
+use crate::script;
 
 /// The program name under which this binary is a provider of `cards`.
 pub const PROVIDER: &str = "cards-provider";
 /// The same, with a queue of relayed matches.
 pub const RELAY_PROVIDER: &str = "cards-relay-provider";
+/// The same, with a script.
+pub const SCRIPT_PROVIDER: &str = "cards-script-provider";
+const BUY_IN_SCRIPT: Rpc<(), String> = Rpc::new(921, hash32("Stall.buy"), "Stall.buy");
 const QUEUE: &str = "relay";
 /// As in the game's table of offers.
 const EMBER_PRICE: u64 = 5;
@@ -49,6 +54,10 @@ pub fn provider() -> linkstead::Builder {
 pub fn relay_provider() -> linkstead::Builder {
     let players = MATCH_PLAYERS as u32;
     provider_on(Kit::new().relay(QUEUE, RelayQueue::new(players..=players)))
+}
+
+pub fn script_provider() -> Result<linkstead::Builder> {
+    Ok(script::game::load(include_str!("purchase_ours.js"))?.add_to(provider()))
 }
 
 fn provider_on(kit: Kit) -> linkstead::Builder {
@@ -94,7 +103,8 @@ impl Cards {
         let design = design_without_progression()?;
         let game = rates.collect::<String>()
             + &format!("game.data.path={} ", design.path().display())
-            + "game.event.pack_price=1 provider.http.listen=127.0.0.1:0";
+            + "game.event.pack_price=1 provider.http.listen=127.0.0.1:0 "
+            + if program == SCRIPT_PROVIDER { script::game::SETTINGS } else { "" };
 
         let addr = free_addr()?;
         let deployment = Deployment::start(form, program, database, &addr, &game).await?;
@@ -240,6 +250,10 @@ impl Product for Cards {
 
     async fn open_pack(&self, player: &Client) -> Result<Vec<String>> {
         Ok(player.request_once(CardRequests::OPEN_PACK, OpenPack::default()).await?.names)
+    }
+
+    async fn buy_in_script(&self, player: &Client) -> Result<String> {
+        send(player, BUY_IN_SCRIPT, ()).await
     }
 
     async fn rename(&self, player: &Client, name: &str) -> Result<()> {

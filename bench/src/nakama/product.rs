@@ -51,6 +51,8 @@ pub trait Product {
     async fn buy_card(&self, player: &Self::Player) -> Result<Vec<String>>;
     /// Pays for three cards and scores a point. Returns their names.
     async fn open_pack(&self, player: &Self::Player) -> Result<Vec<String>>;
+    /// Buys a card and scores a point, in JavaScript. Returns the card's name.
+    async fn buy_in_script(&self, player: &Self::Player) -> Result<String>;
     async fn rename(&self, player: &Self::Player, name: &str) -> Result<()>;
     async fn send_line(&self, player: &Self::Player, room: &str, text: &str) -> Result<()>;
     /// Sends a message to all players of a match.

@@ -9,6 +9,8 @@ const LOGIN_COMMITS_MAX: f64 = 1.2;
 const FIRST_LOGIN_LOADS_MAX: f64 = 3.0;
 const MEMORY_RATIO_MAX: f64 = 0.6;
 const RELAY_CPU_RATIO_MAX: f64 = 1.0;
+const SCRIPT_CPU_RATIO_MAX: f64 = 0.6;
+const SCRIPT_RATE_RATIO_MIN: f64 = 3.0;
 
 /// Ratios are Linkstead's figures over Nakama's.
 pub struct Targets {
@@ -73,14 +75,15 @@ impl Targets {
             }
 
             let is_like_login = workload.is_login() || matches!(workload, Workload::Rename | Workload::Chat);
-            let cpu_ratio_max = if is_like_login { self.login_cpu_ratio_max } else { self.cpu_ratio_max };
+            let (cpu_ratio_max, rate_ratio_min) = match workload {
+                Workload::Script => (SCRIPT_CPU_RATIO_MAX, SCRIPT_RATE_RATIO_MIN),
+                _ if is_like_login => (self.login_cpu_ratio_max, self.rate_ratio_min),
+                _ => (self.cpu_ratio_max, self.rate_ratio_min),
+            };
             self.at_most(name, "cpu_ratio", cpu_ratio, cpu_ratio_max);
 
             let measured = ours.measured.ops_per_s / theirs.measured.ops_per_s;
-            self.print(
-                name,
-                &Target { figure: "ratio_ops", least: true, measured, target: self.rate_ratio_min },
-            );
+            self.print(name, &Target { figure: "ratio_ops", least: true, measured, target: rate_ratio_min });
         }
     }
 

@@ -34,6 +34,9 @@ const REQUESTS_MAX: usize = 64;
 const ROOM: i32 = 1;
 /// A friendship that both have confirmed.
 const MUTUAL: i32 = 0;
+/// Nakama serves gRPC this far below the HTTP port of its API, and of its console.
+const API_GRPC_OFFSET: u16 = 1;
+const CONSOLE_GRPC_OFFSET: u16 = 3;
 
 pub struct Nakama {
     process: Part,
@@ -57,11 +60,15 @@ enum Order {
 }
 
 impl Nakama {
-    pub async fn start(binary: &Path, database: Server) -> Result<Self> {
+    /// With `has_script`, it also runs its JavaScript runtime.
+    pub async fn start(binary: &Path, database: Server, has_script: bool) -> Result<Self> {
         node::descriptors::raise();
         let dir = tempfile::tempdir().context("failed to create a directory for Nakama")?;
         std::fs::create_dir(dir.path().join("modules"))?;
         std::fs::write(dir.path().join("modules/cards.lua"), include_str!("cards.lua"))?;
+        if has_script {
+            std::fs::write(dir.path().join("modules/index.js"), include_str!("purchase_theirs.js"))?;
+        }
 
         let url = database.create(DATABASE)?;
         let nakama = |arguments: &[&str]| {
@@ -77,8 +84,7 @@ impl Nakama {
             String::from_utf8_lossy(&migrated.stdout)
         );
 
-        let port = port_with_free_predecessor()?;
-        let console = port_with_free_predecessor()?;
+        let (port, console) = reserve_ports()?;
         let settings = format!(
             "--data_dir . --logger.level error --session.token_expiry_sec 3600 \
              --socket.address 127.0.0.1 --socket.port {port} --console.address 127.0.0.1 --console.port {console}"
@@ -86,7 +92,8 @@ impl Nakama {
         let command = nakama(&settings.split_whitespace().collect::<Vec<_>>());
         let process = process::start_silent(command, &format!("127.0.0.1:{port}")).await?;
 
-        let grpc = Endpoint::from_shared(format!("http://127.0.0.1:{}", port - 1))?.connect().await?;
+        let grpc =
+            Endpoint::from_shared(format!("http://127.0.0.1:{}", port - API_GRPC_OFFSET))?.connect().await?;
         Ok(Self { process, database, grpc, _dir: dir })
     }
 
@@ -105,15 +112,19 @@ impl Nakama {
     }
 }
 
-/// Nakama serves gRPC one port below each of its HTTP ports.
-fn port_with_free_predecessor() -> Result<u16> {
+/// Reserves the HTTP ports of the API and the console, such that their gRPC ports are free too.
+fn reserve_ports() -> Result<(u16, u16)> {
     for _ in 0..100 {
-        let port = process::free_port()?;
-        if net::Tcp::listen(([127, 0, 0, 1], port - 1).into()).is_ok() {
-            return Ok(port);
+        let api = process::free_port()?;
+        let console = process::free_port()?;
+
+        // They listen together, so that equal ports fail too.
+        let ports = [api, api - API_GRPC_OFFSET, console, console - CONSOLE_GRPC_OFFSET];
+        if ports.map(|port| net::Tcp::listen(([127, 0, 0, 1], port).into())).iter().all(Result::is_ok) {
+            return Ok((api, console));
         }
     }
-    bail!("failed to find two adjacent free ports")
+    bail!("failed to find free ports for Nakama")
 }
 
 impl Product for Nakama {
@@ -205,6 +216,10 @@ impl Product for Nakama {
         player.run("open_pack").await
     }
 
+    async fn buy_in_script(&self, player: &Player) -> Result<String> {
+        Ok(player.run("buy_with_score").await?.concat())
+    }
+
     async fn rename(&self, player: &Player, name: &str) -> Result<()> {
         self.call(&player.authorization, "UpdateAccount", Rename { username: Some(name.to_owned()) }).await
     }
@@ -247,7 +262,7 @@ fn owners(page: Scores) -> Vec<String> {
 }
 
 impl Player {
-    /// Calls a function of `cards.lua`, and returns the names in its result.
+    /// Calls a function of `cards.lua` or `purchase_theirs.js`, and returns the names in its result.
     async fn run(&self, function: &str) -> Result<Vec<String>> {
         let rpc = Some(Rpc { id: function.to_owned(), payload: String::new() });
         let reply = self.request(Envelope { rpc, ..Envelope::default() }).await?;

@@ -34,13 +34,16 @@ pub enum Workload {
     RankBelow,
     TopTen,
     Relay,
+    Script,
 }
 
 impl Workload {
-    /// Returns the named workloads, or else all but `Relay`, whose match type would add to the others' idle load.
+    /// Returns the named workloads, or else all but `Relay` and `Script`, which would add to the idle load.
     pub fn selected(named: &[Self]) -> impl Iterator<Item = Self> {
         let all = Self::value_variants().iter().copied();
-        all.filter(|it| if named.is_empty() { *it != Self::Relay } else { named.contains(it) })
+        all.filter(|it| {
+            if named.is_empty() { !matches!(it, Self::Relay | Self::Script) } else { named.contains(it) }
+        })
     }
 
     pub fn name(self) -> String {
@@ -138,6 +141,7 @@ impl<P: Product> Population<P> {
             }
             Workload::Chat => return self.chat(product, serial).await,
             Workload::Pack => product.open_pack(pick(leaders, serial)).await?.len() == 3,
+            Workload::Script => product.buy_in_script(player).await? == "Ember",
             Workload::RankInTop => is_ranked(product, pick(leaders, serial)).await?,
             Workload::RankBelow => is_ranked(product, pick(others, serial)).await?,
             Workload::TopTen => product.top_ranks(player).await?.len() == TOP as usize,

@@ -40,8 +40,17 @@ impl Bank {
 
     /// As [`start`](Self::start), on this database server if one is given.
     pub async fn start_on(layout: &Layout<'_>, database: Option<Server>) -> Result<Self> {
+        Self::start_program(PROVIDER, layout, database).await
+    }
+
+    /// As [`start_on`](Self::start_on), with any program that serves the ledger's module.
+    pub async fn start_program(
+        program: &'static str,
+        layout: &Layout<'_>,
+        database: Option<Server>,
+    ) -> Result<Self> {
         let plan = Plan {
-            program: PROVIDER,
+            program,
             module: MODULE,
             providers: layout.providers,
             storage: layout.storage,

@@ -1,11 +1,11 @@
 //! `bench transfer`: durable transfers between accounts, from clients over TCP through a linkd. The baseline is
 //! `pgbench` with a stored procedure, the driver of MongoDB, or `bench forward` for a storage in memory.
 
-mod bank;
+pub mod bank;
 pub mod capacity;
 pub mod counted;
-mod game;
-mod load;
+pub mod game;
+pub mod load;
 pub mod memory;
 #[cfg(feature = "mongodb")]
 mod mongodb;
