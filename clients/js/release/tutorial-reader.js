@@ -116,6 +116,13 @@ function environment() {
   return { ...process.env, ...ownBuild, ...NO_SHEDDING, PATH, LINKSTEAD_PROGRAMS: programs };
 }
 
+/** Makes all changes of files that a page has. @param {string} page @param {string} project */
+export function applyEdits(page, project) {
+  for (const { groups: { verb = "", file, code = "" } = {} } of page.matchAll(BLOCK)) {
+    if (file) edit(verb, join(project, file), code);
+  }
+}
+
 /** @param {string} verb @param {string} path @param {string} code */
 function edit(verb, path, code) {
   if (verb === "Create") return writeFileSync(path, code, { flag: "wx" });

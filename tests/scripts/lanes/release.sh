@@ -70,6 +70,7 @@ benchmarks() {
         "scale --sessions 20000 --seconds 0.5" "growth --providers 20 --seconds 5" \
         "fanout --baseline colyseus --seconds 0.5" \
         "query --count 10000 --seconds 0.5" "kit --count 1000 --seconds 0.5" \
+        "script --accounts 10000 --publications 10 --seconds 0.5" \
         "match --workload network --seconds 1"; do
         "$target/release/linkstead-bench" $benchmark --json || status=1
     done
@@ -92,6 +93,8 @@ feature_sets() {
         record_warnings cargo clippy -p linkstead --no-default-features --features serve &&
         record_warnings cargo clippy -p linkstead-c --features quic &&
         record_warnings cargo clippy -p linkstead-cli --no-default-features &&
+        record_warnings cargo clippy -p linkstead-server --no-default-features &&
+        record_warnings cargo clippy -p linkstead-script &&
         kit_parts &&
         no_warnings
 }
@@ -229,6 +232,12 @@ ready_server() {
         node --test --test-reporter=spec clients/js/release/server.test.js
 }
 
+# The same tests as in the system lane, with the release build and many seeds.
+typescript_seeds() {
+    released linkstead --version && build_programs &&
+        LINKSTEAD_TEST_PROGRAMS="$target/release" LINKSTEAD_TEST_SEEDS=200 typescript
+}
+
 # A draft of a release, with this lane's builds, and the quick start of each package.
 release_packages() {
     local helm dotnet
@@ -269,6 +278,7 @@ release_lane() {
     stage new new_project
     stage tutorial tutorial
     stage server ready_server
+    stage scripts typescript_seeds
     stage site docs/site/build.sh
     stage platforms platforms
     stage dist release_packages

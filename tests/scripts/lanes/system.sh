@@ -39,6 +39,12 @@ browser() {
         npm --prefix clients/js run browser
 }
 
+# The TypeScript template: its own tests, its page, saves, publications and simulations.
+typescript() {
+    npm --prefix clients/js ci --no-progress &&
+        node --experimental-websocket --test --test-reporter=spec clients/js/release/typescript.test.js
+}
+
 # The tutorial has its own test, and a Chinese page has the blocks of its English page.
 docs() {
     "$target/debug/docs" $(git grep --untracked -lE '^ *```sh ci' -- '*.md' ':!*.zh-CN.md' ':!docs/tutorial')
@@ -73,6 +79,7 @@ system_lane() {
     stage tests run_system_tests
     stage pinned tests/scripts/seeds.py --build "$LINKSTEAD_TEST_BUILD" --pinned tests/seeds.txt
     stage browser browser
+    stage typescript typescript
 
     start site site
     stage docs docs

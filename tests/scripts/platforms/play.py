@@ -148,12 +148,26 @@ def try_ready_server(system: Native, linkstead: Path) -> None:
         run(*server, "dev", "--base-port=0", "--bots=10", "--seconds=2")
 
 
+def try_scripts(system: Native, linkstead: Path) -> None:
+    server = [*system.runner, linkstead.with_stem("linkstead-server")]
+    run(*system.runner, linkstead, "new", "script-game", "--language=typescript")
+
+    with chdir("script-game"):
+        use_crlf()
+        # Under Wine, the server needs the esbuild of Windows.
+        flags = ["--os=win32"] if isinstance(system, Wine) else []
+        run(shutil.which("npm") or "npm", "install", "--ignore-scripts", "--no-audit", *flags)
+        run(*server, "dev", "--base-port=0", "--bots=10", "--seconds=2")
+        run(*server, "simulate", "--seeds=0..1", "--bots=4")
+
+
 def play(system: Native, linkstead: Path) -> None:
     command = [*system.runner, linkstead]
     run(*command, "up", "--base-port=0", "--bots=20", "--seconds=2")
     run(*command, "up", "--base-port=0", "--game=bazaar", "--data-dir=bazaar", "--bots=10", "--seconds=2")
     try_data(system, linkstead.with_stem("cards"))
     try_ready_server(system, linkstead)
+    try_scripts(system, linkstead)
     run(*command, "new", "my-game", "--path", system.path(ROOT))
 
     with chdir("my-game"):

@@ -191,6 +191,20 @@ mod tests {
     }
 
     #[test]
+    fn typescript_project_has_its_files() {
+        let scratch = tempfile::tempdir().unwrap();
+        let project = scratch.path().join("gold-rush");
+        run(&Options { name: project.clone(), language: Language::Typescript, git: None, path: None })
+            .unwrap();
+
+        let mut expected = files_of_template("template-typescript");
+        expected.extend(
+            [".gitattributes", "game.schema.json", "linkstead.toml", "web/gateways.json"].map(Into::into),
+        );
+        assert_eq!(files(&project, &project), expected);
+    }
+
+    #[test]
     fn names_of_dependencies_are_rejected() {
         let source = Source::git("ssh://example.org/a").unwrap();
         let manifest = render(Language::Rust.template().files[0].1, "game", Some(&source));

@@ -6,6 +6,9 @@
 pub enum Language {
     /// A Cargo project with a module, tests and a bot.
     Rust,
+    /// Rules in TypeScript, with a bot, a test and a page, for linkstead-server.
+    #[value(alias = "ts")]
+    Typescript,
     /// No server code: game.toml, tables and a page, for linkstead-server.
     None,
 }
@@ -26,6 +29,7 @@ impl Language {
     pub fn template(self) -> &'static Template {
         match self {
             Self::Rust => &RUST,
+            Self::Typescript => &TYPESCRIPT,
             Self::None => &NONE,
         }
     }
@@ -52,6 +56,37 @@ static RUST: Template = Template {
     needs_source: true,
     command: "cargo run -- dev --watch",
     next_step: "Then open the playground at the address that `dev` prints.",
+};
+
+static TYPESCRIPT: Template = Template {
+    files: &[
+        (".gitignore", include_str!("../../template-typescript/gitignore.in")),
+        (".dockerignore", include_str!("../../template-typescript/dockerignore.in")),
+        ("Dockerfile", include_str!("../../template-typescript/Dockerfile")),
+        ("README.md", include_str!("../../template-typescript/README.md")),
+        ("package.json", include_str!("../../template-typescript/package.json")),
+        ("tsconfig.json", include_str!("../../template-typescript/tsconfig.json")),
+        ("game.toml", include_str!("../../template-typescript/game.toml")),
+        ("design/assets.csv", include_str!("../../template-typescript/design/assets.csv")),
+        ("design/offers.csv", include_str!("../../template-typescript/design/offers.csv")),
+        ("design/quests.csv", include_str!("../../template-typescript/design/quests.csv")),
+        ("proto/game.proto", include_str!("../../template-typescript/proto/game.proto")),
+        ("src/bot.ts", include_str!("../../template-typescript/src/bot.ts")),
+        ("src/duel.ts", include_str!("../../template-typescript/src/duel.ts")),
+        ("src/index.ts", include_str!("../../template-typescript/src/index.ts")),
+        ("src/mine.ts", include_str!("../../template-typescript/src/mine.ts")),
+        ("src/sacks.ts", include_str!("../../template-typescript/src/sacks.ts")),
+        ("test/game.test.js", include_str!("../../template-typescript/test/game.test.js")),
+        ("test/server.js", include_str!("../../template-typescript/test/server.js")),
+        ("web/index.html", include_str!("../../template-typescript/web/index.html")),
+        (".gitattributes", include_str!("../../template-none/gitattributes.in")),
+        ("game.schema.json", include_str!("../../template-none/game.schema.json")),
+        ("linkstead.toml", include_str!("../../template-none/linkstead.toml")),
+        ("web/gateways.json", include_str!("../../template-none/web/gateways.json")),
+    ],
+    needs_source: false,
+    command: "npm install\n  linkstead-server dev --watch",
+    next_step: "Then open http://127.0.0.1:7780/web/, and change src/mine.ts.",
 };
 
 static NONE: Template = Template {

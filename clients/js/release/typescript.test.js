@@ -1,0 +1,233 @@
+// @ts-check
+/**
+ * Works on the game of `linkstead new --language typescript` outside the checkout, with no Rust on the PATH.
+ * LINKSTEAD_TEST_PROGRAMS names the directory of the programs, and LINKSTEAD_TEST_SEEDS the number of simulations.
+ */
+
+import assert from "node:assert/strict";
+import { execFile, execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import { after, before, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+
+import { LINKSTEAD, PATIENCE, Process, browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
+import { startPostgres } from "../browser/postgres.js";
+import { startServices } from "../browser/processes.js";
+import { connect } from "../linkstead.js";
+import { guest } from "../login.js";
+import { deferrer, until } from "./rolling.js";
+import { shows } from "./server-players.js";
+import { applyEdits } from "./tutorial-reader.js";
+
+/** @import { TestContext } from "node:test" */
+
+const SEEDS = Number(process.env.LINKSTEAD_TEST_SEEDS ?? 2);
+const home = mkdtempSync(join(tmpdir(), "linkstead-typescript-"));
+const game = join(home, "my game", "gold");
+const tools = join(home, "tools");
+const env = {
+  HOME: home,
+  PATH: [process.env.LINKSTEAD_TEST_PROGRAMS ?? dirname(LINKSTEAD), tools].join(delimiter),
+  // The browser takes the cores, and the game must not refuse requests for that.
+  LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD: "2s",
+  LINKSTEAD_PROVIDER__OVERLOAD__OVERLOAD: "4s",
+};
+
+before(async () => {
+  mkdirSync(tools);
+  for (const tool of ["node", "npm", "sh"]) {
+    symlinkSync(execFileSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).trim(), join(tools, tool));
+  }
+  execFileSync("linkstead", ["new", game, "--language", "typescript"], { env });
+  // With the user's settings for the registry.
+  execFileSync("npm", ["install", "--ignore-scripts", "--no-audit", "--no-progress"], { cwd: game });
+});
+after(() => rmSync(home, { recursive: true, force: true }));
+
+/** Returns the output of a command that must have this exit code. @param {string} command @returns {Promise<string>} */
+async function run(command, status = 0) {
+  const [program, ...args] = command.split(" ");
+  const [code, output] = await new Promise((resolve) => {
+    execFile(program, args, { cwd: game, env, timeout: (4 + SEEDS) * PATIENCE }, (error, stdout, stderr) => {
+      resolve([error ? error.code : 0, stdout + stderr]);
+    });
+  });
+  assert.equal(code, status, `${command}: ${output}`);
+  return output;
+}
+
+/** Returns functions that start a program and change a file. Both are undone after the test. @param {TestContext} test */
+function prepare(test) {
+  const defer = deferrer(test);
+
+  /** @param {string} program @param {string[]} args */
+  function start(program, args) {
+    const started = new Process(program, args, { cwd: game, env });
+    defer(() => started.end(args.includes("--watch") ? "SIGTERM" : "SIGKILL"));
+    return started;
+  }
+
+  /** @param {string} name @param {string} old @param {string} text */
+  function edit(name, old, text) {
+    const original = readFileSync(join(game, name), "utf8");
+    assert.ok(original.includes(old), `${name} lacks ${old}`);
+    defer(() => writeFileSync(join(game, name), original));
+    writeFileSync(join(game, name), original.replace(old, text));
+  }
+  return { defer, start, edit };
+}
+
+/** @param {ReturnType<typeof deferrer>} defer @param {string} address */
+async function logIn(defer, address) {
+  const client = connect({ url: `ws://${address}`, login: guest(), retryFirstLogin: true });
+  defer(() => client.close());
+  await client.ready();
+  return client;
+}
+
+/** Returns the game's types, which use this checkout's client. */
+async function loadTypes() {
+  const text = await run("linkstead-server types js");
+  const file = join(home, "game.mjs");
+  writeFileSync(file, text.replaceAll('from "./', `from "${pathToFileURL(join(root, "clients/js"))}/`));
+  return import(pathToFileURL(file).href);
+}
+
+it("npm test passes, and tsc finds a wrong field", async (test) => {
+  assert.match(await run("npm test"), /pass 2\b/);
+
+  prepare(test).edit("src/mine.ts", "sack.dug +=", "sack.digs +=");
+  assert.match(await run("npm test", 2), /src\/mine.ts.*'digs' does not exist/);
+});
+
+it("two browsers dig, buy, finish a quest and duel through a kill", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const chromium = await browser();
+  defer(chromium.close);
+  chromium.context.setDefaultTimeout(2 * PATIENCE);
+
+  const listen = `127.0.0.1:${await freePort()}`;
+  edit("web/gateways.json", "127.0.0.1:7711", listen);
+  const dev = () => start("linkstead-server", ["dev", "--base-port=0", "--controls=0", `--set=linkd.ws_listen=${listen}`]);
+  const server = dev();
+  const page = wordAfter(await server.line("page:"), "page:");
+  const tabs = [await chromium.context.newPage(), await chromium.context.newPage()];
+  const [ann, bob] = tabs;
+  await Promise.all([ann.goto(page), bob.goto(`${page}?bob`)]);
+
+  await bob.click("#challenge");
+  await shows(bob, "#error", "A duel costs a nugget");
+  for (const [tab, digs] of /** @type {const} */ ([[ann, 3], [bob, 1]])) {
+    await shows(tab, "#goods", "nothing");
+    for (let dig = 1; dig <= digs; dig++) await tab.click("#dig").then(() => shows(tab, "#goods", `${10 * dig} coins`));
+  }
+  await ann.click("text=claim 100 coins");
+  await shows(ann, "#goods", "130 coins");
+  await ann.click("text=Buy 1 pickaxe");
+  await shows(ann, "#goods", "1 pickaxe");
+
+  await Promise.all(tabs.map((tab) => tab.click("#challenge").then(() => shows(tab, "#duel", "Pull!"))));
+  await ann.click("#pull");
+  await bob.locator('#nugget[value="18"]').waitFor();
+  await server.end("SIGKILL");
+  await dev().line("page:");
+
+  await until("Ann to win", async () => {
+    await ann.locator("#pull").dispatchEvent("click");
+    return (await ann.textContent("#duel")) === "You won!";
+  });
+  await shows(bob, "#duel", "You lost.");
+  await shows(ann, "#quests", "claim 200 coins");
+});
+
+it("dev --watch applies a function, names a mistake's line, and restarts for a declaration", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const { Mine } = await loadTypes();
+  const server = start("linkstead-server", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=watched"]);
+  let log = "";
+  server.child.stderr.on("data", (data) => (log += data));
+  await server.line("waiting for a save");
+  const client = await logIn(defer, wordAfter(await server.line("linkd-1"), " ws "));
+  await client.request(Mine.dig, {});
+
+  const began = performance.now();
+  edit("src/mine.ts", "return sack;", "return { dug: 777 };");
+  while ((await client.request(Mine.dig, {})).dug !== 777n) await sleep(30);
+  test.diagnostic(`from a saved function to its reply: ${Math.round(performance.now() - began)} ms; the target is 500 ms`);
+
+  edit("src/mine.ts", "dug: 777 };", "dug: 777 ;");
+  await until("the syntax error", () => /src\/mine.ts:19:/.test(log));
+  assert.equal((await client.request(Mine.dig, {})).dug, 777n);
+
+  edit("src/mine.ts", "return { dug: 777 ;", 'throw new Error("cave-in");');
+  await until("the mistake", () => client.request(Mine.dig, {}).then(() => false, () => true));
+  await until("its line", () => /cave-in at src\/mine.ts:19:/.test(log));
+
+  edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
+  await server.line("the new version is running");
+  await server.end();
+});
+
+it("the ledger stays exact on two providers through kills and publications", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const { Mine, Wallet } = await loadTypes();
+  const postgres = await startPostgres();
+  defer(postgres.stop);
+
+  const { linkd, provider } = await startServices(start, postgres.url, ["linkd.auth=module"]);
+  const ops = [await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+  const startProvider = (/** @type {number} */ at) => provider("linkstead-server", at + 1, [`node.ops=${ops[at]}`]);
+  const providers = [startProvider(0), startProvider(1)];
+  await Promise.all([linkd, ...providers].map((node) => node.line(" ready")));
+  const address = wordAfter(await linkd.line("linkd ready"), "WebSocket on ");
+
+  let isOver = false;
+  defer(() => void (isOver = true));
+  const players = await Promise.all([1, 2, 3, 4, 5, 6].map(async () => ({ client: await logIn(defer, address), replies: 0n, version: 0n })));
+  const playing = players.map(async (player) => {
+    while (!isOver) {
+      const sack = await player.client.request(Mine.dig, {}).catch(() => null);
+      if (sack) Object.assign(player, { replies: player.replies + 1n, version: sack.nuggets });
+      await sleep(150);
+    }
+  });
+
+  // Each version replies with its number.
+  edit("src/mine.ts", "return sack;", "return { ...sack, nuggets: 1000 };");
+  for (const at of [0, 1]) {
+    edit("src/mine.ts", `nuggets: ${1000 + at}`, `nuggets: ${1001 + at}`);
+    assert.match(await run(`linkstead-server data publish --code --ops ${ops[at]}`), /changes the game's code/);
+    await providers[at].end("SIGKILL");
+    await startProvider(at).line(" ready");
+    await until("the new code", () => players.every(({ version }) => version === BigInt(1001 + at)));
+  }
+
+  edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
+  assert.match(await run(`linkstead-server data publish --code --ops ${ops[0]}`, 1), /Mine.rest.*restart the providers/);
+  edit("design/offers.csv", "coins:50", "coins:60");
+  assert.doesNotMatch(await run(`linkstead-server data publish --ops ${ops[0]}`), /code/);
+
+  isOver = true;
+  await Promise.all(playing);
+  for (const { client, replies } of players) {
+    const { dug, nuggets } = await client.request(Mine.dig, {});
+    assert.ok(dug > replies && nuggets === 1002n);
+    assert.equal((await client.request(Wallet.balances, {})).goods[0].amount, 10n * dug);
+  }
+});
+
+it("simulate passes, and finds a planted bug", async (test) => {
+  assert.match(await run(`linkstead-server simulate --seeds 0..${SEEDS} --bots 4`), new RegExp(`${SEEDS} of ${SEEDS} seeds passed`));
+
+  prepare(test).edit("src/mine.ts", "sack.nuggets -= 1n;", "sack.nuggets += 1n;");
+  assert.match(await run("linkstead-server simulate --seeds 0..1 --bots 4", 1), /never dug at src\/bot.ts/);
+});
+
+// Last, because its changes stay.
+it("the tutorial's steps pass its test", async () => {
+  applyEdits(readFileSync(join(root, "docs/start-typescript.md"), "utf8"), game);
+  assert.match(await run("npm test"), /pass 3\b/);
+});
