@@ -89,6 +89,7 @@ pub mod requests {
 /// Modules, tables and pushes that are described at run time, for a binding of another language such as
 /// `linkstead-script`. A Rust game uses the macros.
 pub mod raw {
+    pub use node::task::Boxed;
     pub use tables::raw::{
         RAW_INDEXES_MAX, RawField, RawMessage, RawPage, RawQuery, RawRow, RawSchema, RawTable,
     };

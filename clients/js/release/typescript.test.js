@@ -30,6 +30,7 @@ const game = join(home, "my game", "gold");
 const tools = join(home, "tools");
 const env = {
   HOME: home,
+  TZ: "Asia/Tokyo",
   PATH: [process.env.LINKSTEAD_TEST_PROGRAMS ?? dirname(LINKSTEAD), tools].join(delimiter),
   // The browser takes the cores, and the game must not refuse requests for that.
   LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD: "2s",
@@ -217,6 +218,24 @@ it("the ledger stays exact on two providers through kills and publications", asy
     assert.ok(dug > replies && nuggets === 1002n);
     assert.equal((await client.request(Wallet.balances, {})).goods[0].amount, 10n * dug);
   }
+});
+
+it("dates ignore the host's time zone", async (test) => {
+  const dates = '[new Date(1970, 0, 1, 5), new Date("1970-01-01T05:00"), new Date("1970-01-01T14:00+09:00")]';
+  prepare(test).edit("src/index.ts", 'import "./bot";', `throw new Error(${dates}.map((it) => it.getHours() + "=" + +it).join());`);
+  assert.match(await run("linkstead-server data check", 2), /5=18000000,5=18000000,5=18000000/);
+});
+
+it("a record's field is renamed with `was`", async (test) => {
+  const { edit } = prepare(test);
+  const dev = "linkstead-server dev --base-port=0 --controls=0 --data-dir=renamed --bots=1 --seconds=1";
+  edit("proto/game.proto", "dug = 2;", "dug = 2;\n  uint64 gems = 3;");
+  await run(dev);
+
+  edit("proto/game.proto", "gems", "jewels");
+  assert.match(await run(dev, 2), /was = "gems"/);
+  edit("src/sacks.ts", "id: 2,", 'id: 2, was: { jewels: "gems" },');
+  await run(dev);
 });
 
 it("simulate passes, and finds a planted bug", async (test) => {

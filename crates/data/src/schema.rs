@@ -343,7 +343,10 @@ fn is_bundle(path: &Path) -> bool {
 }
 
 fn take_table(document: &mut Document, spec: &TableSpec) -> Option<StoredTable> {
-    document.extract_if(.., |name, _| spec.is_named(name)).next().map(|(_, stored)| stored)
+    document
+        .extract_if(.., |name, _| name != CODE_TABLE && spec.is_named(name))
+        .next()
+        .map(|(_, stored)| stored)
 }
 
 fn add_stored(table: usize, stored: StoredTable, draft: &mut Draft<'_>) {

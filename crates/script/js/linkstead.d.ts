@@ -169,6 +169,8 @@ declare module "linkstead" {
     /** Up to 8. With `lowercase`, texts are compared in lower case. */
     indexes?: Record<Index, { fields: (keyof T)[]; unique?: boolean; lowercase?: boolean }>;
     removedIndexes?: string[];
+    /** The former name of each renamed field, as in the `.proto` file: `{ total_dug: "dug" }`. */
+    was?: Record<string, string>;
   }
 
   /** Declares a table of records. */
@@ -458,7 +460,7 @@ declare module "linkstead" {
     ): Promise<{ seat: number; input(message?: Input<In>): Promise<Out>; entities(): Map<number, Entity> }>;
   }
 
-  /** Declares one round of a bot, for `simulate`, `bots` and `dev --bots`. An uncaught error fails the run. */
+  /** Declares one round of the game's only bot, for `simulate`, `bots` and `dev --bots`. An uncaught error fails the run. */
   export function bot(round: (bot: Bot) => Promise<void>): void;
 
   /** Declares a rule that `simulate` checks at its end. Throw an error if it is broken. */

@@ -41,16 +41,40 @@ function createRuntime(host, kitNames) {
     }
   }
 
-  // The clock and the random numbers.
+  // The clock and the random numbers. The local time is UTC, so that every host computes the same.
 
   const SystemDate = Date;
+  const { parse } = SystemDate;
+  /** @type {any} */
+  const dates = SystemDate.prototype;
+  const { getTimezoneOffset } = dates;
+
+  /** @param {any[]} values */
+  function timeOf(values) {
+    if (values.length > 1) return SystemDate.UTC(values[0], ...values.slice(1));
+    return typeof values[0] === "string" ? Date.parse(values[0]) : values.length ? values[0] : host("now");
+  }
   globalThis.Date = new Proxy(SystemDate, {
     apply: () => new SystemDate(host("now")).toString(),
-    construct: (target, values, type) => Reflect.construct(target, values.length ? values : [host("now")], type),
+    construct: (target, values, type) => Reflect.construct(target, [timeOf(values)], type),
   });
   SystemDate.now = () => host("now");
-  SystemDate.prototype.constructor = Date;
-  Math.random = () => host("below", 2 ** 53) / 2 ** 53;
+  SystemDate.parse = (text) => {
+    const time = parse(text);
+    const hasZone = /^[\d-]+$|\dZ$|GMT|UTC|:\d\d(\.\d+)? ?[+-]\d/i.test(text);
+    return hasZone ? time : time - 60_000 * getTimezoneOffset.call(new SystemDate(time));
+  };
+
+  for (const part of ["FullYear", "Month", "Date", "Day", "Hours", "Minutes", "Seconds"]) {
+    for (const verb of ["get", "set"]) dates[verb + part] = dates[`${verb}UTC${part}`];
+  }
+  for (const [part, start, end] of [["", 0], ["Date", 0, 16], ["Time", 17]]) {
+    dates[`to${part}String`] = dates[`toLocale${part}String`] = function () {
+      return this.toUTCString().slice(start, end);
+    };
+  }
+  Object.assign(dates, { constructor: Date, getTimezoneOffset: () => 0 });
+  Math.random = () => host("below", 2 ** 52) / 2 ** 52;
 
   const random = Object.freeze({
     /** @param {number} bound */
@@ -111,16 +135,16 @@ function createRuntime(host, kitNames) {
       if (!declared.hooks.length && name === "kit") return this.call(name, ...values);
 
       this.flush();
+      const before = [...this.edits].map(([id, edit]) => ({ ...edit, id, hash: this.call("hash", edit.table, edit.key) }));
       const result = this.call(name, ...values);
-      this.reload();
-      return result;
-    }
-    reload() {
-      for (const [id, { table, key, value }] of this.edits) {
+
+      for (const { id, table, key, value, hash } of before) {
+        if (this.call("hash", table, key) === hash) continue;
         const stored = this.call("get", table, key);
-        if (stored) mergeInto(value, stored);
+        if (stored) mergeInto(value, stored, new Set());
         else this.edits.delete(id);
       }
+      return result;
     }
 
     /** @type {(type: any, message: any) => void} */
@@ -177,18 +201,24 @@ function createRuntime(host, kitNames) {
     }
   }
 
-  /** Keeps the nested objects that the script may hold. @type {(target: any, source: any) => any} */
-  function mergeInto(target, source) {
-    const isPlain = (/** @type {any} */ it) => Array.isArray(it) || it?.constructor === Object;
-    if (target instanceof Map && source instanceof Map) {
-      for (const key of target.keys()) if (!source.has(key)) target.delete(key);
-      for (const [key, value] of source) target.set(key, mergeInto(target.get(key), value));
+  /**
+   * Keeps the nested objects that the script may hold, unless one is frozen or occurs twice.
+   * @type {(target: any, source: any, seen: Set<object>) => any}
+   */
+  function mergeInto(target, source, seen) {
+    if (typeof target !== "object" || !target || Object.isFrozen(target) || seen.has(target)) return source;
+    seen.add(target);
+
+    if (target instanceof Map) {
+      const entries = [...source].map(([key, value]) => [key, mergeInto(target.get(key), value, seen)]);
+      target.clear();
+      for (const [key, value] of entries) target.set(key, value);
       return target;
     }
-    if (!isPlain(target) || !isPlain(source)) return source;
+    if (target instanceof Uint8Array) return source;
 
     for (const key of Object.keys(target)) if (!(key in source)) delete target[key];
-    for (const key of Object.keys(source)) target[key] = mergeInto(target[key], source[key]);
+    for (const key of Object.keys(source)) target[key] = mergeInto(target[key], source[key], seen);
     if (Array.isArray(target)) target.length = source.length;
     return target;
   }
@@ -260,7 +290,10 @@ function createRuntime(host, kitNames) {
     put(tx, key, value) {
       tx.call("put", this.name, key, value);
       const edit = tx.edits.get(this.id(key));
-      if (edit) mergeInto(edit.value, tx.call("get", this.name, key));
+      if (!edit || edit.value === value) return;
+
+      for (const field of Object.keys(edit.value)) delete edit.value[field];
+      Object.assign(edit.value, tx.call("get", this.name, key));
     }
     /** @type {(tx: Tx, key: any) => boolean} */
     remove(tx, key) {
@@ -313,7 +346,7 @@ function createRuntime(host, kitNames) {
     }
     /** @type {(url: string, request?: any) => Promise<any>} */
     fetch(url, { method = "GET", headers = {}, body = "" } = {}) {
-      return wait("fetch", url, method, Object.entries(headers), body);
+      return wait("fetch", url.replace(/[^!-~]+/g, encodeURI), method, Object.entries(headers), body);
     }
     /** @type {(service: string, method: string, values: any) => Promise<any>} */
     async call(service, method, values) {
@@ -485,6 +518,8 @@ function createRuntime(host, kitNames) {
 
   return {
     toJson,
+    /** @param {any} value */
+    wellFormed: (value) => String(value).toWellFormed(),
 
     /** @param {Function} bundle */
     load(bundle) {

@@ -16,7 +16,7 @@ use crate::program::cause_of;
 use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
 use crate::task::{Outcome, Served, Service, Task, outcome};
-use crate::transaction::{Call, Sender};
+use crate::transaction::{Call, Sender, declared};
 use crate::values::{Arguments, integer, object, optional, unix_millis};
 use crate::vm::{Vm, entry};
 
@@ -53,6 +53,8 @@ impl Provider {
         let call = Call { provider: self, version: &version, sender, key };
         let action = Action { call: &call, began_ms: unix_millis(now), began: Instant::now() };
 
+        // A client's malformed request must not cost a VM.
+        declared(&version.program, key)?.request.parse(request)?;
         let vm = version.program.take_vm(self.is_fresh)?;
         let mut task = Task::begin(action, &version.program, &vm, self.settings.limits(), key, request)?;
         let mut running = FuturesUnordered::new();
@@ -64,7 +66,7 @@ impl Provider {
                 running.push(async move { (number, performed.await) });
             }
             let Some((number, performed)) = running.next().await else { break };
-            task.settle(number, performed?)?;
+            task.settle(number, performed)?;
 
             // Operations on cached records never wait, so an endless loop of them would not time out.
             tokio::task::yield_now().await;
@@ -98,8 +100,8 @@ impl Service for Action<'_> {
     type Operation = Operation;
 
     fn serve<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Served<'js, Operation>> {
-        let Call { provider, sender, .. } = self.call;
-        let table = || provider.table(&arguments.text(0)?).cloned();
+        let Call { provider, version, sender, .. } = self.call;
+        let table = || provider.table(&version.program, &arguments.text(0)?);
 
         Ok(match name {
             "account" => Served::Now(arguments.result(sender.account()?.as_str())?),
@@ -143,17 +145,21 @@ fn scan(table: Table, range: &Value<'_>) -> Result<Operation> {
 }
 
 impl Operation {
-    /// A failure of the storage or a mistake in a transaction ends the action. The script can catch the others.
-    async fn perform(self, call: &Call<'_>, vm: &Vm, number: u32) -> Result<Outcome, Error> {
+    /// The script can catch a failure. Otherwise the client gets EXCEPTION, since a retry would repeat earlier steps.
+    async fn perform(self, call: &Call<'_>, vm: &Vm, number: u32) -> Outcome {
         let provider = call.provider;
-        Ok(match self {
+        match self {
             Self::Transact => {
-                let attempt =
-                    |tx: &mut _| call.run_in(vm, tx, |ctx| Ok(entry(ctx, "attempt", (number,)).map(drop)?));
+                let attempt = |tx: &mut _| {
+                    // The kit reads the current tables, so the script must too.
+                    let version =
+                        &Version { program: call.version.program.clone(), data: provider.data.current(tx)? };
+                    Call { version, ..*call }
+                        .run_in(vm, tx, |ctx| Ok(entry(ctx, "attempt", (number,)).map(drop)?))
+                };
                 match provider.db.transact(attempt).await {
                     Ok(()) => outcome(|ctx| Ok(().into_js(ctx)?)),
-                    Err(refusal @ Error::Game { .. }) => outcome(|_| Err(refusal.into())),
-                    Err(error) => return Err(error),
+                    Err(error) => outcome(|_| Err(error.into())),
                 }
             }
             Self::Fetch(request) => {
@@ -167,13 +173,13 @@ impl Operation {
                 outcome(move |ctx| Ok(result?.to_string().into_js(ctx)?))
             }
             Self::Query(table, query) => {
-                let page = table.raw.page(&query).await?;
-                outcome(move |ctx| table.kind.page(ctx, &page))
+                let page = table.raw.page(&query).await;
+                outcome(move |ctx| table.page(ctx, &page?))
             }
             Self::Scan { table, prefix, after, count } => {
-                let rows = table.raw.scan(&prefix, after.as_deref(), count).await?;
-                outcome(move |ctx| table.kind.rows(ctx, &rows))
+                let rows = table.raw.scan(&prefix, after.as_deref(), count).await;
+                outcome(move |ctx| table.rows(ctx, &rows?))
             }
-        })
+        }
     }
 }

@@ -13,6 +13,7 @@ use linkstead::{Error, code};
 use rquickjs::{IntoJs, Value};
 use tokio::time::Instant;
 
+use crate::budget::Limits;
 use crate::codec::Codec;
 use crate::declarations::{Declarations, ModuleType};
 use crate::fault::{Result, misuse};
@@ -21,7 +22,6 @@ use crate::program::cause_of;
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::declared;
 use crate::values::{Arguments, array, integer};
-use crate::vm::Limits;
 
 const LIMITS: Limits =
     Limits { time: Duration::from_secs(2), heap_bytes: 64 * 1024 * 1024, is_replayed: true };
@@ -61,7 +61,8 @@ impl Script {
     async fn round(&self, bot: &mut Bot) -> Result<(), Failure> {
         let failed = |error| Failure::Check(cause_of(error));
         let program = self.0.program;
-        let vm = program.take_vm(false).map_err(failed)?;
+        // Otherwise a global variable would reach the next seed, which then would not replay alone.
+        let vm = program.take_vm(true).map_err(failed)?;
         let round = Round { bot, declarations: self.0, began: Instant::now(), joined: None };
         let mut task = Task::begin(round, program, &vm, LIMITS, "bot", &[]).map_err(failed)?;
 
@@ -71,13 +72,7 @@ impl Script {
             task.settle(number, performed).map_err(failed)?;
         }
 
-        let Some(result) = task.result.take() else { return Ok(()) };
-        let is_idle = task.is_idle();
-        drop(task);
-        if is_idle {
-            program.return_vm(vm);
-        }
-        result.map(drop).map_err(failed)
+        task.result.take().transpose().map(drop).map_err(failed)
     }
 }
 

@@ -2,6 +2,7 @@
 //! can run only if it declares nothing else.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use linkstead::ErrorCode;
 use linkstead::arena::Refusal;
@@ -9,14 +10,14 @@ use linkstead::crates::base::hash::hash32;
 use linkstead::gm::Function;
 use linkstead::raw::{RawMatchType, RawModule};
 use linkstead::requests::{Descriptor, GameCode, Level, Protocol};
-use prost_reflect::Kind;
+use prost_reflect::{FieldDescriptor, Kind};
 
 use crate::codec::Codec;
 use crate::data_tables::DataType;
 use crate::functions::describe;
 use crate::manifest::{self, Errors, Member, MemberKind};
 use crate::program::Program;
-use crate::records::{TableType, graph, is_name};
+use crate::records::{Layout, TableType, is_name};
 
 /// It is made once per process and never freed, because the framework's descriptions are `'static`.
 pub(crate) struct Declarations {
@@ -70,10 +71,30 @@ impl Declarations {
     /// Returns the declarations of a version that this process lacks, or has in another form.
     pub fn lacks(&self, version: &Program) -> Vec<String> {
         let is_changed = |(name, form): &(String, String)| match name.strip_prefix("the message of table ") {
-            Some(table) => !self.has_fields_of(table, version),
+            Some(table) => !version.layouts.contains_key(table),
             None => self.items.get(name) != Some(form),
         };
-        items(version).into_iter().filter(is_changed).map(|(name, _)| name).collect()
+        let changed = items(version).into_iter().filter(is_changed).map(|(name, _)| name);
+        changed.chain(self.retyped_fields(version)).collect()
+    }
+
+    /// Clients and pending timers still send the previous type of such a field.
+    fn retyped_fields(&self, version: &Program) -> Vec<String> {
+        let form = |field: &FieldDescriptor| (field.field_descriptor_proto().r#type, field.is_list());
+        let mut retyped = Vec::new();
+
+        for message in version.messages.all_messages() {
+            let Some(own) = self.program.messages.get_message_by_name(message.full_name()) else { continue };
+            let is_retyped = |field: &FieldDescriptor| {
+                let has_moved =
+                    own.get_field_by_name(field.name()).is_some_and(|it| it.number() != field.number());
+                has_moved || own.get_field(field.number()).is_some_and(|it| form(&it) != form(field))
+            };
+            retyped.extend(
+                message.fields().filter(is_retyped).map(|it| format!("the field {}", it.full_name())),
+            );
+        }
+        retyped
     }
 
     /// Returns whether a version has this process's declarations, and the same messages for clients.
@@ -82,27 +103,15 @@ impl Declarations {
             && self.program.messages.encode_to_vec() == version.messages.encode_to_vec()
     }
 
-    /// Older code has fewer fields, so a rollback needs no restart.
-    fn has_fields_of(&self, table: &str, version: &Program) -> bool {
-        let graph_in = |program: &Program| {
-            let declared = program.manifest.tables.iter().find(|it| it.name == table)?;
-            Some(graph(&program.messages.get_message_by_name(&declared.message)?))
+    /// Returns the layouts of those tables of a version that this process can store.
+    pub fn layouts(&self, version: &Program) -> BTreeMap<String, Arc<Layout>> {
+        let layout = |declared: &manifest::Table| {
+            let own =
+                self.tables.iter().find(|it| it.schema.name == declared.name && it.key.0 == declared.key)?;
+            let layout = own.layout(version.messages.get_message_by_name(&declared.message)?)?;
+            Some((declared.name.clone(), Arc::new(layout)))
         };
-        let Some((own, other)) = graph_in(self.program).zip(graph_in(version)) else { return false };
-
-        let mut seen = BTreeSet::new();
-        let mut pairs = vec![(0, 0)];
-        while let Some((own_at, other_at)) = pairs.pop() {
-            for field in &other.messages[other_at] {
-                let Some(known) = own.field(own_at, field.tag) else { return false };
-                if known.names != field.names || known.kind.with_message(0) != field.kind.with_message(0) {
-                    return false;
-                }
-                pairs
-                    .extend(known.kind.message().zip(field.kind.message()).filter(|pair| seen.insert(*pair)));
-            }
-        }
-        true
+        version.manifest.tables.iter().filter_map(layout).collect()
     }
 }
 

@@ -79,8 +79,9 @@ impl Fetch {
 
 pub(crate) fn response<'js>(ctx: &Ctx<'js>, response: &Response<Vec<u8>>) -> Result<Value<'js>> {
     let headers = Object::new_proto(ctx.clone(), None)?;
-    for (name, value) in response.headers() {
-        headers.set(name.as_str(), &*String::from_utf8_lossy(value.as_bytes()))?;
+    for name in response.headers().keys() {
+        let values = response.headers().get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
+        headers.set(name.as_str(), values.collect::<Vec<_>>().join(", "))?;
     }
 
     let object = Object::new(ctx.clone())?;

@@ -18,7 +18,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `fault`, `values`, `codec`, `keys` | errors and values at the border |
-//! | `vm`, `source_map`, `log` | the engine and its limits |
+//! | `vm`, `budget`, `source_map`, `log` | the engine and its limits |
 //! | `manifest`, `program` | one version of the code |
 //! | `declarations`, `records`, `data_tables` | the declarations of a process |
 //! | `provider`, `modules`, `transaction`, `functions`, `kit` | calls in a transaction |
@@ -30,6 +30,7 @@
 
 mod actions;
 mod bots;
+mod budget;
 mod codec;
 mod data_tables;
 mod declarations;
@@ -158,6 +159,7 @@ impl Code for Scripts {
     fn load(&self, files: &CodeFiles) -> Result<Arc<dyn std::any::Any + Send + Sync>, String> {
         let mut program = Program::load(files)?;
         program.process = Some(self.declarations);
+        program.layouts = self.declarations.layouts(&program);
         Ok(Arc::new(program))
     }
 

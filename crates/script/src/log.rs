@@ -1,9 +1,10 @@
 //! The lines of a script's `console`.
 
-use linkstead::{Error, code};
+use linkstead::Error;
 
 use crate::fault::Result;
 use crate::values::Arguments;
+use crate::vm::is_refusal;
 
 /// Further lines of one call are dropped.
 const LINES_MAX: usize = 100;
@@ -12,7 +13,7 @@ const LINE_CHARS_MAX: usize = 4_000;
 /// Logs why the rules of a match have failed on an input. A client can cause a decoding error at will.
 pub(crate) fn rejected_input(game: &str, error: &Error) {
     metrics::counter!("linkstead_script_failed_inputs_total").increment(1);
-    if !matches!(error, Error::Framework { code, .. } if code.name == code::DECODE_ERROR.name) {
+    if !is_refusal(error) {
         tracing::error!(game, %error, "failed to apply an input; rejecting it with INPUT_INVALID");
     }
 }
@@ -29,6 +30,11 @@ impl Lines {
             metrics::counter!("linkstead_script_log_lines_dropped_total").increment(1);
         }
         Ok(())
+    }
+
+    /// The provider's own warning is limited to a few per minute, which is too few during development.
+    pub fn add_mistake(&mut self, text: &str) {
+        self.0.push(("info".to_owned(), format!("failed: {text}")));
     }
 
     pub fn is_empty(&self) -> bool {

@@ -100,6 +100,9 @@ pub(crate) struct Table {
     pub indexes: BTreeMap<String, Index>,
     #[serde(default)]
     pub removed_indexes: Vec<String>,
+    /// The former name of each renamed field, both as in a `.proto` file.
+    #[serde(default)]
+    pub was: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]

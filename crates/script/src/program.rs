@@ -12,14 +12,16 @@ use parking_lot::Mutex;
 use prost_reflect::DescriptorPool;
 use rquickjs::Value;
 
+use crate::budget::Limits;
 use crate::codec::Codec;
 use crate::declarations::Declarations;
 use crate::fault::{Result, misuse};
 use crate::manifest::Manifest;
 use crate::matches::Messages;
+use crate::records::Layout;
 use crate::source_map::SourceMap;
 use crate::values::{Arguments, integer, text};
-use crate::vm::{Host, Limits, Vm, entry};
+use crate::vm::{Host, Vm, entry};
 
 /// The names in [`CodeFiles`]: esbuild's bundle in CommonJS, its source map, and the `FileDescriptorSet` in hexadecimal.
 pub(crate) const CODE: &str = "game.js";
@@ -35,6 +37,8 @@ const IDLE_MAX: usize = 32;
 pub(crate) struct Program {
     /// Those of the process that has loaded this version. `None` in the code of its start.
     pub process: Option<&'static Declarations>,
+    /// The tables that this process can store for it, by name.
+    pub layouts: BTreeMap<String, Arc<Layout>>,
     pub manifest: Manifest,
     pub messages: DescriptorPool,
     pub map: Arc<SourceMap>,
@@ -78,6 +82,7 @@ impl Program {
 
         let mut program = Self {
             process: None,
+            layouts: BTreeMap::new(),
             manifest,
             messages,
             map,

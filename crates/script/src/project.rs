@@ -22,6 +22,7 @@ const FLAGS: &[&str] = &[
     "--main-fields=module,main",
     "--target=es2023",
     "--external:linkstead",
+    "--define:process.env.NODE_ENV=\"production\"",
     "--sourcemap=external",
     "--sources-content=false",
     "--log-level=error",

@@ -7,7 +7,7 @@ use linkstead::arena::Arena;
 use linkstead::data::{Data, Live};
 use linkstead::named_services::Nodes;
 use linkstead::prelude::*;
-use linkstead::raw::RawMessage;
+use linkstead::raw::{RawMessage, RawTable};
 use linkstead::scheduling::Timer;
 use linkstead::transactions::AutoKey;
 use linkstead::{Error, code};
@@ -19,7 +19,7 @@ use crate::fault::{Fault, exception, misuse};
 use crate::fetch::Hosts;
 use crate::matches::Script;
 use crate::program::Program;
-use crate::records::Table;
+use crate::records::{Table, TableType};
 use crate::settings::Settings;
 use crate::transaction::Sender;
 
@@ -39,7 +39,7 @@ pub(crate) struct Provider {
     /// One permit for each action that may run.
     pub actions: Semaphore,
     pub arenas: BTreeMap<&'static str, Arena<Script>>,
-    tables: BTreeMap<&'static str, Table>,
+    tables: BTreeMap<&'static str, (RawTable, &'static TableType)>,
     timers: BTreeMap<&'static str, Timer<RawMessage>>,
 }
 
@@ -71,7 +71,7 @@ impl Provider {
     ) -> Result<Self> {
         let mut tables = BTreeMap::new();
         for kind in &declarations.tables {
-            tables.insert(kind.schema.name, Table { raw: setup.raw_table(&kind.schema)?, kind });
+            tables.insert(kind.schema.name, (setup.raw_table(&kind.schema)?, kind));
         }
 
         let mut timers = BTreeMap::new();
@@ -121,10 +121,15 @@ impl Provider {
         Ok(data.code().map(|program| Version { program, data }))
     }
 
-    pub fn table(&self, name: &str) -> Result<&Table, Fault> {
-        self.tables
-            .get(name)
-            .ok_or_else(|| misuse(format_args!("this provider has no table {name}; restart it")))
+    pub fn table(&self, program: &Program, name: &str) -> Result<Table, Fault> {
+        let outdated = || {
+            exception(format_args!(
+                "the published code has another table {name}; restart this provider with it"
+            ))
+        };
+        let ((raw, kind), layout) =
+            self.tables.get(name).zip(program.layouts.get(name)).ok_or_else(outdated)?;
+        Ok(Table { raw: raw.clone(), kind, layout: layout.clone() })
     }
 
     pub fn timer(&self, name: &str) -> Result<&Timer<RawMessage>, Fault> {

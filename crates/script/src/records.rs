@@ -1,10 +1,12 @@
 //! The tables of a script: their schemas, and the calls that read and write them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape};
+use linkstead::crates::base::hash;
+use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape, keep};
 use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
-use linkstead::transactions::{DbTx, Durability, TableId};
+use linkstead::transactions::{DbError, DbTx, Durability, TableId};
 use prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
 
@@ -19,20 +21,27 @@ const INTERNAL_ID_MIN: u32 = 0xF000_0000;
 const PARTS_MAX: usize = 4;
 pub(crate) const PAGE_ROWS: usize = 100;
 
-/// A table as this process has declared it. Every version of the code uses this message, so an older one keeps the
-/// fields that it does not know.
+/// A table as this process has declared it.
 pub(crate) struct TableType {
     pub schema: RawSchema,
     pub key: KeyType,
-    codec: Codec,
     /// The position and the fields of each index, and whether it is unique.
     indexes: BTreeMap<String, (usize, KeyType, bool)>,
 }
 
+/// The message of a table in one version of the code.
+pub(crate) struct Layout {
+    codec: Codec,
+    /// Set if it is not that of the process. A write then keeps the fields that only the process knows.
+    older: Option<Graph>,
+}
+
+/// A table as one version of the code sees it.
 #[derive(Clone)]
 pub(crate) struct Table {
     pub raw: RawTable,
     pub kind: &'static TableType,
+    pub layout: Arc<Layout>,
 }
 
 impl TableType {
@@ -51,6 +60,9 @@ impl TableType {
 
         let key = KeyType(table.key.clone());
         let mut schema = RawSchema::new(&table.name, TableId(table.id), key.shape(), graph(message));
+        for field in schema.graph.messages.iter_mut().flatten() {
+            field.names.extend(table.was.get(&field.names[0]).cloned());
+        }
         schema.history = table.history;
         schema.removed_indexes = table.removed_indexes.iter().map(String::as_str).collect();
         schema.durability = match table.durability {
@@ -65,7 +77,7 @@ impl TableType {
             schema.add_index(name, index.unique, fields).map_err(within)?;
             indexes.insert(name.clone(), (position, KeyType(parts), index.unique));
         }
-        Ok(Self { schema, key, codec, indexes })
+        Ok(Self { schema, key, indexes })
     }
 
     fn index(&self, name: &Value<'_>) -> Result<&(usize, KeyType, bool)> {
@@ -92,6 +104,71 @@ impl TableType {
         Ok(query)
     }
 
+    /// Returns `None` if the message has a field that this process would not store. Older code has fewer fields, so a
+    /// rollback needs no restart.
+    pub fn layout(&self, message: MessageDescriptor) -> Option<Layout> {
+        let own = &self.schema.graph;
+        let other = graph(&message);
+
+        let mut seen = BTreeSet::new();
+        let mut pairs = vec![(0, 0)];
+        while let Some((own_at, other_at)) = pairs.pop() {
+            for field in &other.messages[other_at] {
+                let known = own
+                    .field(own_at, field.tag)
+                    .filter(|it| it.kind.with_message(0) == field.kind.with_message(0))?;
+                pairs
+                    .extend(known.kind.message().zip(field.kind.message()).filter(|pair| seen.insert(*pair)));
+            }
+        }
+        Some(Layout { codec: Codec(Some(message)), older: (other != *own).then_some(other) })
+    }
+}
+
+impl Table {
+    /// Serves a call whose first argument has named this table.
+    pub fn call<'js>(&self, tx: &mut DbTx, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let Self { raw, kind, layout } = self;
+        let ctx = arguments.ctx;
+        let key = || kind.key.encode(&arguments.at(1));
+
+        match name {
+            "get" => arguments
+                .result(raw.get(tx, &key()?)?.map(|it| layout.codec.decode(ctx, it.record())).transpose()?),
+            "edit" => {
+                layout.codec.decode(ctx, raw.get_to_write(tx, &key()?)?.as_ref().map_or(&[], RawRow::record))
+            }
+            "put" => arguments.result(self.put(tx, &key()?, &arguments.at(2))?),
+            "hash" => arguments.result(raw.get(tx, &key()?)?.map(|it| hash::bytes(it.record()).to_string())),
+            "remove" => arguments.result(raw.remove(tx, &key()?)?),
+            "find" => {
+                let (position, fields, true) = kind.index(&arguments.at(1))? else {
+                    return Err(misuse("`find` needs a unique index; use `query`"));
+                };
+                let found = raw.find(tx, *position, &fields.encode(&arguments.at(2))?)?;
+                arguments.result(found.map(|row| self.row(ctx, &row)).transpose()?)
+            }
+            _ => match raw.live_page(tx, &kind.query(arguments)?) {
+                Err(DbError::Unfit { what, .. }) if what.contains("live_page") => {
+                    Err(misuse("`query` works only in a view or an action; a handler can use `find`"))
+                }
+                page => self.page(ctx, &page?),
+            },
+        }
+    }
+
+    fn put(&self, tx: &mut DbTx, key: &[u8], record: &Value<'_>) -> Result<()> {
+        object(record)?;
+        let mut bytes = self.layout.codec.encode(record)?;
+
+        if let Some(older) = &self.layout.older
+            && let Some(stored) = self.raw.get_to_write(tx, key)?
+        {
+            bytes = keep::merged(older, stored.record(), &bytes).bytes.into();
+        }
+        Ok(self.raw.put(tx, key, bytes)?)
+    }
+
     pub fn page<'js>(&self, ctx: &Ctx<'js>, (rows, next): &RawPage) -> Result<Value<'js>> {
         let page = Object::new(ctx.clone())?;
         page.set("rows", self.rows(ctx, rows)?)?;
@@ -105,40 +182,9 @@ impl TableType {
 
     fn row<'js>(&self, ctx: &Ctx<'js>, row: &RawRow) -> Result<Value<'js>> {
         let object = Object::new(ctx.clone())?;
-        object.set("key", self.key.decode(ctx, row.key())?)?;
-        object.set("value", self.codec.decode(ctx, row.record())?)?;
+        object.set("key", self.kind.key.decode(ctx, row.key())?)?;
+        object.set("value", self.layout.codec.decode(ctx, row.record())?)?;
         Ok(object.into_value())
-    }
-}
-
-impl Table {
-    /// Serves a call whose first argument has named this table.
-    pub fn call<'js>(&self, tx: &mut DbTx, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let Self { raw, kind } = self;
-        let ctx = arguments.ctx;
-        let key = || kind.key.encode(&arguments.at(1));
-
-        match name {
-            "get" => arguments
-                .result(raw.get(tx, &key()?)?.map(|it| kind.codec.decode(ctx, it.record())).transpose()?),
-            "edit" => {
-                kind.codec.decode(ctx, raw.get_to_write(tx, &key()?)?.as_ref().map_or(&[], RawRow::record))
-            }
-            "put" => {
-                let record = arguments.at(2);
-                object(&record)?;
-                arguments.result(raw.put(tx, &key()?, kind.codec.encode(&record)?)?)
-            }
-            "remove" => arguments.result(raw.remove(tx, &key()?)?),
-            "find" => {
-                let (position, fields, true) = kind.index(&arguments.at(1))? else {
-                    return Err(misuse("`find` needs a unique index; use `query`"));
-                };
-                let found = raw.find(tx, *position, &fields.encode(&arguments.at(2))?)?;
-                arguments.result(found.map(|row| kind.row(ctx, &row)).transpose()?)
-            }
-            _ => kind.page(ctx, &raw.live_page(tx, &kind.query(arguments)?)?),
-        }
     }
 }
 
@@ -194,7 +240,7 @@ fn scalar(field: &FieldDescriptor) -> Option<Scalar> {
 }
 
 /// Returns the layout that `#[derive(Shape)]` gives the same message.
-pub(crate) fn graph(record: &MessageDescriptor) -> Graph {
+fn graph(record: &MessageDescriptor) -> Graph {
     let mut known = vec![record.clone()];
     let mut graph = Graph::default();
 

@@ -7,8 +7,8 @@ use linkstead::settings::{Secret, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::budget::Limits;
 use crate::fetch::Hosts;
-use crate::vm::Limits;
 
 pub(crate) const SECTION: &str = "game.scripts";
 

@@ -4,12 +4,13 @@
 use linkstead::Error;
 use rquickjs::{Ctx, Value};
 
+use crate::budget::Limits;
 use crate::codec::Codec;
 use crate::fault::{Fault, Result, misuse};
 use crate::log::Lines;
 use crate::program::Program;
 use crate::values::Arguments;
-use crate::vm::{Host, Limits, Vm, entry, error_of_thrown, thrown_of};
+use crate::vm::{Host, Vm, entry, error_of_thrown, thrown_of};
 
 /// The operations that one function may wait for at once.
 const WAITING_MAX: usize = 64;

@@ -36,6 +36,8 @@ struct Attempt<'a> {
     call: &'a Call<'a>,
     tx: &'a mut DbTx,
     lines: Lines,
+    /// The size of its pushes and timers, which are outside the VM's heap.
+    sent_bytes: usize,
 }
 
 impl Provider {
@@ -92,13 +94,19 @@ impl Call<'_> {
         tx: &mut DbTx,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        let mut attempt = Attempt { call: self, tx, lines: Lines::default() };
+        let mut attempt = Attempt { call: self, tx, lines: Lines::default(), sent_bytes: 0 };
         let result = vm.enter(&mut attempt, self.provider.settings.limits(), work);
 
-        let Attempt { tx, lines, .. } = attempt;
+        let Attempt { tx, mut lines, .. } = attempt;
+        if let Err(Error::Framework { code, text }) = &result
+            && code.name == code::EXCEPTION.name
+            && self.provider.is_fresh
+        {
+            lines.add_mistake(text);
+        }
+
         if !lines.is_empty() {
             let key = self.key.to_owned();
-            let mut lines = lines;
             let write = move || lines.write(&key);
             tx.on_commit(write.clone());
             tx.on_abort(write);
@@ -115,8 +123,8 @@ impl Host for Attempt<'_> {
         let first = arguments.at(0);
 
         match name {
-            "get" | "edit" | "put" | "remove" | "find" | "query" => {
-                provider.table(&arguments.text(0)?)?.call(tx, name, arguments)
+            "get" | "edit" | "put" | "remove" | "hash" | "find" | "query" => {
+                provider.table(&version.program, &arguments.text(0)?)?.call(tx, name, arguments)
             }
             "kit" => crate::kit::call(provider, tx, arguments),
             "match" => crate::matches::call(self.call, tx, arguments),
@@ -146,12 +154,21 @@ impl Attempt<'_> {
         let message = declared(&self.call.version.program, &format!("timer {name}"))?
             .request
             .encode(&arguments.at(2))?;
+        self.count(&message)?;
         let id = self.call.provider.timer(&name)?.schedule_at(
             self.tx,
             time(&arguments.at(1))?,
             RawMessage::new(message),
         )?;
         arguments.result(hex::encode(id.encode_to_vec()))
+    }
+
+    fn count(&mut self, message: &[u8]) -> Result<()> {
+        self.sent_bytes += message.len();
+        if self.sent_bytes > self.call.provider.settings.limits().heap_bytes {
+            return Err(misuse("the pushes and timers of this call exceed game.scripts.heap_max"));
+        }
+        Ok(())
     }
 
     fn cancel<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
@@ -163,6 +180,7 @@ impl Attempt<'_> {
     fn push(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
         let (type_id, codec) = self.call.version.program.push(&arguments.text(0)?)?;
         let message = RawMessage::new(codec.encode(&arguments.at(1))?);
+        self.count(&message.bytes)?;
         let mut send =
             |to: Receivers<'_>| Ok(self.call.provider.presence.push_raw(self.tx, to, *type_id, &message)?);
 

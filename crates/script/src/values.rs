@@ -7,7 +7,9 @@ use linkstead::identifiers::Account;
 use linkstead::settings::Time;
 use rquickjs::{Array, Coerced, Object, Value};
 
+use crate::budget::add_work;
 use crate::fault::{Fault, Result, misuse};
+use crate::vm::entry;
 
 const SAFE_INTEGER_MAX: f64 = 9_007_199_254_740_991.0;
 /// The end of the year 9999.
@@ -48,7 +50,10 @@ pub(crate) fn expected(what: &str, value: &Value<'_>) -> Fault {
 
 pub(crate) fn text(value: &Value<'_>) -> Result<String> {
     // A player's text that a script has cut may end in half a character.
-    Ok(value.as_string().ok_or_else(|| expected("a string", value))?.to_string_lossy()?)
+    let string = value.as_string().ok_or_else(|| expected("a string", value))?;
+    let text = string.to_string().or_else(|_| entry(value.ctx(), "wellFormed", (value.clone(),))?.get())?;
+    add_work(text.len() / 256);
+    Ok(text)
 }
 
 pub(crate) fn account(value: &Value<'_>) -> Result<Account> {
@@ -107,7 +112,7 @@ pub(crate) fn elements<'js>(
     // `Array::len` panics beyond 2³¹ elements.
     let length: f64 = array.as_object().get("length")?;
     let array = array.as_object().clone();
-    Ok((0..length as u32).map(move |index| Ok(array.get(index)?)))
+    Ok((0..length as u32).inspect(|_| add_work(1)).map(move |index| Ok(array.get(index)?)))
 }
 
 pub(crate) fn array<'js>(
@@ -116,6 +121,7 @@ pub(crate) fn array<'js>(
 ) -> Result<Value<'js>> {
     let array = Array::new(ctx.clone())?;
     for (index, item) in items.into_iter().enumerate() {
+        add_work(2);
         array.set(index, item?)?;
     }
     Ok(array.into_value())

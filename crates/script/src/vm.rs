@@ -2,17 +2,16 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use linkstead::Error;
-use linkstead::crates::net::machine::simulator;
 use parking_lot::Mutex;
 use rquickjs::context::{EvalOptions, intrinsic};
 use rquickjs::function::{IntoArgs, Rest};
-use rquickjs::{Coerced, Context, Ctx, Exception, Function, Object, Runtime, Value};
+use rquickjs::{Context, Ctx, Exception, Function, Object, Runtime, Value};
 use scoped_tls_hkt::scoped_thread_local;
 
-use crate::fault::{Fault, Result, exception};
+use crate::budget::{Budget, Limits, POLL_MICROS, measure};
+use crate::fault::{Fault, Result, exception, misuse};
 use crate::source_map::SourceMap;
 use crate::values::Arguments;
 
@@ -25,8 +24,8 @@ const ENTRIES: &str = "__linkstead";
 const STACK_BYTES_MAX: usize = 256 * 1024;
 /// Hooks that call the kit, which runs hooks. Their stacks must fit into a thread's 2 MiB.
 const DEPTH_MAX: u32 = 4;
-/// The engine polls after 10,000 steps, which take about this long.
-const POLL: Duration = Duration::from_micros(100);
+/// The cost of any call of the host.
+const CALL_MICROS: u64 = 2;
 const TEXT_CHARS_MAX: usize = 500;
 
 type Intrinsics = (
@@ -49,6 +48,7 @@ pub(crate) trait Host {
 /// The host of the current call, and its first failure. A script that catches that failure still fails.
 struct Frame<'a> {
     host: &'a mut dyn Host,
+    budget: &'a Mutex<Budget>,
     failure: Option<Error>,
 }
 
@@ -59,23 +59,6 @@ trait Dispatch {
 
 scoped_thread_local!(static mut FRAME: for<'a> &'a mut (dyn Dispatch + 'a));
 thread_local!(static DEPTH: Cell<u32> = const { Cell::new(0) });
-
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Limits {
-    pub time: Duration,
-    pub heap_bytes: usize,
-    /// Only steps count, so that a replay has the same outcome.
-    pub is_replayed: bool,
-}
-
-/// The work that the current call may still do.
-#[derive(Default)]
-struct Budget {
-    polls: u64,
-    polls_max: u64,
-    deadline: Option<Instant>,
-    is_spent: bool,
-}
 
 pub(crate) struct Vm {
     context: Context,
@@ -93,7 +76,7 @@ impl Vm {
         let budget = Arc::new(Mutex::new(Budget::default()));
         let polled = budget.clone();
         runtime.set_max_stack_size(STACK_BYTES_MAX);
-        runtime.set_interrupt_handler(Some(Box::new(move || polled.lock().poll())));
+        runtime.set_interrupt_handler(Some(Box::new(move || polled.lock().spend(POLL_MICROS))));
 
         let context = Context::custom::<Intrinsics>(&runtime).map_err(failed)?;
         let vm = Self { context, budget, map, is_damaged: Mutex::new(false) };
@@ -123,13 +106,17 @@ impl Vm {
         *self.budget.lock() = Budget::new(limits);
         self.context.runtime().set_memory_limit(limits.heap_bytes);
 
-        let mut frame = Frame { host, failure: None };
+        let mut frame = Frame { host, budget: &self.budget, failure: None };
         let result = FRAME.set(&mut frame, || {
             self.context.with(|ctx| work(&ctx).map_err(|fault| self.error_of(&ctx, fault, limits)))
         });
 
-        let is_expected = frame.failure.is_some() || matches!(result, Ok(_) | Err(Error::Game { .. }));
-        *self.is_damaged.lock() |= !is_expected || self.budget.lock().is_spent;
+        let is_spent = self.budget.lock().is_spent;
+        let is_expected = frame.failure.is_some() || result.as_ref().err().is_none_or(is_refusal);
+        *self.is_damaged.lock() |= is_spent || !is_expected;
+
+        // A script can catch the error of the call of the host that has exceeded the limit.
+        let result = if is_spent { result.and_then(|_| Err(too_long(limits, ""))) } else { result };
         frame.failure.map_or(result, Err)
     }
 
@@ -158,10 +145,21 @@ impl Vm {
         }
 
         self.budget.lock().is_spent = true;
-        let place = place_of(&thrown, &self.map);
-        let limit = if limits.is_replayed { "its limit" } else { "game.scripts.time_max" };
-        exception(format_args!("the script ran longer than {limit}, {:?}{place}", limits.time))
+        too_long(limits, &place_of(&thrown, &self.map))
     }
+}
+
+/// Returns whether a client can cause this error at will. It leaves the VM intact.
+pub(crate) fn is_refusal(error: &Error) -> bool {
+    match error {
+        Error::Framework { code, .. } => code.name == linkstead::code::DECODE_ERROR.name,
+        other => matches!(other, Error::Game { .. }),
+    }
+}
+
+fn too_long(limits: Limits, place: &str) -> Error {
+    let limit = if limits.is_replayed { "its limit" } else { "game.scripts.time_max" };
+    exception(format_args!("the script ran longer than {limit}, {:?}{place}", limits.time))
 }
 
 /// Calls an entry of the runtime.
@@ -178,14 +176,18 @@ pub(crate) fn error_of_thrown(thrown: &Value<'_>, map: &SourceMap) -> Error {
     let refusal = || -> rquickjs::Result<Option<Error>> {
         let is_game_error = entry(thrown.ctx(), "isGameError", (thrown.clone(),))?.as_bool() == Some(true);
         let Some(error) = thrown.as_object().filter(|_| is_game_error) else { return Ok(None) };
-        Ok(Some(Error::code(error.get("number")?, error.get::<_, String>("message")?)))
+        Ok(Some(Error::code(
+            error.get("number")?,
+            entry(thrown.ctx(), "wellFormed", (error.get::<_, Value<'_>>("message")?,))?.get::<String>()?,
+        )))
     };
     if let Ok(Some(refusal)) = refusal() {
         return refusal;
     }
 
     // The engine throws null if it has no room for an error.
-    let text = thrown.get::<Coerced<String>>().ok().filter(|_| !thrown.is_null()).map(|text| text.0);
+    let text = entry(thrown.ctx(), "wellFormed", (thrown.clone(),)).and_then(|text| text.get::<String>());
+    let text = text.ok().filter(|_| !thrown.is_null());
     let text = text.unwrap_or_else(|| "InternalError: out of memory".to_owned());
     let remedy = if text.ends_with("out of memory") { "; the limit is game.scripts.heap_max" } else { "" };
     exception(format_args!("{text:.TEXT_CHARS_MAX$}{}{remedy}", place_of(thrown, map)))
@@ -238,35 +240,18 @@ impl Dispatch for Frame<'_> {
             return arguments.result(self.failure.is_some());
         }
 
-        let result = self.host.call(name, arguments);
+        if self.budget.lock().spend(CALL_MICROS) {
+            return Err(misuse("the script has run too long"));
+        }
+
+        let (result, work_micros) = measure(|| self.host.call(name, arguments));
+        self.budget.lock().spend(work_micros);
         if let Err(Fault::Host(error)) = &result
             && !matches!(error, Error::Game { .. })
         {
             self.failure.get_or_insert_with(|| error.clone());
         }
         result
-    }
-}
-
-#[allow(clippy::disallowed_methods, reason = "a loop is stopped in real time, except in a simulation")]
-impl Budget {
-    fn new(limits: Limits) -> Self {
-        let polls_max = (limits.time.as_micros() / POLL.as_micros()) as u64;
-        match limits.is_replayed || simulator().is_some() {
-            true => Self { polls_max, ..Self::default() },
-            false => {
-                Self { polls_max: u64::MAX, deadline: Some(Instant::now() + limits.time), ..Self::default() }
-            }
-        }
-    }
-
-    /// Returns whether to interrupt. The first poll may come after any step, so a short call survives a pause of the
-    /// process.
-    fn poll(&mut self) -> bool {
-        self.polls += 1;
-        let is_late = self.polls > 1 && self.deadline.is_some_and(|deadline| Instant::now() > deadline);
-        self.is_spent |= is_late || self.polls > self.polls_max;
-        self.is_spent
     }
 }
 

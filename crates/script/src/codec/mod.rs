@@ -8,8 +8,11 @@ use linkstead::{Error, code};
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
 
+use crate::budget::add_work;
 use crate::fault::Result;
 use crate::values::is_absent;
+
+const BYTES_PER_MICRO: usize = 64;
 
 /// A type of message. The default is the empty one.
 #[derive(Debug, Clone, Default)]
@@ -31,9 +34,17 @@ impl Codec {
     }
 
     pub fn decode<'js>(&self, ctx: &Ctx<'js>, bytes: &[u8]) -> Result<Value<'js>> {
-        let Some(descriptor) = &self.0 else { return Ok(Object::new(ctx.clone())?.into_value()) };
+        add_work(2 + bytes.len() / BYTES_PER_MICRO);
+        match self.parse(bytes)? {
+            Some(message) => decode::message(ctx, &message),
+            None => Ok(Object::new(ctx.clone())?.into_value()),
+        }
+    }
+
+    /// Returns `None` for the empty type.
+    pub fn parse(&self, bytes: &[u8]) -> Result<Option<DynamicMessage>, Error> {
         let undecodable = |error| Error::framework(&code::DECODE_ERROR, format!("{}: {error}", self.name()));
-        decode::message(ctx, &DynamicMessage::decode(descriptor.clone(), bytes).map_err(undecodable)?)
+        self.0.clone().map(|it| DynamicMessage::decode(it, bytes)).transpose().map_err(undecodable)
     }
 
     /// Equal values get equal bytes, also if they have maps.
@@ -46,6 +57,8 @@ impl Codec {
             }
             _ => {}
         }
+
+        add_work(2 + bytes.len() / BYTES_PER_MICRO);
         Ok(bytes)
     }
 }

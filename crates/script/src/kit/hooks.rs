@@ -10,7 +10,7 @@ use rquickjs::{Ctx, Value};
 
 use super::actions;
 use super::convert::{Argument, Returned};
-use crate::fault::Result;
+use crate::fault::{Result, exception};
 use crate::provider::Provider;
 use crate::transaction::{Call, Sender};
 use crate::values::is_absent;
@@ -44,6 +44,12 @@ impl ScriptHooks {
         // The tables of a game that has had no scripts have no code, until its first publication.
         let Some(version) = self.0.version_if_any(tx)?.filter(|it| it.program.signature(key).is_some())
         else {
+            // The scripts' tables may have the player's data, so these two wait for a version with the hook.
+            if matches!(key, "hook erase" | "hook export") {
+                return Err(exception(format_args!(
+                    "the published code lacks the {key}; publish code that has it"
+                )));
+            }
             return Ok(None);
         };
         let call = Call { provider: &self.0, version: &version, sender: &Sender::default(), key };

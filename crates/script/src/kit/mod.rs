@@ -5,15 +5,19 @@ mod convert;
 mod functions;
 mod hooks;
 
+use linkstead::Error;
 use linkstead::prelude::DbTx;
 use rquickjs::Value;
 
 use self::functions::{FUNCTIONS, Function};
 pub(crate) use self::hooks::{ScriptHooks, check_hook};
-use crate::fault::{Result, misuse};
+use crate::budget::add_work;
+use crate::fault::{Fault, Result, misuse};
 use crate::provider::Provider;
 use crate::typings::interfaces;
 use crate::values::Arguments;
+
+const CALL_MICROS: usize = 20;
 
 pub(crate) fn names() -> Vec<&'static str> {
     FUNCTIONS.iter().map(|function| function.name).collect()
@@ -24,7 +28,14 @@ pub(crate) fn call<'js>(
     tx: &mut DbTx,
     arguments: &Arguments<'_, 'js>,
 ) -> Result<Value<'js>> {
-    functions::call(provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?, tx, arguments)
+    add_work(CALL_MICROS);
+    let kit = provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?;
+    functions::call(kit, tx, arguments).map_err(|fault| match fault {
+        Fault::Host(Error::Framework { text, .. }) if text.contains("Kit::new()") => {
+            misuse(format_args!("{}; enable it in game.toml", text.split(';').next().unwrap_or_default()))
+        }
+        other => other,
+    })
 }
 
 /// Returns the generated part of `linkstead.d.ts`.

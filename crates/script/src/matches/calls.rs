@@ -33,7 +33,16 @@ pub(crate) fn call<'js>(
         arguments.result(id.map(|id| BigInt::from_u64(arguments.ctx.clone(), id)).transpose()?)
     };
 
-    match arguments.text(1)?.as_str() {
+    let method = arguments.text(1)?;
+    let has_queue = call
+        .version
+        .program
+        .manifest
+        .matches
+        .iter()
+        .any(|it| it.name == name && it.queues.contains_key(&text));
+    match method.as_str() {
+        "enqueue" | "openLobby" if !has_queue => Err(misuse(format_args!("{name} has no queue {text:.64}"))),
         "enqueue" => arguments.result(arena.enqueue(tx, &text, &party()?).map_err(Error::from)?),
         "openLobby" => arguments.result(arena.open_lobby(tx, &text, &party()?).map_err(Error::from)?),
         "joinLobby" => arguments.result(arena.join_lobby(tx, &text, &party()?).map_err(Error::from)?),

@@ -14,11 +14,12 @@ use prost::encoding::uint32;
 use rquickjs::{Ctx, IntoJs, Object, Value};
 
 use super::{Messages, WINNERS_TAG};
+use crate::budget::Limits;
 use crate::fault::{Result, exception, misuse};
 use crate::log::Lines;
 use crate::program::{Program, cause_of};
 use crate::values::{Arguments, array, elements, integer, is_absent, millis};
-use crate::vm::{Host, Limits, entry};
+use crate::vm::{Host, entry};
 
 /// They are no settings, because every host and every replay must have the same.
 const LIMITS: Limits =

@@ -40,3 +40,11 @@ async fn endless_action_times_out() -> Result {
     assert_eq!(power(&ann, "ann").await?, 0);
     Ok(())
 }
+
+#[tokio::test]
+async fn action_catches_a_failed_transaction() -> Result {
+    let cluster = Game::new().cluster().start().await?;
+    let caught = call(&*cluster.player("ann").await?, "recover", "", 0).await?.name;
+    assert!(caught.contains("Error: \u{fffd}"), "{caught}");
+    Ok(())
+}

@@ -7,6 +7,8 @@ const [Order, Hero, Price] = ["Order", "Hero", "Price"].map((name) => ({ name: `
 const VERSION = 1;
 const Errors = api.errors({ TIRED: 1 });
 const prices = api.data(Price, { key: "id" });
+// Its name resembles that of the code in a bundle.
+api.data(Price, { name: "code", key: "id" });
 const heroes = api.table(Hero, {
   id: 1,
   key: "account",
@@ -29,9 +31,12 @@ const mistakes = {
   refuse: () => { throw Errors.TIRED; },
   throw: () => null.power,
   loop: () => { for (;;) try { while (VERSION) calls++; } catch { continue; } },
+  reads: (tx) => { for (;;) try { heroes.getMany(tx, new Array(1e3).fill("ann")); } catch { continue; } },
+  pushes: (tx) => { for (const name = "a".repeat(1e5); ; ) tx.push(Hero, { name }); },
   recurse: function recurse() { return recurse() + 1; },
   heap: () => { for (const all = []; ; ) all.push(new Array(1e5).fill(1)); },
   promise: () => Promise.resolve().then(() => 1),
+  half: () => { throw new Error("😀".slice(0, 1)); },
   inexact: () => ({ power: 2 ** 60 }),
   overdraw: (tx) => tx.kit.wallet.spend(tx.account, "test", { coins: 1e9 }),
   kept: (tx) => (kept ?? (kept = tx, mistakes.refuse())).now,
@@ -66,6 +71,8 @@ api.module("Camp", { id: 1, errors: Errors, pushes: [Hero] }, {
   train: once(Order, Hero, (tx, { amount }) => train(tx, tx.account, amount)),
   hero: view(Order, Hero, (tx, { name }) => heroes.get(tx, name) ?? {}),
   version: handler(Order, Hero, (tx) => ({ name: String(VERSION), power: prices.get(tx, "sword").coins })),
+  reset: handler(Order, Empty, (tx, { amount }) => heroes.put(tx, tx.account, { power: amount })),
+  random: handler(Order, Hero, () => ({ name: "😀".slice(0, 1), power: Math.floor(Math.random() * 1e9) })),
   count: handler(Order, Hero, () => ({ power: ++calls })),
   find: handler(Order, Hero, (tx, { name }) => heroes.find(tx, "by_name", name)?.value),
   later: handler(Order, Empty, (tx, { amount }) => void rest.after(tx, "1h", { name: tx.account, amount })),
@@ -87,6 +94,13 @@ api.module("Camp", { id: 1, errors: Errors, pushes: [Hero] }, {
     hero.name = tx.kit.profiles.rename(tx.account, name).name;
     return hero;
   }),
+  alias: handler(Order, Hero, (tx) => {
+    const hero = train(tx, tx.account, 1n);
+    hero.left = hero.right = Object.freeze({ coins: 1 });
+    tx.kit.profiles.rename(tx.account, "alias");
+    hero.left.coins += 1n;
+    return { power: hero.left.coins * 10n + hero.right.coins };
+  }),
   fail: handler(Order, Hero, (tx, { name }) => {
     train(tx, tx.account, 1n);
     tx.kit.wallet.grant(tx.account, "test", { coins: 1 });
@@ -98,6 +112,7 @@ api.module("Camp", { id: 1, errors: Errors, pushes: [Hero] }, {
     const { body } = await cx.fetch(name, { method: "POST", headers: { key: cx.secret("key") }, body: "7" });
     return cx.transact((tx) => train(tx, tx.account, BigInt(body)));
   }),
+  recover: action(Order, Hero, (cx) => cx.transact(mistakes.half).catch((error) => ({ name: error.message }))),
   spin: action(Order, Empty, async (cx) => { for (;;) await cx.transact(() => {}); }),
   boost: api.gmFunction(Order, Hero, { id: "camp.boost", risk: "write" }, (tx, { name, amount }) => train(tx, name, amount)),
   daily: api.every("24h", (tx) => void train(tx, "days", 1n)),

@@ -80,9 +80,17 @@ impl Game {
     }
 }
 
+/// With the word OLDER in the code, `Hero` lacks its first field. With RETYPED, a field of `Order` has another type.
 fn files(code: &str) -> CodeFiles {
-    let compiled =
+    let mut compiled =
         protox::compile(["game.proto"], [concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it")]).unwrap();
+    if code.contains("OLDER") {
+        compiled.file[0].message_type[1].field.remove(0);
+    }
+    if code.contains("RETYPED") {
+        compiled.file[0].message_type[0].field[2].r#type = compiled.file[0].message_type[0].field[1].r#type;
+    }
+
     let texts =
         [("game.js", code), ("game.js.map", "{}"), ("messages.hex", &hex::encode(compiled.encode_to_vec()))];
     texts.map(|(name, text)| (name.to_owned(), text.to_owned())).into()

@@ -1,6 +1,9 @@
 //! A script's mistakes fail one request, or the load.
 
+use linkstead::client::Rpc;
 use linkstead::code;
+use linkstead::crates::base::hash::hash32;
+use linkstead::raw::RawMessage;
 use linkstead::testing::{Result, simulated};
 use linkstead_kit::economy::LedgerError;
 use linkstead_script::Scripts;
@@ -14,7 +17,7 @@ async fn mistakes_commit_nothing() -> Result {
     let ann = cluster.player("ann").await?;
     let fail = async |name| call(&ann, "fail", name, 0).await.unwrap_err();
 
-    for name in ["throw", "loop", "recurse", "heap", "promise", "inexact"] {
+    for name in ["throw", "loop", "reads", "pushes", "recurse", "heap", "promise", "inexact"] {
         assert_eq!(fail(name).await.code(), Some(&code::EXCEPTION), "{name}");
     }
     assert_eq!(fail("refuse").await.game_code().map(|(_, code)| code), Some(1));
@@ -67,11 +70,26 @@ fn invalid_code_is_refused_with_its_cause() {
         the script ran longer than its limit, 2s
         module Camp: use an ID from 1, other than 10000 and 11000 to 11999
         the module ID 1 is used twice
-        a declaration is invalid: unknown field `durabilty`, expected one of `name`, `message`, `id`, `key`, `durability`, `history`, `indexes`, `removedIndexes`
+        a declaration is invalid: unknown field `durabilty`, expected one of `name`, `message`, `id`, `key`, `durability`, `history`, `indexes`, `removedIndexes`, `was`
         table hero: index by_power: Hero has no field speed
         module Camp: the request of Camp.train needs the field `uint64 request_id`
         there is no hook filtre; use one of action, filter, grant, canGrant, notification, export, erase
         match Bids: there is no function onEnd; use one of init, apply, deadline, seatChanged, view, onEntry, onRefund, onRemoval, onTurn, onEvent, onResult
         data table cost: give it a message of a .proto file
     "#]].assert_eq(&changes.map(refusal).concat());
+}
+
+/// The counter is a global variable, and so shows that the VM stays.
+#[simulated]
+async fn malformed_request_costs_no_vm() -> Result {
+    let cluster = Game::new().cluster().start().await?;
+    let ann = cluster.player("ann").await?;
+
+    for (count, member) in [(1, "count"), (2, "count"), (3, "strongest")] {
+        let rpc = Rpc::<RawMessage, ()>::new(1, hash32(&format!("Camp.{member}")), "Camp");
+        let refusal = ann.request(rpc, RawMessage::new([0x12, 1, 0xff])).await.unwrap_err();
+        assert_eq!(refusal.code(), Some(&code::DECODE_ERROR));
+        assert_eq!(call(&ann, "count", "", 0).await?.power, count);
+    }
+    Ok(())
 }

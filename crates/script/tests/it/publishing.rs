@@ -1,15 +1,17 @@
 //! New versions of the code.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use linkstead::crates::node::admin::{Call, Client};
 use linkstead::data::{Bundle, Code, CodeFiles, ReadOptions, Schema};
-use linkstead::testing::{Cluster, Result, simulated};
+use linkstead::prelude::{Account, DbExt};
+use linkstead::testing::{Cluster, Result, eventually, simulated};
 use serde_json::{Value, json};
 
 use crate::matches::{bid, start};
-use crate::{CODE, Game, call, files};
+use crate::{CODE, Game, call, files, power, train};
 
 /// Puts code into a bundle without evaluating it.
 struct Unchecked(CodeFiles);
@@ -137,6 +139,7 @@ async fn unfit_code_is_refused_and_the_old_runs_on() -> Result {
 
     for (old, new, cause) in [
         ("let kept;", "throw new Error('too early');", "too early"),
+        ("let kept;", "let kept; // RETYPED", "the field test.Order.amount"),
         ("  count:", "  counted:", "Camp.counted"),
         ("fields: [\"power\"]", "fields: [\"name\"]", "index hero.by_power"),
     ] {
@@ -160,4 +163,60 @@ async fn designer_changes_tables_and_never_code() -> Result {
     cluster.call_function("data.publish", json!({ "hash": report["hash"] }))?.await?;
     assert_eq!(current(&cluster).await?, ("1".to_owned(), 25));
     Ok(())
+}
+
+/// Returns code whose `Hero` has no name.
+fn older() -> String {
+    let index = r#"by_name: { fields: ["name"], unique: true, lowercase: true },"#;
+    CODE.replace(index, "/* OLDER */")
+}
+
+#[tokio::test]
+async fn older_code_keeps_the_newer_fields() -> Result {
+    let game = Game::new();
+    let cluster = game.cluster().start().await?;
+    let ann = cluster.player("ann").await?;
+    train(&ann, 1).await?;
+
+    publish(&cluster, &bundle(&game, &older())).await?;
+    call(&ann, "reset", "", 5).await?;
+    cluster.call_function("data.rollback", json!({}))?.await?;
+    assert_eq!(call(&ann, "find", "ann", 0).await?.power, 5);
+    Ok(())
+}
+
+#[simulated]
+async fn older_provider_refuses_a_newer_table() -> Result {
+    let unindexed = older().replace("OLDER", "");
+    let games = [Game::with_code(&unindexed).provider(), Game::with_code(&older()).provider()];
+    let chosen = std::sync::Arc::new(AtomicUsize::new(0));
+    let index = chosen.clone();
+    let mut cluster = Cluster::start(move || games[index.load(Ordering::SeqCst)]()).await?;
+
+    chosen.store(1, Ordering::SeqCst);
+    cluster.stop_provider(0).await?;
+    cluster.restart_provider(0).await?;
+    let refusal = train(&*cluster.player("ann").await?, 1).await.unwrap_err();
+    assert_eq!(refusal.code(), Some(&linkstead::code::EXCEPTION));
+    Ok(())
+}
+
+#[tokio::test]
+async fn erasure_waits_for_its_hook() -> Result {
+    let game = Game::new();
+    let parts = std::sync::Arc::new(std::sync::OnceLock::new());
+    let provider = game.provider();
+    let found = parts.clone();
+    let cluster = Cluster::start(move || crate::rust_modules::with_parts(provider(), found.clone())).await?;
+    let bob = cluster.player("bob").await?;
+    train(&*cluster.player("ann").await?, 5).await?;
+
+    publish(&cluster, &bundle(&game, &CODE.replace("  erase:", "//").replace("  export:", "//"))).await?;
+    let privacy = parts.get().unwrap().privacy()?;
+    let ann = Account::new("ann")?;
+    assert!(privacy.export(&ann).await.is_err());
+    cluster.db()?.transact(|tx| privacy.erase_now(tx, &ann)).await?;
+
+    cluster.call_function("data.rollback", json!({}))?.await?;
+    eventually("the record is erased", async || Ok(power(&bob, "ann").await? == 0)).await
 }

@@ -79,6 +79,8 @@ async fn hook_and_handler_share_their_edits() -> Result {
     let hero = call(&ann, "rename", "bad name", 0).await?;
     assert_eq!((hero.name.as_str(), hero.power), ("good name", 101));
     assert_eq!(power(&ann, "ann").await?, 101);
+
+    assert_eq!(call(&*cluster.player("bob").await?, "alias", "", 0).await?.power, 21);
     Ok(())
 }
 
@@ -116,4 +118,15 @@ fn simulation_finds_a_planted_bug() {
 
     let failure = simulate(&CODE.replace("tx.account, -amount", "tx.account, 0n")).unwrap_err();
     assert!(failure.to_string().contains("gifts create no power"), "{failure}");
+}
+
+#[simulated]
+async fn random_numbers_and_cut_texts_are_valid() -> Result {
+    let cluster = Game::new().cluster().start().await?;
+    let ann = cluster.player("ann").await?;
+
+    let first = call(&ann, "random", "", 0).await?;
+    assert_eq!(first.name, "\u{fffd}");
+    assert_ne!(call(&ann, "random", "", 0).await?.power, first.power);
+    Ok(())
 }
