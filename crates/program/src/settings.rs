@@ -41,9 +41,13 @@ impl GameSettings {
         self.values.get(&TypeId::of::<T>())?.clone().downcast().ok()
     }
 
-    /// Adds the values of the types that only `other` has.
+    /// Adds the values of the types that only `other` has. Its given values also replace given ones, since they are
+    /// part of its program and not of the configuration.
     pub fn fill_from(&mut self, other: Self) {
         for (kind, value) in other.values {
+            if self.given.contains(&kind) && other.given.contains(&kind) {
+                self.values.remove(&kind);
+            }
             self.values.entry(kind).or_insert(value);
         }
     }
