@@ -33,7 +33,7 @@ fn bad_input_names_its_cause_and_changes_nothing() {
         (&[&game, "--git", "git@example.org:linkstead"], 2, "ssh://git@HOST/PATH"),
         (&[&game, "--git", "https://example.org/a", "--path", "."], 2, "cannot be used with"),
         (&[&game, "--language", "none", "--path", "."], 2, "omit --git and --path"),
-        (&[&game, "--language", "cobol"], 2, "possible values: rust, none"),
+        (&[&game, "--language", "cobol"], 2, "possible values: rust, typescript, none"),
         (&[&at("taken/Cargo.toml/my-game")], 1, "Not a directory"),
     ] {
         let (code, _, err) = output(&[&["new"], args].concat());
