@@ -36,6 +36,8 @@ unpack() {
 serves_template() (
     "${@:2}" "./linkstead$1" new ready-game --language none
     cd ready-game
+    # An emulated debug build is slow, and must not refuse logins for that.
+    export LINKSTEAD_PROVIDER__OVERLOAD__THRESHOLD=10s LINKSTEAD_PROVIDER__OVERLOAD__OVERLOAD=20s
     "${@:2}" "../linkstead-server$1" dev --base-port 0 --bots 4 --seconds 2
 )
 

@@ -116,6 +116,10 @@ impl Database {
         Box::pin(Self::open_by_kind(settings, purpose))
     }
 
+    #[cfg_attr(
+        not(any(feature = "postgres", feature = "mysql", feature = "mongodb")),
+        expect(unused_variables, reason = "only a driver needs the purpose")
+    )]
     async fn open_by_kind(settings: &DatabaseSettings, purpose: Purpose) -> Result<Self, BackendError> {
         if settings.is_mongodb() {
             #[cfg(not(feature = "mongodb"))]
