@@ -99,7 +99,17 @@ impl Runner {
 
         let mut record = self.inbox.zone.subscribe();
         let read = async { record.wait_for(|zone| zone.match_id != 0).in_order().await.is_ok() };
-        timeout(UNLOAD_DELAY, read).await.map(drop).map_err(|_| Stop::Idle)
+        if timeout(UNLOAD_DELAY, read).await.is_ok() {
+            return Ok(());
+        }
+
+        // A host without its records never reaches the tick after which it would hand the zone over.
+        if self.state.ledger.tick > 0
+            && let Some(handover) = self.inbox.take_handover()
+        {
+            self.release(handover).await?;
+        }
+        Err(Stop::Idle)
     }
 
     /// Does the work between two ticks, and waits for the next. `took` is the time of the last.
