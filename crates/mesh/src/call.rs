@@ -146,7 +146,11 @@ impl Mesh {
         tokio::select! {
             biased;
             () = self.hub.stop.cancelled() => Err(Error::Stopped),
-            result = tokio::time::timeout_at(until, call) => result.unwrap_or(Err(Error::Timeout)),
+            result = tokio::time::timeout_at(until, call) => match result {
+                // The stop may have closed the connection between the polls of the two branches.
+                Ok(Err(Error::Lost(_))) if self.hub.stop.is_cancelled() => Err(Error::Stopped),
+                result => result.unwrap_or(Err(Error::Timeout)),
+            },
         }
     }
 
