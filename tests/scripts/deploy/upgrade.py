@@ -15,6 +15,8 @@ NAMESPACE = "/api/v1/namespaces/game"
 MEMBERS = [f"prod-service-manager-{ordinal}" for ordinal in range(3)]
 RAFT_VOLUMES = 6
 PODS = 15
+# Of each node. The example's providers request CPU and memory.
+CAPACITY = {"pods": "99", "cpu": "64", "memory": "256Gi"}
 
 
 class Cluster:
@@ -26,7 +28,7 @@ class Cluster:
         taint = {"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}
         for name, taints in {"control-plane": [taint], "worker-1": [], "worker-2": []}.items():
             metadata = {"name": name, "labels": {"kubernetes.io/hostname": name}}
-            node = {"metadata": metadata, "spec": {"taints": taints}, "status": {"capacity": {"pods": "99"}}}
+            node = {"metadata": metadata, "spec": {"taints": taints}, "status": {"capacity": CAPACITY}}
             server.request("/api/v1/nodes", json.dumps(node))
         for number in range(RAFT_VOLUMES):
             spec = {
