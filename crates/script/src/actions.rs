@@ -126,7 +126,11 @@ impl Service for Action<'_> {
                 method: arguments.text(1)?,
                 arguments: serde_json::from_str(&arguments.text(2)?).map_err(misuse)?,
             }),
-            "query" => Served::Later(Operation::Query(table()?, table()?.kind.query(arguments)?)),
+            "query" => {
+                let table = table()?;
+                let query = table.kind.query(arguments)?;
+                Served::Later(Operation::Query(table, query))
+            }
             "scan" => Served::Later(scan(table()?, &arguments.at(1))?),
             _ => return Err(misuse(format_args!("`{name}` needs a transaction; call it in `transact`"))),
         })

@@ -32,7 +32,7 @@ pub(crate) struct TableType {
 /// The message of a table in one version of the code.
 pub(crate) struct Layout {
     codec: Codec,
-    /// Set if it is not that of the process. A write then keeps the fields that only the process knows.
+    /// Set if it lacks fields of the process's message. A write then keeps those.
     older: Option<Graph>,
 }
 
@@ -93,11 +93,12 @@ impl TableType {
         let range = arguments.at(2);
         let range = object(&range)?;
         let value = |name| optional(range, name, |it| fields.encode_prefix(it));
+        let equal = value("equal")?;
 
         let mut query = RawQuery::default();
         query.index = *position;
-        query.from = value("from")?.or(value("equal")?);
-        query.to = value("to")?.or(value("equal")?);
+        query.from = value("from")?.or_else(|| equal.clone());
+        query.to = value("to")?.or(equal);
         query.is_reversed = optional(range, "reverse", boolean)?.unwrap_or(false);
         query.after = optional(range, "after", text)?.unwrap_or_default();
         query.count = optional(range, "count", integer)?.unwrap_or(PAGE_ROWS);
@@ -110,9 +111,11 @@ impl TableType {
         let own = &self.schema.graph;
         let other = graph(&message);
 
+        let mut is_older = false;
         let mut seen = BTreeSet::new();
         let mut pairs = vec![(0, 0)];
         while let Some((own_at, other_at)) = pairs.pop() {
+            is_older |= other.messages[other_at].len() < own.messages[own_at].len();
             for field in &other.messages[other_at] {
                 let known = own
                     .field(own_at, field.tag)
@@ -121,7 +124,7 @@ impl TableType {
                     .extend(known.kind.message().zip(field.kind.message()).filter(|pair| seen.insert(*pair)));
             }
         }
-        Some(Layout { codec: Codec(Some(message)), older: (other != *own).then_some(other) })
+        Some(Layout { codec: Codec(Some(message)), older: is_older.then_some(other) })
     }
 }
 
