@@ -140,6 +140,7 @@ impl Scripts {
         let modules = declarations.modules.iter().map(|module| module.raw.descriptor.name);
         let names = modules.chain(declarations.matches.iter().map(|raw| raw.name)).collect();
         builder
+            .raw_setup("scripts", move |setup| Provider::open(setup, declarations).map(drop))
             .raw_descriptors(self.compiled, names)
             .settings::<Settings>(settings::SECTION)
             .check_settings(Settings::check)

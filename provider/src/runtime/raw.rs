@@ -15,6 +15,7 @@ use crate::presence::handle::{Presence, Recipient};
 use crate::presence::service::Service;
 use crate::shared::descriptor::ModuleDetails;
 use crate::shared::error::{Error, Result};
+use crate::shared::start_error::StartError;
 
 /// The receivers of [`Presence::push_raw`].
 #[derive(Debug, Clone, Copy)]
@@ -49,6 +50,18 @@ impl Builder {
         });
         self.makes
             .push(Box::new(move |setup, table| table.add_raw(&module, |handlers| fill(setup, handlers))));
+        self
+    }
+
+    /// Runs `open` once at the start, for the tables and timers of a binding that may have no module. `name` labels
+    /// its error.
+    pub fn raw_setup(
+        mut self,
+        name: &'static str,
+        open: impl FnOnce(&Setup) -> Result<()> + Send + 'static,
+    ) -> Self {
+        let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
+        self.makes.push(Box::new(move |setup, _| open(setup).map_err(failed)));
         self
     }
 

@@ -130,3 +130,12 @@ async fn random_numbers_and_cut_texts_are_valid() -> Result {
     assert_ne!(call(&ann, "random", "", 0).await?.power, first.power);
     Ok(())
 }
+
+#[test]
+fn script_without_a_module_keeps_its_invariant() {
+    let code = r#"const api = require("linkstead");
+        api.bot(async () => {});
+        api.invariant("it is checked", async () => { throw new Error("broken"); });"#;
+    let failure = Game::with_code(code).cluster().simulated(1).run_bots(1, 1).unwrap_err();
+    assert!(failure.to_string().contains("it is checked"), "{failure}");
+}
