@@ -207,6 +207,19 @@ impl Error {
         }
     }
 
+    /// Returns whether a crash, a restart or an overload explains the failure, and not a bug or a rule of the game.
+    /// The request may have been executed.
+    ///
+    /// ```
+    /// # use linkstead_client::Error;
+    /// assert!(Error::Reconnecting.is_outage());
+    /// assert!(!Error::BadReply { name: "Shop.buy", reason: String::new() }.is_outage());
+    /// ```
+    pub fn is_outage(&self) -> bool {
+        let is_bug = matches!(self, Error::BadReply { .. }) || self.code() == Some(&wire::code::EXCEPTION);
+        self.retry() != Retry::Never && !is_bug
+    }
+
     /// Returns the registry code if the cluster rejected the request, such as `wire::code::NO_PROVIDER`.
     pub fn code(&self) -> Option<&'static Code> {
         match self {

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
+use linkstead::Error;
 use linkstead::arena::Refusal;
 use linkstead::client::arena::MatchClient;
 use linkstead::client::bots::{Bot, Failure, Scenario};
 use linkstead::client::{self, Rpc};
-use linkstead::crates::base::Retry;
 use linkstead::raw::{RawMatchType, RawMessage};
 use linkstead::requests::Protocol;
-use linkstead::{Error, code};
 use rquickjs::{IntoJs, Value};
 use tokio::time::Instant;
 
@@ -51,7 +50,7 @@ impl Scenario for Script {
 
         match result {
             // The next round reads the state again.
-            Err(Failure::Request { error, .. }) if is_outage(&error) => Ok(()),
+            Err(Failure::Request { error, .. }) if error.is_outage() => Ok(()),
             result => result,
         }
     }
@@ -202,9 +201,4 @@ fn catchable(failure: Failure) -> Result<Outcome, Failure> {
 fn refusal(number: i32, name: &str) -> Outcome {
     let error = Error::code(number, name.to_owned());
     outcome(move |_| Err(error.into()))
-}
-
-fn is_outage(error: &client::Error) -> bool {
-    let is_bug = matches!(error, client::Error::BadReply { .. }) || error.code() == Some(&code::EXCEPTION);
-    error.retry() != Retry::Never && !is_bug
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use linkstead::crates::base::hash;
+use linkstead::crates::tables::raw::INTERNAL_ID_MIN;
 use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape, keep};
 use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
 use linkstead::transactions::{DbError, DbTx, Durability, TableId};
@@ -16,8 +17,6 @@ use crate::keys::KeyType;
 use crate::manifest::{self, KeyPart};
 use crate::values::{Arguments, array, boolean, integer, object, optional, text};
 
-/// The lowest ID of the framework's own tables.
-const INTERNAL_ID_MIN: u32 = 0xF000_0000;
 const PARTS_MAX: usize = 4;
 pub(crate) const PAGE_ROWS: usize = 100;
 

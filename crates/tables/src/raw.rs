@@ -13,6 +13,7 @@ pub use crate::raw_record::{RAW_INDEXES_MAX, RawField, RawMessage, RawSchema};
 use crate::raw_record::{RawKey, RawRecord};
 use crate::scan::Prefix;
 use crate::table::Table;
+pub use crate::table::catalog::INTERNAL_ID_MIN;
 use crate::tx::Tx;
 
 impl Prefix<RawKey> for RawKey {}

@@ -4,7 +4,6 @@ use std::sync::OnceLock;
 
 use linkstead::client::Error;
 use linkstead::client::bots::{Bot, Failure, Scenario};
-use linkstead::crates::base::Retry;
 use linkstead_kit::KitError;
 use linkstead_kit::economy::{
     LedgerError, ShopError, ShopRequests, TradeError, TradeRequests, WalletRequests,
@@ -37,7 +36,7 @@ impl Scenario for Collector {
         bot.think().await;
         match result {
             // Each round reads the state again.
-            Err(Failure::Request { error, .. }) if is_outage(&error) || is_expected_refusal(&error) => Ok(()),
+            Err(Failure::Request { error, .. }) if error.is_outage() || is_expected_refusal(&error) => Ok(()),
             result => result,
         }
     }
@@ -54,11 +53,6 @@ impl Collector {
         let bought = bot.timed(step, bot.client().request_once(ShopRequests::BUY, request)).await;
         bought.map(drop).map_err(|error| Failure::Request { step, error })
     }
-}
-
-fn is_outage(error: &Error) -> bool {
-    let is_bug = matches!(error, Error::BadReply { .. }) || error.code() == Some(&linkstead::code::EXCEPTION);
-    error.retry() != Retry::Never && !is_bug
 }
 
 /// Bots choose at random, and race with each other and with their own requests from before an outage.

@@ -1,7 +1,6 @@
 //! The handlers of a module that is described at run time. They get and return encoded messages, and report a request
 //! that they cannot decode themselves.
 
-use std::future::ready;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -151,7 +150,11 @@ impl RawHandlers {
         self.0.functions.push(Entry::described(function.clone(), move |cx, arguments, call| {
             let run = run.clone();
             let handler = move |mut tx, arguments: &Value| -> Result<Running<Value>> {
-                Ok(Box::pin(ready(run(&mut tx, arguments, &call))))
+                // A panic is caught only while the future is polled.
+                let run = run.clone();
+                let call = call.clone();
+                let arguments = arguments.clone();
+                Ok(Box::pin(async move { run(&mut tx, &arguments, &call) }))
             };
             functions::transaction(cx, spec, codes, arguments, |_| Ok(()), Box::new(handler))
         }));

@@ -47,7 +47,7 @@ impl Recurring {
         now: SystemTime,
     ) -> Result<Self, String> {
         let schedule =
-            Schedule::parse(&every).map_err(|why| format!("`#[every]` of {}: {why}", every.name))?;
+            Schedule::parse(&every).map_err(|why| format!("the schedule of {}: {why}", every.name))?;
         Ok(Self { every, schedule, method, progress, started_ms: unix_millis(now), next_ms: Mutex::new(0) })
     }
 

@@ -66,7 +66,11 @@ impl ErasedHooks {
     }
 
     pub fn queue(&self, name: &str) -> Result<&QueueRules, Error> {
-        let unknown = || Error::invalid(format!("there is no queue {name:.64?}; add it with `Hooks::queue`"));
+        let unknown = || {
+            Error::invalid(format!(
+                "there is no queue {name:.64?}; declare it in the match type, in Rust with `Hooks::queue`"
+            ))
+        };
         self.queues.iter().find(|rules| rules.name == name).ok_or_else(unknown)
     }
 }

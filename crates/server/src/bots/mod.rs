@@ -5,9 +5,7 @@ mod relay;
 
 use std::ops::RangeInclusive;
 
-use linkstead::client::Error;
 use linkstead::client::bots::{Bot, Failure, Scenario};
-use linkstead::crates::base::Retry;
 use linkstead_kit::chat::ChatRequests;
 use linkstead_kit::economy::ShopRequests;
 use linkstead_kit::friends::FriendRequests;
@@ -71,7 +69,7 @@ impl Scenario for Player {
         bot.think().await;
 
         match result {
-            Err(Failure::Request { error, .. }) if error.game_code().is_some() || is_outage(&error) => Ok(()),
+            Err(Failure::Request { error, .. }) if error.game_code().is_some() || error.is_outage() => Ok(()),
             result => result,
         }
     }
@@ -138,9 +136,4 @@ async fn claim_quests(bot: &mut Bot) -> Result<(), Failure> {
 fn pick(bot: &mut Bot, range: &RangeInclusive<i64>) -> i64 {
     let span = range.end().abs_diff(*range.start()).saturating_add(1);
     range.start().saturating_add_unsigned(bot.random.below(span))
-}
-
-fn is_outage(error: &Error) -> bool {
-    let is_bug = matches!(error, Error::BadReply { .. }) || error.code() == Some(&linkstead::code::EXCEPTION);
-    error.retry() != Retry::Never && !is_bug
 }

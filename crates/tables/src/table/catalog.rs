@@ -16,7 +16,7 @@ use crate::schema::registration::Registration;
 use crate::tx::Tx;
 
 /// The lowest id of the framework's own tables.
-const INTERNAL_ID_MIN: u32 = 0xF000_0000;
+pub const INTERNAL_ID_MIN: u32 = 0xF000_0000;
 
 /// The description of an open table.
 #[derive(Debug, Clone, PartialEq, Eq)]

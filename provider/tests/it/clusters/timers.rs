@@ -372,7 +372,7 @@ impl Misspelt {
 async fn bad_schedule_fails_the_start() {
     let error = Cluster::start(|| linkstead::provider("game").module(|_| Ok(Misspelt))).await.err().unwrap();
     assert!(
-        error.to_string().contains("`#[every]` of Misspelt.reset: \"Shanghai\" is not a time zone"),
+        error.to_string().contains("the schedule of Misspelt.reset: \"Shanghai\" is not a time zone"),
         "{error}"
     );
 }
