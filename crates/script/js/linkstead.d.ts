@@ -92,7 +92,7 @@ declare module "linkstead" {
     transact<R>(run: (tx: Tx) => R): Promise<R>;
     /** Requests a URL at one of `game.scripts.hosts`. It follows no redirect. */
     fetch(url: string, request?: FetchRequest): Promise<FetchResponse>;
-    /** Calls a named service, such as `room` or `game-2:room`, with JSON values. */
+    /** Calls a named service, such as `room` or `game-2:room`, with JSON values. An integer beyond 2^53 is a `bigint`. */
     call(service: string, method: string, values?: unknown): Promise<unknown>;
     /** Returns a value of `[game.scripts.secrets]`. */
     secret(name: string): string;

@@ -89,10 +89,10 @@ function createRuntime(host, kitNames) {
     return toJson(value);
   }
 
-  /** @param {any} value */
-  function toJson(value) {
+  /** @param {any} value @param {(digits: string) => unknown} large converts an integer that a number cannot hold */
+  function toJson(value, large = String) {
     const plain = (/** @type {string} */ _, /** @type {any} */ it) => {
-      if (typeof it === "bigint") return Number.isSafeInteger(Number(it)) ? Number(it) : `${it}`;
+      if (typeof it === "bigint") return Number.isSafeInteger(Number(it)) ? Number(it) : large(`${it}`);
       return it instanceof Map ? Object.fromEntries(it) : it instanceof Uint8Array ? [...it] : it;
     };
     return JSON.stringify(value, plain) ?? "null";
@@ -350,7 +350,10 @@ function createRuntime(host, kitNames) {
     }
     /** @type {(service: string, method: string, values: any) => Promise<any>} */
     async call(service, method, values) {
-      return JSON.parse(await wait("service", service, method, toJson(values)));
+      const { parse, rawJSON } = /** @type {any} */ (JSON);
+      /** @type {(key: string, value: unknown, context: { source?: string }) => unknown} */
+      const exact = (_, value, { source = "" }) => (/^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value);
+      return parse(await wait("service", service, method, toJson(values, rawJSON)), exact);
     }
     /** @param {string} name */
     secret(name) {

@@ -324,3 +324,23 @@ fn describe_seat<'js>(ctx: &Ctx<'js>, seat: &Seat, messages: &Messages) -> Resul
     object.set("payload", messages.payload.decode(ctx, &payload.bytes)?)?;
     Ok(object.into_value())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Never change these bytes: a snapshot, a setup and a summary in format 1.
+    #[test]
+    fn match_of_format_1_opens_whole() {
+        let snapshot = b"\x0a\x04Bids\x12\x02\x10\x07\x19\x09\0\0\0\0\0\0\0\x22\x0a\x08\x03\x12\x01s\x18\x01\x22\x01\x01";
+        let entity = Entity { id: 3, bytes: b"s".to_vec(), is_private: true, seats: vec![1] };
+        let script =
+            Script { name: "Bids".to_owned(), state: vec![0x10, 7], random: 9, entities: vec![entity] };
+        assert_eq!(script.snapshot(), snapshot);
+        assert_eq!(Script::restore(snapshot), Ok(script));
+
+        let setup = Setup { name: "Bids".to_owned(), bytes: vec![0x10, 7] };
+        assert_eq!(Setup::decode(&b"\x0a\x04Bids\x12\x02\x10\x07"[..]), Ok(setup));
+        assert_eq!(Script::winners(&RawMessage::new(*b"\x10\x07\xfa\xff\x01\x02\x00\x02")), [0, 2]);
+    }
+}

@@ -3,7 +3,8 @@
 use axum::http::HeaderMap;
 use linkstead::code;
 use linkstead::crates::net::Tcp;
-use linkstead::testing::Result;
+use linkstead::named_services::{Failure, Service};
+use linkstead::testing::{Cluster, Result};
 
 use crate::{Game, call, power};
 
@@ -28,6 +29,22 @@ async fn fetch_reaches_only_listed_hosts() -> Result {
     assert_eq!(call(&ann, "fetch", &format!("{listed}/a?b"), 0).await?.power, 47);
     assert_eq!(call(&ann, "fetch", &unlisted, 0).await.unwrap_err().code(), Some(&code::EXCEPTION));
     assert_eq!(power(&ann, "ann").await?, 47);
+    Ok(())
+}
+
+#[tokio::test]
+async fn named_service_gets_and_returns_exact_integers() -> Result {
+    let provider = Game::new().provider();
+    let negate = || Service::new().method("negate", async |number: i64| Ok::<_, Failure>(-number));
+    let cluster =
+        Cluster::start(move || provider().raw_setup("camp", move |setup| setup.service("camp", negate())))
+            .await?;
+    let ann = cluster.player("ann").await?;
+
+    for number in [7, i64::MAX, -i64::MAX] {
+        assert_eq!(call(&ann, "service", "negate", number).await?.power, -number);
+    }
+    assert_eq!(call(&ann, "service", "other", 0).await.unwrap_err().code(), Some(&code::EXCEPTION));
     Ok(())
 }
 

@@ -39,6 +39,8 @@ const mistakes = {
   half: () => { throw new Error("😀".slice(0, 1)); },
   inexact: () => ({ power: 2 ** 60 }),
   overdraw: (tx) => tx.kit.wallet.spend(tx.account, "test", { coins: 1e9 }),
+  query: (tx) => heroes.query(tx, "by_power", {}),
+  disabled: (tx) => tx.kit.energy.spend("ann", "stamina", 1),
   kept: (tx) => (kept ?? (kept = tx, mistakes.refuse())).now,
 };
 
@@ -112,9 +114,11 @@ api.module("Camp", { id: 1, errors: Errors, pushes: [Hero] }, {
     const { body } = await cx.fetch(name, { method: "POST", headers: { key: cx.secret("key") }, body: "7" });
     return cx.transact((tx) => train(tx, tx.account, BigInt(body)));
   }),
+  service: action(Order, Hero, (cx, { name, amount }) => cx.call("camp", name, amount).then((power) => ({ power }))),
   recover: action(Order, Hero, (cx) => cx.transact(mistakes.half).catch((error) => ({ name: error.message }))),
   spin: action(Order, Empty, async (cx) => { for (;;) await cx.transact(() => {}); }),
   boost: api.gmFunction(Order, Hero, { id: "camp.boost", risk: "write" }, (tx, { name, amount }) => train(tx, name, amount)),
+  err: api.gmFunction(Order, Hero, { id: "camp.err", risk: "write" }, (tx, { name }) => mistakes[name](tx)),
   daily: api.every("24h", (tx) => void train(tx, "days", 1n)),
 });
 

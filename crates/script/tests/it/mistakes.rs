@@ -43,6 +43,19 @@ async fn mistakes_are_stopped_by_the_clock() -> Result {
     mistakes_commit_nothing().await
 }
 
+/// The libraries' own errors name functions of Rust.
+#[simulated]
+async fn errors_advise_in_terms_of_scripts() -> Result {
+    let cluster = Game::new().cluster().start().await?;
+
+    for (name, advice) in [("query", "a handler can use `find`"), ("disabled", "enable it in game.toml")] {
+        let failure =
+            cluster.call_function("camp.err", serde_json::json!({ "name": name }))?.await.unwrap_err();
+        assert!(failure.to_string().contains(advice), "{failure}");
+    }
+    Ok(())
+}
+
 #[test]
 fn invalid_code_is_refused_with_its_cause() {
     let changes = [

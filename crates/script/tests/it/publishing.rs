@@ -132,6 +132,20 @@ async fn open_match_keeps_its_code_until_a_rollback() -> Result {
     Ok(())
 }
 
+/// Never change that file: a bundle in format 1, with an earlier `game.cjs` as version 7.
+#[tokio::test]
+async fn code_of_format_1_runs() -> Result {
+    let stored = Bundle::from_bytes(include_bytes!("code-1.bundle")[..].into()).unwrap();
+    let document = stored.document().unwrap();
+    let code = document["_code"].rows.iter().find(|row| row[0] == "game.js").unwrap()[1].as_str().unwrap();
+    let cluster = Game::with_code(&code.replace("VERSION = 7", "VERSION = 1")).cluster().start().await?;
+
+    publish(&cluster, &stored).await?;
+    assert_eq!(current(&cluster).await?, ("7".to_owned(), 10));
+    assert_eq!(bid(&start(&cluster, ["ann", "bob"]).await?[0].1, "").await?, Ok(7));
+    Ok(())
+}
+
 #[tokio::test]
 async fn unfit_code_is_refused_and_the_old_runs_on() -> Result {
     let game = Game::new();

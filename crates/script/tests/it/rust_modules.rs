@@ -3,7 +3,10 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use linkstead::Module;
 use linkstead::data::Schema;
+use linkstead::gm::{Function, Risk};
+use linkstead::raw::RawModule;
 use linkstead::testing::{self, Cluster, simulated};
 use linkstead_kit::prelude::*;
 
@@ -71,5 +74,22 @@ async fn rust_takes_over_a_table_and_its_protocols() -> testing::Result {
         cluster.stop_provider(0).await?;
         cluster.restart_provider(0).await?;
     }
+    Ok(())
+}
+
+/// A binding's own bug is reported as that of a Rust module is.
+#[tokio::test]
+async fn panic_in_a_raw_function_fails_its_call() -> testing::Result {
+    let function: &Function = Box::leak(Box::new(Function::new("beside.panic", Risk::Write)));
+    let cluster = Cluster::start(move || {
+        linkstead::provider("game").raw_module(RawModule::new(Beside::DESCRIPTOR), move |_, handlers| {
+            handlers.gm_transaction(function, |_, _, _| panic!("a bug of the binding"));
+            Ok(())
+        })
+    });
+    let cluster = cluster.await?;
+
+    let failure = cluster.call_function("beside.panic", serde_json::json!({}))?.await.unwrap_err();
+    assert!(failure.to_string().contains("a bug of the binding"), "{failure:?}");
     Ok(())
 }
