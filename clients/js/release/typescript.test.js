@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { after, before, it } from "node:test";
@@ -14,6 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 
 import { LINKSTEAD, PATIENCE, Process, browser, freePort, root, after as wordAfter } from "../browser/cluster.js";
+import * as operators from "../browser/console-session.js";
 import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
 import { connect } from "../linkstead.js";
@@ -218,6 +219,38 @@ it("the ledger stays exact on two providers through kills and publications", asy
     assert.ok(dug > replies && nuggets === 1002n);
     assert.equal((await client.request(Wallet.balances, {})).goods[0].amount, 10n * dug);
   }
+});
+
+it("a server with only dist/ runs new code after a second operator's approval", async (test) => {
+  const { defer, edit } = prepare(test);
+  const { Mine } = await loadTypes();
+  const image = join(home, "image");
+  for (const name of ["game.toml", "design", "dist"]) cpSync(join(game, name), join(image, name), { recursive: true });
+
+  const server = new Process("linkstead-server", ["dev", "--base-port=0", "--web=off"], { cwd: image, env });
+  defer(operators.stop);
+  await operators.attach(server);
+  await operators.setUp();
+  const approver = await operators.newBrowser();
+  await operators.invite("sue", "supervisor", approver);
+  const client = await logIn(defer, wordAfter(await server.line("linkd-1"), " ws "));
+
+  edit("src/mine.ts", "return sack;", "return { dug: 777 };");
+  await run(`linkstead-server data upload --code --ops ${wordAfter(await server.line("status:"), "--ops")}`);
+  await operators.follow("Game data");
+  await operators.follow("Compare with current");
+  await operators.press("Publish");
+  await operators.submit("Request approval", { Reason: "more luck" });
+
+  await operators.open("approvals", approver);
+  await operators.follow("Compare with current", approver);
+  await approver.getByText("changes the game's code").waitFor();
+  assert.equal((await client.request(Mine.dig, {})).dug, 1n);
+
+  await operators.open("approvals", approver);
+  await operators.press("Approve", approver);
+  await operators.submit("Approve", {}, approver);
+  await until("the new code", async () => (await client.request(Mine.dig, {})).dug === 777n);
 });
 
 it("dates ignore the host's time zone", async (test) => {

@@ -2,17 +2,29 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { after } from "node:test";
 import { pathToFileURL } from "node:url";
 
 const FILES = ["linkstead.js", "login.js", "match.js", "view.js", "game.js"];
 
+/** Returns the server's command. On Windows, npm installs it as a `.cmd` file, which only a shell can start. */
+function command() {
+  const paths = process.platform === "win32" ? process.env.PATH.split(delimiter) : [];
+  try {
+    return [process.execPath, createRequire(import.meta.url).resolve("linkstead-server/linkstead-server.js", { paths })];
+  } catch {
+    return ["linkstead-server"];
+  }
+}
+
 const directory = mkdtempSync(join(tmpdir(), "my-game-"));
 const flags = ["--base-port=0", "--controls=0", `--data-dir=${join(directory, "data")}`];
-const server = spawn("linkstead-server", ["dev", ...flags], { stdio: ["ignore", "pipe", "inherit"] });
+const [program, ...args] = [...command(), "dev", ...flags];
+const server = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
 const closed = once(server, "close");
 const clients = [];
 
