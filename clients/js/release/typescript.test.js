@@ -227,7 +227,7 @@ it("a server with only dist/ runs new code after a second operator's approval", 
   const image = join(home, "image");
   for (const name of ["game.toml", "design", "dist"]) cpSync(join(game, name), join(image, name), { recursive: true });
 
-  const server = new Process("linkstead-server", ["dev", "--base-port=0", "--web=off"], { cwd: image, env });
+  const server = new Process("linkstead-server", ["dev", "--base-port=0", "--controls=2", "--web=off"], { cwd: image, env });
   defer(operators.stop);
   await operators.attach(server);
   await operators.setUp();
