@@ -150,7 +150,7 @@ impl RawHandlers {
         self.0.functions.push(Entry::described(function.clone(), move |cx, arguments, call| {
             let run = run.clone();
             let handler = move |mut tx, arguments: &Value| -> Result<Running<Value>> {
-                // A panic is caught only while the future is polled.
+                // A panic after a cache miss or a conflict causes a rerun only while the future is polled.
                 let run = run.clone();
                 let call = call.clone();
                 let arguments = arguments.clone();

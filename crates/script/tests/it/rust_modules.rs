@@ -93,3 +93,22 @@ async fn panic_in_a_raw_function_fails_its_call() -> testing::Result {
     assert!(failure.to_string().contains("a bug of the binding"), "{failure:?}");
     Ok(())
 }
+
+/// The first attempt panics on its cache miss.
+#[tokio::test]
+async fn raw_function_reruns_after_a_cache_miss() -> testing::Result {
+    let function: &Function = Box::leak(Box::new(Function::new("beside.read", Risk::Write)));
+    let cluster = Cluster::start(move || {
+        linkstead::provider("game").raw_module(RawModule::new(Beside::DESCRIPTOR), move |setup, handlers| {
+            let heroes = Camp::open(setup)?.heroes;
+            let ann = Account::new("ann").unwrap();
+            handlers
+                .gm_transaction(function, move |tx, _, _| Ok(heroes.get(tx, &ann).unwrap().is_some().into()));
+            Ok(())
+        })
+    });
+    let cluster = cluster.await?;
+
+    assert_eq!(cluster.call_function("beside.read", serde_json::json!({}))?.await?, false);
+    Ok(())
+}
