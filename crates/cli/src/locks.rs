@@ -6,13 +6,11 @@ use serde_json::Value;
 use tables::TableId;
 use tables::cache::arbiter_key;
 use tables::operator::KeyCodec;
+use tables::raw::INTERNAL_ID_MIN;
 
 use crate::Failed;
 use crate::operate::{OpsArgs, nodes, text, unreachable};
 use crate::record::providers::Providers;
-
-/// The tables of the framework and the kit begin at this id. Only they have dependent records.
-const INTERNAL_TABLE_MIN: u64 = 0xF000_0000;
 
 /// The longest key that the global cache accepts after a table id.
 const KEY_BYTES_MAX: usize = wire::cache::KEY_BYTES_MAX - size_of::<TableId>();
@@ -179,7 +177,8 @@ pub async fn lookup(lookup: &Lookup) -> Result<(), Failed> {
         return Ok(());
     }
     println!("{}  {}, reported by {node}", name(&record), state(&record));
-    if record["holders_count"] == 0 && record["table"].as_u64() >= Some(INTERNAL_TABLE_MIN) {
+    // Only the tables of the framework and the kit have dependent records.
+    if record["holders_count"] == 0 && record["table"].as_u64() >= Some(INTERNAL_ID_MIN.into()) {
         println!("    if it is a dependent record, its parent has the grant");
     }
     for holder in record["holders"].as_array().into_iter().flatten() {
