@@ -207,8 +207,8 @@ impl Error {
         }
     }
 
-    /// Returns whether a crash, a restart or an overload explains the failure, and not a bug or a rule of the game.
-    /// The request may have been executed.
+    /// Returns whether the failure may pass by itself, as after a crash, a restart, an overload or a rate limit.
+    /// Unlike [`retry`](Self::retry), it excludes bugs. The request may have been executed.
     ///
     /// ```
     /// # use linkstead_client::Error;
