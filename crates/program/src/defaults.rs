@@ -15,15 +15,19 @@ pub enum Defaults {
     /// The set of release 0.1.3.
     #[serde(rename = "2027-01")]
     V2027_01,
+    /// The set that follows `2027-01`.
+    #[serde(rename = "2027-02")]
+    V2027_02,
 }
 
 /// The set that `check-config --production` recommends.
-const NEWEST: Defaults = Defaults::V2027_01;
+const NEWEST: Defaults = Defaults::V2027_02;
 
 impl fmt::Display for Defaults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::V2027_01 => "2027-01",
+            Self::V2027_02 => "2027-02",
         })
     }
 }

@@ -47,6 +47,6 @@ fn missed_dated_defaults_are_only_advice() {
     assert!(code == 0 && err.contains("advice: set node.defaults"), "{err}");
     assert!(err.contains("resumes_per_second") && !err.contains("json"), "{err}");
 
-    let (code, _, err) = check("--set=node.defaults=2027-01");
+    let (code, _, err) = check("--set=node.defaults=2027-02");
     assert!(code == 0 && !err.contains("advice"), "{err}");
 }
