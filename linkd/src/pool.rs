@@ -162,7 +162,7 @@ pub(crate) fn start_workers_with<N: NetIo>(
     let options = Options::new(config, extra);
     for index in 0..config.worker_count() {
         let (mailbox, counters) = (Mailbox::new(COMMANDS_MAX), Arc::new(Counters::default()));
-        let settings = settings(config, shared.gate.judge(), env, index as u8);
+        let settings = settings(config, extra, shared.gate.judge(), env, index as u8);
         let handle = WorkerHandle { mailbox: mailbox.clone(), counters: counters.clone() };
         let (net, shared, (ended, end)) = (net.clone(), shared.clone(), oneshot::channel());
         let options = options.clone();
@@ -188,7 +188,7 @@ pub(crate) fn start_workers_with<N: NetIo>(
     Ok((pool, ends))
 }
 
-fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings {
+fn settings(config: &Config, extra: &Extra, judge: Verifier, env: &Env, worker: u8) -> Settings {
     let rules = Rules {
         worker,
         region: config.region.clone(),
@@ -209,7 +209,7 @@ fn settings(config: &Config, judge: Verifier, env: &Env, worker: u8) -> Settings
     let layers = Layers {
         handshake_timeout: config.handshake_timeout.0,
         proxy: config.proxy_protocol == ProxyProtocol::Required,
-        origins: config.websocket.origins(),
+        origins: config.origins(extra),
         message_bytes_max: config.websocket.message_max.0,
     };
     Settings {

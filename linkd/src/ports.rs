@@ -106,7 +106,7 @@ impl<N: NetIo> Ports<N> {
             quic: (extra
                 .quic
                 .enabled
-                .then(|| crate::quic::Port::bind(clients.addr, config, tls))
+                .then(|| crate::quic::Port::bind(clients.addr, config, extra, tls))
                 .transpose())
             .map_err(|error| StartError::Listen { key: QUIC_KEY, error })?,
             clients,

@@ -13,6 +13,7 @@ use net::{NetIo, ServerTls};
 
 use crate::Config;
 use crate::admission::{Admission, AdmissionControl, Rejection};
+use crate::config::Extra;
 use crate::drain::Order;
 use crate::pool::WorkerPool;
 
@@ -33,14 +34,19 @@ pub(crate) struct Port {
 
 impl Port {
     /// Binds the port. Without `tls`, it has a temporary certificate.
-    pub fn bind(addr: SocketAddr, config: &Config, tls: Option<&ServerTls>) -> io::Result<Self> {
+    pub fn bind(
+        addr: SocketAddr,
+        config: &Config,
+        extra: &Extra,
+        tls: Option<&ServerTls>,
+    ) -> io::Result<Self> {
         let (tls, certificate_hash) = match tls {
             Some(tls) => (tls.clone(), None),
             None => temporary_certificate().map(|(tls, hash)| (tls, Some(hash)))?,
         };
         // With the WebSocket port off, the settings are valid without a list.
         let is_unlisted = config.websocket.origins.is_empty() && !addr.ip().is_loopback();
-        let origins = if is_unlisted { Origins::Only(Arc::new([])) } else { config.websocket.origins() };
+        let origins = if is_unlisted { Origins::Only(Arc::new([])) } else { config.origins(extra) };
         Ok(Self { listener: Listener::bind(addr, &tls)?, origins, certificate_hash })
     }
 

@@ -192,7 +192,8 @@ impl ConfigSources {
             // It dials no service manager.
             node.directory = NodeConfig::default().directory;
         }
-        let prepared = startup::prepare(&node, role, id, &listeners);
+        let prepared = startup::prepare(&node, role, id, &listeners)
+            .and_then(|prepared| prepared.with_ops_certificate(loaded.ops_requires_certificate()));
         let mut bad = prepared.as_ref().err().cloned().unwrap_or_default();
         if let Some((section, raft, port)) = raft(all, role) {
             bad.extend(startup::check_raft(&all.node, section, raft, id, port));

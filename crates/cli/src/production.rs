@@ -10,11 +10,12 @@ use crate::config::{ConfigSources, Start, listeners, raft};
 /// Fails if the node has a finding that is not among `allowed`.
 pub async fn check(sources: &ConfigSources, role: Option<Role>, allowed: &[String]) -> Result<(), Failed> {
     let role = role.ok_or_else(|| Failed::Usage("--production checks one node; add --role ROLE".into()))?;
-    let Start { config, extra, ops, probes, .. } = sources.prepare(role)?;
+    let Start { config, extra, ops, probes, prepared, .. } = sources.prepare(role)?;
     let ports = listeners(&config, &extra, role).1.into_iter().map(|(_, addr)| addr);
     let ports: Vec<_> = ports.chain([Some(ops), probes]).collect();
 
     sources.advise(role)?;
+    production::advise_ops(&config.node, &prepared.security.security);
 
     let mut found = production::check(&config.node, &ports);
     if let Some((section, raft, _)) = raft(&config, role) {

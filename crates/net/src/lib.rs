@@ -38,6 +38,8 @@ pub mod proxy;
 #[cfg(feature = "quic")]
 pub mod quic;
 mod resolve;
+#[doc(hidden)]
+pub mod sites;
 pub mod tls;
 pub mod ws;
 

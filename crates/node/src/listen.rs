@@ -46,7 +46,7 @@ pub struct Bounded<N: NetIo = Tcp> {
     silence_max: Duration,
     /// The port's name in logs and metrics.
     port: &'static str,
-    /// Whether the port uses the spare descriptors, and serves loopback without TLS.
+    /// Whether the port uses the spare descriptors, and may serve loopback without TLS.
     is_ops: bool,
 }
 
@@ -266,7 +266,9 @@ impl<N: NetIo> Stream for Incoming<N> {
             let proof = match &self.security {
                 Security::Insecure => Some(Proof::Loopback(raw.addr)),
                 Security::Simulated => Some(Proof::Simulated),
-                Security::Tls(_) => is_local_operator.then_some(Proof::Loopback(raw.addr)),
+                Security::Tls(tls) => {
+                    (is_local_operator && tls.trusts_loopback()).then_some(Proof::Loopback(raw.addr))
+                }
             };
             if let Some(proof) = proof {
                 return Poll::Ready(Some(Ok(raw.plain(proof))));

@@ -21,6 +21,26 @@ pub struct Prepared {
     pub security: NodeSecurity,
 }
 
+impl Prepared {
+    /// Applies `node.ops_requires_certificate`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a certificate is required of operators, and the node has none.
+    #[doc(hidden)]
+    pub fn with_ops_certificate(mut self, is_required: bool) -> Result<Self, Vec<BadSetting>> {
+        match &mut self.security.security {
+            _ if !is_required => {}
+            net::Security::Tls(tls) => tls.distrust_loopback(),
+            _ => {
+                let why = "the node cannot verify operators without the cluster's CA; set node.tls.dir";
+                return Err(vec![BadSetting::new("node", "ops_requires_certificate", why)]);
+            }
+        }
+        Ok(self)
+    }
+}
+
 /// Returns the errors of `[node]` that do not depend on the role.
 pub fn check(config: &NodeConfig) -> Vec<BadSetting> {
     let mut bad = Vec::new();

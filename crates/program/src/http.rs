@@ -10,6 +10,8 @@ use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::StatusCode;
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
+use net::sites::{self, LOCAL_PAGES};
+use net::ws::Origins;
 use node::Shutdown;
 use node::listen::Bounded;
 use node::task::Boxed;
@@ -51,9 +53,29 @@ impl Port {
         let routes = routes
             .layer(DefaultBodyLimit::max(self.body_bytes_max))
             .layer(middleware::from_fn_with_state(self, guarded));
-        node::task::spawn(listener.serve_http(routes, closed));
+        node::task::spawn_essential("the port of the HTTP routes", listener.serve_http(routes, closed));
         Ok(addr)
     }
+}
+
+/// Makes `routes` refuse all pages but the local ones and those of `origins`, where `*` stands for any.
+#[doc(hidden)]
+pub fn refuse_other_sites(routes: Router, origins: &[String]) -> Router {
+    if origins.iter().any(|origin| origin == "*") {
+        return routes;
+    }
+
+    let origins = Origins::Only(origins.iter().cloned().chain([LOCAL_PAGES.to_owned()]).collect());
+    routes.layer(middleware::from_fn_with_state(origins, check_site))
+}
+
+async fn check_site(State(origins): State<Origins>, request: Request, next: Next) -> Response {
+    if sites::admits(&origins, request.method(), request.headers()) {
+        return next.run(request).await;
+    }
+
+    let why = "this page or host name could belong to another site; list it in provider.http.origins\n";
+    (StatusCode::FORBIDDEN, why).into_response()
 }
 
 /// Runs a route as a task of its own, so that neither a disconnect nor a panic interrupts more than that route.

@@ -15,7 +15,7 @@ pub const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// The option that every command with `--ops` has.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Credentials {
-    /// A certificate with the role `control`, for ops ports beyond loopback. Its key (the same name with
+    /// A certificate with the role `control`, for ops ports that require one. Its key (the same name with
     /// `.key`) and `ca.pem` or `ca.crt` must be in the same directory.
     #[arg(long, value_name = "FILE", env = "LINKSTEAD_OPERATOR_CERT", value_parser = load)]
     cert: Option<Security>,

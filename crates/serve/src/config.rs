@@ -144,4 +144,7 @@ pub fn linkd_entries() -> Entries<Extra> {
         .setting(Defaults::V2027_01, "linkd.login_queue.accepts_per_second = 1800", |linkd| {
             linkd.login_queue.accepts_per_second = 1_800;
         })
+        .setting(Defaults::V2027_02, "linkd.websocket.local_pages_only = true", |linkd| {
+            linkd.websocket.local_pages_only = true;
+        })
 }

@@ -125,6 +125,9 @@ pub struct WebSocketExtra {
     /// How often each client is pinged, so that proxies keep an idle connection open. At most a third of
     /// `linkd.idle_timeout` is used; 0s disables pings.
     pub ping_interval: Time,
+    /// With an empty `origins`, allow only the pages of the browser's own machine. That is always so with
+    /// `linkd.auth = "open"`, and under `dev`.
+    pub local_pages_only: bool,
 }
 
 /// The HTTP header that holds a client's address.
@@ -201,7 +204,7 @@ impl Extra {
 impl Default for WebSocketExtra {
     fn default() -> Self {
         let (trusted_proxies, forwarded_header) = (Vec::new(), ForwardedHeader::Auto);
-        Self { trusted_proxies, forwarded_header, ping_interval: Time::secs(20) }
+        Self { trusted_proxies, forwarded_header, ping_interval: Time::secs(20), local_pages_only: false }
     }
 }
 

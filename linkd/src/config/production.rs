@@ -34,7 +34,8 @@ impl Config {
                     "per_address_max",
                     self.hides_addresses(extra),
                     "a port on loopback or without TLS implies a proxy, whose clients would share all limits per \
-                     address; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy",
+                     address; from a proxy on loopback they can also create kit accounts without limit, unless the game \
+                     has the defaults 2027-02; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy",
                 ),
                 (
                     "frames_per_second",

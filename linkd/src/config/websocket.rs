@@ -1,12 +1,13 @@
 //! The `[linkd.websocket]` section.
 
+use net::sites::LOCAL_PAGES;
 use net::ws::Origins;
 use node::config::{BadSetting, Size};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use wire::frame::HEADER_BYTES;
 
-use super::Listen;
+use super::{Auth, Config, Extra, Listen};
 
 /// The wildcard origin.
 const ANY: &str = "*";
@@ -15,8 +16,8 @@ const ANY: &str = "*";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct WebSocket {
-    /// Allowed origins, such as `https://game.example`; `*` allows all. Empty allows all on loopback and is
-    /// an error elsewhere. Only browsers send an origin, so this blocks only other sites' pages.
+    /// Allowed origins, such as `https://game.example`; `*` allows all. Empty is an error beyond loopback; on
+    /// loopback, see `local_pages_only`. Only browsers send an origin, so this blocks only other sites' pages.
     pub origins: Vec<String>,
     /// The largest message a client may send, all its fragments together. A message may carry many frames.
     pub message_max: Size,
@@ -53,5 +54,38 @@ impl WebSocket {
             true => Origins::Any,
             false => Origins::Only(self.origins.clone().into()),
         }
+    }
+}
+
+impl Config {
+    /// Returns the pages that may connect. Without a list, an authenticating gateway admits all by default, because
+    /// it cannot distinguish a browser on this machine from a proxy that brings the game's players.
+    pub(crate) fn origins(&self, extra: &Extra) -> Origins {
+        let is_local_only = self.auth == Auth::Open || extra.websocket.local_pages_only;
+        match is_local_only && self.websocket.origins.is_empty() {
+            true => Origins::Only([LOCAL_PAGES.to_owned()].into()),
+            false => self.websocket.origins(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn empty_list_admits_other_sites_only_behind_a_login() {
+        let admits_all = |auth, local_pages_only, origins: &[&str]| {
+            let mut config = Config { auth, ..Config::default() };
+            config.websocket.origins = origins.iter().map(ToString::to_string).collect();
+            let mut extra = Extra::default();
+            extra.websocket.local_pages_only = local_pages_only;
+            matches!(config.origins(&extra), Origins::Any)
+        };
+
+        assert!(!admits_all(Auth::Open, false, &[]));
+        assert!(!admits_all(Auth::Module, true, &[]));
+        assert!(admits_all(Auth::Module, false, &[]));
+        assert!(admits_all(Auth::Open, true, &[ANY]));
     }
 }

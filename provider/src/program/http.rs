@@ -7,7 +7,8 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use base::{Blame, Retry};
-use game_program::http::{LOG_TARGET, Port};
+use game_program::defaults::Defaults;
+use game_program::http::{LOG_TARGET, Port, refuse_other_sites};
 use node::config::BadSetting;
 use serde_json::json;
 use wire::code;
@@ -40,7 +41,10 @@ impl Builder {
     /// });
     /// ```
     pub fn http(mut self, make: impl FnOnce(&Setup) -> Result<Router> + Send + 'static) -> Self {
-        self.program.has_routes = true;
+        if !std::mem::replace(&mut self.program.has_routes, true) {
+            self = self.dated_switch(Defaults::V2027_02, "HTTP routes on loopback refuse other sites");
+        }
+
         self.makes.push(Box::new(move |setup, _| {
             let failed =
                 |error: Error| StartError::Module { name: "with HTTP routes", why: error.to_string() };
@@ -63,9 +67,14 @@ impl Running {
 
 /// Serves the game's routes on the provider's pool until it has stopped. Returns `None` if there are none.
 pub(crate) fn serve(running: &Running, config: &HttpConfig) -> Result<Option<SocketAddr>, BadSetting> {
-    let Some(routes) = running.take_routes() else { return Ok(None) };
+    let Some(mut routes) = running.take_routes() else { return Ok(None) };
 
     let common = running.parts.common.clone();
+    let is_guarded = common.game.is_development || common.game.storage.defaults >= Some(Defaults::V2027_02);
+    if !config.origins.is_empty() || (is_guarded && config.listen.ip().to_canonical().is_loopback()) {
+        routes = refuse_other_sites(routes, &config.origins);
+    }
+
     let _pool = running.parts.common.pool().enter();
     let port = Port {
         listen: config.listen,

@@ -256,7 +256,8 @@ impl Builder {
         let listeners = [&listeners, more_listeners].concat();
 
         let bad = provider.check_start(node);
-        match startup::prepare(node, Role::Provider, &node.id, &listeners) {
+        let prepared = startup::prepare(node, Role::Provider, &node.id, &listeners);
+        match prepared.and_then(|prepared| prepared.with_ops_certificate(loaded.ops_requires_certificate())) {
             Ok(prepared) if bad.is_empty() => {
                 let warnings = self.warnings(&loaded);
                 let defaults = self.game.storage.defaults;

@@ -33,6 +33,8 @@ impl Builder {
     }
 
     pub(crate) async fn production_findings(self, start: &Start) -> Vec<BadSetting> {
+        production::advise_ops(&start.root.node, &start.prepared.security.security);
+
         let provider = &start.root.provider;
         let mut found = production::check(&start.root.node, &start.listeners);
 

@@ -53,6 +53,9 @@ pub(crate) struct HttpConfig {
     pub body_max: Size,
     /// How long a route may take before the request gets 504.
     pub timeout: Time,
+    /// The sites that may use the routes besides local pages, such as `https://game.example`; `*` allows all. Empty
+    /// allows all too, except on loopback under `dev` or the defaults 2027-02.
+    pub origins: Vec<String>,
 }
 
 impl Default for HttpConfig {
@@ -62,12 +65,21 @@ impl Default for HttpConfig {
             connections_max: 1_024,
             body_max: Size::kib(1_024),
             timeout: Time::secs(30),
+            origins: Vec::new(),
         }
     }
 }
 
 impl HttpConfig {
     pub fn check(&self) -> Result<(), BadSetting> {
+        let is_origin = |origin: &str| {
+            origin.split_once("://").is_some_and(|(_, host)| !host.is_empty() && !host.contains(['/', '*']))
+        };
+        if let Some(origin) = self.origins.iter().find(|origin| *origin != "*" && !is_origin(origin)) {
+            let why = format!("{origin:?} is not an origin; expected one such as \"https://game.example\"");
+            return Err(BadSetting::new("provider.http", "origins", why));
+        }
+
         let bad = |key| Err(BadSetting::new("provider.http", key, "0 would refuse every request"));
         match self {
             Self { connections_max: 0, .. } => bad("connections_max"),

@@ -50,3 +50,10 @@ fn missed_dated_defaults_are_only_advice() {
     let (code, _, err) = check("--set=node.defaults=2027-02");
     assert!(code == 0 && !err.contains("advice"), "{err}");
 }
+
+#[test]
+fn certificate_of_operators_needs_node_tls() {
+    let settings = ["--set=node.insecure=true", "--set=node.ops_requires_certificate=true"];
+    let (code, _, err) = output(&[&["check-config", "--role=linkd"], &settings[..]].concat());
+    assert!(code == 2 && err.contains("node.ops_requires_certificate"), "{err}");
+}

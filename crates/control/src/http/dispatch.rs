@@ -171,7 +171,12 @@ fn check_origin(app: &App, headers: &HeaderMap) -> Result<()> {
     let host = origin.strip_prefix("http://").or(origin.strip_prefix("https://"));
     // Over plain HTTP, a page of the public host could have been forged.
     let is_downgraded = app.origin.strip_prefix("https://") == host;
-    if origin == app.origin || (host.is_some() && host == text(headers, "host") && !is_downgraded) {
+    // Without a proxy or a certificate, another site can point its own name at this port.
+    let is_rebound = origin.starts_with("http://")
+        && !app.config.behind_proxy
+        && net::sites::rebindable_host(headers).is_some();
+    let is_own_host = host.is_some() && host == text(headers, "host") && !is_downgraded && !is_rebound;
+    if origin == app.origin || is_own_host {
         return Ok(());
     }
     let why = "the request comes from a page of another origin; behind a proxy, set control.http.public_url";

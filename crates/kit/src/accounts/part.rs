@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use linkstead::Defaults::V2027_01;
+use linkstead::Defaults::{V2027_01, V2027_02};
 use linkstead::prelude::*;
 
 use super::support::AccountSupport;
@@ -45,6 +45,9 @@ impl Part for Accounts {
             })
             .dated_setting(V2027_01, "game.kit.accounts.renew_lost_guests = true", |it| {
                 it.accounts.renew_lost_guests = true
+            })
+            .dated_setting(V2027_02, "game.kit.accounts.limit_loopback_signups = true", |it| {
+                it.accounts.limit_loopback_signups = true
             })
     };
     const SUPPORT: Step = |builder| builder.module(AccountSupport::open);

@@ -70,10 +70,22 @@ impl From<Admitted> for Login {
 impl Accounts {
     /// Counts a new account against its address. Bots on a developer's machine are not limited.
     pub(super) fn count_signup(&self, attempt: &Attempt) -> Result<()> {
-        match attempt.address {
-            Some(address) if address.is_loopback() => Ok(()),
-            _ => self.signups.take(attempt.network()),
+        let is_loopback = attempt.address.is_some_and(|address| address.is_loopback());
+        if is_loopback && self.is_development {
+            return Ok(());
         }
+        if !is_loopback || self.common.settings.accounts.limit_loopback_signups {
+            return self.signups.take(attempt.network());
+        }
+
+        if let Some(signups) = self.unlimited_signups_log.count(tokio::time::Instant::now()) {
+            tracing::warn!(
+                signups,
+                "sign-ups from loopback have no limit, so behind a proxy on the gateway's machine none has; pass on \
+                 the clients' addresses, and select the defaults 2027-02 or game.kit.accounts.limit_loopback_signups"
+            );
+        }
+        Ok(())
     }
 
     /// Runs a transaction that completes the login unless it returns `None`. It may also begin the session.

@@ -11,6 +11,8 @@ section! {
         guests: bool = true;
         /// Whether a guest whose account is gone, as after a restore or an erasure, gets a new one.
         renew_lost_guests: bool = false;
+        /// Whether `rates.signups_per_hour` also counts clients on loopback, such as those of a local proxy. It never does under `dev` or in tests.
+        limit_loopback_signups: bool = false;
         /// Refresh tokens per account. A further one replaces an expired one, or the oldest of the most similar ones.
         devices_max: usize = 10, 1..=100;
         /// Past logins that an account keeps.

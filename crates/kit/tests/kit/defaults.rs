@@ -1,6 +1,6 @@
 //! The kit's entries of the dated defaults.
 
-use linkstead::Defaults::V2027_01;
+use linkstead::Defaults::{V2027_01, V2027_02};
 use linkstead::prelude::*;
 use linkstead::testing::{self, Cluster, simulated};
 use linkstead_kit::economy::{ShopRequests, TradeError, TradeRequests};
@@ -78,4 +78,12 @@ async fn date_checks_seasons_before_or_after_the_kit() -> testing::Result {
         assert_eq!(game().types_ts()?, linkstead::provider("game").with(kit()).types_ts()?);
     }
     Cluster::start(|| linkstead::provider("game").with(kit())).await.map(drop)
+}
+
+#[tokio::test]
+async fn test_cluster_does_not_limit_its_own_signups() -> testing::Result {
+    let builder = Cluster::builder(|| provider().defaults(V2027_02)).set("linkd.auth", "module");
+    let cluster = builder.set("game.kit.rates.signups_per_hour", 0).start().await?;
+    cluster.guest().await?;
+    Ok(())
 }

@@ -29,6 +29,8 @@ pub enum Security {
 pub struct NodeTls {
     ends: Arc<ArcSwap<Ends>>,
     grpc: bool,
+    /// Whether the ops port serves callers on loopback without a certificate.
+    trusts_loopback: bool,
 }
 
 #[derive(Debug)]
@@ -42,7 +44,19 @@ struct Ends {
 
 impl NodeTls {
     pub fn new(material: &Material) -> Result<Self, MaterialError> {
-        Ok(Self { ends: Arc::new(ArcSwap::from_pointee(Ends::new(material)?)), grpc: false })
+        let ends = Arc::new(ArcSwap::from_pointee(Ends::new(material)?));
+        Ok(Self { ends, grpc: false, trusts_loopback: true })
+    }
+
+    /// Makes the ops port require a certificate from callers on loopback too.
+    #[doc(hidden)]
+    pub fn distrust_loopback(&mut self) {
+        self.trusts_loopback = false;
+    }
+
+    #[doc(hidden)]
+    pub fn trusts_loopback(&self) -> bool {
+        self.trusts_loopback
     }
 
     /// Replaces the certificates for new handshakes; existing connections continue. A certificate for another
@@ -81,7 +95,7 @@ impl Security {
     /// Returns the same security for a gRPC connection: its handshakes offer `h2` by ALPN.
     pub fn for_grpc(&self) -> Self {
         match self {
-            Security::Tls(tls) => Security::Tls(NodeTls { ends: tls.ends.clone(), grpc: true }),
+            Security::Tls(tls) => Security::Tls(NodeTls { grpc: true, ..tls.clone() }),
             other => other.clone(),
         }
     }

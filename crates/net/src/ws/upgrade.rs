@@ -10,6 +10,7 @@ use tungstenite::handshake::server::{Request, Response, create_response, write_r
 use tungstenite::http::HeaderMap;
 
 use super::forwarded::{self, Header};
+use crate::sites::{LOCAL_PAGES, is_local_page};
 
 /// Maximum size of the request line and headers.
 pub const HEAD_BYTES_MAX: usize = 8 * 1024;
@@ -66,7 +67,11 @@ impl Origins {
         let origin = origin.to_str().unwrap_or("");
         let host = headers.get("Host").and_then(|host| host.to_str().ok());
         let is_native = origin == WECHAT_ORIGIN || host.is_some_and(|host| is_own_address(origin, host));
-        match is_native || list.iter().any(|allowed| allowed.eq_ignore_ascii_case(origin)) {
+        let allows = |entry: &String| match entry == LOCAL_PAGES {
+            true => is_local_page(origin),
+            false => entry.eq_ignore_ascii_case(origin),
+        };
+        match is_native || list.iter().any(allows) {
             true => Ok(()),
             // The origin is untrusted text, so the copy in the error is truncated.
             false => Err(Refused::Origin(origin.chars().take(100).collect())),

@@ -31,16 +31,16 @@ impl<O: Operate> Server<O> {
     }
 }
 
-/// Accepts loopback, and the holder of a `control` certificate. The listener has verified its cluster.
+/// Accepts plaintext on loopback, and the holder of a `control` certificate. The listener has verified its cluster.
 fn authorize<T>(request: &Request<T>) -> Result<(), Status> {
     match request.extensions().get::<ConnectInfo<Caller>>().map(|info| &info.0) {
-        Some(caller) if caller.is_loopback() => Ok(()),
         Some(Caller { proof: Proof::Certificate(peer), .. }) => match peer.role {
             Role::Control => Ok(()),
             _ => Err(Status::permission_denied(format!(
                 "the certificate is for {peer}; operator calls need one with the role control"
             ))),
         },
+        Some(caller) if caller.is_loopback() => Ok(()),
         _ => Err(Status::permission_denied(wire::code::NOT_LOOPBACK.to_string())),
     }
 }

@@ -65,6 +65,12 @@ impl<T> Loaded<T> {
         self.node.probes
     }
 
+    /// Returns `node.ops_requires_certificate`.
+    #[doc(hidden)]
+    pub fn ops_requires_certificate(&self) -> bool {
+        self.node.ops_requires_certificate
+    }
+
     /// Returns `[node.tracing]`.
     pub fn tracing(&self) -> &Tracing {
         &self.node.tracing

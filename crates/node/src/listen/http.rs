@@ -33,7 +33,7 @@ impl Bounded {
     }
 }
 
-/// Serves loopback in plaintext. With [`Security::Tls`], other peers need a certificate of this cluster.
+/// With [`Security::Tls`], a peer needs a certificate of this cluster, unless it is on a trusted loopback.
 pub(crate) struct HttpListener {
     incoming: Incoming,
     cluster: Option<String>,

@@ -17,19 +17,21 @@ mod role_slot;
 
 use std::sync::Arc;
 
-use axum::extract::State;
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{StatusCode, header};
+use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use net::Security;
+use net::hello::Proof;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::admin::{self, Operate};
 use crate::lifecycle;
-use crate::listen::HttpListener;
+use crate::listen::{Caller, HttpListener};
 use crate::shutdown::Shutdown;
 use crate::telemetry::{BUILD, COMMIT, Metrics};
 use crate::watchdog;
@@ -88,13 +90,30 @@ pub async fn serve_secured<O: Operate>(
     let admin = admin::service(role.clone());
     let probes = probes(ops.clone(), true);
     let router = Router::new()
-        .route("/healthz", get(healthz::<O>))
         .route("/status", get(status::<O>))
-        .with_state(Arc::new(Page { ops, role }))
         .route_service("/linkstead.admin.Admin/{*call}", admin)
+        .route_layer(middleware::from_fn(refuse_pages))
+        // The routes below change nothing and show no player's data, and probes use any host name for them.
+        .route("/healthz", get(healthz::<O>))
+        .with_state(Arc::new(Page { ops, role }))
         .merge(probes);
     HttpListener::ops("ops", listener, security, CONNECTIONS_MAX, SILENCE_MAX).run(router, cancel).await;
     Ok(())
+}
+
+/// Refuses every web page, since this port serves none. The commands use HTTP/2, which has no `Host` header,
+/// so they may dial any name.
+async fn refuse_pages(ConnectInfo(caller): ConnectInfo<Caller>, request: Request, next: Next) -> Response {
+    let headers = request.headers();
+    let has_certificate = matches!(caller.proof, Proof::Certificate(_));
+    let why = if headers.contains_key(header::ORIGIN) {
+        "the ops port accepts no request of a web page\n"
+    } else if !has_certificate && net::sites::rebindable_host(headers).is_some() {
+        "this host name could belong to a web page; use localhost or an IP address\n"
+    } else {
+        return next.run(request).await;
+    };
+    (StatusCode::FORBIDDEN, why).into_response()
 }
 
 /// Serves the read-only probe port until `cancel`. It omits the warnings, which name files and settings.

@@ -55,8 +55,12 @@ async fn port(conditions: &[&'static str]) -> (String, Ops, CancellationToken) {
 }
 
 async fn get(addr: &str, path: &str) -> (u16, String) {
+    send(addr, &format!("GET {path} HTTP/1.1\r\nHost: x"), "").await
+}
+
+async fn send(addr: &str, head: &str, body: &str) -> (u16, String) {
     let mut stream = net::Tcp::dial(addr).await.unwrap();
-    let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+    let request = format!("{head}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}", body.len());
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut text = String::new();
     stream.read_to_string(&mut text).await.unwrap();
@@ -111,6 +115,33 @@ async fn operator_api_shares_the_ops_port() {
     assert!(!ops.shutdown.statistics().ready);
     let nobody = Client::connect("127.0.0.1:1").await.unwrap_err();
     assert!(matches!(nobody, AdminError::Unreachable { .. }), "{nobody}");
+}
+
+/// A page needs no preflight for these requests. Five zero bytes are an empty gRPC message.
+#[tokio::test]
+async fn web_pages_are_refused_and_probes_are_not() {
+    let (addr, ops, _cancel) = port(&[]).await;
+    let stop = "/linkstead.admin.Admin/Stop HTTP/1.1";
+    for headers in [
+        "Host: 127.0.0.1\r\nOrigin: https://other.example",
+        "Host: 127.0.0.1\r\nOrigin: http://localhost:8080",
+        "Host: localhost\r\nOrigin: null",
+        "Host: other.example:7700\r\nOrigin: http://other.example:7700",
+    ] {
+        assert_eq!(send(&addr, &format!("POST {stop}\r\n{headers}"), "\0\0\0\0\0").await.0, 403, "{headers}");
+    }
+    // An image's request has no origin, and no body either.
+    send(&addr, &format!("GET {stop}\r\nHost: 127.0.0.1"), "").await;
+    assert!(ops.shutdown.statistics().ready);
+
+    let status = async |path, host| send(&addr, &format!("GET {path} HTTP/1.1\r\nHost: {host}"), "").await.0;
+    assert_eq!(status("/status", "other.example:7700").await, 403);
+    for host in ["localhost:17700", "10.0.0.5:7700", "[::1]:7700", "game-1.prod.svc:7700"] {
+        assert_eq!(status("/status", host).await, 200, "{host}");
+    }
+    for path in ["/livez", "/readyz", "/healthz", "/metrics"] {
+        assert_eq!(status(path, "prod-game.games:7700").await, 200, "{path}");
+    }
 }
 
 /// A node that waits for the service manager still answers probes and operators, and can be stopped.

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use linkstead::client::{Client, Credential, Options};
 use linkstead::testing::Result;
+use linkstead_kit::KitError;
 use servers::process::Process;
 
 use crate::services::identity_provider;
@@ -112,5 +113,31 @@ async fn login_with_identities_keeps_its_kind_of_id() -> Result {
 
     folder.write(&format!("name = 'game'\nabandon = ['logins.wechat']\n{login}\nunion_id = true"));
     gateway(&mut dev());
+    Ok(())
+}
+
+/// To the gateway, the clients of a proxy on its machine are on loopback, as these are.
+#[tokio::test(flavor = "multi_thread")]
+async fn signups_from_loopback_are_limited_or_logged() -> Result {
+    for date in ["2027-01", "2027-02"] {
+        let folder = Folder::new();
+        folder.write(&format!("name = 'game'\nparts = ['accounts']\ndefaults = '{date}'"));
+        let addr = linkstead::crates::net::port::reserve()?.to_string();
+        let mut command =
+            program(&folder, &format!("serve --set=linkd.listen={addr} --set=linkd.ws_listen=off"));
+        command.args(["--set=node.ops=127.0.0.1:0", "--set=control.http.listen=127.0.0.1:0"]);
+        command.args(["--set=game.kit.rates.signups_per_hour=1", "--set=provider.overload.threshold=2s"]);
+        let mut server = Process::spawn_with_log(command);
+        server.wait_for("game-1 ready");
+
+        Client::connect(Options::guest(&addr)).await?;
+        let second = Client::connect(Options::guest(&addr)).await;
+        if date == "2027-01" {
+            second?;
+            server.wait_for("sign-ups from loopback have no limit");
+        } else {
+            assert!(second.is_err_and(|error| error.is(KitError::RateLimited)));
+        }
+    }
     Ok(())
 }

@@ -58,7 +58,7 @@ impl<'a> Supervisor<'a> {
         }
 
         self.has_outages_left.set(false);
-        self.keep_running().await;
+        Box::pin(self.keep_running()).await;
     }
 
     /// Fails unless the node runs, and a provider also has its records and all its connections.

@@ -101,3 +101,28 @@ async fn route_survives_a_disconnect_and_delays_a_stop() -> testing::Result {
     assert_eq!(cluster.record::<Vault>("guild").await?, Some(Vault { gold: 3 }));
     Ok(())
 }
+
+#[tokio::test]
+async fn routes_refuse_sites_that_are_not_listed() -> testing::Result {
+    for (origins, of_game) in [("[]", 403), (r#"["https://game.example"]"#, 200)] {
+        let builder = Cluster::builder(|| shop(permits(), permits()));
+        let cluster = builder.set("provider.http.origins", origins).start().await?;
+        let addr = cluster.http_addr(0)?.to_string();
+
+        for (headers, status) in [
+            ("Host: hooks.example", 200),
+            ("Host: localhost\r\nOrigin: http://localhost:5173", 200),
+            ("Host: localhost\r\nOrigin: https://game.example", of_game),
+            ("Host: localhost\r\nOrigin: https://other.example", 403),
+            ("Host: other.example\r\nOrigin: http://other.example", 403),
+        ] {
+            let mut stream = net::Tcp::dial(&addr).await?;
+            let request = format!(
+                "POST /paid HTTP/1.1\r\n{headers}\r\nConnection: close\r\nContent-Length: 1\r\n\r\nx"
+            );
+            stream.write_all(request.as_bytes()).await?;
+            assert_eq!(response(stream).await.0, status, "{origins} {headers}");
+        }
+    }
+    Ok(())
+}

@@ -228,3 +228,31 @@ fn remote_operator_needs_a_control_certificate() {
     let (code, text) = run(&["topology", "--json"]);
     assert!(code == Some(0) && text.contains("192.0.2.5:7701"), "{text}");
 }
+
+/// The sidecar of a service mesh connects from loopback, as these commands do.
+#[test]
+fn ops_port_can_require_a_certificate_on_loopback() {
+    let mut world = World::new();
+    for node in [SERVICE_MANAGER, "game-1"] {
+        world.set(node, "node.ops_requires_certificate=true");
+    }
+    let _nodes = world.start_all();
+
+    let dir = world.command(SERVICE_MANAGER, true).get_current_dir().unwrap().join("certs");
+    let run = |args: &[&str]| {
+        let done = linkstead(args).current_dir(&dir).output().unwrap();
+        (done.status.success(), String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned())
+    };
+    assert!(run(&["cert", "issue", "--dir=.", "--role=control", "--node=ann"]).0);
+
+    for node in [SERVICE_MANAGER, "game-1"] {
+        let topology = |more: &[&str]| run(&[&["topology", "--ops", world.ops(node)], more].concat());
+        assert!(!topology(&[]).0, "{node}");
+        let (is_done, text) = topology(&["--cert=linkd-1.pem"]);
+        assert!(!is_done && text.contains("role control"), "{node}: {text}");
+    }
+
+    // It also calls the nodes that serve loopback in plaintext.
+    let (is_done, text) = run(&["status", "--ops", world.ops(SERVICE_MANAGER), "--cert=ann.pem"]);
+    assert!(is_done && text.contains("game-1") && text.contains("linkd-1"), "{text}");
+}

@@ -1,10 +1,10 @@
-//! Connects to an ops port on another machine, with an operator's certificate.
+//! Connects to an ops port with an operator's certificate.
 
 use std::io;
 
 use hyper_util::rt::TokioIo;
 use net::hello::Proof;
-use net::tls::HANDSHAKE_TIMEOUT;
+use net::tls::{Cause, HANDSHAKE_TIMEOUT};
 use net::{Secured, Security};
 use tokio::net::TcpStream;
 use tonic::transport::{Endpoint, Uri};
@@ -12,8 +12,8 @@ use tonic::transport::{Endpoint, Uri};
 use super::{AdminClient, AdminError, Client};
 
 impl Client {
-    /// Like [`connect`](Self::connect), with mutual TLS if `addr` is not on loopback. The node accepts a
-    /// certificate of its cluster with the role `control`.
+    /// Like [`connect`](Self::connect), with mutual TLS unless the node serves loopback in plaintext. It
+    /// accepts a certificate of its cluster with the role `control`.
     ///
     /// # Errors
     ///
@@ -40,13 +40,18 @@ impl Client {
 
 async fn dial(addr: &str, security: &Security) -> io::Result<Secured<TcpStream>> {
     let stream = net::Tcp::dial(addr).await?;
-    // The node decides by the source address too.
+    let Security::Tls(tls) = security else { return Ok(Secured::Plain(stream)) };
+
     let is_local = stream.local_addr()?.ip().to_canonical().is_loopback();
-    let (Security::Tls(tls), false) = (security, is_local) else { return Ok(Secured::Plain(stream)) };
-    match security.dial(stream, addr, HANDSHAKE_TIMEOUT).await.map_err(io::Error::other)? {
-        (_, Proof::Certificate(node)) if node.cluster != tls.identity().cluster => {
+    match security.dial(stream, addr, HANDSHAKE_TIMEOUT).await {
+        Ok((_, Proof::Certificate(node))) if node.cluster != tls.identity().cluster => {
             Err(io::Error::other(format!("the node is {node}, which belongs to another cluster")))
         }
-        (stream, _) => Ok(stream),
+        Ok((stream, _)) => Ok(stream),
+        // Without `node.ops_requires_certificate`, the node reads the handshake as a bad HTTP request and closes.
+        Err(error) if is_local && matches!(error.cause, Cause::NotTls | Cause::Broken) => {
+            net::Tcp::dial(addr).await.map(Secured::Plain)
+        }
+        Err(error) => Err(io::Error::other(error)),
     }
 }
