@@ -20,6 +20,24 @@ ipv4Only: false
 # Allows an upgrade that restarts a Raft member while another one is not ready.
 skipRaftCheck: false
 
+# Requires an operator's certificate on the ops ports even from loopback. Set it if the pods have a sidecar proxy, as
+# in a service mesh: it connects from loopback, so every pod that it admits would be an operator. It sets
+# node.ops_requires_certificate, which the images of all roles must know.
+opsRequiresCertificate: false
+
+# A NetworkPolicy for each role. It needs a network plugin that enforces them. Egress stays open.
+networkPolicy:
+  enabled: false
+  # Each list has peers as in a rule's `from`.
+  # Peers of the ops ports, besides the control instances. Empty: none.
+  operators: []
+  # Peers of the probe ports, such as Prometheus. Empty: all.
+  scrapers: []
+  # Peers of the console, such as its Ingress. Empty: all.
+  console: []
+  # Further ingress rules for every role, such as for a game's HTTP routes or the ports of a service mesh.
+  extraIngress: []
+
 # Defaults for every role. A role or a set of providers overrides them under the same names.
 defaults:
   # For the providers' sidecar.

@@ -86,7 +86,8 @@ class ApiServer:
     def dry_run(self, api_version: str, kind: str, manifest: str) -> Object:
         """Returns the object as the server would store it. An unknown field is an error."""
         group = "api" if api_version == "v1" else "apis"
-        path = f"/{group}/{api_version}/namespaces/game/{kind.lower()}s?dryRun=All&fieldValidation=Strict"
+        plural = re.sub("y$", "ie", kind.lower()) + "s"
+        path = f"/{group}/{api_version}/namespaces/game/{plural}?dryRun=All&fieldValidation=Strict"
         try:
             return dict(json.loads(self.request(path, manifest)))
         except urllib.error.HTTPError as error:

@@ -7,6 +7,7 @@ import tempfile
 import urllib.parse
 from pathlib import Path
 
+from access import check_ops_certificate, check_policies
 from apiserver import ApiServer, Object
 from chart import Pod, Release, issue_certificates, pods_of, render
 from control import check_control
@@ -169,6 +170,9 @@ def check_chart(machine: Machine) -> None:
             check_new_project(project, server, certs, secrets)
         with Machine(machine.directory / "ready") as ready:
             check_ready_chart(ready, server, certs, secrets)
+        check_policies(server)
+        with Machine(machine.directory / "access") as access:
+            check_ops_certificate(access, server, certs, secrets)
         check_upgrade(control_plane, server)
 
     release = Release(machine, objects, secrets)

@@ -47,6 +47,9 @@ defaults = {{ toJson . }}
 {{- end }}
 service_manager = {{ include "linkstead.addresses" $managers }}
 ops = "{{ include "linkstead.wildcard" .root }}:{{ .ports.ops }}"
+{{- if .root.Values.opsRequiresCertificate }}
+ops_requires_certificate = true
+{{- end }}
 probes = "{{ include "linkstead.wildcard" .root }}:7792"
 grace = "{{ .grace }}s"
 

@@ -1,6 +1,6 @@
 {{/*
-The ConfigMap, headless Service, StatefulSet and PodDisruptionBudget of one role. Every role is a StatefulSet,
-because a pod's name is its node id and is in its certificate.
+The ConfigMap, headless Service, NetworkPolicy, StatefulSet and PodDisruptionBudget of one role. Every role is a
+StatefulSet, because a pod's name is its node id and is in its certificate.
 
   component  the suffix of the names        command  the program's subcommand
   values     the role's values              ports    the container's ports by name, including `ops`
@@ -50,6 +50,10 @@ spec:
     {{- range $port, $number := .ports }}
     - { name: {{ $port }}, port: {{ $number }} }
     {{- end }}
+{{- if ($root.Values.networkPolicy).enabled }}
+---
+{{ include "linkstead.networkPolicy" (dict "root" $root "component" .component "name" $name "ports" .ports) }}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
