@@ -1,5 +1,5 @@
-//! Chooses the agent for a call, and fails over. Local agents come first, then those in the registry. A call that may
-//! have run is repeated only at the same process, which recognizes its idempotency key.
+//! Chooses the agent for a call, and fails over. Healthier agents come first, and among equals the local ones. A call that
+//! may have run is repeated only at the same process, which recognizes its idempotency key.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::forward::Outcome;
+use super::health::Health;
 use super::idempotency::{Reservation, Reserved};
 use super::registry::{Owner, Snapshot};
 use super::{CallError, Cluster, ErrorKind, Reply, millis};
@@ -30,6 +31,20 @@ impl Process {
     }
 }
 
+/// An agent that can take a call.
+struct Candidate {
+    owner: Owner,
+    health: Health,
+    is_remote: bool,
+}
+
+impl Candidate {
+    /// The lowest is tried first.
+    fn rank(&self) -> (Health, bool) {
+        (self.health, self.is_remote)
+    }
+}
+
 /// The progress of one call.
 pub(super) struct Dispatch<'a> {
     cluster: &'a Cluster,
@@ -42,6 +57,8 @@ pub(super) struct Dispatch<'a> {
     pub pinned: Option<Process>,
     deadline: Instant,
     error: Option<CallError>,
+    /// Its position in the rotation, once it has had a choice.
+    turn: Option<usize>,
 }
 
 impl<'a> Dispatch<'a> {
@@ -53,13 +70,13 @@ impl<'a> Dispatch<'a> {
         reservation: Option<&'a Reservation>,
     ) -> Self {
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms);
-        Self { cluster, scope, request, agent, reservation, pinned: None, deadline, error: None }
+        Self { cluster, scope, request, agent, reservation, pinned: None, deadline, error: None, turn: None }
     }
 
     pub async fn run(mut self) -> Result<Reply, CallError> {
         let mut delays = RESOLVE_DELAYS.into_iter();
         for round in 0.. {
-            let mut tried = self.local_candidates();
+            let mut tried = self.first_candidates();
             if let Some(result) = self.try_each(&tried).await {
                 return result;
             }
@@ -69,6 +86,7 @@ impl<'a> Dispatch<'a> {
                 resolved = self.cluster.resolve(Some(self.scope)).await;
                 remote = self.remote_candidates(&tried);
             }
+            let mut remote = self.ordered(remote);
             if let Some(result) = self.try_each(&remote).await {
                 return result;
             }
@@ -111,29 +129,53 @@ impl<'a> Dispatch<'a> {
         owner.agent.scope == *self.scope
             && self.agent.is_none_or(|id| id == owner.agent.id)
             && snapshot.function(&self.request.function).is_some()
+            && self.may_receive(owner)
     }
 
-    fn local_candidates(&self) -> Vec<Owner> {
+    /// Returns the local agents, and the cached remote ones that are healthier than one of them.
+    fn first_candidates(&mut self) -> Vec<Owner> {
         let sessions = self.cluster.sessions();
         let accepted = sessions.iter().filter(|session| self.accepts(&session.owner, &session.snapshot));
-        self.rotated(accepted.map(|session| session.owner.clone()).collect())
+        let mut candidates = Vec::from_iter(accepted.map(|session| Candidate {
+            owner: session.owner.clone(),
+            health: session.activity.lock().health(),
+            is_remote: false,
+        }));
+
+        let worst = candidates.iter().map(|candidate| candidate.health).max().unwrap_or_default();
+        if worst > Health::Normal {
+            let remote = self.remote_candidates(&[]).into_iter();
+            candidates.extend(remote.filter(|it| it.health < worst && !self.cluster.is_own(&it.owner)));
+        }
+        self.ordered(candidates)
     }
 
-    fn remote_candidates(&self, tried: &[Owner]) -> Vec<Owner> {
+    fn remote_candidates(&self, tried: &[Owner]) -> Vec<Candidate> {
         let listings = self.cluster.0.registry.cached(Some(self.scope)).into_iter();
         let accepted = listings
             .filter_map(|listing| listing.owner.filter(|owner| self.accepts(owner, &listing.snapshot)));
-        self.rotated(accepted.filter(|owner| self.cluster.is_live(owner) && !tried.contains(owner)).collect())
+        let untried = accepted.filter(|owner| self.cluster.is_live(owner) && !tried.contains(owner));
+
+        let candidate = |owner: Owner| {
+            let connection = (owner.agent.clone(), owner.generation);
+            let health = self.cluster.0.reported_health.lock().get(&connection).copied().unwrap_or_default();
+            Candidate { owner, health, is_remote: true }
+        };
+        untried.map(candidate).collect()
     }
 
-    /// Spreads calls over the candidates.
-    fn rotated(&self, mut candidates: Vec<Owner>) -> Vec<Owner> {
-        candidates.retain(|owner| self.may_receive(owner));
-        if candidates.len() > 1 {
-            let first = self.cluster.0.next_candidate.fetch_add(1, Ordering::Relaxed) % candidates.len();
-            candidates.rotate_left(first);
+    /// Sorts the candidates by rank, and spreads calls over those of one rank.
+    fn ordered(&mut self, mut candidates: Vec<Candidate>) -> Vec<Owner> {
+        candidates.sort_by_key(Candidate::rank);
+
+        let next = &self.cluster.0.next_candidate;
+        for equals in candidates.chunk_by_mut(|one, other| one.rank() == other.rank()) {
+            if equals.len() > 1 {
+                let turn = *self.turn.get_or_insert_with(|| next.fetch_add(1, Ordering::Relaxed));
+                equals.rotate_left(turn % equals.len());
+            }
         }
-        candidates
+        candidates.into_iter().map(|candidate| candidate.owner).collect()
     }
 
     fn may_receive(&self, owner: &Owner) -> bool {

@@ -131,7 +131,7 @@ async fn publish_report(cluster: &Cluster, reported: &Notify) {
     }
 }
 
-/// It also keeps the registry's cache warm, which no call relies on.
+/// It also reads the health of other instances' agents, and keeps the registry's cache warm, which no call relies on.
 async fn detect_drift(cluster: &Cluster, reported: &Notify) {
     loop {
         let drifting = cluster

@@ -8,6 +8,7 @@
 //! | `agent_port`, `sessions` | the agents of this instance |
 //! | `registry` | the claims and functions of all agents |
 //! | `calls`, `dispatch`, `forward` | a call: validation, choice of the agent, delivery |
+//! | `health` | the rank of an agent in that choice |
 //! | `idempotency` | idempotency keys across instances |
 //! | `tasks` | long-running calls |
 //! | `topology` | the view for operators, with ownership drift |
@@ -18,6 +19,7 @@ mod calls;
 mod dispatch;
 mod error;
 mod forward;
+mod health;
 mod idempotency;
 mod maintenance;
 mod membership;
@@ -37,6 +39,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use agent::Scope;
+use agent::protocol::Generation;
 use control_store::Store;
 use futures_util::future::join_all;
 use mesh::Mesh;
@@ -53,6 +56,7 @@ pub use calls::{AgentFailure, Broadcast, Invocation, Offered, Reply};
 pub use error::{CallError, ErrorKind};
 pub use forward::Delivery;
 use forward::Peers;
+use health::Health;
 use membership::Member;
 use registry::{AgentKey, Owner, Registry};
 use sessions::Session;
@@ -88,6 +92,8 @@ struct State {
     registry: Registry,
     sessions: Mutex<BTreeMap<AgentKey, Arc<Session>>>,
     sessions_changed: Notify,
+    /// The health of each connection of an agent, as the instances' reports last showed it.
+    reported_health: Mutex<BTreeMap<(AgentKey, Generation), Health>>,
     task_started: Notify,
     next_candidate: AtomicUsize,
     address_warning: Mutex<Option<String>>,
@@ -123,6 +129,7 @@ impl Cluster {
             peers,
             sessions: Mutex::default(),
             sessions_changed: Notify::new(),
+            reported_health: Mutex::default(),
             task_started: Notify::new(),
             next_candidate: AtomicUsize::new(0),
             address_warning: Mutex::default(),

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::Cluster;
+use super::health::Health;
 use super::registry::{AgentKey, Owner, Snapshot};
 
 /// Maximum number of agents of one instance.
@@ -52,6 +53,19 @@ pub(super) struct Activity {
     /// `None` if the claim must be renewed at once.
     pub touched: Option<Instant>,
     pub heartbeat: Option<Heartbeat>,
+    /// The time between the last two heartbeats, on the agent's clock. Each agent configures its own.
+    interval: Option<Duration>,
+}
+
+impl Activity {
+    /// Returns whether the agent has missed a heartbeat.
+    pub fn is_silent(&self) -> bool {
+        self.interval.is_some_and(|interval| self.seen.elapsed() / 2 > interval)
+    }
+
+    pub fn health(&self) -> Health {
+        Health::of(self.heartbeat.as_ref(), self.is_silent())
+    }
 }
 
 impl Cluster {
@@ -86,6 +100,7 @@ impl Cluster {
                 seen: Instant::now(),
                 touched: Some(Instant::now()),
                 heartbeat: None,
+                interval: None,
             }),
         }))
     }
@@ -106,8 +121,13 @@ impl Cluster {
         {
             let mut activity = session.activity.lock();
             activity.seen = Instant::now();
-            if activity.heartbeat.replace(heartbeat).is_none() {
-                self.0.sessions_changed.notify_one();
+            let uptime_ms = heartbeat.sample.uptime_ms;
+            match activity.heartbeat.replace(heartbeat) {
+                None => self.0.sessions_changed.notify_one(),
+                Some(previous) if uptime_ms > previous.sample.uptime_ms => {
+                    activity.interval = Some(Duration::from_millis(uptime_ms - previous.sample.uptime_ms));
+                }
+                Some(_) => {}
             }
         }
         if self.has(session) {

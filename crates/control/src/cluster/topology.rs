@@ -6,6 +6,7 @@ use control_store::{Error, Update};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::health::Health;
 use super::membership::report_key;
 use super::registry::{AgentKey, Listing};
 use super::{CallError, Cluster};
@@ -65,6 +66,9 @@ struct ConnectionReport {
     agent: AgentKey,
     generation: Generation,
     heartbeat: Option<Heartbeat>,
+    /// Earlier releases neither write nor read it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_silent: bool,
 }
 
 impl Cluster {
@@ -83,6 +87,7 @@ impl Cluster {
         reports.retain(|report| {
             report.instance != self.instance() && self.is_member(&report.instance, report.epoch)
         });
+        self.remember_health(&reports);
         reports.push(self.report());
         let members = self.0.members.lock().clone();
         let instances = members.into_values().map(|member| {
@@ -111,13 +116,21 @@ impl Cluster {
         self.0.store.update(&report_key(self.instance()), publish).await
     }
 
+    fn remember_health(&self, reports: &[InstanceReport]) {
+        let connections = reports.iter().flat_map(|report| &report.connections);
+        let health = connections
+            .map(|it| ((it.agent.clone(), it.generation), Health::of(it.heartbeat.as_ref(), it.is_silent)));
+        *self.0.reported_health.lock() = health.collect();
+    }
+
     fn report(&self) -> InstanceReport {
         let connections = self.sessions().into_iter().map(|session| {
-            let heartbeat = session.activity.lock().heartbeat.clone();
+            let activity = session.activity.lock().clone();
+            let is_silent = activity.is_silent();
             let bounded =
                 |Heartbeat { owner, sample }| Heartbeat { owner: truncated(&owner, 128).to_owned(), sample };
             let (agent, generation) = (session.owner.agent.clone(), session.owner.generation);
-            ConnectionReport { agent, generation, heartbeat: heartbeat.map(bounded) }
+            ConnectionReport { agent, generation, heartbeat: activity.heartbeat.map(bounded), is_silent }
         });
         let (instance, epoch) = (self.instance().to_owned(), self.0.member.epoch);
         InstanceReport { instance, epoch, warnings: self.warnings(), connections: connections.collect() }

@@ -1,5 +1,6 @@
 //! Runs the production instances on a paused clock, with a simulated store, mesh and agents.
 
+mod health;
 mod rules;
 mod simulation;
 mod store;
