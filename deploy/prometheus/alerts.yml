@@ -30,6 +30,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot connect to an advertised address. Its log names the node; check node.host and the firewall."
+      - alert: LinksteadMeshPeerLost
+        expr: linkstead_mesh_nodes_not_online > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has lost a mesh peer, so calls to that node fail. Its log names the peer; check that node and the network."
       - alert: LinksteadRaftLeaderless
         expr: linkstead_raft_leaderless > 0
         for: 30s

@@ -426,3 +426,13 @@ tests:
             exp_annotations: { summary: "The game refused an event of the t zone 'new' for the player 'ann'. Run linkstead zone events, and apply or drop it." }
           - exp_labels: { severity: warning, job: linkstead, instance: bad, type: t, zone: again, account: bob }
             exp_annotations: { summary: "The game refused an event of the t zone 'again' for the player 'bob'. Run linkstead zone events, and apply or drop it." }
+  - interval: 1m
+    input_series:
+      - { series: 'linkstead_mesh_nodes_not_online{job="linkstead",instance="bad"}', values: 0x15 1x15 }
+      - { series: 'linkstead_mesh_nodes_not_online{job="linkstead",instance="good"}', values: 0x18 1 1 0x10 }
+    alert_rule_test:
+      - alertname: LinksteadMeshPeerLost
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: linkstead, instance: bad }
+            exp_annotations: { summary: "bad has lost a mesh peer, so calls to that node fail. Its log names the peer; check that node and the network." }

@@ -109,6 +109,16 @@ kit_parts() {
     done
 }
 
+# Fails unless the tests of crates/mesh run 98 % of its lines, and lists the others. It builds in $target/llvm-cov-target.
+mesh_coverage() {
+    local llvm tools
+    # The format of a profile changes with the major version of LLVM.
+    llvm=$(rustc --version --verbose | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
+    tools=$(from_conda "coverage-$llvm" cargo-llvm-cov "llvm-tools=$llvm") || return
+    LLVM_COV="$tools/llvm-cov" LLVM_PROFDATA="$tools/llvm-profdata" \
+        "$tools/cargo-llvm-cov" llvm-cov --locked --package linkstead-mesh --show-missing-lines --fail-under-lines 98
+}
+
 # Runs the backend tests, except those that the arguments skip.
 backend_tests() {
     local filters=(backends:: "$@" --skip _needs_mongodb)
@@ -262,6 +272,7 @@ release_lane() {
     stage pgbouncer through_pgbouncer
     stage mongodb mongodb
     stage features feature_sets
+    stage coverage mesh_coverage
     stage deploy deploy_files
     stage helm helm_releases
     stage earlier earlier_release

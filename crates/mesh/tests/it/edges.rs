@@ -193,3 +193,19 @@ fn every_error_has_a_code() {
         assert_eq!(error.code(), code.number, "{error}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn io_error_of_a_method_is_an_exception() {
+    here(async {
+        let net = Net::default();
+        let a = start(&net, "a", 1, 1, &[2]).await;
+        let b = start(&net, "b", 1, 2, &[]).await;
+        let read = |()| async { Err::<(), Failure>(std::io::Error::other("the disk is gone").into()) };
+        let _files = b.services().register("files", Service::new().method("read", read)).unwrap();
+        until(&a, |a| a.query("files") == [id("b")]).await;
+
+        let failed = a.call::<_, ()>("b:files", "read", &(), SECOND).await;
+        assert_eq!(failed, Err(Error::Failed(Failure::of(&code::EXCEPTION, "the disk is gone"))));
+    })
+    .await;
+}
