@@ -42,6 +42,9 @@ pub trait NetIo: Clone + Send + Sync + 'static {
 
 /// How long the connection attempt to one address may take.
 pub const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Windows repeats a refused attempt, and reports the closed port only after a little more than 2 s. A shorter limit
+/// would report a timeout, which suggests a firewall.
+const DIAL_TIMEOUT_WINDOWS: Duration = Duration::from_secs(3);
 /// The head start of one address of a name before the next is dialled too, as in RFC 8305.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 /// Length of the kernel's accept queue.
@@ -65,7 +68,7 @@ impl Tcp {
     }
 
     /// Dials `host:port`. The name lookup may take [`RESOLVE_TIMEOUT`], and each of the name's addresses
-    /// [`DIAL_TIMEOUT`].
+    /// [`DIAL_TIMEOUT`], or a second more on Windows.
     pub async fn dial(addr: &str) -> io::Result<TcpStream> {
         let dialled = Box::pin(race(&SYSTEM, addr, TcpStream::connect)).await;
         let stream = dialled.map_err(|error| dial_failed(addr, &error))?;
@@ -83,7 +86,8 @@ async fn race<S, F>(resolver: &Resolver, name: &str, connect: impl Fn(SocketAddr
 where
     F: Future<Output = io::Result<S>>,
 {
-    race_within(resolver, name, DIAL_TIMEOUT, connect).await
+    let within = if cfg!(windows) { DIAL_TIMEOUT_WINDOWS } else { DIAL_TIMEOUT };
+    race_within(resolver, name, within, connect).await
 }
 
 /// Like [`race`], with this time limit for each address.
@@ -219,6 +223,19 @@ mod tests {
         let dial = || tokio::time::timeout(ATTEMPT_DELAY * 7 / 2, race(&resolver, "a:1", connect));
         assert!(dial().await.is_err());
         assert_eq!((dial().await.unwrap().unwrap(), dial().await.unwrap().unwrap()), (11, 12));
+    }
+
+    #[tokio::test]
+    async fn late_refusal_of_windows_is_no_timeout() {
+        let resolver = name(&[10]).await;
+        let refuse_late = |address| async move {
+            // Sleep: on the paused clock, four repetitions of half a second.
+            tokio::time::sleep(Duration::from_millis(2_100)).await;
+            connect(address).await
+        };
+
+        let dialled = race_within(&resolver, "a:1", DIAL_TIMEOUT_WINDOWS, refuse_late).await;
+        assert_eq!(dialled.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
     }
 
     #[tokio::test]

@@ -40,6 +40,8 @@ impl Placement {
             tokio::task::spawn_local(async move { after(work().await) });
             return Ok(());
         }
+
+        platform::own::request_precise_timers();
         let runtime = Builder::new_current_thread().enable_all().build()?;
         std::thread::Builder::new().name(name.to_owned()).spawn(move || {
             let done = LocalSet::new().block_on(&runtime, async move { work().await });

@@ -1,4 +1,4 @@
-//! This process's output streams, its limit of open files, and its supervisor.
+//! This process's output streams, its limit of open files, its timers and its supervisor.
 
 use std::io;
 use std::time::Duration;
@@ -46,6 +46,25 @@ pub fn raise_open_files() -> Option<u64> {
 #[cfg(not(unix))]
 pub fn raise_open_files() -> Option<u64> {
     None
+}
+
+/// Makes this process's timers precise to 1 ms until it exits. By default, Windows rounds each wait up to 15.6 ms, which
+/// delays every flush and tick. Other systems need no request.
+#[doc(hidden)]
+#[cfg_attr(windows, expect(unsafe_code, reason = "Windows has no safe way to ask for it"))]
+pub fn request_precise_timers() {
+    #[cfg(windows)]
+    {
+        // SAFETY: the declaration matches `timeapi.h`, and the function accepts any number from any thread.
+        #[link(name = "winmm")]
+        unsafe extern "system" {
+            safe fn timeBeginPeriod(period_ms: u32) -> u32;
+        }
+
+        // After a refusal, the timers are only less precise.
+        static REQUEST: std::sync::Once = std::sync::Once::new();
+        REQUEST.call_once(|| _ = timeBeginPeriod(1));
+    }
 }
 
 /// Returns the timeout of systemd's watchdog, if it watches this process.
