@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Builds the packages of a release. It publishes nothing. See CONTRIBUTING.md.
+# `--programs` also runs on macOS, with bash 3.2 and without GNU tools.
 
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -12,10 +13,17 @@ machine, for Arm Linux and for Windows.
   --draft      accepts uncommitted changes and an unreleased changelog. It then also takes the built programs from
                LINKSTEAD_CLI and LINKSTEAD_SERVER, the C libraries from the directory LINKSTEAD_C_LIBRARIES, and the
                debug builds for the other systems from the target directory LINKSTEAD_CROSS_BUILDS
-  --programs   writes a draft of only this machine's CLI and server to target/programs: the archive and the npm packages"
+  --programs   writes a draft of only this machine's CLI and server to target/programs: the archive and the npm packages.
+               On a Mac, this makes the packages for macOS"
 
-target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
-version=$(sed -n '0,/^version = /s/^version = "\(.*\)"/\1/p' Cargo.toml)
+# manifest_value KEY FILE: prints the first value of a key.
+manifest_value() {
+    awk -F '"' -v start="$1 = " '$1 == start { print $2; exit }' "$2"
+}
+
+mkdir -p "${CARGO_TARGET_DIR:-target}"
+target=$(CDPATH= cd "${CARGO_TARGET_DIR:-target}" && pwd -P)
+version=$(manifest_value version Cargo.toml)
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 # It moves to the target directory only when it is complete.
@@ -82,7 +90,10 @@ check_changelog() {
 
 # archive DIRECTORY FILE: packs a directory of $scratch.
 archive() {
-    tar -czf "$dist/$2" -C "$scratch" --sort=name --owner=0 --group=0 "$1"
+    local options=(--sort=name --owner=0 --group=0)
+    # The tar of macOS would add each file's extended attributes, also as a file `._NAME`.
+    [[ $(tar --version) != bsdtar* ]] || options=(--uid 0 --gid 0 --no-xattrs)
+    COPYFILE_DISABLE=1 tar -czf "$dist/$2" -C "$scratch" "${options[@]}" "$1"
 }
 
 # archive_programs DIRECTORY SELECTION...: packs a directory of $scratch with the licences, as is usual on $platform.
@@ -120,8 +131,9 @@ build_programs() {
     [[ $platform != *-windows-* ]] || suffix=.exe
     [[ -n $cli && -n $server ]] || compile release "${selection[@]}"
 
-    install -D "${cli:-$built/linkstead$suffix}" "$scratch/$name/linkstead$suffix"
-    install -D "${server:-$built/linkstead-server$suffix}" "$scratch/$name/linkstead-server$suffix"
+    mkdir "$scratch/$name"
+    install "${cli:-$built/linkstead$suffix}" "$scratch/$name/linkstead$suffix"
+    install "${server:-$built/linkstead-server$suffix}" "$scratch/$name/linkstead-server$suffix"
     for program in linkstead linkstead-server; do
         [[ $platform != "$host" || "$("$scratch/$name/$program" version) " == *" $version "* ]] ||
             fail "$program reports another version; rebuild it"
@@ -136,6 +148,7 @@ build_programs() {
 node_platform() {
     local system=linux processor=${1%%-*}
     [[ $1 != *-windows-* ]] || system=win32
+    [[ $1 != *-apple-darwin ]] || system=darwin
     processor=${processor/x86_64/x64}
     echo "$system-${processor/aarch64/arm64}"
 }
@@ -166,7 +179,7 @@ build_launchers() {
     local platform fields=(name=linkstead-server type=module "engines.node=>=20")
     fields+=("description=The Linkstead commands: a game backend from files, with no compiler.")
     fields+=(bin.linkstead=linkstead.js bin.linkstead-server=linkstead-server.js)
-    for platform in "${platforms[@]}"; do
+    for platform in "${platforms[@]}" $workflow_platforms; do
         fields+=("optionalDependencies.@linkstead/server-$(node_platform "$platform")=$version")
     done
 
@@ -179,17 +192,18 @@ build_launchers() {
 build_crates() {
     local manifest excluded=()
     for manifest in $(git grep -l '^publish = false' -- '*Cargo.toml' ':!crates/compat'); do
-        excluded+=(--exclude "$(sed -n '0,/^name = /s/^name = "\(.*\)"/\1/p' "$manifest")")
+        excluded+=(--exclude "$(manifest_value name "$manifest")")
     done
 
     cargo package --quiet --locked --workspace "${excluded[@]}" --no-verify --allow-dirty --target-dir "$scratch/cargo"
-    install -Dm 644 -t "$dist/crates" "$scratch"/cargo/package/*.crate
+    mkdir "$dist/crates"
+    install -m 644 "$scratch"/cargo/package/*.crate "$dist/crates"
 }
 
 # copy_source DIRECTORY NAME: copies the files that git tracks to $scratch/NAME.
 copy_source() {
     mkdir "$scratch/$2"
-    (cd "$1" && git ls-files -z | xargs -0 cp --parents -t "$scratch/$2")
+    (cd "$1" && git ls-files -z | tar -chf - --null -T -) | tar -xf - -C "$scratch/$2"
 }
 
 build_npm() (
@@ -248,7 +262,9 @@ output=$target/dist
 tools=(cargo cmake dotnet git helm npm python3 zip)
 packages=(npm launchers unity nuget rock chart crates)
 platform_packages=(c programs)
-other_platforms=(aarch64-unknown-linux-gnu x86_64-pc-windows-gnu)
+other_platforms="aarch64-unknown-linux-gnu x86_64-pc-windows-gnu"
+# The workflow macos-archive.yml builds their programs.
+workflow_platforms=aarch64-apple-darwin
 is_draft=true
 case "$*" in
     "") is_draft=false && unset LINKSTEAD_{CLI,SERVER,C_LIBRARIES,CROSS_BUILDS,COMMIT} ;;
@@ -258,7 +274,8 @@ case "$*" in
         tools=(cargo git npm python3)
         packages=(launchers)
         platform_packages=(programs)
-        other_platforms=()
+        other_platforms=
+        workflow_platforms=
         ;;
     -h | --help) echo "$usage" && exit ;;
     *) echo "$usage" >&2 && exit 2 ;;
@@ -266,7 +283,7 @@ esac
 
 check_tools "${tools[@]}"
 host=$(rustc --print host-tuple)
-platforms=($(printf '%s\n' "$host" "${other_platforms[@]}" | uniq))
+platforms=($(printf '%s\n' "$host" $other_platforms | uniq))
 check_platforms
 check_versions
 check_changelog
@@ -274,7 +291,7 @@ changes=$(git status --porcelain)
 [[ $is_draft == true || -z $changes ]] || fail "the checkout has uncommitted changes; commit them, or pass --draft"
 
 rm -rf "$output"
-mkdir -p "$dist" "$target"
+mkdir -p "$dist"
 for package in "${packages[@]}"; do
     "build_$package"
 done
@@ -284,7 +301,9 @@ for platform in "${platforms[@]}"; do
     done
 done
 
-(cd "$dist" && find . -type f -printf '%P\n' | sort | xargs sha256sum) > "$scratch/SHA256SUMS"
+checksum=sha256sum
+command -v $checksum > /dev/null || checksum="shasum -a 256"
+(cd "$dist" && find . -type f | cut -c 3- | sort | xargs $checksum) > "$scratch/SHA256SUMS"
 mv "$scratch/SHA256SUMS" "$dist"
 mv "$dist" "$output"
 echo "release $version is in $output"

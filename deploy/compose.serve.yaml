@@ -1,7 +1,9 @@
 # Your game in one process, on PostgreSQL; see docs/guides/serve.md.
-#   GAME_IMAGE=my-game POSTGRES_PASSWORD=... docker compose -f compose.serve.yaml up --detach
+#   chmod g+rx config && chmod 640 config/serve.toml config/play.pem config/play.key
+#   CONFIG_GID=$(id -g) GAME_IMAGE=my-game POSTGRES_PASSWORD=... docker compose -f compose.serve.yaml up --detach
 # The folder `config` beside this file has serve.toml, and the clients' certificate as play.pem and play.key.
 # serve.toml needs at least the sites of your game: linkd.websocket.origins = ["https://game.example"]
+# The image's user reads these files through their group, CONFIG_GID, because it refuses a key that all users can read.
 name: linkstead-serve
 
 services:
@@ -12,6 +14,7 @@ services:
     stop_grace_period: 45s
     read_only: true
     ulimits: { nofile: 65536 }
+    group_add: ["${CONFIG_GID:-65532}"]
     volumes: ["./config:/etc/linkstead:ro"]
     # Clients and WebSocket; the console, and the probes with the metrics, only for this machine.
     ports: ["7710:7710", "7711:7711", "127.0.0.1:7751:7751", "127.0.0.1:7792:7792"]

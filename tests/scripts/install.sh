@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs Linkstead the ways a user does, in an empty directory: from the git repository (its last commit) and from
-# the crates of release.sh. The builds are unoptimised, because they check packaging and not speed.
+# Installs Linkstead the ways a user does, in an empty directory: from the git repository (its last commit), from the
+# checkout and from the crates of release.sh. The builds are unoptimised, because they check packaging and not speed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -20,19 +20,35 @@ export CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0
 # Packaged crates have no profile settings. With the repository's, all builds share their dependencies.
 sed -n '/^\[profile\./,$p' Cargo.toml > "$scratch/profiles.toml"
 
-# `cargo install --git` would reuse the libraries of an earlier commit.
-rm -rf "$target"/debug/.fingerprint/linkstead-*
 cd "$scratch"
 
 play() {
     "$1/bin/linkstead" up --base-port 0 --bots 50 --seconds 3
 }
 
+# install_as_in_readme OPTION ROOT: runs the README's lines that have this option, and fails if they compile a crate twice.
+install_as_in_readme() {
+    local log=$scratch/$2.log
+    sed -n "/^cargo install --locked $1 /s|\$| --debug --root '$scratch/$2'|p" "$repository/README.md" |
+        sed "s|<repository URL>|'file://$repository'|" | bash -e 2>&1 | tee "$log"
+
+    if grep -o 'Compiling linkstead.*' "$log" | sort | uniq -d | grep .; then
+        echo "the README's lines with $1 have compiled these crates twice" >&2
+        return 1
+    fi
+    (cd "$scratch" && play "$2")
+    "$scratch/$2/bin/linkstead-server" version
+}
+
 echo "--- cargo install --git"
-cargo install --locked --debug --root from-git --git "file://$repository" linkstead-cli
-play from-git
+# A user has no target directory for the two programs to share.
+(unset CARGO_TARGET_DIR && install_as_in_readme --git from-git)
+rm -r linkstead-build
 from-git/bin/linkstead new my-game
 grep -F "git = \"file://$repository\", rev = " my-game/Cargo.toml
+
+echo "--- cargo install --path"
+(cd "$repository" && install_as_in_readme --path from-checkout)
 
 echo "--- cargo install from the packaged crates"
 echo '[patch.crates-io]' > patches.toml

@@ -182,7 +182,10 @@ it("the npm packages run both commands", async (test) => {
   mkdirSync(cwd);
   run(["npm", "install", "--offline", "--ignore-scripts", "--prefix", ".", ...tarballs], { cwd, variables });
 
-  run(["npx", "--offline", "linkstead", "new", "my-game", "--language", "none"], { cwd, variables });
+  // Where nothing is installed, npx takes a command's name for the package, and `linkstead` is the client.
+  const [, documented] = readFileSync(join(root, "deploy/npm/README.md"), "utf8").match(/^npx (.* new .*)$/m) ?? [];
+  assert.match(documented, /^--package linkstead-server /);
+  run(["npx", "--offline", ...documented.split(" ")], { cwd, variables });
   run(["npx", "--offline", "linkstead-server", ...BOTS], { cwd: project, variables });
   assert.match(run(["linkstead", "new", "my-game", "--language=none"], { cwd, variables, status: 2 }), /already exists/);
 

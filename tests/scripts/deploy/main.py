@@ -1,8 +1,10 @@
 """Runs the compose files and the Helm chart as processes, with bots, load balancers and Prometheus."""
 
 import json
+import os
 import re
 import socket
+import subprocess
 import tempfile
 import urllib.parse
 from pathlib import Path
@@ -66,6 +68,19 @@ def check_compose(machine: Machine) -> None:
     print(run("linkstead", *[local("bots", word) for word in services["bots"]["command"]]), end="")
 
 
+def share_config(config: Path, game: Object) -> None:
+    """Sets the modes as the compose file instructs. As root, it then reads the files as the image's user."""
+    (chmod,) = re.findall(r"^# +(chmod .*)", (DEPLOY / "compose.serve.yaml").read_text(), re.MULTILINE)
+    subprocess.run(chmod, shell=True, cwd=config.parent, check=True)
+    if os.getuid() != 0:
+        return
+
+    (user,) = re.findall(r"^USER (\d+)", (DEPLOY / "Dockerfile").read_text(), re.MULTILINE)
+    groups = [int(group) for group in game["group_add"]]
+    read = ["wc", "serve.toml", "play.pem", "play.key"]
+    subprocess.run(read, cwd=config, user=int(user), group=int(user), extra_groups=groups, check=True)
+
+
 def check_serve(machine: Machine) -> None:
     config = machine.directory / "config"
     run("linkstead", "cert", "init", "--dir", config)
@@ -75,8 +90,9 @@ def check_serve(machine: Machine) -> None:
     (config / "serve.toml").write_text(f'[linkd]\nwebsocket.origins = ["https://game.example"]\n{logins}\n')
 
     command = ["docker-compose", "-f", str(DEPLOY / "compose.serve.yaml"), "config", "--format=json"]
-    variables = {"GAME_IMAGE": "bazaar", "POSTGRES_PASSWORD": "secret"}
+    variables = {"GAME_IMAGE": "bazaar", "POSTGRES_PASSWORD": "secret", "CONFIG_GID": str(os.getgid())}
     game = json.loads(run(*command, env=variables).replace("/etc/linkstead", str(config)))["services"]["game"]
+    share_config(config, game)
     run("bazaar", "check-config", "--serve", *game["command"][1:], env=game["environment"])
 
     address = machine.address("game")

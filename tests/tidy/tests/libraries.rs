@@ -68,6 +68,15 @@ fn games_and_benchmarks_reuse_the_build_of_the_cli() {
     }
 }
 
+/// The README installs the two programs one after the other.
+#[test]
+fn server_reuses_the_installed_build_of_the_cli() {
+    let installed =
+        |package| features(&["-p", package, "--features", "shared-build"], "normal,no-proc-macro");
+    let rebuilt = rebuilt(&installed("linkstead-cli"), &installed("linkstead-server"));
+    assert!(rebuilt.is_empty(), "add them to the feature `shared-build` of crates/cli: {rebuilt:#?}");
+}
+
 #[test]
 fn tests_reuse_the_dependencies_of_the_cli() {
     let mut cli = features(&["-p", "linkstead-cli"], "normal,no-proc-macro");

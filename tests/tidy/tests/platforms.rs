@@ -1,5 +1,5 @@
 //! Only a few modules use the calls of one operating system, so that the others compile and work on all of them.
-//! The scripts of the README's test command use only what macOS has too.
+//! The scripts of the README's test command and of a release use only what macOS has too.
 
 use crate::complaint::{Complaint, demand_none, lines};
 use crate::rust::Rust;
@@ -63,8 +63,8 @@ fn fires_on_unix_calls_outside_their_modules() {
     assert!(rule(&sample("crates/platform/src/files.rs", text)).is_empty());
 }
 
-/// The shell scripts that the quick lane runs.
-const QUICK_SCRIPTS: &[&str] = &["test.sh", "tests/scripts/stages.sh", "tests/lint/run.sh"];
+/// The shell scripts that the quick lane runs, and the one that makes the archive for macOS.
+const MACOS_SCRIPTS: &[&str] = &["test.sh", "tests/scripts/stages.sh", "tests/lint/run.sh", "release.sh"];
 
 /// The features of bash 4 and of GNU tools that are the usual mistakes.
 const GNU_ONLY: &[&str] = &[
@@ -82,6 +82,10 @@ const GNU_ONLY: &[&str] = &[
     "$(nproc)",
     "xargs --",
     "sed -i",
+    "'0,/",
+    "-printf",
+    "cp --",
+    "install -D",
     "grep -P",
     "stat -c",
     "timeout ",
@@ -97,10 +101,10 @@ fn script_rule(path: &str, text: &str) -> Vec<Complaint> {
 }
 
 #[test]
-fn quick_lane_needs_no_gnu_tools() {
+fn scripts_for_macos_need_no_gnu_tools() {
     let read =
         |path: &str| std::fs::read_to_string(tidy::repo::root().join(path)).expect("the script exists");
-    demand_none(QUICK_SCRIPTS.iter().flat_map(|path| script_rule(path, &read(path))).collect());
+    demand_none(MACOS_SCRIPTS.iter().flat_map(|path| script_rule(path, &read(path))).collect());
 }
 
 #[test]
