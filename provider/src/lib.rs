@@ -181,7 +181,7 @@ pub fn provider(name: &str) -> Builder {
     Builder::new(name)
 }
 
-/// Items for generated code. Not for games.
+/// Items for generated code and Linkstead's other crates. Not for games.
 #[doc(hidden)]
 pub mod private {
     pub use base::TypeId;
@@ -191,6 +191,7 @@ pub mod private {
     pub use crate::dispatch::table::type_id;
     pub use crate::functions::entry::{GmSpec, NoArguments};
     pub use crate::redirect::{GROUPS, TIMEOUT, server};
+    pub use crate::shared::error::Cause;
     pub use crate::shared::game_codes::overlap;
     pub use crate::shared::request_field::{RequestField, RequestId, RouteKey};
     pub use crate::timers::schedule::{CatchUp, Every};

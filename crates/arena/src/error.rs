@@ -16,6 +16,10 @@ pub enum Error {
     /// The match's owner or another dependency failed.
     #[error("{0}")]
     Unavailable(String),
+    /// A zone's hook failed without an outage, so a retry would fail too. No public function returns it.
+    #[doc(hidden)]
+    #[error("{0}")]
+    HookFailed(String),
 }
 
 impl Error {
@@ -25,6 +29,11 @@ impl Error {
             Self::Refused(refusal, _) => Some(*refusal),
             _ => None,
         }
+    }
+
+    pub(crate) fn not_running() -> Self {
+        base::fault::note_outage();
+        Self::Unavailable("this provider is starting or stopping".to_owned())
     }
 
     pub(crate) fn invalid(details: impl Into<String>) -> Self {

@@ -1,6 +1,7 @@
 //! Error classification: which side caused an error, and whether a retry can help.
 
 use std::any::Any;
+use std::cell::Cell;
 
 use crate::Span;
 
@@ -53,4 +54,22 @@ impl std::fmt::Display for Retry {
 pub fn panic_text(panic: &(dyn Any + Send)) -> Option<&str> {
     let text = panic.downcast_ref::<&str>().copied();
     text.or_else(|| panic.downcast_ref::<String>().map(String::as_str))
+}
+
+thread_local! {
+    static HAS_MET_OUTAGE: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Records that the running code has met an error that passes by itself. A game's hook may return any type that
+/// implements `Display`, so such an error calls this when it is raised, converted or formatted.
+#[doc(hidden)]
+pub fn note_outage() {
+    HAS_MET_OUTAGE.set(true);
+}
+
+/// Runs `work`, and also returns whether it has called [`note_outage`].
+#[doc(hidden)]
+pub fn watch_for_outage<T>(work: impl FnOnce() -> T) -> (T, bool) {
+    HAS_MET_OUTAGE.set(false);
+    (work(), HAS_MET_OUTAGE.get())
 }

@@ -16,9 +16,9 @@ use crate::files::{Files, FilesConfig};
 use crate::operations::Subjects;
 use crate::preview::Checks;
 use crate::records::{Publication, Vote, Votes};
-use crate::scripts::CHANGES_CODE;
 use crate::settings::Overrides;
 use crate::subject::Subject;
+use crate::warnings::Reader;
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::runtime::data::follow";
@@ -141,8 +141,8 @@ impl Subject {
 
     /// Returns the current hash. No operator compares these versions, so the log gets the warnings.
     async fn publish_own(self: &Arc<Self>, own: Publication, checks: Checks) -> Result<String> {
-        let warnings = self.change_warnings(&own.hash, 0).await?;
-        for warning in warnings.iter().filter(|it| !it.starts_with(CHANGES_CODE)).take(WARNINGS_LOGGED_MAX) {
+        let warnings = self.change_warnings(&own.hash, 0, Reader::Log).await?;
+        for warning in warnings.iter().take(WARNINGS_LOGGED_MAX) {
             tracing::warn!(target: LOG_TARGET, "check the change of the data files: {warning}");
         }
         Ok(self.publish(own, checks).await?.hash)

@@ -24,7 +24,7 @@ use crate::records::{Publication, StoredBundle};
 use crate::retention::BUNDLES_MAX;
 use crate::settings::Overrides;
 use crate::subject::{Subject, Tables};
-use crate::warnings::listed;
+use crate::warnings::{Reader, listed};
 use crate::{TABLES, in_background, unix_millis};
 
 const NAME_BYTES_MAX: usize = 64;
@@ -275,7 +275,7 @@ impl Subjects {
                 let Publish { subject, hash, at } = arguments(call)?;
                 let subject = self.find(&subject)?;
                 let at_ms = at.map_or(Ok(0), |at| future_time(subject, &at))?;
-                json!(listed(&subject.change_warnings(&hash, at_ms).await?))
+                json!(listed(&subject.change_warnings(&hash, at_ms, Reader::Operator).await?))
             }
             "rollback_warnings" => {
                 let Rollback { subject, version } = arguments(call)?;

@@ -9,9 +9,7 @@ use crate::declarations::Content;
 use crate::error::{Result, invalid, refused};
 use crate::in_background;
 use crate::subject::{Loaded, Subject};
-
-/// The beginning of a warning, which the hash of the code follows.
-pub(crate) const CHANGES_CODE: &str = "this version changes the game's code, to";
+use crate::warnings::Reader;
 
 impl Subject {
     /// Stores the tables of a stored bundle with the current code, and returns the hash of the result.
@@ -48,11 +46,16 @@ impl Subject {
     }
 
     /// Returns the warning that the approver of a change of the code sees.
-    pub(crate) async fn code_warning(self: &Arc<Self>, proposed: &Loaded) -> Result<Option<String>> {
+    pub(crate) async fn code_warning(
+        self: &Arc<Self>,
+        proposed: &Loaded,
+        reader: Reader,
+    ) -> Result<Option<String>> {
         let Some(data) = proposed.value.downcast_ref::<Data>() else { return Ok(None) };
         Ok(match (self.current_code().await?, data.code_hash()) {
             (current, proposed) if current.as_deref() == proposed => None,
-            (_, Some(hash)) => Some(format!("{CHANGES_CODE} {hash}")),
+            (_, Some(_)) if reader == Reader::Log => None,
+            (_, Some(hash)) => Some(format!("this version changes the game's code, to {hash}")),
             (_, None) => Some("this version has no code, so every request to a script will fail".to_owned()),
         })
     }

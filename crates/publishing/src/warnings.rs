@@ -15,11 +15,19 @@ use crate::subject::{Loaded, Subject};
 const LISTED_MAX: usize = 100;
 const TEXT_BYTES_MAX: usize = 500;
 
+/// The recipient of the warnings about a change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reader {
+    Operator,
+    /// The log of a provider that publishes its own files, where new code is expected.
+    Log,
+}
+
 impl Subject {
     /// Returns the [`change_warnings`](Self::change_warnings) and then those of the tables' rules, for an operator.
     pub(crate) async fn warnings(self: &Arc<Self>, hash: &str) -> Result<Vec<String>> {
         let hash = self.read_catalog().await?.bundle(hash)?.hash.clone();
-        let mut warnings = self.change_warnings(&hash, 0).await?;
+        let mut warnings = self.change_warnings(&hash, 0, Reader::Operator).await?;
         if let Some(loaded) = self.load_if_accepted(&hash).await? {
             warnings.extend(loaded.warnings.iter().map(ToString::to_string));
         }
@@ -28,7 +36,12 @@ impl Subject {
 
     /// Returns the warnings about making a stored bundle current at `at_ms`, or now if that is 0. It does not compare
     /// a bundle that this build refuses, since the publication reports that.
-    pub(crate) async fn change_warnings(self: &Arc<Self>, hash: &str, at_ms: u64) -> Result<Vec<String>> {
+    pub(crate) async fn change_warnings(
+        self: &Arc<Self>,
+        hash: &str,
+        at_ms: u64,
+        reader: Reader,
+    ) -> Result<Vec<String>> {
         let catalog = self.read_catalog().await?;
         let hash = &catalog.bundle(hash)?.hash;
         let at_ms = at_ms.max(self.now_ms());
@@ -48,7 +61,7 @@ impl Subject {
         if let Content::Tables(files) = &self.content
             && let Some(after) = self.load_if_accepted(hash).await?
         {
-            warnings.splice(..0, self.code_warning(&after).await?);
+            warnings.splice(..0, self.code_warning(&after, reader).await?);
             let emptied = self.emptied_tables(&after).await?;
             warnings.extend(
                 emptied.iter().map(|table| format!("table {table} has no file, and loses all its rows")),

@@ -7,7 +7,7 @@ use linkstead::crates::base::hash;
 use linkstead::crates::tables::raw::INTERNAL_ID_MIN;
 use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape, keep};
 use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
-use linkstead::transactions::{DbError, DbTx, Durability, TableId};
+use linkstead::transactions::{DbTx, Durability, TableId};
 use prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
 
@@ -150,12 +150,15 @@ impl Table {
                 let found = raw.find(tx, *position, &fields.encode(&arguments.at(2))?)?;
                 arguments.result(found.map(|row| self.row(ctx, &row)).transpose()?)
             }
-            _ => match raw.live_page(tx, &kind.query(arguments)?) {
-                Err(DbError::Unfit { what, .. }) if what.contains("live_page") => {
-                    Err(misuse("`query` works only in a view or an action; a handler can use `find`"))
+            _ => {
+                let query = kind.query(arguments)?;
+                if !tx.is_watched() {
+                    return Err(misuse(
+                        "`query` works only in a view or an action; a handler can use `find`",
+                    ));
                 }
-                page => self.page(ctx, &page?),
-            },
+                self.page(ctx, &raw.live_page(tx, &query)?)
+            }
         }
     }
 

@@ -165,7 +165,10 @@ impl From<LinkRef> for Connection {
 impl From<arena::Error> for Error {
     fn from(error: arena::Error) -> Self {
         match error {
-            arena::Error::Refused(refusal, details) => Self::detailed(&refusal, details),
+            arena::Error::Refused(refusal, details) => {
+                refusal.note_if_outage();
+                Self::detailed(&refusal, details)
+            }
             arena::Error::Records(error) => error.into(),
             other => Self::framework(&code::UNAVAILABLE, other.to_string()),
         }
@@ -189,6 +192,6 @@ impl From<Error> for Rejection {
 
 impl From<Refusal> for Error {
     fn from(refusal: Refusal) -> Self {
-        Self::detailed(&refusal, "")
+        arena::Error::from(refusal).into()
     }
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use wire::code;
 
 use super::call::GmCall;
-use crate::shared::error::{Error, is_unknown_commit};
+use crate::shared::error::Error;
 use crate::shared::game_codes::{self, GameCodes};
 
 /// The arguments of a function: a struct that derives `Deserialize` and `JsonSchema`.
@@ -135,7 +135,7 @@ pub(crate) fn failure(error: &Error, codes: GameCodes, is_atomic: bool) -> Failu
         }
         Error::Framework { code, text } => {
             let is = |codes: &[code::Code]| codes.iter().any(|it| it.number == code.number);
-            let cause = if is_unknown_commit(text) || (is(&[code::TIMEOUT]) && !is_atomic) {
+            let cause = if is(&[code::PROVIDER_BROKEN]) || (is(&[code::TIMEOUT]) && !is_atomic) {
                 Cause::OutcomeUnknown
             } else if is_atomic && is(&[code::BUSY, code::SHUTTING_DOWN, code::WARMING]) {
                 Cause::Busy

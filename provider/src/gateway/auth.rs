@@ -21,7 +21,7 @@ use wire::node::Frame;
 
 use super::login_commit::{EarlySession, LoginCommit};
 use super::state::Gateways;
-use crate::shared::error::{Error, Result};
+use crate::shared::error::{Cause, Error, Result};
 use crate::shared::game_codes::{AllCodes, GameCodes};
 
 /// Limit on concurrent authentications; further requests get BUSY.
@@ -251,7 +251,7 @@ pub(crate) fn authenticate(
             }
             Ok(Err(_)) => {
                 tracing::error!("the authenticator panicked");
-                tables::Error::Panicked(String::new()).into()
+                Cause::Panic.error("")
             }
             Err(_) => {
                 running.abort();
@@ -297,16 +297,12 @@ fn refusal(error: &Error, errors: Option<&ErrorModule>) -> Refusal {
             (&code::BUSY, OUTCOME_UNKNOWN)
         }
         (Error::Framework { code, .. }, _) if is_temporary(code) => (&code::BUSY, ""),
-        (Error::Framework { text, .. }, _) if is_panic(text) => (&code::EXCEPTION, PANICKED),
+        // Other errors with the code EXCEPTION may come from a malformed credential, such as a text that `?` has converted.
+        _ if Cause::Panic.explains(error) => (&code::EXCEPTION, PANICKED),
         (Error::Framework { code, .. }, _) => (*code, ""),
         (Error::Game { .. } | Error::Start(_), _) => (&code::AUTH_REFUSED, ""),
     };
     Refusal { code: code.number, text: text.to_owned(), ..Refusal::default() }
-}
-
-/// Other errors with the code EXCEPTION may come from a malformed credential, such as a text that `?` has converted.
-fn is_panic(text: &str) -> bool {
-    text.starts_with(&tables::Error::Panicked(String::new()).to_string())
 }
 
 fn is_temporary(code: &Code) -> bool {

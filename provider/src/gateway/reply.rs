@@ -19,7 +19,7 @@ use super::job::Work;
 use super::send::{self, Body};
 use super::session::Session;
 use crate::shared::descriptor::Protocol;
-use crate::shared::error::{Error, Result, is_unknown_commit};
+use crate::shared::error::{Cause, Error, Result};
 use crate::shared::game_codes::GameCodes;
 use crate::shared::metrics::{Drop, HandlerIndex};
 
@@ -177,7 +177,10 @@ fn log_failure(protocol: &Protocol, name: Option<&str>, error: &Error) {
 
     match error {
         // The client is referred to this log.
-        Error::Framework { code, text } if **code == code::EXCEPTION || is_unknown_commit(text) => {
+        Error::Framework { code, text }
+            if [code::EXCEPTION, code::PROVIDER_BROKEN].contains(code)
+                && !Cause::Abandoned.explains(error) =>
+        {
             report("handler", &protocol.name, Usage::Failed(text));
             tracing::warn!(protocol = protocol.name, "handler failed: {text}; replying {}", code.name);
         }

@@ -290,10 +290,7 @@ pub(crate) fn needs_a_fix(error: &StartError) -> bool {
     match error {
         StartError::Join(error) => error.is_misconfiguration(),
         StartError::Telemetry(error) => matches!(error, telemetry::TelemetryError::Level { .. }),
-        // The first module that asks for a table opens a local store, and passes its error on as text.
-        StartError::Module { why, .. } => {
-            why.contains("provider.records.") && why.contains("in use by another process")
-        }
+        StartError::Module { .. } => false,
         #[cfg(feature = "cluster")]
         StartError::Mesh(mesh::StartError::NoEpoch | mesh::StartError::Thread(_)) => false,
         StartError::Stopped | StartError::Threads(_) => false,

@@ -25,7 +25,7 @@ mod open;
 
 pub(crate) use defaults::apply_defaults;
 pub(crate) use discovery::global_caches;
-pub(crate) use open::{connect, shared};
+pub(crate) use open::{Unopened, connect, shared};
 
 /// A provider's database and its global-cache client.
 pub(crate) struct Records {
@@ -38,7 +38,7 @@ pub(crate) struct Records {
 
 impl Records {
     /// Opens the storage, unless a shared one is given, and connects to the global cache.
-    pub fn begin(common: &Common, shared: Option<Arc<dyn Backend>>) -> Result<Self, StartError> {
+    pub fn begin(common: &Common, shared: Option<Arc<dyn Backend>>) -> Result<Self, Unopened> {
         let (config, identity) = (&common.config.records, &common.identity);
         let backend = match shared {
             Some(backend) => backend,
@@ -63,7 +63,7 @@ impl Records {
         }
         let Some(service_manager) = &common.service_manager else {
             let why = "this provider has no service manager through which to find the global cache";
-            return Err(BadSetting::new("provider", "records.arbiter", why).into());
+            return Err(Unopened::Other(BadSetting::new("provider", "records.arbiter", why).into()));
         };
         let storages = backend.id().map(|id| (backend.name().to_owned(), id)).into_iter().collect();
         let env = client::Env {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use node::config::BadSetting;
 use tables::Backend;
-use tables::backend::{self, BackendError, Database, FailureKind, LocalKind, Purpose};
+use tables::backend::{
+    self, BackendError, Database, FailureKind, LocalError, LocalKind, Purpose, StoreError,
+};
 
 use crate::shared::records_config::{BackendKind, RecordsConfig, RecordsExtra};
 use crate::shared::start_error::StartError;
@@ -17,8 +19,30 @@ fn bad(key: &str, why: impl ToString) -> BadSetting {
     BadSetting::new("provider", &format!("records.{key}"), why.to_string())
 }
 
+/// Why the records could not be opened.
+pub(crate) enum Unopened {
+    /// Another process has the data directory.
+    InUse(BadSetting),
+    Other(StartError),
+}
+
+impl From<StartError> for Unopened {
+    fn from(error: StartError) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl From<Unopened> for StartError {
+    fn from(unopened: Unopened) -> Self {
+        match unopened {
+            Unopened::InUse(setting) => setting.into(),
+            Unopened::Other(error) => error,
+        }
+    }
+}
+
 /// Opens a storage that is local to this process. An error names the unusable setting.
-pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dyn Backend>, StartError> {
+pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dyn Backend>, Unopened> {
     let kind = match config.backend {
         BackendKind::Memory => {
             tracing::warn!("records are stored in memory and will be lost when this process exits");
@@ -27,11 +51,15 @@ pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dy
         BackendKind::Sled => LocalKind::Sled,
         BackendKind::Redb => LocalKind::Redb,
         BackendKind::Postgres | BackendKind::Mysql => {
-            return Err(bad("backend", "a database server can only be opened during provider startup").into());
+            let why = "a database server can only be opened during provider startup";
+            return Err(Unopened::Other(bad("backend", why).into()));
         }
     };
     let opened = backend::open_with(kind, &config.data_dir, &extra.local_options());
-    Ok(opened.map_err(|error| bad("data_dir", error))?)
+    opened.map_err(|error| match error {
+        LocalError::Store(StoreError::InUse { .. }) => Unopened::InUse(bad("data_dir", error)),
+        _ => Unopened::Other(bad("data_dir", error).into()),
+    })
 }
 
 /// Returns the given storage, or connects to the shared database server, retrying until it is reachable.

@@ -81,19 +81,25 @@ pub(super) async fn prepare<N: NetIo>(
     Ok(table)
 }
 
-fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
-    let setup = Setup::new(parts.clone(), plan.storage);
+fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
+    let setup = Setup::new(parts.clone(), plan.storage.take());
+    build_with(plan, &setup)
+        .map_err(|error| setup.store_in_use.get().cloned().map_or(error, StartError::from))
+}
+
+fn build_with(plan: Plan, setup: &Setup) -> Result<Table, StartError> {
+    let parts = &setup.parts;
     let mut table = Table::default();
     for open in plan.opens {
-        open(&setup, &mut table)?;
+        open(setup, &mut table)?;
     }
     for make in plan.interceptors {
         let failed =
             |error: Error| StartError::Module { name: "with an interceptor", why: error.to_string() };
-        make(&setup, &mut table.interceptors).map_err(failed)?;
+        make(setup, &mut table.interceptors).map_err(failed)?;
     }
     for make in plan.makes {
-        make(&setup, &mut table)?;
+        make(setup, &mut table)?;
     }
     parts.common.metrics.register_handlers(&table.names);
     parts.common.route_tags.get_or_init(|| std::mem::take(&mut table.route_tags));
@@ -101,13 +107,13 @@ fn build(plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
         let name = "with transactions";
         setup.db().map_err(|error| StartError::Module { name, why: error.to_string() })?;
     }
-    timers::open_recurring(&setup, &mut table)?;
+    timers::open_recurring(setup, &mut table)?;
     if table.presence.is_some() {
         super::presence::route_by_role(&mut table.modules, parts);
     }
     warn_about_choices(&table, parts);
-    open_executor(&setup, &mut table)?;
-    functions::open(&setup, &mut table)?;
+    open_executor(setup, &mut table)?;
+    functions::open(setup, &mut table)?;
     Ok(table)
 }
 

@@ -2,9 +2,10 @@
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use base::{Epoch, NodeId, ServerId};
+use node::config::BadSetting;
 use node::lock::Mutex;
 use tables::{Backend, Db, Key, Record};
 use wire::code;
@@ -16,11 +17,12 @@ use crate::api::links::Links;
 use crate::dispatch::methods::Redirected;
 use crate::gateway::online::Online;
 use crate::gateway::state::Gateways;
-use crate::records::Records;
+use crate::records::{Records, Unopened};
 use crate::redirect::Calls;
 use crate::shared::descriptor::Descriptor;
 use crate::shared::error::{Error, Result};
 use crate::shared::lock_order;
+use crate::shared::start_error::StartError;
 
 /// Provides tables, handles and identity to a part of a game while it is built: a module, the authenticator,
 /// session hooks, match hooks, an interceptor or HTTP routes.
@@ -34,6 +36,8 @@ pub struct Setup {
     pub(crate) parts: Arc<Parts>,
     storage: Option<Arc<dyn Backend>>,
     records: Mutex<Option<Arc<Records>>, { lock_order::DATABASE }>,
+    /// Set if another process has the local store. The part that has asked for it may pass on any error.
+    pub(super) store_in_use: OnceLock<BadSetting>,
     /// Modules whose redirect methods this provider calls.
     pub(crate) called: Mutex<BTreeMap<i32, &'static Descriptor>>,
     pub(super) shared: Mutex<BTreeMap<TypeId, Box<dyn Any + Send>>>,
@@ -41,7 +45,14 @@ pub struct Setup {
 
 impl Setup {
     pub(crate) fn new(parts: Arc<Parts>, storage: Option<Arc<dyn Backend>>) -> Self {
-        Self { parts, storage, records: Mutex::new(None), called: Mutex::default(), shared: Mutex::default() }
+        Self {
+            parts,
+            storage,
+            records: Mutex::new(None),
+            store_in_use: OnceLock::new(),
+            called: Mutex::default(),
+            shared: Mutex::default(),
+        }
     }
 
     /// Returns this provider's server id.
@@ -104,7 +115,11 @@ impl Setup {
         if let Some(records) = &*records {
             return Ok(records.db().clone());
         }
-        let begun = Arc::new(Records::begin(&self.parts.common, self.storage.clone())?);
+        let begun = Records::begin(&self.parts.common, self.storage.clone());
+        if let Err(Unopened::InUse(setting)) = &begun {
+            self.store_in_use.get_or_init(|| setting.clone());
+        }
+        let begun = Arc::new(begun.map_err(StartError::from)?);
         let db = begun.db().clone();
         let game = &self.parts.common.game;
         if game.storage.has_dependents == Some(true) {

@@ -36,7 +36,7 @@ pub enum Error {
         text: String,
     },
     /// A framework error. The code specifies the party at fault, whether to retry and the remedy.
-    #[error("{}: {text}; {}", code.name, code.remedy)]
+    #[error(fmt = write_framework_error)]
     Framework {
         /// The registry code.
         code: &'static Code,
@@ -46,6 +46,42 @@ pub enum Error {
     /// The provider failed to start. The operator must fix it.
     #[error(transparent)]
     Start(#[from] StartError),
+}
+
+fn write_framework_error(code: &Code, text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    // EXCEPTION allows a retry too, but it means a bug.
+    if code.retry != Retry::Never && *code != code::EXCEPTION {
+        base::fault::note_outage();
+    }
+    write!(f, "{}: {text}; {}", code.name, code.remedy)
+}
+
+/// A cause that shares its code with others. It does not travel to other processes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cause {
+    /// The game's code has panicked.
+    Panic,
+    /// The gateway no longer waits for the request, which has changed nothing.
+    Abandoned,
+    /// The game uses a part of the kit that it has not enabled.
+    PartNotEnabled,
+}
+
+/// The code of each [`Cause`]. A new field of [`Error::Framework`] would break games' patterns, so an error carries its
+/// cause as the entry that its code refers to.
+static CAUSE_CODES: [Code; 3] = [code::EXCEPTION, code::PROVIDER_BROKEN, code::EXCEPTION];
+
+impl Cause {
+    /// Creates a framework error with this cause.
+    pub fn error(self, text: impl Into<String>) -> Error {
+        Error::framework(&CAUSE_CODES[self as usize], text)
+    }
+
+    /// Returns whether `error` has this cause.
+    pub fn explains(self, error: &Error) -> bool {
+        matches!(error, Error::Framework { code, .. } if std::ptr::eq(*code, &CAUSE_CODES[self as usize]))
+    }
 }
 
 /// Same as `Display`, because `main` prints its error with `Debug`.
@@ -128,14 +164,12 @@ fn description(code: &GameCode) -> String {
     if code.text.is_empty() { code.name.to_owned() } else { format!("{}: {}", code.name, code.text) }
 }
 
-/// Returns whether this is the text of a commit that may be durable.
-pub(crate) fn is_unknown_commit(text: &str) -> bool {
-    text == tables::Error::Unknown.to_string()
-}
-
 impl From<tables::Error> for Error {
     fn from(error: tables::Error) -> Self {
-        Self::framework(error.code(), error.to_string())
+        match error {
+            tables::Error::Panicked(_) => Cause::Panic.error(error.to_string()),
+            _ => Self::framework(error.code(), error.to_string()),
+        }
     }
 }
 
@@ -159,5 +193,37 @@ impl From<NotQueued> for Error {
             NotQueued::Closed => &code::UNAVAILABLE,
         };
         Self::framework(code, error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::fault::watch_for_outage;
+
+    use super::*;
+
+    #[test]
+    fn outage_is_known_by_its_code_and_not_its_words() {
+        let is_outage = |error: &dyn Fn() -> Error| watch_for_outage(|| error().to_string()).1;
+        let timeout = Error::framework(&code::TIMEOUT, "");
+        let words = timeout.to_string();
+
+        assert!(is_outage(&|| timeout.clone()));
+        assert!(is_outage(&|| arena::Refusal::QueueFull.into()));
+        assert!(is_outage(&|| arena::Error::from(arena::Refusal::NoCapacity).into()));
+        assert!(!is_outage(&|| Error::code(1, &words)));
+        assert!(!is_outage(&|| Error::framework(&code::EXCEPTION, &words)));
+    }
+
+    #[test]
+    fn cause_is_not_taken_from_the_text() {
+        let panicked = tables::Error::Panicked(String::new());
+        let quoted = Error::from(panicked.to_string());
+        let panicked = Error::from(panicked);
+
+        assert_eq!(panicked.to_string(), quoted.to_string());
+        assert!(Cause::Panic.explains(&panicked));
+        assert!(!Cause::Panic.explains(&quoted));
+        assert!(!Cause::PartNotEnabled.explains(&panicked));
     }
 }

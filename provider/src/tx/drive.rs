@@ -24,7 +24,7 @@ use super::{Inner, Slot, Tx};
 use crate::api::cx::Cx;
 use crate::gateway::commit_queue::{EncodedReply, Parking, ReplyOrder};
 use crate::presence::service::Service;
-use crate::shared::error::{Error, Result};
+use crate::shared::error::{Cause, Error, Result};
 use crate::shared::metrics::HandlerIndex;
 use crate::shared::overload::storage_limit::Wait;
 
@@ -223,8 +223,7 @@ fn prepare_commit(
         && (cx.session().is_some_and(|it| it.conn.is_closed()) || give_ups(cx) != give_ups_before)
     {
         // The linkd has failed this request, and the session's next one may already have run elsewhere.
-        *ran =
-            Ok(Err(Error::framework(&code::PROVIDER_BROKEN, "the linkd no longer waits for this request")));
+        *ran = Ok(Err(Cause::Abandoned.error("the linkd no longer waits for this request")));
     }
     if let (Some(once), Ok(Ok(reply))) = (&options.once, &*ran)
         && let Err(error) = once.record(&mut tx, reply.clone())

@@ -141,6 +141,25 @@ async fn writes_of_on_stop_are_stored() {
     }
 }
 
+/// A bad setting exits with 2, so that no supervisor restarts the process. The module's own words do not matter.
+#[tokio::test]
+async fn store_in_use_is_a_bad_setting() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut config = Config::default();
+    config.records.backend = linkstead::BackendKind::Redb;
+    config.records.data_dir = dir.path().to_owned();
+    let running = start(game("").0, config.clone(), 1).await.unwrap();
+
+    let open =
+        |setup: &Setup| Counter::open(setup, Log::default(), "").map_err(|_| Error::code(1, "no purses"));
+    let second = linkstead::provider("game").module(move |setup| open(setup).map(First));
+    let refused = start(second, config, 2).await.err();
+    let Some(Error::Start(linkstead::StartError::Setting(bad))) = refused else { panic!("{refused:?}") };
+    assert_eq!(bad.key, "provider.records.data_dir");
+
+    running.stop().await.unwrap();
+}
+
 #[simulated]
 async fn failed_on_start_stops_the_earlier_modules() {
     for (fault, cause) in

@@ -4,6 +4,7 @@
 
 mod codes;
 mod complaint;
+mod error_texts;
 mod features;
 mod folder_order;
 mod generated;
@@ -39,6 +40,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 fn rust_files_follow_the_rules() {
     let checks = [
         codes::every_code_is_named_in_a_test,
+        error_texts::no_decision_depends_on_an_error_text,
         folder_order::layered_crates_import_only_downwards,
         folder_order::provider_folders_have_no_import_cycle,
         generated::code_tables_match_the_registry,

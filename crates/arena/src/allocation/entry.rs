@@ -65,10 +65,7 @@ impl Entrant {
 
 impl Allocator {
     fn entry_hooks(&self) -> Result<EntryHooks, Error> {
-        self.hooks
-            .lock()
-            .clone()
-            .ok_or_else(|| Error::Unavailable("this provider is starting or stopping".to_owned()))
+        self.hooks.lock().clone().ok_or_else(Error::not_running)
     }
 
     /// Runs the entry hook for the players of these seats. After a refusal, nothing has changed.

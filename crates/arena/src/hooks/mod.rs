@@ -222,7 +222,7 @@ impl Name {
         match failure.map(ToString::to_string) {
             None => tx.on_commit(move || report("hook", &self, Usage::Ran)),
             // The abort calls of a savepoint also run for an attempt that is repeated.
-            Some(text) if text.contains(&tables::Error::NotYet.to_string()) => {}
+            Some(_) if tx.has_missed() => {}
             Some(text) => tx.on_abort(move || {
                 report("hook", &self, Usage::Ran);
                 if !self.may_refuse {

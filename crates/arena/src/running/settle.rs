@@ -161,7 +161,10 @@ fn apply_turn(shared: &Shared, tx: &mut Tx, match_id: u64, seats: Vec<u32>) -> R
 
 /// Counts the failures of hooks. A wait for the records of a dead host is expected, and ends by itself.
 pub(super) fn count_failure(shared: &Shared, error: &Error) {
-    if matches!(error, Error::Unavailable(_) | Error::Records(tables::Error::Panicked(_))) {
+    if matches!(
+        error,
+        Error::Unavailable(_) | Error::HookFailed(_) | Error::Records(tables::Error::Panicked(_))
+    ) {
         shared.stats.failed_deliveries.increment(1);
     }
 }

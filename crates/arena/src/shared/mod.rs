@@ -172,10 +172,7 @@ impl Shared {
     }
 
     pub fn hooks(&self) -> Result<Arc<ErasedHooks>, Error> {
-        self.hooks
-            .lock()
-            .clone()
-            .ok_or_else(|| Error::Unavailable("this provider is starting or stopping".to_owned()))
+        self.hooks.lock().clone().ok_or_else(Error::not_running)
     }
 
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {

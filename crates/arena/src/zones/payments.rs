@@ -8,7 +8,7 @@ use tables::Tx;
 use wire::arena::Refusal;
 
 use super::Directory;
-use super::refused_events::is_refusal;
+use super::refused_events::{is_refusal, run_hooks};
 use crate::allocation::zone_records::OpenPayment;
 use crate::error::Error;
 use crate::game::Rejection;
@@ -54,7 +54,7 @@ impl Directory<'_> {
             Some(open) if open.position() > wanted.position() => {
                 return Err(Unpaid(Refusal::SessionClosed.into()));
             }
-            Some(open) => self.refund(tx, name, account, open)?,
+            Some(open) => run_hooks(|| self.refund(tx, name, account, open))?,
             None if zone.payments.values().map(Message::encoded_len).sum::<usize>() > OPEN_BYTES_MAX => {
                 return Err(Unpaid(Refusal::QueueFull.into()));
             }

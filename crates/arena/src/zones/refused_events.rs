@@ -3,10 +3,8 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use base::Retry;
+use base::fault::watch_for_outage;
 use tables::Tx;
-use wire::arena::Refusal;
-use wire::code::EXCEPTION;
 
 use super::Directory;
 use crate::allocation::zone_records::{RefusedEvent, RefusedKey, ZoneTables};
@@ -18,25 +16,20 @@ use crate::storage::records::StoredEvent;
 /// With this many of one zone, further ones are retried.
 pub(crate) const REFUSED_MAX: u32 = 1_000;
 
-/// Parts of the temporary errors of tables and zones, which have no code until they become a `linkstead::Error`.
-const TEMPORARY_TEXTS: [&str; 2] = ["is not ready; `linkstead record jobs`", "starting or stopping"];
+/// Runs the part of a transaction that calls the game's hooks. Their error stays `Unavailable` only after an outage.
+pub(crate) fn run_hooks<T>(part: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    match watch_for_outage(part) {
+        (Err(Error::Unavailable(text)), false) => Err(Error::HookFailed(text)),
+        (result, _) => result,
+    }
+}
 
 /// Returns whether a transaction with one event would fail in the same way again.
-///
-/// A hook's error may have any type, so only its text shows an outage: it has a code that allows a retry. EXCEPTION
-/// allows one too, but it means a bug.
 pub(crate) fn is_refusal(error: &Error) -> bool {
     use tables::Error::{Duplicate, IndexValue, TooLarge, TooMany};
 
     match error {
-        Error::Unavailable(text) => {
-            let mut codes =
-                wire::code::ALL.iter().filter(|it| it.retry != Retry::Never && it.name != EXCEPTION.name);
-            let mut refusals = [Refusal::QueueFull, Refusal::Recovering, Refusal::NoCapacity].into_iter();
-            !codes.any(|code| text.contains(code.name) && text.contains(code.remedy))
-                && !refusals.any(|refusal| text.contains(&refusal.to_string()))
-                && !TEMPORARY_TEXTS.iter().any(|part| text.contains(part))
-        }
+        Error::HookFailed(_) => true,
         Error::Records(error) => {
             matches!(error, Duplicate { .. } | IndexValue { .. } | TooLarge { .. } | TooMany { .. })
         }
@@ -126,23 +119,5 @@ impl ZoneTables {
             zone.refused_events = zone.refused_events.saturating_sub(1);
         }
         Ok(Some(event))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn exception_is_a_refusal_and_a_timeout_is_none() {
-        for (code, expected) in [(&EXCEPTION, true), (&wire::code::TIMEOUT, false)] {
-            assert_eq!(is_refusal(&Error::Unavailable(format!("{}: {}", code.name, code.remedy))), expected);
-        }
-    }
-
-    #[test]
-    fn index_that_is_being_built_is_no_refusal() {
-        let error = tables::Error::IndexNotReady { table: "barns", index: "by_size" };
-        assert!(!is_refusal(&Error::Unavailable(error.to_string())));
     }
 }

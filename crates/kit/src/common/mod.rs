@@ -20,6 +20,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use linkstead::code;
 use linkstead::players::PersonalData;
 use linkstead::prelude::*;
+use linkstead::private::Cause;
 
 use self::error::{KitError, ensure, misconfigured};
 pub(crate) use self::part::PlayerData;
@@ -100,7 +101,7 @@ impl Common {
 
     /// Returns the handle of a part that must be enabled.
     pub fn handle<T: 'static>(&self, part: &str) -> Result<Arc<T>> {
-        self.service()?.ok_or_else(|| Error::framework(&code::EXCEPTION, not_enabled(part)))
+        self.service()?.ok_or_else(|| Cause::PartNotEnabled.error(not_enabled(part)))
     }
 
     pub fn hooks(&self) -> Result<Arc<dyn Hooks>> {

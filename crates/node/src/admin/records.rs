@@ -88,6 +88,10 @@ pub enum RecordFailure {
     /// The transaction or the scan failed.
     #[error("{0}")]
     Failed(String),
+    /// The change may be durable. The ops port sends it as `Failed`.
+    #[doc(hidden)]
+    #[error("{0}")]
+    OutcomeUnknown(String),
 }
 
 impl RecordRequest {

@@ -176,7 +176,9 @@ impl<O: Operate> Admin for Server<O> {
         let outcome = match self.serving()?.table(request).await {
             Ok(json) => msg::table_reply::Outcome::Json(json.to_string()),
             Err(RecordFailure::Invalid(why)) => msg::table_reply::Outcome::Invalid(why),
-            Err(RecordFailure::Failed(why)) => msg::table_reply::Outcome::Failed(why),
+            Err(RecordFailure::Failed(why) | RecordFailure::OutcomeUnknown(why)) => {
+                msg::table_reply::Outcome::Failed(why)
+            }
         };
         Ok(Response::new(msg::TableReply { outcome: Some(outcome) }))
     }

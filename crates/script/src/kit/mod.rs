@@ -7,6 +7,7 @@ mod hooks;
 
 use linkstead::Error;
 use linkstead::prelude::DbTx;
+use linkstead::private::Cause;
 use rquickjs::Value;
 
 use self::functions::{FUNCTIONS, Function};
@@ -30,11 +31,12 @@ pub(crate) fn call<'js>(
 ) -> Result<Value<'js>> {
     add_work(CALL_MICROS);
     let kit = provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?;
-    functions::call(kit, tx, arguments).map_err(|fault| match fault {
-        Fault::Host(Error::Framework { text, .. }) if text.contains("Kit::new()") => {
+    functions::call(kit, tx, arguments).map_err(|fault| match &fault {
+        Fault::Host(error @ Error::Framework { text, .. }) if Cause::PartNotEnabled.explains(error) => {
+            // The remedy after the semicolon is for a game in Rust.
             misuse(format_args!("{}; enable it in game.toml", text.split(';').next().unwrap_or_default()))
         }
-        other => other,
+        _ => fault,
     })
 }
 

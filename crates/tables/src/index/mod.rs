@@ -128,7 +128,10 @@ impl Indexes {
         let state = self.state(tx, spec.name)?;
         match state.phase() {
             Phase::Ready => Ok(state),
-            _ => Err(Error::IndexNotReady { table: self.table, index: spec.name }),
+            _ => {
+                base::fault::note_outage();
+                Err(Error::IndexNotReady { table: self.table, index: spec.name })
+            }
         }
     }
 }

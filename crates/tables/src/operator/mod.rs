@@ -90,6 +90,7 @@ impl From<Error> for RecordFailure {
             Error::TooLarge { .. } | Error::Key { .. } | Error::IndexValue { .. } => {
                 Self::Invalid(error.to_string())
             }
+            Error::Unknown => Self::OutcomeUnknown(error.to_string()),
             _ => Self::Failed(error.to_string()),
         }
     }

@@ -34,7 +34,8 @@ impl Tx {
     }
 
     /// Returns whether the attempt will be repeated, because it lacks a record or a prerequisite.
-    pub(crate) fn has_missed(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_missed(&self) -> bool {
         !self.wants.is_empty() || !self.prerequisites.is_empty()
     }
 

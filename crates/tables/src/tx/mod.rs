@@ -205,6 +205,12 @@ impl Tx {
         self.inputs.get().is_some_and(|inputs| inputs.now.get().is_some())
     }
 
+    /// Returns whether the transaction computes a view.
+    #[doc(hidden)]
+    pub fn is_watched(&self) -> bool {
+        self.is_watched
+    }
+
     pub(crate) fn now_unix_micros(&self) -> u64 {
         *self.inputs.get_or_init(Box::default).now.get_or_init(|| self.cache.game_unix_micros())
     }

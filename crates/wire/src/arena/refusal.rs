@@ -58,8 +58,19 @@ refusals! {
     NoLobby = 9035, "NO_LOBBY", "no open lobby has this code, or the account does not lead one";
 }
 
+impl Refusal {
+    /// Calls [`base::fault::note_outage`] if the same request may succeed later.
+    #[doc(hidden)]
+    pub fn note_if_outage(self) {
+        if matches!(self, Self::QueueFull | Self::Recovering | Self::NoCapacity) {
+            base::fault::note_outage();
+        }
+    }
+}
+
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.note_if_outage();
         let GameCode { name, text, .. } = self.describe();
         write!(f, "{name}: {text}")
     }

@@ -10,7 +10,6 @@ use tables::operator::KeyCodec;
 use super::builtin::{Outcome, Text};
 use crate::functions::call::GmCall;
 use crate::runtime::handle::Status;
-use crate::shared::error::is_unknown_commit;
 
 /// The size of a reply's values, which leaves space for its other fields.
 pub(super) const VALUES_BYTES_MAX: usize = PAYLOAD_BYTES_MAX * 7 / 8;
@@ -133,7 +132,7 @@ async fn write(status: &Status, mut request: RecordRequest, reason: String, call
 pub(super) async fn operate(status: &Status, request: RecordRequest) -> Outcome {
     let mut reply = status.record(request).await.map_err(|failure| match &failure {
         RecordFailure::Invalid(why) => Failure::new(Cause::InvalidArguments, why),
-        RecordFailure::Failed(why) if is_unknown_commit(why) => Failure::new(Cause::OutcomeUnknown, why),
+        RecordFailure::OutcomeUnknown(why) => Failure::new(Cause::OutcomeUnknown, why),
         _ => Failure::new(Cause::Failed, failure),
     })?;
     if status.tables().iter().any(|table| table.internal && reply["table"] == table.name) {

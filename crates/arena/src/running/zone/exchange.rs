@@ -21,7 +21,7 @@ use crate::shared::inbox::Inbox;
 use crate::storage::journal::Journal;
 use crate::storage::records::StoredEvent;
 use crate::zones::Unpaid;
-use crate::zones::refused_events::is_refusal;
+use crate::zones::refused_events::{is_refusal, run_hooks};
 
 /// The shortest time between two reads of the mailbox. Each takes the record away from its senders.
 const READ_INTERVAL: Duration = Duration::from_millis(10);
@@ -125,9 +125,11 @@ impl<'a> Owner<'a> {
             let new = (after + 1..).zip(events).filter(|(number, _)| *number > delivered);
             tx.each(
                 new.filter_map(|(number, event)| Some((number, &event.as_ref()?.body))),
-                |tx, (number, event)| match ZoneEvent::from_event(event) {
-                    Some(event) => zones.apply(tx, &self.name, event),
-                    None => hooks.event.iter().try_for_each(|hook| hook(tx, (self.id, number), event)),
+                |tx, (number, event)| {
+                    run_hooks(|| match ZoneEvent::from_event(event) {
+                        Some(event) => zones.apply(tx, &self.name, event),
+                        None => hooks.event.iter().try_for_each(|hook| hook(tx, (self.id, number), event)),
+                    })
                 },
             )
         };

@@ -214,6 +214,7 @@ pub fn hooks(runs: &Table<String, HookRuns>) -> Hooks<Room> {
             let is_fixed = event.contains(tx, &"fixed".to_owned())?;
             match it.event.as_str() {
                 "weed" if !is_fixed => return Err(Error::invalid("the barn takes no weeds")),
+                "rumour" => return Err(Error::invalid("this provider is starting or stopping")),
                 "rain" if !is_fixed => return Err(Refusal::QueueFull.into()),
                 _ => event.get_or_default(tx, &"events".to_owned())?.lines.push(it.event),
             }

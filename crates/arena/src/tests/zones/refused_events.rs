@@ -69,6 +69,16 @@ fn outage_and_earlier_defaults_retry() {
     }
 }
 
+/// A hook's error may quote a player, who can write anything.
+#[test]
+fn words_of_an_outage_are_no_outage() {
+    paused(async {
+        let land = land();
+        land.enter("ann", "hall").await.send("emit rumour").await;
+        land.until("hall", "refused_events", 1).await;
+    });
+}
+
 #[test]
 fn refused_events_outlast_a_reset_but_not_their_player() {
     paused(async {
