@@ -23,6 +23,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .skip_debug(hidden)
         .type_attribute(".linkstead.login", "#[non_exhaustive]")
         .type_attribute(".linkstead.link.KickOptions", "#[non_exhaustive]")
+        .type_attribute(".linkstead.hello.HelloOptions", "#[doc(hidden)]")
+        .type_attribute(".linkstead.cache.Listing", "#[doc(hidden)]")
         .type_attribute(".linkstead.link.Ban", "#[non_exhaustive]")
         .compile_fds(descriptors)?;
     Ok(())

@@ -43,6 +43,12 @@ pub trait Host: Send + Sync + 'static {
     /// Returns the current load. It is called for each heartbeat and must not block.
     fn sample(&self) -> Sample;
 
+    /// Returns the ID of the storage that the provider shares with its cluster.
+    #[doc(hidden)]
+    fn storage_id(&self) -> Option<String> {
+        None
+    }
+
     /// Runs a function. An invoke runs to its end even if the caller gives up. A task is dropped if it has not
     /// returned 5 s after its cancellation or time limit.
     fn run(&self, call: Call) -> Pin<Box<dyn Future<Output = Result<Value, Failure>> + Send>>;

@@ -10,6 +10,7 @@ use net::hello::{self, LocalIdentity, Role};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
+use wire::hello::HelloOptions;
 
 use crate::Settings;
 use crate::connection::Connection;
@@ -83,7 +84,16 @@ impl Dialer {
             epoch: *epoch,
             worker: 0,
         };
-        let dial = Box::pin(hello::dial(&Network, security, address, &identity, Role::Control));
+        let storage = self.executor.host.storage_id().unwrap_or_default();
+        let options = HelloOptions { storage, ..HelloOptions::default() };
+        let dial = Box::pin(hello::dial_with_options(
+            &Network,
+            security,
+            address,
+            &identity,
+            Role::Control,
+            &options,
+        ));
         let (stream, peer) =
             match self.stop.run_until_cancelled(tokio::time::timeout(HANDSHAKE_TIMEOUT, dial)).await {
                 Some(Ok(Ok(connected))) => connected,

@@ -12,7 +12,7 @@ use bytes::BytesMut;
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use wire::code::{self, Code};
-use wire::hello::{Hello, Refusal};
+use wire::hello::{Hello, HelloOptions, Refusal};
 use wire::node::{self, Kind, Meta};
 
 use crate::tls::{HANDSHAKE_TIMEOUT, Identity, TlsError};
@@ -217,6 +217,21 @@ impl LocalIdentity {
         let (epoch, features) = (Epoch(hello.epoch), hello.features);
         Ok(Peer { node, role, epoch, features, worker: hello.worker })
     }
+
+    /// Rejects a peer that has dialled another process at this address. Its epoch may come from another service
+    /// manager, and would then supersede a node of the same name.
+    fn verify_dialled(&self, dialled: Epoch) -> Result<(), HelloError> {
+        if !dialled.is_given() || dialled == self.epoch {
+            return Ok(());
+        }
+
+        let text = format!(
+            "the peer expects epoch {dialled} at this address, but {} has epoch {}; its service list is outdated, \
+             or it belongs to another cluster with the same node.cluster",
+            self.node, self.epoch
+        );
+        Err(HelloError::Refused { code: &code::BAD_HELLO, text })
+    }
 }
 
 /// The accepting side: reads the peer's hello and replies with a hello, or with a goodbye that gives the
@@ -245,18 +260,32 @@ pub async fn accept_if<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let verified = read(stream).await.and_then(|hello| local.verify(hello, proof, roles)).and_then(|peer| {
-        let refused = |text| HelloError::Refused { code: &code::BAD_HELLO, text };
-        welcome(&peer).map(|()| peer).map_err(refused)
+    Ok(accept_with_options(stream, proof, local, roles, welcome).await?.0)
+}
+
+/// Like [`accept_if`], and also returns the peer's options.
+#[doc(hidden)]
+pub async fn accept_with_options<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: &mut S,
+    proof: &Proof,
+    local: &LocalIdentity,
+    roles: &[Role],
+    welcome: impl FnOnce(&Peer) -> Result<(), String>,
+) -> Result<(Peer, HelloOptions), HelloError> {
+    let verified = read(stream).await.and_then(|(hello, options)| {
+        let peer = local.verify(hello, proof, roles)?;
+        local.verify_dialled(Epoch(options.peer_epoch))?;
+        welcome(&peer).map_err(|text| HelloError::Refused { code: &code::BAD_HELLO, text })?;
+        Ok((peer, options))
     });
     if let Err(HelloError::Refused { code, text }) = &verified {
         let refusal = Refusal { code: code.number, text: text.clone(), ..Refusal::default() };
-        send(stream, Kind::GOODBYE, &refusal).await?;
+        send(stream, Kind::GOODBYE, &refusal.encode_to_vec()).await?;
         stream.shutdown().await?;
     }
-    let peer = verified?;
-    send(stream, Kind::HELLO, &local.message()).await?;
-    Ok(peer)
+    let accepted = verified?;
+    send(stream, Kind::HELLO, &local.message().encode_to_vec()).await?;
+    Ok(accepted)
 }
 
 /// Connects to the node at `address`, which must have `role`, and performs TLS and hello. Each step has a
@@ -268,8 +297,21 @@ pub async fn dial<N: NetIo>(
     local: &LocalIdentity,
     role: Role,
 ) -> Result<(Secured<N::Stream>, Peer), HelloError> {
+    dial_with_options(net, security, address, local, role, &HelloOptions::default()).await
+}
+
+/// Like [`dial`], with options.
+#[doc(hidden)]
+pub async fn dial_with_options<N: NetIo>(
+    net: &N,
+    security: &Security,
+    address: &str,
+    local: &LocalIdentity,
+    role: Role,
+    options: &HelloOptions,
+) -> Result<(Secured<N::Stream>, Peer), HelloError> {
     security.may_dial(address).map_err(HelloError::Tls)?;
-    introduce(net.connect(address).await?, security, address, local, role).await
+    introduce_with_options(net.connect(address).await?, security, address, local, role, options).await
 }
 
 /// As [`dial`], over a connection that was made to `address` already.
@@ -280,9 +322,22 @@ pub async fn introduce<S: AsyncRead + AsyncWrite + Unpin>(
     local: &LocalIdentity,
     role: Role,
 ) -> Result<(Secured<S>, Peer), HelloError> {
+    introduce_with_options(stream, security, address, local, role, &HelloOptions::default()).await
+}
+
+/// Like [`introduce`], with options.
+#[doc(hidden)]
+pub async fn introduce_with_options<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: S,
+    security: &Security,
+    address: &str,
+    local: &LocalIdentity,
+    role: Role,
+    options: &HelloOptions,
+) -> Result<(Secured<S>, Peer), HelloError> {
     let secured = security.dial(stream, address, HANDSHAKE_TIMEOUT).await;
     let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-    let peer = offer(&mut stream, &proof, local, &[role]).await?;
+    let peer = exchange(&mut stream, &proof, local, &[role], options).await?;
     Ok((stream, peer))
 }
 
@@ -296,20 +351,30 @@ pub async fn offer<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    send(stream, Kind::HELLO, &local.message()).await?;
-    local.verify(read(stream).await?, proof, roles)
+    exchange(stream, proof, local, roles, &HelloOptions::default()).await
 }
 
-async fn send(stream: &mut (impl AsyncWrite + Unpin), kind: Kind, message: &impl Message) -> io::Result<()> {
+async fn exchange<S: AsyncRead + AsyncWrite + Unpin>(
+    stream: &mut S,
+    proof: &Proof,
+    local: &LocalIdentity,
+    roles: &[Role],
+    options: &HelloOptions,
+) -> Result<Peer, HelloError> {
+    send(stream, Kind::HELLO, &[local.message().encode_to_vec(), options.encode_to_vec()].concat()).await?;
+    local.verify(read(stream).await?.0, proof, roles)
+}
+
+async fn send(stream: &mut (impl AsyncWrite + Unpin), kind: Kind, body: &[u8]) -> io::Result<()> {
     let mut out = BytesMut::new();
-    node::encode_message(&mut out, &Meta::notice(kind), message);
+    node::encode(&mut out, &Meta::notice(kind), &[], body);
     stream.write_all(&out).await?;
     // TLS buffers data until it is flushed.
     stream.flush().await
 }
 
 /// Reads exactly one frame, so that nothing behind it is swallowed.
-async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Hello, HelloError> {
+async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<(Hello, HelloOptions), HelloError> {
     let frame = async {
         let mut buf = vec![0; node::HEADER_BYTES];
         stream.read_exact(&mut buf).await?;
@@ -325,9 +390,12 @@ async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Hello, HelloError
     tokio::time::timeout(HELLO_TIMEOUT, frame).await.map_err(|_| HelloError::Timeout)?
 }
 
-fn decode(frame: node::Frame<'_>) -> Result<Hello, HelloError> {
+fn decode(frame: node::Frame<'_>) -> Result<(Hello, HelloOptions), HelloError> {
     match frame.meta.kind {
-        Kind::HELLO => Hello::decode(frame.body).map_err(|_| HelloError::NotHello),
+        Kind::HELLO => {
+            let both = Hello::decode(frame.body).ok().zip(HelloOptions::decode(frame.body).ok());
+            both.ok_or(HelloError::NotHello)
+        }
         Kind::GOODBYE => {
             let refusal = Refusal::decode(frame.body).map_err(|_| HelloError::NotHello)?;
             Err(HelloError::RefusedByPeer(refusal))
@@ -434,6 +502,23 @@ mod tests {
         let newborn = LocalIdentity { epoch: Epoch::NONE, ..local("game-1", Role::Provider) };
         let (a, _) = meet(newborn, local("linkd-1", Role::Linkd), "127.0.0.1:9").await;
         assert_eq!(refused(a), code::BAD_HELLO.number);
+    }
+
+    /// A peer of an earlier release expects no epoch.
+    #[tokio::test]
+    async fn peer_that_dials_another_epoch_is_rejected() {
+        let proof = Proof::Simulated;
+        let game = local("game-1", Role::Provider);
+        let linkd = local("linkd-1", Role::Linkd);
+        for (peer_epoch, is_accepted) in [(0, true), (7, true), (6, false), (8, false)] {
+            let (mut near, mut far) = tokio::io::duplex(4096);
+            let options = HelloOptions { peer_epoch, ..HelloOptions::default() };
+            let (offered, accepted) = tokio::join!(
+                exchange(&mut near, &proof, &game, &[Role::Linkd], &options),
+                accept(&mut far, &proof, &linkd, &[Role::Provider])
+            );
+            assert_eq!((offered.is_ok(), accepted.is_ok()), (is_accepted, is_accepted), "{peer_epoch}");
+        }
     }
 
     /// Holds: BI-066.

@@ -332,6 +332,12 @@ impl Arbiter {
         }
     }
 
+    /// Returns the live sessions with their slots.
+    pub(crate) fn live_sessions(&self) -> Vec<(u16, SessionInfo)> {
+        let known = |slot| Some((slot, self.sessions.living(slot)?.known()));
+        self.sessions.slots().into_iter().filter_map(known).collect()
+    }
+
     /// Returns the nodes evicted since `cursor`, and advances it.
     pub fn evicted_since(&self, cursor: &mut u64) -> Vec<NodeId> {
         let since = std::mem::replace(cursor, self.sessions.evictions);

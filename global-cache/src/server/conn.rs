@@ -19,7 +19,7 @@ use wire::node::Frame;
 use super::groups::ShardConnection;
 use super::hub::Hub;
 use super::storage_check::{self, MARKS_MAX, Provider};
-use crate::lock_manager::{AcquireRequest, Event, Key, Mode, Seq, SessionId, Storage};
+use crate::lock_manager::{self, AcquireRequest, Event, Key, Mode, Seq, SessionId, SessionInfo, Storage};
 
 /// Admission settings for incoming connections.
 #[derive(Debug, Clone)]
@@ -195,6 +195,14 @@ impl Inbound {
         if options.epoch_min > EPOCH_MAX {
             return Err(unreadable(&format!("an epoch must be at most {EPOCH_MAX}")));
         }
+
+        // Before any change, since the epochs and fences of another cluster mean nothing here.
+        if let Some(backend) = self.hub.mismatched_backend(&self.link.peer, &storages) {
+            let why = lock_manager::Refused::Storage { backend };
+            return Err(self.refuse(frame, why.code(), &why.to_string()));
+        }
+        self.check_listing(frame, |session| session.storages == storages)?;
+
         self.hub.require_epoch(&node, Epoch(options.epoch_min));
         self.serving()?;
         if !self.hub.checks.admits(self.hub.now(), &storages) {
@@ -204,6 +212,26 @@ impl Inbound {
         self.storages.clone_from(&storages);
         self.hub.ask(self.conn, frame.meta.call, Event::Login { conn, node, epoch, storages });
         Ok(())
+    }
+
+    /// Refuses a provider whose service manager does not list this process, unless a session proves that it belongs to
+    /// this cluster. With another storage, it would lock out the cluster's own providers.
+    fn check_listing(&self, frame: Frame<'_>, proves: impl Fn(&SessionInfo) -> bool) -> Result<(), Closed> {
+        let listing = message::Listing::decode(frame.body).map_err(|error| unreadable(&error))?;
+        if !listing.unlisted || self.hub.has_session(proves) {
+            return Ok(());
+        }
+
+        let text = "the provider's service manager does not list this global cache; the provider is cut off from \
+                    it, or belongs to another cluster with the same node.cluster";
+        Err(self.refuse(frame, &code::BAD_HELLO, text))
+    }
+
+    /// Refuses a call, and returns the reason to close the connection.
+    fn refuse(&self, frame: Frame<'_>, code: &'static code::Code, text: &str) -> Closed {
+        // The goodbye has the same reason.
+        let _ = self.link.refuse(frame.meta.call, code, text);
+        refused(code, &text)
     }
 
     /// Fails if the hub is being replaced. NOT_LEADER makes the provider reconnect at once.
@@ -287,6 +315,7 @@ impl Handler for Inbound {
                     message::Join::decode(frame.body).map_err(|error| unreadable(&error))?;
                 let (node, conn, fence) =
                     (self.link.peer.node.clone(), self.conn, Fence::new(Epoch(epoch), session));
+                self.check_listing(frame, |session| session.node == node && session.fence == fence)?;
                 let join = Event::Join { conn, node, epoch: self.link.peer.epoch, fence };
                 hub.ask(self.conn, frame.meta.call, join);
             }

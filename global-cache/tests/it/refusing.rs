@@ -1,10 +1,12 @@
 //! Denied acquires and refused logins.
 
 use net::calls::CallError;
+use prost::Message;
 use wire::cache::{self, message, mode};
 use wire::code::{self, Code};
+use wire::node::Meta;
 
-use crate::world::{Provider, config, global_cache, within};
+use crate::world::{Provider, TIMEOUT, config, global_cache, within};
 
 fn refused(result: Result<message::Welcome, CallError>) -> &'static Code {
     match result.unwrap_err() {
@@ -92,7 +94,6 @@ async fn namesake_from_another_cluster_supersedes_nothing() {
     let storage = |id: u8| vec![message::Storage { backend: "main".into(), id: vec![id; 16].into() }];
     let own = Provider::dial(&global_cache, "game-1", 5).await;
     own.login(storage(1)).await.unwrap();
-    Provider::dial(&global_cache, "game-2", 5).await.login(storage(1)).await.unwrap();
 
     for epoch in [4, 6] {
         let foreign = Provider::dial(&global_cache, "game-1", epoch).await;
@@ -101,6 +102,24 @@ async fn namesake_from_another_cluster_supersedes_nothing() {
 
     let again = Provider::dial(&global_cache, "game-1", 5).await;
     assert!(!again.login(storage(1)).await.unwrap().fresh);
+}
+
+/// A provider that is only cut off from its service manager has the storage of the others.
+#[tokio::test]
+async fn unlisted_cache_admits_only_a_known_storage() {
+    let global_cache = global_cache(&config()).await;
+    let storages = vec![message::Storage { backend: "main".into(), id: vec![1; 16].into() }];
+    let login = message::Login { storages: storages.clone() }.encode_to_vec();
+    let body = [login, message::Listing { unlisted: true }.encode_to_vec()].concat();
+    let is_admitted = async || {
+        let provider = Provider::dial(&global_cache, "game-2", 6).await;
+        provider.link.call_for_bytes(Meta::notice(cache::LOGIN), &[], &body, TIMEOUT).await.is_ok()
+    };
+
+    assert!(!is_admitted().await);
+    let listed = Provider::dial(&global_cache, "game-1", 5).await;
+    listed.login(storages).await.unwrap();
+    assert!(is_admitted().await);
 }
 
 #[tokio::test]

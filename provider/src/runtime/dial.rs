@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use wire::Code;
+use wire::hello::HelloOptions;
 use wire::link::{self, message};
 use wire::node::Kind;
 use wire::session::message::AnnounceResult;
@@ -159,8 +160,12 @@ where
 {
     let worker = target.key.worker;
     preface::send(&mut stream, worker.into()).await?;
+
+    let ours = common.ours(worker);
+    let options = HelloOptions { peer_epoch: target.key.epoch.0, ..HelloOptions::default() };
+    let role = hello::Role::Linkd;
     let (stream, peer) =
-        hello::introduce(stream, &common.security, &target.address, &common.ours(worker), hello::Role::Linkd)
+        hello::introduce_with_options(stream, &common.security, &target.address, &ours, role, &options)
             .await?;
     if let Some(service_manager) = &common.service_manager {
         service_manager.met(peer.epoch);

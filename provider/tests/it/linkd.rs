@@ -217,13 +217,23 @@ impl Gateway {
         tokio::time::timeout(SOON, self.take()).await.expect("a provider dials soon")
     }
 
+    /// Like a linkd of an earlier release, it ignores the epoch that the provider expects.
     async fn take(&self) -> Provider {
+        let (mut stream, proof) = self.connection().await;
+        let peer = hello::offer(&mut stream, &proof, &self.ours, &[hello::Role::Provider]).await;
+        self.serve(stream, peer.expect("a hello"))
+    }
+
+    /// Validates a provider's hello, with the epoch that it expects.
+    pub async fn greet(&self) -> Result<Peer, hello::HelloError> {
+        let (mut stream, proof) = self.connection().await;
+        hello::accept(&mut stream, &proof, &self.ours, &[hello::Role::Provider]).await
+    }
+
+    async fn connection(&self) -> (Stream, hello::Proof) {
         let (mut stream, from) = Network.accept(&self.listener).await.expect("a connection");
         net::preface::read(&mut stream).await.expect("a preface");
-        let peer =
-            hello::accept(&mut stream, &hello::Proof::Loopback(from), &self.ours, &[hello::Role::Provider])
-                .await;
-        self.serve(stream, peer.expect("a hello"))
+        (stream, hello::Proof::Loopback(from))
     }
 
     fn serve(&self, stream: Stream, peer: Peer) -> Provider {

@@ -179,6 +179,15 @@ async fn a_kick_is_repeated_until_it_is_confirmed() {
     kicking.await.unwrap().unwrap();
 }
 
+/// A linkd of another cluster has taken the address, and would replace its own provider of this name.
+#[simulated]
+async fn linkd_of_another_epoch_refuses_the_hello() {
+    let gateway = Gateway::new("linkd-1", 3).await;
+    let listed = linkstead::Linkd { epoch: Epoch(2), ..gateway.listed(1) };
+    let _running = start(game().0, Config::default(), vec![listed]).await;
+    assert_eq!(gateway.greet().await.unwrap_err().label(), code::BAD_HELLO.name);
+}
+
 /// A different incarnation answers at the listed address, so its sessions are not trusted.
 #[simulated]
 async fn connection_with_wrong_epoch_is_not_used() {

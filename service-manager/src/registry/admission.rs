@@ -1,5 +1,5 @@
 //! Core: admits nodes and assigns epochs. A node keeps its ID as long as it responds to probes. Its own
-//! reconnect, or an incarnation with a newer epoch, takes over without a probe.
+//! reconnect takes over without a probe, as does a newer epoch if the holder's is known only from its own hello.
 
 use base::lease::GrantedLease;
 use base::{Epoch, Generation, Mono, NodeId, Span};
@@ -30,14 +30,18 @@ impl Directory {
         actions: &mut Vec<Action>,
     ) {
         let Some(node) = self.validate(now, session, &hello, actions) else { return };
-        self.learn_epoch(now, hello.epoch.max(hello.epoch_seen_max), actions);
         let claimed = Epoch(hello.epoch);
+        let is_foreign = self.is_foreign(now, &node, claimed);
+        if !is_foreign {
+            self.learn_epoch(now, hello.epoch.max(hello.epoch_seen_max), actions);
+        }
+
         let Some(holder) = self.nodes.get(&node) else {
             return self.admit(now, session, node, hello, actions);
         };
         let alive = holder.connected && !holder.lease.expired(now);
         // A reconnect, or a newer incarnation than the one admitted first after a restart without a store.
-        let newer = claimed.is_given() && claimed >= holder.epoch;
+        let newer = claimed.is_given() && claimed >= holder.epoch && !is_foreign;
         if newer || !alive {
             return self.admit(now, session, node, hello, actions);
         }
@@ -48,6 +52,14 @@ impl Directory {
             return self.closed(now, session, actions);
         }
         self.probe(now, session, node, hello, actions);
+    }
+
+    /// Returns whether a claimed epoch is above the last one that was issued to a live node. It then comes from another
+    /// service manager, so it does not show that the claimant is newer.
+    fn is_foreign(&self, now: Mono, node: &NodeId, claimed: Epoch) -> bool {
+        let is_alive =
+            self.nodes.get(node).is_some_and(|holder| holder.connected && !holder.lease.expired(now));
+        is_alive && self.epochs.get(node).is_some_and(|last| !last.is_reported && claimed.0 > last.epoch)
     }
 
     /// Returns the node of a valid hello, and otherwise refuses the session.
@@ -178,6 +190,7 @@ impl Directory {
             return;
         };
         if let Stage::Waiting { node, hello } = std::mem::replace(&mut session.stage, Stage::AwaitingHello) {
+            self.learn_epoch(now, hello.epoch.max(hello.epoch_seen_max), actions);
             self.admit(now, candidate, node, hello, actions);
         }
     }
@@ -251,14 +264,14 @@ impl Directory {
         let epoch = if known { claimed } else { self.epoch_max + 1 };
         self.epoch_max = self.epoch_max.max(epoch);
         // A returning epoch keeps its origin.
-        let given_here = match self.epochs.get(node) {
-            Some(before) if before.epoch == epoch => before.given_here,
-            _ => !known,
+        let current = match self.epochs.get(node) {
+            Some(before) if before.epoch == epoch => *before,
+            _ => Last { epoch, given_here: !known, is_reported: known },
         };
         if last != epoch {
             actions.push(Action::save(Save::Epoch { node: node.clone(), epoch }));
         }
-        self.epochs.insert(node.clone(), Last { epoch, given_here });
+        self.epochs.insert(node.clone(), current);
         if self.epochs.len() > self.settings.limits.sessions * EPOCHS_PER_SESSION {
             let gone = self.epochs.iter().filter(|(node, _)| self.nodes.get(node).is_none());
             if let Some(oldest) = gone.min_by_key(|(_, last)| last.epoch).map(|(node, _)| node.clone()) {

@@ -105,6 +105,8 @@ struct Last {
     epoch: u64,
     /// Issued by this incarnation of the service manager, not reported by the node.
     given_here: bool,
+    /// Known only from the node's hello, so an earlier service manager may have issued a later one.
+    is_reported: bool,
 }
 
 /// A liveness check, started because another instance claims the node ID.

@@ -57,7 +57,7 @@ impl Directory {
                 Save::Epoch { node, epoch } => {
                     self.epoch_max = self.epoch_max.max(epoch);
                     // A persisted epoch cannot be a repeat, so it is never revoked.
-                    self.epochs.insert(node, Last { epoch, given_here: false });
+                    self.epochs.insert(node, Last { epoch, given_here: false, is_reported: false });
                 }
                 Save::ForgetEpoch { node } => drop(self.epochs.remove(&node)),
                 Save::EpochMax { epoch } => self.epoch_max = self.epoch_max.max(epoch),

@@ -58,26 +58,30 @@ pub(super) async fn serve(cluster: Cluster, listener: Listener, identity: LocalI
         let (serving, identity) = (cluster.clone(), identity.clone());
         cluster.0.connections.spawn(async move {
             let accepted = Box::pin(accept(&serving, stream, addr, &identity, handshake));
-            if let Some(Some((stream, peer))) = serving.0.draining.run_until_cancelled(accepted).await {
-                serve_agent(&serving, stream, peer).await;
+            if let Some(Some((stream, peer, storage))) =
+                serving.0.draining.run_until_cancelled(accepted).await
+            {
+                serve_agent(&serving, stream, peer, storage).await;
             }
             drop(slot);
         });
     }
 }
 
+/// Returns the connection, the provider and the ID of its storage.
 async fn accept(
     cluster: &Cluster,
     stream: Stream,
     addr: SocketAddr,
     identity: &LocalIdentity,
     slot: HandshakeSlot,
-) -> Option<(Secured<Stream>, Peer)> {
+) -> Option<(Secured<Stream>, Peer, String)> {
     let handshake = async {
         let secured = cluster.security().accept(stream, addr, HANDSHAKE_TIMEOUT).await;
         let (mut stream, proof) = secured.map_err(HelloError::Tls)?;
-        let peer = hello::accept(&mut stream, &proof, identity, &[Role::Provider]).await?;
-        Ok::<_, HelloError>((stream, peer))
+        let (peer, options) =
+            hello::accept_with_options(&mut stream, &proof, identity, &[Role::Provider], |_| Ok(())).await?;
+        Ok::<_, HelloError>((stream, peer, options.storage))
     };
     // A load balancer's health check connects and closes.
     let log = |error: &HelloError| {
@@ -98,16 +102,19 @@ fn count_rejection(cause: &'static str) {
 struct AgentConnection<'a> {
     cluster: &'a Cluster,
     connection: Connection,
+    /// Empty if the provider has named none.
+    storage: String,
     close: CancellationToken,
     session: OnceLock<Arc<Session>>,
     task_reports: Arc<Semaphore>,
 }
 
-async fn serve_agent(cluster: &Cluster, stream: Secured<Stream>, peer: Peer) {
+async fn serve_agent(cluster: &Cluster, stream: Secured<Stream>, peer: Peer, storage: String) {
     let (read, write) = tokio::io::split(stream);
     let agent = AgentConnection {
         cluster,
         connection: Connection::new(peer, write),
+        storage,
         close: cluster.0.disconnected.child_token(),
         session: OnceLock::new(),
         task_reports: Arc::new(Semaphore::new(TASK_REPORTS_MAX)),
@@ -186,7 +193,9 @@ impl AgentConnection<'_> {
             return Err("the epoch of the registration differs from that of the hello".to_owned());
         }
         let link = Arc::new(self.connection.clone());
-        let session = self.cluster.session(peer.node.as_str(), registration, link, self.close.clone())?;
+        let id = peer.node.as_str();
+        let storages = self.cluster.check_storage(&registration.scope, id, &self.storage).await?;
+        let session = self.cluster.session(id, registration, storages, link, self.close.clone())?;
         let session = self.session.get_or_init(|| session);
         self.cluster.register(session).await?;
         tracing::info!(agent = %peer.node, scope = %session.owner.agent.scope, "a provider has registered");

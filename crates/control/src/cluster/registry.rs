@@ -44,6 +44,10 @@ pub(super) struct Snapshot {
     pub agent_epoch: u64,
     pub version: String,
     pub functions: Vec<Function>,
+    /// The ID of the agent's storage, and the previous one. That lets the agent take its name back from a provider of
+    /// another cluster, which has connected during its restart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub storages: Vec<String>,
 }
 
 impl Snapshot {
@@ -91,6 +95,10 @@ impl Registry {
 
     pub async fn owner(&self, agent: &AgentKey) -> Result<Option<Owner>, Error> {
         Ok(self.store.get(&agent.under(OWNERS)).await?.map(|row| row.value))
+    }
+
+    pub async fn snapshot(&self, agent: &AgentKey) -> Result<Option<Snapshot>, Error> {
+        Ok(self.store.get(&agent.under(SNAPSHOTS)).await?.map(|row| row.value))
     }
 
     /// Returns the cached agents of one scope, or of all.

@@ -69,11 +69,39 @@ impl Activity {
 }
 
 impl Cluster {
+    /// Refuses a provider whose namesake is connected with another storage. It belongs to another cluster, so their
+    /// epochs do not compare. Returns [`Snapshot::storages`].
+    pub(super) async fn check_storage(
+        &self,
+        scope: &Scope,
+        id: &str,
+        storage: &str,
+    ) -> Result<Vec<String>, String> {
+        if storage.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let registry = &self.0.registry;
+        let agent = AgentKey { scope: Scope::new(&scope.game, &scope.env)?, id: id.to_owned() };
+        let snapshot = registry.snapshot(&agent).await.map_err(|error| error.to_string())?;
+        let known = snapshot.map(|snapshot| snapshot.storages).unwrap_or_default();
+        let is_other = !known.is_empty() && !known.iter().any(|known| known == storage);
+        if is_other && registry.owner(&agent).await.map_err(|error| error.to_string())?.is_some() {
+            return Err(format!(
+                "a provider {id} with another storage is registered in {scope}; give each cluster its own node.cluster"
+            ));
+        }
+
+        let previous = known.into_iter().find(|known| known != storage);
+        Ok(std::iter::once(storage.to_owned()).chain(previous).collect())
+    }
+
     /// Validates the first registration of a connection.
     pub(super) fn session(
         &self,
         id: &str,
         registration: Registration,
+        storages: Vec<String>,
         link: Arc<dyn AgentLink>,
         close: CancellationToken,
     ) -> Result<Arc<Session>, String> {
@@ -92,7 +120,7 @@ impl Cluster {
         let (instance, epoch) = (self.0.member.id.clone(), self.0.member.epoch);
         Ok(Arc::new(Session {
             owner: Owner { agent: agent.clone(), generation, instance, epoch },
-            snapshot: Snapshot { agent, agent_epoch: generation.epoch, version, functions },
+            snapshot: Snapshot { agent, agent_epoch: generation.epoch, version, functions, storages },
             link,
             close,
             calls: TaskTracker::new(),

@@ -321,6 +321,11 @@ impl Peers {
         beat(&self.rules, now, peer, actions);
     }
 
+    /// Returns the epoch that the service manager lists for an address. A configured address has none.
+    pub(crate) fn epoch_listed_at(&self, slot: Slot) -> Option<Epoch> {
+        self.endpoints.get(&slot)?.listed.as_ref().map(|(_, epoch)| *epoch)
+    }
+
     /// Returns whether `address` is still dialled and its last dial failed.
     pub(crate) fn is_failing(&self, address: &str) -> bool {
         self.endpoints.values().any(|endpoint| endpoint.failed && endpoint.address == address)

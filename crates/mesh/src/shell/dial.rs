@@ -13,6 +13,7 @@ use net::link::{Closed, Handler, Link};
 use net::{NetIo, Peer, Secured};
 use tokio::task::JoinSet;
 use wire::code;
+use wire::hello::HelloOptions;
 use wire::mesh::{self, HeartbeatAck, Table};
 use wire::node::Frame;
 
@@ -26,7 +27,7 @@ pub(super) const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Dials, and serves the connection until it ends.
 pub(super) async fn connect<N: NetIo>(net: N, shell: Rc<Shell>, slot: Slot, address: String) {
-    let handshaken = tokio::time::timeout(DIAL_TIMEOUT, handshake(net, &shell, &address)).await;
+    let handshaken = tokio::time::timeout(DIAL_TIMEOUT, handshake(net, &shell, slot, &address)).await;
     let (stream, peer) = match handshaken.unwrap_or(Err(HelloError::Timeout)) {
         Ok(handshaken) => handshaken,
         Err(error) => {
@@ -59,10 +60,13 @@ pub(super) async fn connect<N: NetIo>(net: N, shell: Rc<Shell>, slot: Slot, addr
 async fn handshake<N: NetIo>(
     net: N,
     shell: &Shell,
+    slot: Slot,
     address: &str,
 ) -> Result<(Secured<N::Stream>, Peer), HelloError> {
     let env = &shell.hub.env;
-    hello::dial(&net, &env.security, address, &ours(shell), env.role).await
+    let listed = shell.hub.peers.lock().epoch_listed_at(slot);
+    let options = HelloOptions { peer_epoch: listed.unwrap_or_default().0, ..HelloOptions::default() };
+    hello::dial_with_options(&net, &env.security, address, &ours(shell), env.role, &options).await
 }
 
 /// Returns this node's identity for the hello.

@@ -170,3 +170,24 @@ async fn newer_epoch_replaces_a_live_connection() {
     })
     .await;
 }
+
+/// A namesake from another cluster has taken the listed address. Its epoch must not make the listed node look stale.
+#[tokio::test(start_paused = true)]
+async fn unlisted_epoch_at_a_listed_address_is_rejected() {
+    here(async {
+        let net = Net::default();
+        let (service_manager, mut listing) = join("a", 7).await;
+        let with_discovery = Env { directory: Some(service_manager), ..env("a", 7) };
+        let a = Mesh::start(net.clone(), Placement::Here, &config(1, &[]), with_discovery, ()).await.unwrap();
+        let _foreign = start(&net, "b", 900, 2, &[]).await;
+        listing.list(&[("b", 4, 2)]).await;
+        // Sleep: in virtual time, for several dials.
+        tokio::time::sleep(SECOND).await;
+        assert_eq!(state(&a, "b"), Some(State::Connecting));
+
+        let _own = start(&net, "b", 5, 3, &[]).await;
+        listing.list(&[("b", 5, 3)]).await;
+        online(&a, "b").await;
+    })
+    .await;
+}

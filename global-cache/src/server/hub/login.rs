@@ -1,18 +1,36 @@
-//! The hub's part in a login: the epoch check, abandoned sessions, the grace period and the welcome.
+//! The hub's part in a login: the checks of the cluster and the epoch, abandoned sessions, the grace period and the welcome.
 
 use base::{Epoch, Fence, Generation, NodeId, Span};
-use net::InOrder;
+use net::{InOrder, Peer};
 use prost::Message;
 use wire::cache::message;
 
 use super::evictions::Cause;
 use super::{Hub, Inner, millis};
-use crate::lock_manager::{SessionId, Storage};
+use crate::lock_manager::{SessionId, SessionInfo, Storage};
 
 /// The margin above a reported epoch, for epochs that were issued but not yet written to the storage.
 const UNSEEN: u64 = 1 << 20;
 
 impl Hub {
+    /// Returns the backend for which a session has another storage than `peer`. Only a restart may change the storage:
+    /// the predecessor has the same name and a lower epoch, and its connection has closed.
+    pub fn mismatched_backend(&self, peer: &Peer, storages: &[Storage]) -> Option<String> {
+        let inner = self.inner.borrow();
+        let is_connected = |slot: u16| inner.slots.get(usize::from(slot)).is_some_and(Option::is_some);
+        let mut others = inner.core.live_sessions();
+        others.retain(|(slot, old)| old.node != peer.node || old.epoch > peer.epoch || is_connected(*slot));
+
+        let known = || others.iter().flat_map(|(_, session)| &session.storages);
+        let differs = |new: &&Storage| known().any(|old| old.backend == new.backend && old.id != new.id);
+        storages.iter().find(differs).map(|storage| storage.backend.clone())
+    }
+
+    /// Whether any live session matches.
+    pub fn has_session(&self, matches: impl Fn(&SessionInfo) -> bool) -> bool {
+        self.inner.borrow().core.live_sessions().iter().any(|(_, session)| matches(session))
+    }
+
     /// Requests a restart above `epoch_min` if this node's epoch is lower, since storages would reject its
     /// fencing tokens.
     pub fn require_epoch(&self, node: &NodeId, epoch_min: Epoch) {

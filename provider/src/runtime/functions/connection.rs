@@ -75,6 +75,11 @@ impl Host for ProviderHost {
         sample
     }
 
+    fn storage_id(&self) -> Option<String> {
+        let records = self.0.parts.records.get().filter(|records| records.is_shared())?;
+        Some(format!("{:032x}", records.backend().upgrade()?.id()?.0))
+    }
+
     fn run(&self, call: Call) -> Reply {
         let context = GmCall::new(call.caller, call.idempotency_key, call.task.map(Task::Control));
         let started = self.0.start_function(&call.function, call.arguments, context);

@@ -322,3 +322,26 @@ fn epochs_are_reserved_for_the_global_cache() {
     "#]]
     .assert_eq(&run(&mut core, &mut Mono::ZERO.clone(), script));
 }
+
+/// The namesake has its epoch from the service manager that had this address before.
+#[test]
+fn foreign_epoch_does_not_replace_a_live_node() {
+    let mut core = Directory::new(settings(Span::secs(10)), Mono::ZERO);
+    let script = "s1 open
+         s1 hello game-1 hostA
+         s2 open
+         s2 hello game-1 hostB 700
+         s1 pong 1";
+    expect![[r#"
+        s1 open
+        s1 hello game-1 hostA
+          s1 welcome epoch 101 warming
+        s2 open
+        s2 hello game-1 hostB 700
+          s1 ping 1
+        s1 pong 1
+          s2 DUPLICATE_NODE: node game-1 is alive on hostA; a second instance on hostB is refused
+          s2 closed
+    "#]]
+    .assert_eq(&run(&mut core, &mut Mono::ZERO.clone(), script));
+}

@@ -15,6 +15,7 @@ mod late_messages;
 mod liveness;
 mod market;
 mod matches;
+mod namesakes;
 mod order;
 mod players;
 mod preflight;

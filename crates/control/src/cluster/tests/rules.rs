@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::advance;
-use super::world::{Instance, World, heartbeat, invocation};
+use super::world::{Instance, World, heartbeat, invocation, scope};
 use crate::cluster::forward::{Forwarded, Outcome};
 use crate::cluster::registry::Owner;
 use crate::cluster::{ErrorKind, Invocation};
@@ -285,4 +285,27 @@ async fn idle_instance_seldom_calls_an_exclusive_store() {
     let before = stored().await;
     advance(instance.cluster.0.config.task_lease.0 * 2).await;
     assert_ne!(stored().await, before);
+}
+
+/// An agent of an earlier release names no storage.
+#[tokio::test(start_paused = true)]
+async fn namesake_with_another_storage_takes_no_claim() {
+    let world = World::new(0);
+    let a = world.start("a").await;
+    let b = world.start("b").await;
+    let connect = async |instance: &Instance, storage: &str| {
+        let storages = instance.cluster.check_storage(&scope(), "game-1", storage).await?;
+        let session = world.dial_with("game-1", instance, storages);
+        instance.cluster.register(&session).await.map(|()| session)
+    };
+
+    let own = connect(&a, "own").await.unwrap();
+    assert!(connect(&a, "foreign").await.is_err() && connect(&b, "foreign").await.is_err());
+    assert!(!own.close.is_cancelled());
+
+    // A free name goes to any storage, as after a restore, but the previous one can take it back.
+    a.cluster.disconnect(&own).await;
+    assert!(connect(&b, "foreign").await.is_ok());
+    assert!(connect(&a, "own").await.is_ok());
+    assert!(connect(&a, "").await.is_ok());
 }

@@ -107,6 +107,16 @@ impl World {
 
     /// Opens a new connection of an agent, which abandons its previous one without notice.
     pub fn dial(self: &Arc<Self>, agent: &str, instance: &Instance) -> Arc<Session> {
+        self.dial_with(agent, instance, Vec::new())
+    }
+
+    /// Like [`dial`](Self::dial), with the result of the storage check.
+    pub fn dial_with(
+        self: &Arc<Self>,
+        agent: &str,
+        instance: &Instance,
+        storages: Vec<String>,
+    ) -> Arc<Session> {
         let generation = {
             let mut agents = self.agents.lock();
             let generation = &mut agents.entry(agent.to_owned()).or_default().generation;
@@ -121,7 +131,10 @@ impl World {
             generation,
             crashed: instance.crashed.clone(),
         };
-        instance.cluster.session(agent, registration, Arc::new(link), instance.crashed.child_token()).unwrap()
+        instance
+            .cluster
+            .session(agent, registration, storages, Arc::new(link), instance.crashed.child_token())
+            .unwrap()
     }
 
     pub async fn connect(self: &Arc<Self>, agent: &str, instance: &Instance) -> Arc<Session> {

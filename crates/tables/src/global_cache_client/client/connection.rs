@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use base::Generation;
@@ -14,13 +15,16 @@ use net::hello::{self, HelloError, Role};
 use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
 use net::{NetIo, Peer, Secured};
+use node::Services;
 use prost::Message;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use wire::cache::{self, message};
 use wire::code;
 use wire::node::Frame;
 
+use super::discovery::MEMBER_SERVICE;
 use super::session_task::{Conn, SessionTask};
 use super::{Addresses, codec};
 use crate::global_cache_client::FromArbiter;
@@ -34,6 +38,8 @@ const DIAL_MAX: Duration = Duration::from_secs(1);
 const NEXT_MEMBER_AFTER: Duration = Duration::from_millis(500);
 const DIALS_PER_MEMBER_MAX: usize = 3;
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a login waits for the service manager to list the global cache that has responded.
+const LISTING_WAIT: Duration = Duration::from_millis(250);
 /// Maximum number of messages buffered before the login completes. It covers everything sent to a resumed
 /// session.
 pub(super) const EARLY_MESSAGES_MAX: usize = 1024 * 1024;
@@ -117,7 +123,24 @@ impl SessionTask {
         net: &N,
         address: &str,
     ) -> Result<(Secured<N::Stream>, Peer), HelloError> {
-        hello::dial(net, &self.security, address, &self.identity, Role::Arbiter).await
+        let (stream, peer) = hello::dial(net, &self.security, address, &self.identity, Role::Arbiter).await?;
+        if let Some(mut services) = self.listed_global_caches() {
+            // A global cache listens a moment before it registers.
+            let listed = services.wait_for(|services| !is_unlisted(services, &peer)).in_order();
+            let _ = tokio::time::timeout(LISTING_WAIT, listed).await;
+        }
+        Ok((stream, peer))
+    }
+
+    /// Returns the encoded [`message::Listing`] for a login at `peer`.
+    pub fn listing(&self, peer: &Peer) -> Vec<u8> {
+        let unlisted =
+            self.listed_global_caches().is_some_and(|services| is_unlisted(&services.borrow(), peer));
+        message::Listing { unlisted }.encode_to_vec()
+    }
+
+    fn listed_global_caches(&self) -> Option<watch::Receiver<Arc<Services>>> {
+        Some(self.shared.guard.get()?.service_manager.subscribe(MEMBER_SERVICE))
     }
 
     /// Runs one connection. Returns whether a login succeeded on it.
@@ -187,6 +210,10 @@ impl SessionTask {
             conn.link.outbox.flush();
         }
     }
+}
+
+fn is_unlisted(services: &Services, peer: &Peer) -> bool {
+    !services.is_empty() && !services.values().any(|one| one.node == peer.node && one.epoch == peer.epoch)
 }
 
 /// Returns the next address to dial and the number of addresses.

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use super::Groups;
 
 /// The service name under which global caches register.
-const MEMBER_SERVICE: &str = "arbiter";
+pub(super) const MEMBER_SERVICE: &str = "arbiter";
 
 /// Watches the additional shards and their slots, for [`with_groups`](super::Client::with_groups). The
 /// updating task ends when the last receiver is dropped.

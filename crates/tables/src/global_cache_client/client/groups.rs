@@ -16,11 +16,12 @@ use net::inbox::SCRATCH_BYTES;
 use net::link::{self, Closed, Handler, Link};
 use net::outbox::Outbox;
 use node::lock::RwLock;
+use prost::Message;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, spawn_local};
 use wire::cache::{self, message};
 use wire::code;
-use wire::node::Frame;
+use wire::node::{Frame, Meta};
 
 use super::codec;
 use super::connection::EARLY_MESSAGES_MAX;
@@ -186,7 +187,8 @@ impl SessionTask {
         let mut inbound = Inbound(receiver.clone());
         let joining = async {
             let join = message::Join { epoch: fence.epoch.0, session: fence.session };
-            match link.call::<message::Welcome>(cache::JOIN, &join, JOIN_TIMEOUT).await {
+            let body = [join.encode_to_vec(), self.listing(&link.peer)].concat();
+            match link.call_for_bytes(Meta::notice(cache::JOIN), &[], &body, JOIN_TIMEOUT).await {
                 Ok(_) => {
                     tracing::info!(arbiter = %link.peer.node, group, "joined a global-cache shard");
                     self.shared.shards.open.write().links.insert(group.to_owned(), link.clone());

@@ -24,7 +24,8 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
 impl SessionTask {
     pub async fn login(self: Rc<Self>, link: Link, sent: Mono) -> Option<Event> {
         let login = message::Login { storages: self.storages.clone() };
-        let body = [login.encode_to_vec(), self.login_options().encode_to_vec()].concat();
+        let body =
+            [login.encode_to_vec(), self.login_options().encode_to_vec(), self.listing(&link.peer)].concat();
         let response = link.call_for_bytes(Meta::notice(cache::LOGIN), &[], &body, LOGIN_TIMEOUT).await;
         let decoded = response.and_then(|bytes| {
             let both =
