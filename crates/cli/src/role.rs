@@ -294,21 +294,21 @@ fn service_manager_failed(error: ServeError) -> Failed {
             | StoreError::OtherKind { .. }
             | StoreError::OtherNode { .. }
             | StoreError::Newer { .. },
-        ) if !is_transient(&error) => Failed::Usage(error.to_string()),
+        ) if !matches!(&error, ServeError::Group(error) if is_transient(error)) => {
+            Failed::Usage(error.to_string())
+        }
         _ => Failed::Running(anyhow::anyhow!("the service manager failed: {error}")),
     }
 }
 
 /// Returns whether a Raft member failed to start for a reason that a restart may remove.
-fn is_transient(error: &ServeError) -> bool {
+fn is_transient(error: &consensus::StartError) -> bool {
     use consensus::StartError::{Raft, Store, Thread};
     matches!(
         error,
-        ServeError::Group(
-            Thread(_)
-                | Raft(_)
-                | Store(StoreError::Full { .. } | StoreError::Slow { .. } | StoreError::Io { .. })
-        )
+        Thread(_)
+            | Raft(_)
+            | Store(StoreError::Full { .. } | StoreError::Slow { .. } | StoreError::Io { .. })
     )
 }
 
@@ -318,8 +318,8 @@ fn global_cache_not_started(error: global_cache::StartError) -> Failed {
         global_cache::StartError::Config(_) | global_cache::StartError::Listen(_) => {
             Failed::Usage(error.to_string())
         }
-        global_cache::StartError::Group(error) => Failed::Usage(error.to_string()),
-        global_cache::StartError::Thread(_) => {
+        global_cache::StartError::Group(error) if !is_transient(&error) => Failed::Usage(error.to_string()),
+        global_cache::StartError::Group(_) | global_cache::StartError::Thread(_) => {
             Failed::Running(anyhow::Error::new(error).context("failed to start"))
         }
     }

@@ -22,7 +22,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 pub use storage::DatabaseSettings;
-use storage::{Backend, Database, LocalKind};
+use storage::{Backend, Database, LocalError, LocalKind, StoreError};
 
 pub use write::{KEY_BYTES_MAX, VALUE_BYTES_MAX, Write, ascending, descending};
 
@@ -308,7 +308,11 @@ impl Store {
     }
 
     fn local(kind: LocalKind, dir: &Path) -> Result<Self, Error> {
-        storage::open(kind, dir).map(Self::over).map_err(|error| Error::Setting(error.to_string()))
+        storage::open(kind, dir).map(Self::over).map_err(|error| match error {
+            // A supervisor must keep restarting the instance until the disk has room.
+            LocalError::Store(StoreError::Full { .. }) => Error::Unavailable(error.to_string()),
+            _ => Error::Setting(error.to_string()),
+        })
     }
 
     /// Records the format in a new store, and rejects a later one. Only [`over`](Self::over) needs this call.

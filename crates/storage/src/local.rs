@@ -133,9 +133,7 @@ impl Local {
         Box::pin(async move {
             sent?;
             let result = answer.await.unwrap_or_else(|_| Err(over()));
-            if let Err(BackendError::Storage(error @ StoreError::Failed(_))) = &result {
-                self.failure.send_replace(Some(error.clone()));
-            }
+            report_failure(&self.failure, result.as_ref().err());
             result
         })
     }
@@ -150,7 +148,10 @@ impl Local {
             return Box::pin(async move { work(&*store) });
         };
 
-        let reading = readers.clone().run(move || work(&*store));
+        let failure = self.failure.clone();
+        let reading = readers
+            .clone()
+            .run(move || work(&*store).inspect_err(|error| report_failure(&failure, Some(error))));
         let panicked = || Err(BackendError::Storage(StoreError::Failed("a read panicked".to_owned())));
         Box::pin(async move { reading.await.unwrap_or_else(panicked) })
     }
@@ -185,6 +186,14 @@ impl Local {
             }
             bad.map_or(Ok(found), Err)
         })
+    }
+}
+
+/// Publishes the failure of the whole store, which only a new process can open again.
+fn report_failure(failure: &watch::Sender<Option<StoreError>>, error: Option<&BackendError>) {
+    if let Some(BackendError::Storage(error @ StoreError::Failed(_))) = error {
+        node::watchdog::fail(error.to_string());
+        failure.send_replace(Some(error.clone()));
     }
 }
 

@@ -58,6 +58,11 @@ pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dy
     let opened = backend::open_with(kind, &config.data_dir, &extra.local_options());
     opened.map_err(|error| match error {
         LocalError::Store(StoreError::InUse { .. }) => Unopened::InUse(bad("data_dir", error)),
+        // No bad setting: a supervisor must keep restarting the provider until the disk has room.
+        LocalError::Store(StoreError::Full { .. }) => Unopened::Other(StartError::Module {
+            name: "with records",
+            why: bad("data_dir", error).to_string(),
+        }),
         _ => Unopened::Other(bad("data_dir", error).into()),
     })
 }

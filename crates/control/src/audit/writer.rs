@@ -52,7 +52,8 @@ impl AuditLog {
         let (queue, queued) = mpsc::channel(QUEUE_MAX);
         let write_error = Arc::new(Mutex::new(None));
         let erasable = Arc::<Erasable>::default();
-        node::task::spawn(write_batches(store, queued, write_error.clone(), erasable.clone()));
+        let writing = write_batches(store, queued, write_error.clone(), erasable.clone());
+        node::task::spawn_essential("the writer of the audit log", writing);
         Self { instance: instance.to_owned(), queue, write_error, erasable }
     }
 

@@ -1,4 +1,5 @@
-//! Detects a process that hangs, and fails its liveness, so that its supervisor restarts it. It never ends the process.
+//! Fails the liveness of a process that hangs or can never serve again, so that its supervisor restarts it. It never
+//! ends the process.
 //!
 //! Threads, pools and loops register here. Only a process that has called [`start`] checks them. A wait for a peer or a
 //! database is no hang, since the waiting thread still responds.
@@ -106,6 +107,12 @@ pub fn essential<F: Future>(name: &'static str, work: F) -> impl Future<Output =
 /// Like [`essential`], for a thread that blocks on a disk and so cannot respond to checks.
 pub fn watch_panic(name: &str) -> Watched {
     REGISTRY.add(name.to_owned(), Runs::Framework, Probe::None)
+}
+
+/// Fails liveness for good. Only for a state of this process that it can never leave, not for an outage of another.
+#[doc(hidden)]
+pub fn fail(cause: String) {
+    REGISTRY.fail(cause);
 }
 
 /// Registers the calling thread as waiting for a lock of the framework.

@@ -20,8 +20,8 @@ pub(super) struct Registry(Mutex<Entries>);
 struct Entries {
     next_id: u64,
     by_id: BTreeMap<u64, Entry>,
-    /// The first entry that a panic has ended.
-    panicked: Option<String>,
+    /// The first permanent failure, such as the panic of an entry.
+    failure: Option<String>,
 }
 
 struct Entry {
@@ -34,7 +34,7 @@ struct Entry {
 
 impl Registry {
     pub const fn new() -> Self {
-        Self(Mutex::new(Entries { next_id: 0, by_id: BTreeMap::new(), panicked: None }))
+        Self(Mutex::new(Entries { next_id: 0, by_id: BTreeMap::new(), failure: None }))
     }
 
     pub fn add(&'static self, name: String, runs: Runs, probe: Probe) -> Watched {
@@ -52,8 +52,12 @@ impl Registry {
         let removed = self.0.lock().by_id.remove(&id);
         // A destructor may wait for a lock during any panic, which ends nothing essential.
         if let Some(entry) = removed.filter(|entry| has_panicked && !matches!(entry.probe, Probe::Blocked)) {
-            self.0.lock().panicked.get_or_insert(entry.name);
+            self.fail(format!("{} has panicked", entry.name));
         }
+    }
+
+    pub fn fail(&self, cause: String) {
+        self.0.lock().failure.get_or_insert(cause);
     }
 }
 
@@ -69,12 +73,12 @@ pub(super) struct Monitor {
     /// How much longer a stop is exempt from the checks.
     grace_left: Duration,
     stalls: BTreeMap<u64, Stall>,
-    panicked: Option<String>,
+    failure: Option<String>,
 }
 
 impl Monitor {
     pub fn new(registry: &'static Registry, config: config::Watchdog, grace: Duration) -> Self {
-        Self { registry, config, grace_left: grace, stalls: BTreeMap::new(), panicked: None }
+        Self { registry, config, grace_left: grace, stalls: BTreeMap::new(), failure: None }
     }
 
     /// Probes everything, `interval` after the last check. Returns why liveness fails, if it does.
@@ -89,12 +93,12 @@ impl Monitor {
         let stalls = self.probe(interval);
         self.log_changes(&stalls);
         self.stalls = stalls;
-        self.log_panic();
+        self.log_failure();
         self.export();
 
         let stall = self.stalls.values().find(|stall| self.fails_liveness(stall));
         let stalled = stall.map(|stall| format!("{} makes no progress", stall.name));
-        self.panicked.as_ref().map(|name| format!("{name} has panicked")).or(stalled)
+        self.failure.clone().or(stalled)
     }
 
     #[cfg(test)]
@@ -145,22 +149,20 @@ impl Monitor {
         }
     }
 
-    fn log_panic(&mut self) {
-        if self.panicked.is_some() {
+    fn log_failure(&mut self) {
+        if self.failure.is_some() {
             return;
         }
-        self.panicked = self.registry.0.lock().panicked.clone();
-        if let Some(name) = &self.panicked {
-            tracing::error!(
-                "{name} has panicked; failing liveness, so that the supervisor restarts the node"
-            );
+        self.failure = self.registry.0.lock().failure.clone();
+        if let Some(cause) = &self.failure {
+            tracing::error!("{cause}; failing liveness, so that the supervisor restarts the node");
         }
     }
 
     fn export(&self) {
         for runs in [Runs::Framework, Runs::GameCode] {
             let stalled = self.stalls.values().filter(|stall| stall.runs == runs).count();
-            let dead = usize::from(runs == Runs::Framework && self.panicked.is_some());
+            let dead = usize::from(runs == Runs::Framework && self.failure.is_some());
             gauge!("linkstead_stalled_threads", "code" => label(runs)).set((stalled + dead) as f64);
             counter!("linkstead_stalls_total", "code" => label(runs)).increment(0);
         }

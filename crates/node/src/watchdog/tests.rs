@@ -186,3 +186,12 @@ fn long_wait_for_a_lock_is_a_hang() {
 
     assert_eq!(monitor.check(SECOND, false), None);
 }
+
+#[test]
+fn first_permanent_failure_fails_liveness_for_good() {
+    let mut world = World::new(false);
+    world.registry.fail("the store has failed".to_owned());
+    world.registry.fail("a consequence".to_owned());
+    assert_eq!(world.check().as_deref(), Some("the store has failed"));
+    assert_eq!(world.wait_out().as_deref(), Some("the store has failed"));
+}

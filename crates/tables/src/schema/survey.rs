@@ -142,6 +142,7 @@ impl Survey {
             if table.registration.is_open() {
                 tracing::error!("closing a table: {why}");
                 *closed = Some(why.clone());
+                node::watchdog::fail(format!("table {} is closed", table.name));
             }
             table.registration.close(Error::Schema(why));
         }
