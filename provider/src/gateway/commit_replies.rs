@@ -1,7 +1,9 @@
 //! Sends the replies of a connection's commit queue as its commits become durable. The I/O worker sends encoded
 //! replies itself, so most requests stay on one thread. A request with game code left moves the queue to the pool.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 
 use base::{LinkSid, Mono};
 use tables::tx::{Committed, RUN_TIMEOUT};
@@ -124,8 +126,12 @@ impl Conn {
         }
     }
 
-    async fn resume(self: &Arc<Self>, parked: Parked, work: Work) {
-        if let Err(text) = job::run(work, self.scope(parked.sid)).await {
+    async fn resume(self: &Arc<Self>, parked: Parked, mut work: Work) {
+        let running = poll_fn(move |task| match self.is_cut_off() {
+            true => Poll::Ready(Ok(())),
+            false => job::poll(&mut work, task),
+        });
+        if let Err(text) = self.scope(parked.sid).around(running).await {
             self.broke(parked.sid, parked.answer, &text);
         }
         self.end_parked(self.now(), parked);

@@ -137,6 +137,11 @@ impl Conn {
         self.closed.load(Ordering::SeqCst)
     }
 
+    /// Returns whether a request must be dropped instead of polled.
+    pub fn is_cut_off(&self) -> bool {
+        self.gateways.is_cut_off.load(Ordering::Acquire)
+    }
+
     pub fn in_flight(&self) -> usize {
         self.sessions.lock().in_flight()
     }

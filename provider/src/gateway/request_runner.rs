@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 
 use base::{LinkSid, Mono, Span};
 use wire::Level;
@@ -81,7 +82,11 @@ impl Conn {
         self.metrics().pooled.add(1);
         self.metrics().wait.record(waited.0 as f64 / 1e6);
 
-        match poll_fn(|task| job::advance(&mut job.work, self.scope(sid), task)).await {
+        let running = poll_fn(|task| match self.is_cut_off() {
+            true => Poll::Ready(Progress::Ended(Ok(()))),
+            false => job::advance(&mut job.work, self.scope(sid), task),
+        });
+        match running.await {
             Progress::Ended(Ok(())) => {}
             Progress::Ended(Err(text)) => self.broke(sid, answer, &text),
             Progress::Parked(parking, reply) => {

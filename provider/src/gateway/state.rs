@@ -35,6 +35,8 @@ pub(crate) struct Gateways {
     pub kicks: KickSender,
     /// A connection has become idle while draining.
     pub idle: Notify,
+    /// A stop has given up on the running requests. They can no longer reply, so they must not continue.
+    pub is_cut_off: AtomicBool,
     /// Cancelled to make connections send a goodbye and close.
     pub goodbye: CancellationToken,
     /// Cancelled when a newer incarnation of this node is admitted, so that this one can no longer serve.
@@ -65,6 +67,7 @@ impl Gateways {
             moves: Moves { movable, ..Moves::default() },
             kicks: KickSender::new(),
             idle: Notify::new(),
+            is_cut_off: AtomicBool::new(false),
             goodbye: CancellationToken::new(),
             superseded: CancellationToken::new(),
             report: watch::Sender::default(),

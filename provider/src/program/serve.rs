@@ -213,9 +213,9 @@ fn drop_cluster_settings(loaded: &mut Loaded<Root>) {
         .iter()
         .any(|key| loaded.is_set(key))
     {
-        // No session can move, so the time is better spent waiting for a database that restarts.
-        loaded.config.node.stop.drain = Time::secs(5);
+        // No other node has the records, so the stop waits for a database that restarts.
         loaded.config.node.stop.save = Time::secs(20);
+        loaded.config.node.grace = Time::secs(38);
     }
 
     let Root { node, provider } = &mut loaded.config;

@@ -145,6 +145,14 @@ impl Records {
         BadSetting::new("provider", &format!("records.{key}"), why)
     }
 
+    /// Waits until the global cache has a session of a newer incarnation, after which this one gets none.
+    pub async fn outlived(&self) {
+        match &self.client {
+            Some(client) => client.outlived().await,
+            None => std::future::pending().await,
+        }
+    }
+
     /// Flushes commits and releases all records.
     pub async fn end(&self) {
         self.db.stop().await;

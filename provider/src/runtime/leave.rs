@@ -86,8 +86,21 @@ pub(super) async fn close(parts: &Arc<Parts>, budgets: Budgets, pass: Pass) {
             move_all(&parts.gateways, Duration::from(budgets.drain) / 2).await;
             drain(&parts.gateways);
         }
-        hold_until_idle(parts, pass).await;
+        until_idle(&parts).await;
+        drop(pass);
     });
+}
+
+/// Gives the requests that have outlasted the drain `limit` more, while their replies can still be sent. The rest are
+/// aborted, so that none commits after its player was sent PROVIDER_BROKEN.
+pub(super) async fn end_requests(parts: &Parts, limit: Duration) {
+    if tokio::time::timeout(limit, until_idle(parts)).await.is_err() {
+        parts.gateways.is_cut_off.store(true, Ordering::Release);
+        tracing::warn!(
+            in_flight = parts.gateways.in_flight(),
+            "timed out waiting for requests at shutdown; aborting them; shorten them or raise node.stop.drain"
+        );
+    }
 }
 
 /// Stops accepting new requests.
@@ -103,13 +116,13 @@ fn is_idle(parts: &Parts) -> bool {
     parts.gateways.in_flight() == 0 && parts.redirects.executor.len() == 0
 }
 
-async fn hold_until_idle(parts: Arc<Parts>, pass: Pass) {
+async fn until_idle(parts: &Parts) {
     loop {
         let idle = parts.gateways.idle.notified();
         tokio::pin!(idle);
         idle.as_mut().enable();
-        if is_idle(&parts) {
-            break;
+        if is_idle(parts) {
+            return;
         }
         tokio::select! {
             biased;
@@ -118,7 +131,6 @@ async fn hold_until_idle(parts: Arc<Parts>, pass: Pass) {
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
     }
-    drop(pass);
 }
 
 /// Has the linkds move every session that another provider can take. Returns whether that ended within `limit`.

@@ -12,6 +12,7 @@ use node::watchdog::essential;
 use node::{Directory, Pass, Service, Shutdown};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::dial::Target;
@@ -79,11 +80,7 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
     spawn_loop("the waking of match hosts", wake_hosts(parts.clone(), shutdown.stopping()));
     spawn_loop("the health check", health::watch(parts.clone(), services, shutdown.clone()));
     let hurrying = node::task::spawn_local(hurry(shutdown.clone(), cancel));
-    let ending = node::task::spawn_local(stop_when_superseded(
-        parts.gateways.clone(),
-        service_manager.clone(),
-        shutdown.clone(),
-    ));
+    let ending = node::task::spawn_local(stop_when_superseded(parts.clone(), shutdown.clone()));
     let disabling = node::task::spawn_local(shut(parts.gateways.clone(), shutdown.stopping()));
     let close = || async {
         // In a short shutdown nothing else waits for the linkds' acknowledgements; in a long one they are
@@ -95,6 +92,7 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
         leave::close(&parts, shutdown.budgets(), pass).await;
     };
     let save = || async {
+        let began = Instant::now();
         measuring.abort();
         // The agent has stayed until now, so that the console shows the drain.
         let disconnect = async {
@@ -102,12 +100,12 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
                 agent.stop(settle / 2).await;
             }
         };
-        tokio::join!(parts.matches.stop(settle / 2), disconnect);
+        tokio::join!(parts.matches.stop(settle / 2), disconnect, leave::end_requests(&parts, settle / 2));
         stop_dialling.cancel();
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.
         let _ = following.await;
-        close_parts(&parts, &table.lifecycles, service_manager.as_ref(), settle).await
+        close_parts(&parts, &table.lifecycles, service_manager.as_ref(), settle, began).await
     };
     let lost_before = async {
         shutdown.stopping().cancelled().await;
@@ -127,17 +125,18 @@ fn spawn_loop(name: &'static str, work: impl Future<Output = ()> + 'static) -> J
 }
 
 /// Waits for the last handlers, runs the `#[on_stop]` hooks, closes the mesh and the records, and leaves the
-/// service manager. Returns the failure of a hook.
+/// service manager. `began` is the start of the save stage. Returns the failure of a hook.
 async fn close_parts(
     parts: &Parts,
     modules: &[Lifecycle],
     service_manager: Option<&Directory>,
     settle: Duration,
+    began: Instant,
 ) -> Result<(), String> {
-    // Handlers and hooks share one budget, so that neither takes the time for writing commits.
-    let deadline = tokio::time::Instant::now() + settle;
-    let for_handlers =
-        if modules.iter().any(|module| module.on_stop.is_some()) { settle / 2 } else { settle };
+    // Handlers and hooks share one budget with the earlier steps, so that none takes the time for writing commits.
+    let left = settle.saturating_sub(began.elapsed()).max(settle / 2);
+    let deadline = Instant::now() + left;
+    let for_handlers = if modules.iter().any(|module| module.on_stop.is_some()) { left / 2 } else { left };
     // Sessions that ended with their connections still have hooks to run. Handlers that outlasted the
     // drain may never end, and the service manager must be notified in any case.
     if tokio::time::timeout(for_handlers, parts.common.settled()).await.is_err() {
@@ -164,23 +163,28 @@ async fn close_parts(
     stopped
 }
 
-/// Stops the provider once a newer incarnation of its node is admitted. Linkds reject the old epoch, so
-/// redialling would never succeed.
-async fn stop_when_superseded(
-    gateways: Arc<Gateways>,
-    service_manager: Option<Directory>,
-    shutdown: Shutdown,
-) {
+/// Stops the provider once a newer incarnation of its node is admitted. Linkds and the global cache reject the old
+/// epoch, so redialling would never succeed.
+async fn stop_when_superseded(parts: Arc<Parts>, shutdown: Shutdown) {
+    let gateways = &parts.gateways;
     let outlived = async {
-        match &service_manager {
+        match &parts.common.service_manager {
             Some(service_manager) => service_manager.outlived().await,
             None => std::future::pending().await,
         }
     };
+    let rejected = async {
+        match parts.records.get() {
+            Some(records) => records.outlived().await,
+            None => std::future::pending().await,
+        }
+    };
+
     tokio::select! {
         biased;
         () = gateways.superseded.cancelled() => {}
         () = outlived => {}
+        () = rejected => {}
     }
     gateways.superseded.cancel();
     let node = &gateways.common.identity.node;

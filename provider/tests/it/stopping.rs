@@ -9,10 +9,11 @@ use linkstead::{Config, Env, Linkds, code};
 use net::link::Closed;
 use node::lifecycle::Budgets;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use wire::link::{self, message};
 
-use crate::game::{Hall, game, word};
-use crate::linkd::{Gateway, pair, until};
+use crate::game::{Hall, Stage, game, word};
+use crate::linkd::{Gateway, Provider, pair, until};
 
 pub const PATIENT: Budgets = Budgets {
     propagation: Span::ZERO,
@@ -77,6 +78,49 @@ async fn drain_timeout_is_reported() {
     answering.await.unwrap();
     // A second stop returns the same outcome immediately.
     assert!(running.stop().await.is_err());
+}
+
+/// Stops a provider while a request is held, and returns `after` the start of the stop.
+async fn stop_during_a_request(after: Span) -> (JoinHandle<linkstead::Result<()>>, Arc<Stage>, Provider) {
+    let gateway = Gateway::new("linkd-1", 3).await;
+    let (builder, stage) = game();
+    let linkds = watch::channel(Arc::new(vec![gateway.listed(1)])).1;
+    let node = NodeId::new("game-1").expect("a plain name");
+    let mut env = Env::new("test", node, Linkds::Fixed { epoch: Epoch(7), linkds });
+    env.budgets = Budgets { drain: Span::secs(1), save: Span::secs(8), ..PATIENT };
+    let running = builder.start(Config::default(), env, Default::default()).await.expect("it starts");
+
+    let mut linkd = gateway.accept().await;
+    linkd.introduce().await;
+    linkd.open(1, "alice", None);
+    linkd.request(1, Hall::HOLD, 1, &word("long"));
+    until(&running, "held", |_| stage.lines() == ["begin long"]).await;
+
+    let stopping = tokio::spawn(async move { running.stop().await });
+    linkd.call::<message::Disable>(link::DISABLE).await;
+    // Sleep: in virtual time, to a moment within the save stage.
+    tokio::time::sleep(after.into()).await;
+    (stopping, stage, linkd)
+}
+
+/// The drain ends after 1 s, and the save stage waits 2 s more.
+#[simulated]
+async fn request_that_ends_in_the_save_stage_replies() {
+    let (_stopping, stage, mut linkd) = stop_during_a_request(Span::secs(2)).await;
+    stage.gate.0.add_permits(1);
+    assert_eq!(linkd.sent().await.result(1), 0);
+}
+
+/// Its player has got PROVIDER_BROKEN by then.
+#[simulated]
+async fn request_does_not_continue_after_the_goodbye() {
+    let (stopping, stage, linkd) = stop_during_a_request(Span::ZERO).await;
+    linkd.ended().await;
+    stage.gate.0.add_permits(1);
+
+    assert!(stopping.await.unwrap().is_err());
+    let gone = format!("gone alice Some({})", code::UNAVAILABLE.number);
+    assert_eq!(stage.lines(), ["begin long".to_owned(), gone]);
 }
 
 /// Dropping it stops it: the linkd sees its connection end.

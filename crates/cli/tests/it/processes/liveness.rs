@@ -1,10 +1,14 @@
-//! What the probes and systemd's watchdog see of a provider that is blocked, paused or without its database.
+//! What the probes and systemd's watchdog see of a provider that is blocked, paused or without its storage.
 
+use std::net::SocketAddr;
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
 use std::time::Duration;
 
-use servers::{Kind, Poll, Server};
+use bazaar::Bank;
+use bazaar::messages::Open;
+use servers::proxy::Way;
+use servers::{Kind, Poll, Proxy, Server};
 use wire::Rpc;
 
 use super::deployment::{Deployment, Node};
@@ -84,6 +88,55 @@ async fn hang_fails_the_probes_and_systemds_watchdog() {
     assert!(!is_live(&provider.node).await);
     provider.node.shows("/readyz", r#""condition":"watchdog""#).await;
     assert!(!provider.notifies_within(TIMEOUT));
+}
+
+/// A file size limit has the effect of a full disk, on this process alone.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn failed_local_store_fails_liveness() {
+    let cluster = Deployment::new();
+    let _services = [cluster.service_manager(), cluster.linkd()];
+    let dir = tempfile::tempdir().unwrap();
+    let data_dir = format!("provider.records.data_dir={}", dir.path().display());
+    let settings = ["provider.records.backend=redb", &data_dir];
+    let provider = cluster.provider_with(1, &settings).ready();
+    let client = cluster.login("ann").await;
+    assert!(is_live(&provider).await);
+
+    let pid = provider.process.id().to_string();
+    assert!(Command::new("prlimit").args(["--fsize=0", "--pid", &pid]).status().unwrap().success());
+    tokio::spawn(async move { client.request(Bank::OPEN, Open {}).await });
+
+    provider.shows("/livez", "the store has failed").await;
+    assert!(!is_live(&provider).await);
+
+    // After exit code 2, systemd would not try again.
+    drop(provider);
+    let mut cramped = Command::new("prlimit");
+    cramped.arg("--fsize=0").arg(game("bazaar"));
+    let mut restarted = cluster.spawn(cluster.layout().provider(1).with(settings), cramped);
+    restarted.process.wait_for("free some space");
+    assert_eq!(restarted.process.end().code(), Some(1));
+}
+
+/// It has no gateway and is cut off from the service manager, so only the global cache can reject it.
+#[test]
+fn provider_that_the_global_cache_supersedes_exits() {
+    const LOGGED_IN: &str = "logged in to the global cache";
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("bazaar").unwrap();
+    let game_environment = &[("LINKSTEAD_NODE__LOG__LEVEL", "info")];
+    let cluster = Deployment { game_environment, ..Deployment::new() };
+    let _services = [cluster.service_manager(), cluster.global_cache(&[])];
+
+    let proxy = Proxy::start(cluster.service_manager.parse::<SocketAddr>().unwrap().port()).unwrap();
+    let service_manager = format!("127.0.0.1:{}", proxy.port);
+    let mut first = Deployment { service_manager, game_environment, ..Deployment::new() }.provider(1, &url);
+    first.process.wait_for(LOGGED_IN);
+    proxy.set(Way::Broken);
+
+    let _second = cluster.provider(1, &url);
+    first.process.wait_for("a newer process with this node id was admitted");
+    assert_eq!(first.process.end().code(), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

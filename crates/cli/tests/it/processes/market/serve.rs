@@ -339,6 +339,26 @@ fn printed_configuration_has_all_parts() {
     }
 }
 
+/// The rest of a supervisor's time is for closing the console (2 s) and releasing the claim (3 s).
+#[test]
+fn stop_budgets_fit_the_guide_and_the_supervisors() {
+    let printed = Site::new().command(&["print-config", "--serve"], &[]).output().unwrap().stdout;
+    let printed = String::from_utf8(printed).unwrap();
+    let read =
+        |path| std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let number_after = |text: &str, key: &str| -> u64 {
+        let rest = text.split_once(key).unwrap().1;
+        rest[..rest.find(|letter: char| !letter.is_ascii_digit()).unwrap()].parse().unwrap()
+    };
+
+    let promised = number_after(&read("docs/guides/serve.md"), "the running ones finish, for up to ");
+    assert_eq!(number_after(&printed, "\ndrain = \""), promised);
+
+    let needed = number_after(&printed, "\ngrace = \"") + 5;
+    assert!(number_after(&read("deploy/systemd/linkstead-serve.service"), "TimeoutStopSec=") > needed);
+    assert!(number_after(&read("deploy/compose.serve.yaml"), "stop_grace_period: ") > needed);
+}
+
 #[test]
 fn unsafe_settings_are_refused_by_key() {
     let site = Site::new();
