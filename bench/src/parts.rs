@@ -273,7 +273,7 @@ async fn provider(service_manager: &str, proof: &TlsOptions) -> anyhow::Result<(
     let mut env = Env::new(&NodeConfig::default().cluster, node, Linkds::Directory(service_manager));
     env.security = security;
     let running = linkstead::provider("echo")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .module(|_| Ok(Echo))
         .start(limits::provider(), env, CancellationToken::new())
         .await

@@ -84,7 +84,7 @@ impl Caller {}
 /// The provider that serves, until its process is killed.
 pub async fn serve(join: &JoinOptions) -> Result<()> {
     let game = linkstead::provider("callee")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .module(|setup| Ok(Callee { server: setup.server_id() }));
     let (_running, _) = start(join, "game-1", SERVER, game).await?;
     process::print_ready("");
@@ -112,7 +112,7 @@ async fn start(
 /// Runs the plan on this process's runtime.
 pub async fn run(plan: &Plan) -> Result<Measured> {
     let (give, given) = std::sync::mpsc::channel();
-    let game = linkstead::provider("caller").defaults(linkstead::Defaults::V2027_01).module(move |setup| {
+    let game = linkstead::provider("caller").defaults(linkstead::Defaults::V2027_02).module(move |setup| {
         let _ = give.send(setup.redirect::<Callee>());
         Ok(Caller)
     });

@@ -49,7 +49,7 @@ impl Counter {
 
 pub fn provider() -> Builder {
     linkstead::provider("counter")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .module(|setup| Ok(Counter(setup.table()?)))
 }
 

@@ -1,7 +1,7 @@
 # The bazaar with three providers and a control plane. The release lane renders these values and
 # starts the result as processes.
 image: { repository: registry.example/linkstead, tag: "0.1.3" }
-datedDefaults: "2027-01"
+datedDefaults: "2027-02"
 
 linkd:
   tlsSecret: clients-tls

@@ -18,6 +18,8 @@ pub mod lock_manager;
 #[cfg(feature = "server")]
 pub mod operator;
 #[cfg(feature = "server")]
+mod section;
+#[cfg(feature = "server")]
 pub mod server;
 #[cfg(feature = "server")]
 pub mod show;

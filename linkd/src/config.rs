@@ -16,6 +16,8 @@ pub use listen::Listen;
 pub use modules::Module;
 pub use proxy::{Net, ProxyProtocol};
 pub use quic::QuicConfig;
+#[doc(hidden)]
+pub use section::LinkdSection;
 pub use websocket::WebSocket;
 
 use crate::admission::Caps;
@@ -29,6 +31,7 @@ mod modules;
 mod production;
 mod proxy;
 mod quic;
+mod section;
 mod warnings;
 mod websocket;
 

@@ -94,10 +94,10 @@ pub struct Linkd<N: NetIo = Tcp> {
 /// Returns the invalid setting, or the unusable key and certificate files.
 pub fn check(config: &Config, extra: &Extra) -> Result<Vec<BadSetting>, Vec<BadSetting>> {
     config.check_with(extra).map_err(|bad| vec![bad])?;
-    match (config.tls.load(), config.check_keys(extra)) {
-        (Ok(_), Ok(warnings)) => Ok([config.warnings(extra), warnings].concat()),
-        (tls, keys) => Err(tls.err().into_iter().chain(keys.err()).collect()),
-    }
+
+    let mut found = node::config::Findings::default();
+    crate::config::LinkdSection::new(config, extra).open_files(&mut found);
+    if found.errors.is_empty() { Ok(found.service_warnings) } else { Err(found.errors) }
 }
 
 /// Validates the settings, alone and against this node's security mode.

@@ -109,6 +109,7 @@ pub use tokio;
 
 /// The framework's other crates. They name every type that is reachable from this crate's, such as those of a
 /// storage [`Backend`] or a simulated network.
+#[doc(hidden)]
 pub mod crates {
     #[cfg(feature = "cluster")]
     pub use mesh;

@@ -5,6 +5,7 @@
 
 pub mod config;
 pub mod registry;
+mod section;
 pub mod server;
 
 pub use config::{PRESETS, ServiceManagerConfig};

@@ -59,7 +59,7 @@ impl Deployment {
         let console = free_addr()?;
         let url = database.create(DATABASE)?;
         let settings = format!(
-            "node.defaults=2027-01 node.log.format=text node.log.level=error node.ops={ops} \
+            "node.defaults=2027-02 node.log.format=text node.log.level=error node.ops={ops} \
              linkd.listen={addr} linkd.ws_listen=off linkd.auth=module provider.max_online_new=1000000 \
              control.http.listen={console} provider.records.backend=postgres provider.records.url={url} {game}"
         );

@@ -162,7 +162,7 @@ pub async fn serve(Plan { service_manager, threshold_ms, rounds }: Plan) -> anyh
     let config =
         Config { overload: Overload { threshold, overload, ..Overload::default() }, ..limits::provider() };
     let running = linkstead::provider("overload")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .module(move |setup| Ok(Game { rounds, counts: setup.table()? }))
         .start(config, env, CancellationToken::new())
         .await?;

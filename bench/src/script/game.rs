@@ -19,7 +19,7 @@ pub fn provider() -> Result<Builder> {
     let edition = std::env::var(EDITION_VARIABLE).unwrap_or_else(|_| "0".to_owned());
     let code = include_str!("ledger.js").replace("EDITION = 0", &format!("EDITION = {edition}"));
 
-    let game = linkstead::provider("ledger").defaults(linkstead::Defaults::V2027_01);
+    let game = linkstead::provider("ledger").defaults(linkstead::Defaults::V2027_02);
     Ok(load(&code)?.add_to(game.data("design", Schema::new())))
 }
 

@@ -78,7 +78,7 @@ impl Town {
 
 /// Returns the provider that a program name stands for.
 pub fn provider(program: &OsStr) -> Option<Builder> {
-    let game = || linkstead::provider("town").defaults(linkstead::Defaults::V2027_01).module(|_| Ok(Town));
+    let game = || linkstead::provider("town").defaults(linkstead::Defaults::V2027_02).module(|_| Ok(Town));
     match program.to_str()? {
         WITH_SESSIONS => Some(game().sessions(|_| Ok(()))),
         WITHOUT_SESSIONS => Some(game()),

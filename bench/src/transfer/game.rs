@@ -98,6 +98,6 @@ impl Ledger {
 
 pub fn provider() -> Builder {
     linkstead::provider("ledger")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .module(|setup| Ok(Ledger(setup.table()?)))
 }

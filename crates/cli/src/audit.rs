@@ -10,7 +10,7 @@ use control::audit::{self, Export, Filter, Verification};
 use node::out_file::Draft;
 
 use crate::Failed;
-use crate::config::{ConfigSources, Extra};
+use crate::config::ConfigSources;
 use crate::role::control::not_started;
 
 /// Size limit of an export that has a byte order mark, which is decoded in memory. Others have no limit.
@@ -146,7 +146,8 @@ async fn save(mut export: Export, path: &Path) -> anyhow::Result<()> {
 
 /// Opens the configured store. A new, empty one would pass any verification, so it must have a log.
 async fn open(given: &ConfigSources) -> Result<Store, Failed> {
-    let config = Extra::resolved(&given.load()?)?.control;
+    let (_, sections) = given.resolve(Some(net::hello::Role::Control))?;
+    let config = sections.control.config;
     let remedy = "give the instances' configuration with --config";
     let is_embedded = config.registry.store == control::config::StoreKind::Memory;
     if is_embedded && !matches!(store::data_dir::kind(&config.data_dir), Ok(Some(_))) {

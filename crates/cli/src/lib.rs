@@ -22,7 +22,6 @@ mod matches;
 pub mod memory;
 mod new;
 mod operate;
-mod production;
 mod raft;
 mod record;
 mod regroup;
@@ -213,9 +212,12 @@ pub fn main() -> ExitCode {
 fn run(command: Command) -> Result<(), Failed> {
     match command {
         Command::CheckConfig(Check { given, role, production }) => {
-            given.check(role)?;
-            if production.production {
-                runtime()?.block_on(production::check(&given, role, &production.allow))?;
+            match (production.production, role) {
+                (false, role) => given.check(role)?,
+                (true, Some(role)) => runtime()?.block_on(given.check_production(role, &production.allow))?,
+                (true, None) => {
+                    return Err(Failed::Usage("--production checks one node; add --role ROLE".into()));
+                }
             }
             node::output::print_line("the configuration is good");
             Ok(())

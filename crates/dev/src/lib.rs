@@ -35,6 +35,8 @@ use std::time::Duration;
 
 pub use args::DevArgs;
 pub use foreground::{Foreground, announce, interrupted};
+#[doc(hidden)]
+pub use linkd::config::LinkdSection;
 pub use linkd::config::{Auth, Config as LinkdConfig, Extra as LinkdExtra, Listen};
 pub use member::Member;
 pub use plan::{Credentials, Plan, Progress};

@@ -1,5 +1,5 @@
-//! Dated defaults: their dates, the key `node.defaults`, and how an entry is applied and reported. Each list of
-//! entries is beside the configuration that it changes.
+//! Dated defaults: their dates, the key `node.defaults` and its entries. A game's entries are beside its builder. The
+//! resolver applies and reports both. `docs/reference/defaults.md` lists them all, and a released set never changes.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub enum Defaults {
 }
 
 /// The set that `check-config --production` recommends.
-const NEWEST: Defaults = Defaults::V2027_02;
+pub(crate) const NEWEST: Defaults = Defaults::V2027_02;
 
 impl fmt::Display for Defaults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -32,7 +32,24 @@ impl fmt::Display for Defaults {
     }
 }
 
-/// The entries of `node.defaults` for every role.
+/// The entries of `node.defaults`.
+const KEYS: &[(Defaults, &str)] = &[
+    (Defaults::V2027_01, r#"node.log.format = "json""#),
+    (Defaults::V2027_01, "linkd.login_queue.resumes_per_second = 1000"),
+    (Defaults::V2027_01, "linkd.login_queue.accepts_per_second = 1800"),
+    (Defaults::V2027_02, "linkd.websocket.local_pages_only = true"),
+];
+
+/// Returns the entries of `node.defaults` for `[node]` and these sections.
+pub(crate) fn key_entries(sections: &[&str]) -> Entries<()> {
+    let applies =
+        |text: &str| text.split('.').next().is_some_and(|name| name == "node" || sections.contains(&name));
+    let keys = KEYS.iter().filter(|(_, text)| applies(text));
+    keys.fold(Entries::default(), |entries, (since, text)| entries.key(*since, text))
+}
+
+/// The entries of 2027-01 for `[node]`, for a program that applies them by itself.
+#[doc(hidden)]
 pub fn node_entries() -> Entries<NodeConfig> {
     Entries::<NodeConfig>::default()
         .setting(Defaults::V2027_01, r#"node.log.format = "json""#, |node| node.log.format = LogFormat::Json)
@@ -47,7 +64,7 @@ pub struct DefaultsKey {
 
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-struct NodeKey {
+pub(crate) struct NodeKey {
     /// The dated defaults of `[node]` and the services. Explicit settings win. A game selects those of `[provider]` and
     /// `[game]` in its code.
     defaults: Option<Defaults>,
@@ -67,15 +84,19 @@ impl DefaultsKey {
 }
 
 /// The entries that change a configuration of type `T`.
+#[derive(Clone)]
 pub struct Entries<T>(Vec<Entry<T>>);
 
 type Change<T> = Arc<dyn Fn(&mut T) + Send + Sync>;
 
+#[derive(Clone)]
 struct Entry<T> {
     since: Defaults,
     /// `KEY = VALUE`, or the description of a switch.
     text: &'static str,
-    /// `None` for a switch, which its own code applies.
+    /// Whether `text` is a layer of the loader.
+    is_layer: bool,
+    /// `None` for a layer, and for a switch, which its own code applies.
     change: Option<Change<T>>,
 }
 
@@ -93,14 +114,29 @@ impl<T> Entries<T> {
         text: &'static str,
         change: impl Fn(&mut T) + Send + Sync + 'static,
     ) -> Self {
-        self.0.push(Entry { since, text, change: Some(Arc::new(change)) });
+        self.0.push(Entry { since, text, is_layer: false, change: Some(Arc::new(change)) });
         self
     }
 
     /// Lists a behaviour that has no key.
     pub fn switch(mut self, since: Defaults, text: &'static str) -> Self {
-        self.0.push(Entry { since, text, change: None });
+        self.0.push(Entry { since, text, is_layer: false, change: None });
         self
+    }
+
+    /// Adds the line `KEY = VALUE` to the loader's layer.
+    #[doc(hidden)]
+    pub fn key(mut self, since: Defaults, text: &'static str) -> Self {
+        self.0.push(Entry { since, text, is_layer: true, change: None });
+        self
+    }
+
+    /// Puts the keys of the selected set beneath the sources.
+    #[doc(hidden)]
+    pub fn add_layer(&self, selected: Option<Defaults>, loaded: &mut Loaded<()>) {
+        for entry in self.0.iter().filter(|entry| entry.is_layer && entry.is_in(selected)) {
+            loaded.add_defaults(entry.text);
+        }
     }
 
     /// Makes the settings of the selected set whose keys are not set explicitly.
@@ -155,7 +191,7 @@ pub fn advise_call(missed: &[&str]) {
     advise(&format!("add `.defaults(linkstead::Defaults::{NEWEST:?})` to the game's builder"), missed);
 }
 
-fn advise(remedy: &str, missed: &[&str]) {
+pub(crate) fn advise(remedy: &str, missed: &[&str]) {
     if missed.is_empty() {
         return;
     }

@@ -4,6 +4,8 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`sources`] | the flags that select the configuration |
+//! | `resolve` | the one reader of the configuration |
+//! | `process` | the log, the signals and the ops port of every role |
 //! | [`settings`] | the values of the game's own settings |
 //! | [`game_file`] | the mistakes in the file that a game is built from |
 //! | [`defaults`] | dated defaults |
@@ -23,7 +25,11 @@ pub mod game_file;
 pub mod http;
 pub mod ops;
 pub mod output;
+#[doc(hidden)]
+pub mod process;
 pub mod production;
+#[doc(hidden)]
+pub mod resolve;
 pub mod settings;
 pub mod sources;
 pub mod traces;

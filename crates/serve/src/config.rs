@@ -1,36 +1,43 @@
 //! The sections that `serve` reads besides the provider's. It ignores the addresses of internal ports, so that one file
 //! also works for a cluster.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, absolute};
 
-use control::config::StoreKind;
+use control::config::{ControlSection, RegistryConfig, StoreKind};
 use game_program::defaults::{Defaults, Entries};
-use linkd::config::{Auth, Extra};
-use node::config::{BadSetting, Loaded, Problem, print_extra, schema_of};
+use linkd::config::{Auth, Extra, LinkdSection};
+use net::in_process::reserve;
+use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, schema_of};
 use schemars::Schema;
 
 use crate::services::GATEWAY;
 
 /// The valid settings of the gateway and the console.
+#[derive(Default)]
 pub struct Config {
-    pub(crate) linkd: linkd::Config,
-    pub(crate) linkd_extra: Extra,
-    pub(crate) control: control::Config,
+    pub(crate) linkd: LinkdSection,
+    pub(crate) control: ControlSection,
     /// Whether the console keeps its data with the game's records.
     pub(crate) shares_storage: bool,
-    /// The gateway's warnings, which its start logs.
+    has_authenticator: bool,
+    /// The gateway's warnings after [`read`](Self::read). Its start logs them.
     pub warnings: Vec<Problem>,
 }
 
 impl Config {
+    /// Returns the sections for the resolver.
+    #[doc(hidden)]
+    pub fn unread(has_authenticator: bool) -> Self {
+        Self { has_authenticator, ..Self::default() }
+    }
+
     /// Returns the sections for the loader.
     pub fn sections() -> [(&'static str, Schema); 2] {
         [("linkd", schema_of::<linkd::Config>()), ("control", schema_of::<control::Config>())]
     }
 
-    /// Reads and checks the sections. `records_url` is the game's database.
+    /// Reads and checks the sections without the resolver. `records_url` is the game's database.
     ///
     /// # Errors
     ///
@@ -41,35 +48,38 @@ impl Config {
         has_authenticator: bool,
         records_url: &str,
     ) -> Result<Self, Vec<Problem>> {
-        let located =
-            |bad: Vec<BadSetting>| bad.iter().map(|bad| loaded.problem(&bad.key, &bad.why)).collect();
+        let mut config = Self::unread(has_authenticator);
+        config.read_beside(loaded.with_config(()), records_url)?;
+        linkd_entries().apply(defaults, &|key| loaded.is_set(key), &mut config.linkd.extra);
 
-        let mut linkd: linkd::Config = loaded.section("linkd")?;
-        let mut linkd_extra = loaded.section("linkd")?;
-        linkd_entries().apply(defaults, &|key| loaded.is_set(key), &mut linkd_extra);
-        linkd.provider_listen = net::in_process::reserve();
-        if has_authenticator && !loaded.is_set("linkd.auth") {
-            linkd.auth = Auth::Module;
+        let mut found = Findings { errors: config.check(&NodeConfig::default()), ..Findings::default() };
+        config.linkd.open_files(&mut found);
+        config.warnings = loaded.locate(found.service_warnings);
+        if found.errors.is_empty() { Ok(config) } else { Err(loaded.locate(found.errors)) }
+    }
+
+    /// Adds the layers of `serve` for both sections, and reads them.
+    fn read_beside(&mut self, mut loaded: Loaded<()>, records_url: &str) -> Result<(), Vec<Problem>> {
+        loaded.replace(&format!("linkd.provider_listen = '{}'\ncontrol.agents = '{}'", reserve(), reserve()));
+        loaded.replace("control.cluster.enabled = false\ncontrol.http.service_manager_ops = []");
+        if self.has_authenticator {
+            loaded.add_defaults("linkd.auth = 'module'");
         }
-        check_auth(linkd.auth, has_authenticator).map_err(|why| vec![loaded.problem("linkd.auth", why)])?;
-        let warnings = located(linkd::check(&linkd, &linkd_extra).map_err(located)?);
 
-        let mut control: control::Config = loaded.section("control")?;
-        control.agents = net::in_process::reserve();
-        control.cluster.enabled = false;
-        control.http.service_manager_ops.clear();
-        let url = control.registry.url.trim();
-        let shares_storage = match control.registry.store {
+        let registry: RegistryConfig = loaded.section("control.registry")?;
+        let url = registry.url.trim();
+        self.shares_storage = match registry.store {
             StoreKind::Memory => url.is_empty() && !loaded.is_set("control.data_dir"),
             StoreKind::Db => url.is_empty() || url == records_url.trim(),
             _ => false,
         };
-        if shares_storage {
-            control.registry = Default::default();
+        if self.shares_storage {
+            loaded.ignore("control.registry");
         }
-        control.check().map_err(|bad| located(vec![bad]))?;
 
-        Ok(Self { linkd, linkd_extra, control, shares_storage, warnings })
+        let unreadable = [self.linkd.read(&loaded), self.control.read(&loaded)];
+        let problems: Vec<_> = unreadable.into_iter().filter_map(Result::err).flatten().collect();
+        if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 
     /// Returns the first conflict with the provider's node ID or its data directory.
@@ -78,22 +88,22 @@ impl Config {
             return Some(BadSetting::new("node", "id", "the gateway of `serve` has this ID; choose another"));
         }
 
-        let is_same_dir = absolute(&self.control.data_dir).ok() == absolute(records_dir).ok();
+        let is_same_dir = absolute(&self.control.config.data_dir).ok() == absolute(records_dir).ok();
         let why = "it is the records' directory; remove this key to store the console's data with them";
         (is_same_dir && !self.shares_storage).then(|| BadSetting::new("control", "data_dir", why))
     }
 
     /// Returns the value for `provider.control.address`.
     pub fn agent_addr(&self) -> SocketAddr {
-        self.control.agents
+        self.control.config.agents
     }
 
     /// Returns the key and the address of each port.
     pub fn listeners(&self) -> [(&'static str, Option<SocketAddr>); 3] {
         [
-            ("linkd.listen", Some(self.linkd.listen)),
-            ("linkd.ws_listen", self.linkd.ws_listen.addr()),
-            ("control.http.listen", Some(self.control.http.listen)),
+            ("linkd.listen", Some(self.linkd.config.listen)),
+            ("linkd.ws_listen", self.linkd.config.ws_listen.addr()),
+            ("control.http.listen", Some(self.control.config.http.listen)),
         ]
     }
 
@@ -103,22 +113,57 @@ impl Config {
     ///
     /// Fails if a value has no form in TOML.
     pub fn print(&self, text: &str) -> Result<String, String> {
-        print_extra(text, &BTreeMap::from([("linkd", &self.linkd)]))
-            .and_then(|text| print_extra(&text, &BTreeMap::from([("linkd", &self.linkd_extra)])))
-            .and_then(|text| print_extra(&text, &BTreeMap::from([("control", &self.control)])))
-            .map_err(|error| error.to_string())
+        self.control.print(&self.linkd.print(text)?)
     }
 
     /// Returns the risks for a live game.
     pub fn check_production(&self) -> Vec<BadSetting> {
-        let mut found =
-            [self.linkd.check_production(&self.linkd_extra), self.control.check_production()].concat();
+        let mut found = [self.linkd.risks(), self.control.risks()].concat();
 
         // Operators reach such a console through a tunnel.
-        let http = &self.control.http;
+        let http = &self.control.config.http;
         let is_private = !http.behind_proxy && http.public_url.is_empty();
         found.retain(|finding| !is_private || finding.key != "control.http.public_url");
         found
+    }
+}
+
+#[doc(hidden)]
+impl Section for Config {
+    fn schemas(&self) -> Vec<(&'static str, Schema)> {
+        Self::sections().into()
+    }
+
+    fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
+        // The provider's section reports a bad value.
+        let records: serde_json::Value = loaded.section("provider.records").unwrap_or_default();
+        self.read_beside(loaded.clone(), records["url"].as_str().unwrap_or_default())
+    }
+
+    fn check(&self, node: &NodeConfig) -> Vec<BadSetting> {
+        let gateway = match check_auth(self.linkd.config.auth, self.has_authenticator) {
+            Ok(()) => self.linkd.check(node),
+            Err(why) => vec![BadSetting::new("linkd", "auth", why)],
+        };
+        [gateway, self.control.check(node)].concat()
+    }
+
+    fn prepare(&mut self, _: &NodeConfig, found: &mut Findings) {
+        self.linkd.open_files(found);
+        found.errors.extend(self.control.check_data_dir().filter(|_| !self.shares_storage));
+        found.listeners.extend(self.listeners());
+    }
+
+    fn warnings(&self, _: &Loaded<()>) -> Vec<Problem> {
+        Vec::new()
+    }
+
+    fn risks(&self) -> Vec<BadSetting> {
+        self.check_production()
+    }
+
+    fn print(&self, printed: &str) -> Result<String, String> {
+        self.print(printed)
     }
 }
 
@@ -135,7 +180,8 @@ fn check_auth(auth: Auth, has_authenticator: bool) -> Result<(), &'static str> {
     }
 }
 
-/// Returns the entries of `[linkd]`. `docs/reference/defaults.md` lists them.
+/// Returns the entries of 2027-01 for `[linkd]`, for a program that applies them by itself.
+#[doc(hidden)]
 pub fn linkd_entries() -> Entries<Extra> {
     Entries::<Extra>::default()
         .setting(Defaults::V2027_01, "linkd.login_queue.resumes_per_second = 1000", |linkd| {
@@ -143,8 +189,5 @@ pub fn linkd_entries() -> Entries<Extra> {
         })
         .setting(Defaults::V2027_01, "linkd.login_queue.accepts_per_second = 1800", |linkd| {
             linkd.login_queue.accepts_per_second = 1_800;
-        })
-        .setting(Defaults::V2027_02, "linkd.websocket.local_pages_only = true", |linkd| {
-            linkd.websocket.local_pages_only = true;
         })
 }

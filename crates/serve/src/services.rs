@@ -16,7 +16,7 @@ use node::admin::Operate;
 use node::config::{NodeConfig, Time};
 use node::ops::Readiness;
 use node::task::Boxed;
-use node::{Directory, Join, Shutdown, descriptors, output};
+use node::{Directory, Join, Shutdown, output};
 use service_manager::ServiceManagerConfig;
 use service_manager::server::{Parts, STORE, run_hosted};
 use tokio::time::Instant;
@@ -54,7 +54,7 @@ impl Env {
     ///
     /// # Errors
     ///
-    /// Fails if the certificate for clients is unusable.
+    /// Never, since the configuration has the certificate.
     pub fn new(
         config: &Config,
         node: NodeConfig,
@@ -62,11 +62,7 @@ impl Env {
         readiness: Readiness,
         shutdown: Shutdown,
     ) -> Result<Self, Error> {
-        let certificate = config.linkd.tls.load().map_err(|bad| Error::new(bad, true))?;
-        let client_tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
-        // The reload task runs until the process exits.
-        drop(certificate.map(|certificate| certificate.keep(readiness.clone())));
-
+        let client_tls = config.linkd.set_up_process(&readiness);
         Ok(Self { node, ops_address, readiness, shutdown, client_tls, cancel: CancellationToken::new() })
     }
 
@@ -247,27 +243,25 @@ async fn start_service_manager(env: &Env, storage: &Storage, epoch: Epoch) -> Re
 }
 
 async fn start_gateway(config: &Config, env: &Env, session: Directory) -> Result<Linkd, Error> {
-    descriptors::raise_for("linkd.connections_max", config.linkd.connections_max, &env.readiness);
-
     let linkd_env = linkd::Env {
         tls: env.client_tls.clone(),
         ..linkd::Env::insecure(&env.node.cluster, name(GATEWAY)?, session)
     };
 
     // A port may be in use by a frozen predecessor, so a restart can succeed.
-    let started = linkd::start_closed(&config.linkd, &config.linkd_extra, linkd_env).await;
+    let started = linkd::start_closed(&config.linkd.config, &config.linkd.extra, linkd_env).await;
     started.map_err(|error| Error::new(&error, matches!(error, linkd::StartError::Setting(_))))
 }
 
 async fn start_console(config: &Config, env: &Env, storage: &Storage) -> Result<Instance, Error> {
     let store = match config.shares_storage {
         true => Store::over(storage.backend.clone()).checked().await.map_err(control::StartError::from)?,
-        false => config.control.open_store().await?,
+        false => config.control.config.open_store().await?,
     };
 
     let cluster = env.node.cluster.clone();
     let env = control::cluster::Env { cluster, node: Some(name(CONSOLE)?), security: Security::Insecure };
-    Ok(Instance::start_on(&config.control, env, store).await?)
+    Ok(Instance::start_on(&config.control.config, env, store).await?)
 }
 
 /// The settings were checked, so the cause is a port or a store that a predecessor may still hold.

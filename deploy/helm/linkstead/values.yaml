@@ -3,7 +3,7 @@
 # The name in the certificates and tickets.
 cluster: linkstead
 
-# The date of the recommended settings, such as "2027-01"; see docs/reference/defaults.md. It sets node.defaults, and turns
+# The date of the recommended settings, such as "2027-02"; see docs/reference/defaults.md. It sets node.defaults, and turns
 # exitWatcher on. It needs images of 0.1.3. Empty: none.
 datedDefaults: ""
 

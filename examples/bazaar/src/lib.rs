@@ -42,7 +42,7 @@ pub use store::Store;
 /// `records.arbiter = "directory"`.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("bazaar")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(messages::DESCRIPTORS)
         .settings::<settings::Settings>("game")
         .module(|setup| Store::open(setup).map(Bank))

@@ -55,7 +55,7 @@ impl Scenario for Visitor {
 
 fn provider() -> Builder {
     linkstead::provider("hello")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .module(|_| Ok(Hello))
         .bots(|| Visitor)
 }

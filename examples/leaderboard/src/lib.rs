@@ -20,7 +20,7 @@ pub use feed::Feed;
 /// `records.arbiter = "directory"`.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("leaderboard")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(messages::DESCRIPTORS)
         .module(Arena::open)
         .module(Feed::open)

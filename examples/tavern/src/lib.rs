@@ -39,7 +39,7 @@ pub const KEEPER: &str = "keeper";
 /// Builds the tavern's provider. Without shared records it has no sessions, and rooms are in memory.
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("tavern")
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(messages::DESCRIPTORS)
         .sessions_if_shared(seats::Seats::new)
         .module(Tavern::new)

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use dev::game_page::{self, GamePage};
 use dev::playground::{Playground, Records};
 use dev::web::{Page, PageListener};
-use dev::{DevArgs, Error, Progress, Services, interrupted};
+use dev::{DevArgs, Error, Services, interrupted};
 use game_program::bots;
 use game_program::output::exit;
-use game_program::sources::{DATA_DIR, SourceArgs};
+use game_program::sources::SourceArgs;
 use game_program::traces::start_tracing;
-use node::config::{Log, Time, mask_passwords};
+use node::config::{Log, mask_passwords};
 use node::task::Boxed;
 use serde_json::Value;
-use tables::backend::{self, LocalKind};
+use tables::backend::{self, LocalKind, LocalOptions};
 use tables::operator::{RecordFailure, RecordRequest, TableInfo};
 
 use super::config::ClusterConfig;
@@ -23,9 +23,6 @@ use crate::runtime::handle::Status;
 use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
 use crate::shared::records_config::BackendKind;
-
-/// The default of `provider.matches.orphan_timeout` under `--watch`, where no host of an older build will come.
-const WATCHED_ORPHAN_TIMEOUT: Time = Time::secs(5);
 
 impl Builder {
     /// Runs until a signal comes or the bots have ended. Exits the process after an error.
@@ -48,21 +45,14 @@ async fn run_cluster(mut game: Builder, args: DevArgs, mut sources: SourceArgs) 
         return dev::watch::run_with(&args, &sources.config, game_file.as_deref()).await;
     }
 
-    let ports = args.ports();
-    let progress = Progress::unless_json(args.json);
-    let mut config =
-        ClusterConfig::load(&mut game, sources.sources(), ports, progress).map_err(Error::usage)?;
-    config.use_game_logins(&game);
+    let mut config = ClusterConfig::for_dev(&mut game, &sources.sources(), &args).map_err(Error::usage)?;
     let has_guests = config.has_guests(&game);
-    if args.watch && !config.loaded.is_set("provider.matches.orphan_timeout") {
-        game.game.matches.orphan_timeout = WATCHED_ORPHAN_TIMEOUT;
-    }
 
-    start_tracing(config.loaded.tracing(), &game.name, "dev").map_err(Error::usage)?;
+    start_tracing(config.resolved.loaded.tracing(), &game.name, "dev").map_err(Error::usage)?;
     let scenario = args.bots.map(|_| game.program.bots.find(args.scenario.as_deref()));
     let scenario = scenario.transpose().map_err(Error::Usage)?;
     let log = log(&game, &args, &config);
-    let warnings = game.warnings(&config.loaded);
+    let warnings = std::mem::take(&mut config.warnings);
 
     #[cfg(feature = "data")]
     if let Some(watched) = &args.watched {
@@ -101,7 +91,7 @@ fn check_data(game: &Builder, watched: &dev::watch::Watched) -> Boxed<'static, R
 fn log(game: &Builder, args: &DevArgs, config: &ClusterConfig) -> Log {
     let packages = game.modules.iter().map(|module| module.package);
     let packages: Vec<_> = packages.filter(|package| *package != env!("CARGO_PKG_NAME")).collect();
-    args.log(config.loaded.config.node.log.clone(), config.loaded.is_set("node.log.level"), &packages)
+    args.log(config.resolved.node.log.clone(), config.has_log_level, &packages)
 }
 
 /// Returns one builder per provider, all with the settings and the clock of `game`.
@@ -142,6 +132,7 @@ async fn start(
     let game_page = GamePage::new(game_page::DIRECTORY, Some(game.for_clients()));
     let types: Vec<_> = args.types.iter().map(|file| (file, game.for_clients())).collect();
 
+    let local_options = game.game.extra.records.local_options();
     let crashable = args.crashable.then(|| copier(game, "--crashable")).transpose()?;
 
     let mut plan = config.services.clone();
@@ -150,7 +141,7 @@ async fn start(
     let listener = PageListener::bind(args.playground())?;
 
     // After the ports, so that a port in use creates no directory.
-    let (providers, records, dir) = open_storage(args, config)?;
+    let (providers, records, dir) = open_storage(args, config.providers, &local_options)?;
     services.start_controls(args.controls, dir.as_deref()).await?;
     let cluster = match crashable {
         Some(game) => Cluster::start_crashable_with(services, game, args.providers, providers, true).await?,
@@ -196,15 +187,12 @@ impl Records for ProviderRecords {
 /// Opens the storage unless it is a database server. Also returns its location for the user, and its directory.
 fn open_storage(
     args: &DevArgs,
-    config: ClusterConfig,
+    mut plan: ProviderPlan,
+    options: &LocalOptions,
 ) -> Result<(ProviderPlan, String, Option<PathBuf>), Error> {
-    let is_chosen = config.loaded.is_set("provider.records.backend");
-    let mut plan = config.providers;
     let records = &plan.config.records;
     let kind = match records.backend {
-        BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql
-            if is_chosen && args.data_dir.is_some() =>
-        {
+        BackendKind::Memory | BackendKind::Postgres | BackendKind::Mysql if args.data_dir.is_some() => {
             return Err(Error::usage(
                 "--data-dir: provider.records.backend stores no files; remove one of them",
             ));
@@ -213,20 +201,15 @@ fn open_storage(
             let url = mask_passwords(&records.url);
             return Ok((plan, url, None));
         }
-        BackendKind::Memory if is_chosen => LocalKind::Memory,
-        BackendKind::Memory | BackendKind::Redb => LocalKind::Redb,
+        BackendKind::Memory => LocalKind::Memory,
+        BackendKind::Redb => LocalKind::Redb,
         BackendKind::Sled => LocalKind::Sled,
     };
 
-    let configured = Some(records.data_dir.clone()).filter(|dir| !dir.as_os_str().is_empty());
-    let dir = args.data_dir.clone().or(configured).unwrap_or_else(|| DATA_DIR.into());
+    let dir = args.data_dir.as_ref().unwrap_or(&records.data_dir).clone();
     let failed =
         |error| Error::Usage(format!("failed to open the records: {error}; choose another --data-dir"));
-    let mut options = config.local_options;
-    if (!is_chosen || config.has_dated_defaults) && backend::is_new_local(&dir) {
-        options.journal.get_or_insert(true);
-    }
-    plan.storage = Some(backend::open_with(kind, &dir, &options).map_err(failed)?);
+    plan.storage = Some(backend::open_with(kind, &dir, options).map_err(failed)?);
 
     Ok(match kind {
         LocalKind::Memory => (plan, "in memory, until the cluster stops".to_owned(), None),

@@ -1,25 +1,27 @@
-//! The configuration of a game in an in-process cluster: `[game]`, `[provider]` and `[linkd]` apply as in
-//! production, except for addresses and identities.
+//! The modes of `dev` and of test clusters: `[game]`, `[provider]` and `[linkd]` apply as in production, except for
+//! addresses and identities.
 
-use dev::{Auth, LinkdConfig, Plan, Ports, Progress};
-use node::config::{Loaded, Sources, schema_of};
-use tables::backend::LocalOptions;
+use dev::{Auth, DevArgs, LinkdConfig, LinkdSection, Plan, Ports, Progress};
+use game_program::defaults::Defaults;
+use game_program::resolve::{Mode, Resolved};
+use node::config::{Loaded, Problem, Sources};
 
 use super::ProviderPlan;
-use crate::program::load::Configuration;
-use crate::runtime::program::Root;
+use crate::program::load::{with_journal, with_own_storage};
 use crate::runtime::start::Builder;
+use crate::shared::config::Overload;
 use crate::shared::start_error::StartError;
+
+const ADDRESSES: [&str; 3] = ["linkd.listen", "linkd.ws_listen", "provider.http.listen"];
 
 /// The plans of a cluster, and the configuration that they come from.
 pub(crate) struct ClusterConfig {
-    pub loaded: Loaded<Root>,
+    pub resolved: Resolved,
+    pub warnings: Vec<Problem>,
+    pub has_log_level: bool,
     pub services: Plan,
     /// It has no storage yet.
     pub providers: ProviderPlan,
-    /// The options of a storage on disk.
-    pub local_options: LocalOptions,
-    pub has_dated_defaults: bool,
 }
 
 impl ClusterConfig {
@@ -28,54 +30,114 @@ impl ClusterConfig {
         game.program.has_guests && self.services.linkd.auth == Auth::Module
     }
 
-    /// Makes a game with guests verify logins, unless `linkd.auth` is set.
-    pub fn use_game_logins(&mut self, game: &Builder) {
-        if game.program.has_guests && !self.loaded.is_set("linkd.auth") {
-            self.services.linkd.auth = Auth::Module;
-        }
+    /// Reads the configuration of `dev`, and stores the game's settings in `game`.
+    pub fn for_dev(game: &mut Builder, sources: &Sources, args: &DevArgs) -> Result<Self, StartError> {
+        let date = game.game.storage.defaults;
+        let has_guests = game.program.has_guests;
+        let mode = |loaded: &mut Loaded<()>| {
+            let records = with_own_storage(loaded)?;
+            if date.is_some() || !loaded.is_set("provider.records.backend") {
+                with_journal(loaded, args.data_dir.as_ref().unwrap_or(&records.data_dir));
+            }
+            if date >= Some(Defaults::V2027_02) {
+                tolerate_a_busy_machine(loaded);
+            }
+            if args.watch {
+                // No host of an older build will come.
+                loaded.add_defaults("provider.matches.orphan_timeout = '5s'");
+            }
+            Ok(())
+        };
+        Self::load(
+            game,
+            sources,
+            &mode,
+            has_guests,
+            Plan::new(args.ports(), Progress::unless_json(args.json)),
+        )
     }
 
-    /// Reads the configuration, and stores the game's settings in `game`.
-    pub fn load(
+    /// Like [`for_dev`](Self::for_dev), for a test. `has_guests` makes the gateways verify logins.
+    pub fn for_test(
         game: &mut Builder,
-        sources: Sources,
-        ports: Ports,
-        progress: Progress,
+        sources: &Sources,
+        is_simulated: bool,
+        has_guests: bool,
+    ) -> Result<Self, StartError> {
+        let mode = |loaded: &mut Loaded<()>| {
+            with_own_storage(loaded)?;
+            ADDRESSES.iter().for_each(|key| loaded.ignore(key));
+            loaded.add_defaults("linkd.workers = 1");
+            if !is_simulated {
+                // Many clusters share the machine, and a busy node must neither expire nor shed requests.
+                loaded.add_defaults("[provider.matches]\nlease = '30s'\ntick_delay_max = '30s'");
+                tolerate_a_busy_machine(loaded);
+            }
+            Ok(())
+        };
+        Self::load(game, sources, &mode, has_guests, Plan::new(Ports::new(0), Progress::Quiet))
+    }
+
+    fn load(
+        game: &mut Builder,
+        sources: &Sources,
+        mode: Mode<'_>,
+        has_guests: bool,
+        mut services: Plan,
     ) -> Result<Self, StartError> {
         game.program.check_file()?;
         if game.modules.is_empty() {
             return Err(StartError::NoModules);
         }
 
-        let more = [("linkd", schema_of::<LinkdConfig>())];
-        let Configuration { loaded, http, key } = game.load_with_services(sources, &more)?;
-
+        let mut linkd = LinkdSection::default();
+        let layers = |loaded: &mut Loaded<()>| mode(loaded).and_then(|()| on_loopback(loaded, has_guests));
+        let (resolved, mut sections) = game.load(sources, &layers, Some(&mut linkd))?;
         game.game.is_development = true;
 
-        let is_set = |key| loaded.is_set(key);
-        let mut services = Plan::new(ports, progress);
-        let mut linkd: LinkdConfig = loaded.section("linkd").map_err(StartError::Config)?;
-        if !is_set("linkd.per_address_max") {
-            linkd.per_address_max = linkd.connections_max;
-        }
-        if is_set("linkd.tls") {
-            let why = "`dev` serves only plaintext on loopback; keep this section in a profile that `dev` does not \
-                       use, and test TLS with `serve` or a separate `linkstead linkd`";
-            return Err(StartError::Config(vec![loaded.problem("linkd.tls", why)]));
-        }
+        let [has_listen, has_ws_listen, has_http_listen] = ADDRESSES.map(|key| resolved.loaded.is_set(key));
+        services.cluster.clone_from(&resolved.node.cluster);
+        services.listen = has_listen.then_some(linkd.config.listen);
+        services.ws_listen = has_ws_listen.then_some(linkd.config.ws_listen);
+        services.linkd = linkd.config;
+        services.linkd_extra = linkd.extra;
 
-        services.cluster.clone_from(&loaded.config.node.cluster);
-        services.listen = is_set("linkd.listen").then_some(linkd.listen);
-        services.ws_listen = is_set("linkd.ws_listen").then_some(linkd.ws_listen);
-        services.linkd = linkd;
-        services.linkd_extra = loaded.section("linkd").map_err(StartError::Config)?;
-        super::linkd_entries().apply(key.selected(), &|key| loaded.is_set(key), &mut services.linkd_extra);
+        let warnings = resolved.warnings(&sections.with(None));
+        let http_listen = has_http_listen.then_some(sections.provider.extra.http.listen);
+        let providers = ProviderPlan { config: sections.provider.config, http_listen, storage: None };
+        Ok(Self {
+            has_log_level: resolved.loaded.is_set("node.log.level"),
+            resolved,
+            warnings,
+            services,
+            providers,
+        })
+    }
+}
 
-        let http_listen = is_set("provider.http.listen").then_some(http.listen);
-        let config = loaded.config.provider.clone();
-        let providers = ProviderPlan { config, http, http_listen, storage: None };
-        let local_options = game.game.records.local_options();
-        let has_dated_defaults = game.game.storage.defaults.is_some();
-        Ok(Self { providers, services, loaded, local_options, has_dated_defaults })
+/// Adds the layers of gateways whose clients are all on this machine.
+fn on_loopback(loaded: &mut Loaded<()>, has_guests: bool) -> Result<(), Vec<Problem>> {
+    if loaded.is_set("linkd.tls") {
+        let why = "`dev` serves only plaintext on loopback; keep this section in a profile that `dev` does not \
+                   use, and test TLS with `serve` or a separate `linkstead linkd`";
+        return Err(vec![loaded.problem("linkd.tls", why)]);
+    }
+
+    loaded.ignore("linkd.provider_listen");
+    let connections_max = loaded.section::<LinkdConfig>("linkd")?.connections_max;
+    loaded.add_defaults(&format!("linkd.per_address_max = {connections_max}"));
+    if has_guests {
+        loaded.add_defaults("linkd.auth = 'module'");
+    }
+    Ok(())
+}
+
+/// Replaces the dated overload thresholds, at which a pause of a shared machine sheds requests.
+fn tolerate_a_busy_machine(loaded: &mut Loaded<()>) {
+    if !loaded.is_set("provider.overload.threshold") && !loaded.is_set("provider.overload.overload") {
+        let Overload { threshold, overload, .. } = Overload::default();
+        loaded.add_defaults(&format!(
+            "[provider.overload]\nthreshold = '{threshold}'\noverload = '{overload}'"
+        ));
     }
 }

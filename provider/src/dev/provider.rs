@@ -15,7 +15,6 @@ use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
 use crate::runtime::start::{Builder, Env, Linkds};
 use crate::shared::config::Config;
-use crate::shared::http_config::HttpConfig;
 use crate::shared::records_config::Arbiter;
 
 /// How long a provider's requests in flight may take to end.
@@ -31,7 +30,6 @@ const DRAIN: Budgets = Budgets {
 #[derive(Clone)]
 pub struct ProviderPlan {
     pub(crate) config: Config,
-    pub(crate) http: HttpConfig,
     /// The first provider's HTTP address, if it is not the one in the cluster's ports.
     pub(crate) http_listen: Option<SocketAddr>,
     /// `None` if each provider connects to a database server.
@@ -41,12 +39,7 @@ pub struct ProviderPlan {
 impl ProviderPlan {
     /// Returns the default settings, with records in `storage`.
     pub fn new(storage: Arc<dyn Backend>) -> Self {
-        Self {
-            config: Config::default(),
-            http: HttpConfig::default(),
-            http_listen: None,
-            storage: Some(storage),
-        }
+        Self { config: Config::default(), http_listen: None, storage: Some(storage) }
     }
 
     pub(crate) fn name(instance: u16) -> String {
@@ -91,8 +84,7 @@ impl ProviderPlan {
         let listen = self.http_listen.filter(|_| instance == 0);
         let listen = listen.unwrap_or(services.plan().ports.provider_http(instance));
         let http = match services.plan().simulation {
-            None => http::serve(&running, &HttpConfig { listen, ..self.http.clone() })
-                .map_err(Error::port_in_use)?,
+            None => http::serve(&running, Some(listen)).map_err(Error::port_in_use)?,
             Some(_) => None,
         };
 
@@ -159,5 +151,5 @@ impl Provider {
 /// Points a provider's agent at a control instance of this cluster, if it has one.
 pub(super) fn connect_agent(game: &mut Builder, services: &Services, instance: u16) {
     let Some(addr) = services.control_addr(instance) else { return };
-    game.game.control.connect_to(addr, &game.name, &services.plan().cluster);
+    game.game.extra.control.connect_to(addr, &game.name, &services.plan().cluster);
 }

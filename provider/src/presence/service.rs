@@ -103,7 +103,7 @@ impl Service {
     /// Opens the tables, and makes the service reachable from `gateways` for as long as the result lives.
     pub fn open(gateways: &Arc<Gateways>, db: Db) -> Result<Arc<Self>, OpenError> {
         let common = &gateways.common;
-        let config = &common.game.sessions;
+        let config = &common.game.extra.sessions;
         let millis = |time: &Time| Duration::from(time.span()).as_millis() as u64;
         let accounts = common.table(&db)?;
         let queues = common.table(&db)?;

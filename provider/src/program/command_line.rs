@@ -8,12 +8,14 @@ use client_types::Language;
 use game_program::bots::BotsCommand;
 use game_program::output::{OutArgs, exit, print_line, usable};
 use game_program::production::ProductionArgs;
+use game_program::resolve::Resolved;
 use game_program::sources::{DEV_FILE, SourceArgs};
-use game_program::traces::start_tracing;
+use node::config::Section;
 use node::startup::print_warnings;
 use node::task::Boxed;
 use node::{output, telemetry};
 
+use super::load::in_cluster;
 use super::process::needs_a_fix;
 use crate::dispatch::table::Table;
 use crate::runtime::program::Factory;
@@ -186,7 +188,7 @@ impl Builder {
         }
 
         match command.unwrap_or(Command::Run) {
-            Command::Run => return conclude(Box::pin(self.run_provider(&sources)).await),
+            Command::Run => return conclude(Box::pin(self.run_in_cluster(&sources)).await),
             #[cfg(feature = "serve")]
             Command::Serve { recover } => return conclude(Box::pin(self.run_serve(&sources, recover)).await),
             #[cfg(feature = "serve")]
@@ -211,9 +213,8 @@ impl Builder {
             }
             Command::CheckConfig { serve: false, args } => self.check_config(&sources, &args).await,
             Command::PrintConfig { serve: false } => {
-                let configuration = usable(self.load(&sources.sources(), &[]));
-                print_warnings(&self.warnings(&configuration.loaded));
-                print_line(usable(self.print_config(&configuration)).trim_end());
+                let (resolved, mut sections) = usable(self.load(&sources.sources(), &in_cluster, None));
+                print_config(&resolved, &sections.with(None));
             }
             Command::Protocols { out } => out.write_line(&Table::lock(&self.modules).join("\n")),
             Command::Types { language, out } => {
@@ -237,22 +238,21 @@ impl Builder {
     }
 
     async fn check_config(mut self, sources: &SourceArgs, args: &ProductionArgs) {
-        let start = usable(self.prepare(sources));
-        print_warnings(&start.warnings);
+        let (start, mut sections) = usable(self.prepare(sources));
+        start.print_warnings();
 
         if args.production {
-            start.missed.advise();
-            usable(node::production::verdict(&self.production_findings(&start).await, &args.allow));
+            let mut found = start.check_production(&sections.with(None));
+            found.extend(sections.provider.check_storage().await);
+            usable(node::production::verdict(&found, &args.allow));
         }
         print_line("the configuration is valid");
     }
+}
 
-    async fn run_provider(mut self, sources: &SourceArgs) -> Result<Option<UnsavedCommits>> {
-        let start = usable(self.prepare(sources));
-        usable(start_tracing(&start.tracing, &self.name, start.prepared.node.as_str()));
-
-        self.run_in_cluster(start).await
-    }
+pub(super) fn print_config(resolved: &Resolved, sections: &[&mut dyn Section]) {
+    print_warnings(&resolved.warnings(sections));
+    print_line(usable(resolved.print(sections)).trim_end());
 }
 
 /// Exits the process if the end of its provider has an exit code of its own.

@@ -1,6 +1,7 @@
 //! Ends the leases of a provider whose process has exited: at the global cache, the service manager and the match hosts.
 //! The report has the provider's own credentials, and names one incarnation. If it fails, the leases expire.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +11,12 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use game_program::exit_watcher::{IS_SUPPORTED, Lifeline, listen};
 use game_program::output::{exit, usable};
+use game_program::process::Process;
+use game_program::resolve::Start;
 use game_program::sources::SourceArgs;
 use net::hello::{LocalIdentity, Role};
 use net::{InOrder, Security};
-use node::config::NodeConfig;
+use node::config::{NamedFiles, NodeConfig};
 use node::{Clock, Directory, Join, Shutdown, signal, startup, telemetry};
 use serde::{Deserialize, Serialize};
 use tables::backend::{Backend, Claim, Purpose};
@@ -21,9 +24,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::load::Start;
-use crate::runtime::program::Root;
+use super::load::Sections;
 use crate::runtime::start::Builder;
+use crate::shared::config::Config;
 use crate::shared::records_config::{Arbiter, RecordsConfig};
 
 /// The target by which operators' filters select these log lines.
@@ -63,6 +66,9 @@ struct MatchHosts {
     records: RecordsConfig,
     /// Serialising `records` masks the password in its URL.
     url: String,
+    /// The content of the pipes that `records` names.
+    #[serde(default)]
+    piped: BTreeMap<PathBuf, String>,
 }
 
 /// The task that keeps a provider's watcher up to date.
@@ -73,12 +79,17 @@ pub(super) struct Watcher {
 
 impl Watcher {
     /// Returns `None` if no other provider can be waiting for this one's leases, and on Windows.
-    pub fn start(game: &Builder, root: &Root, node: &NodeId, service_manager: &Directory) -> Option<Self> {
-        let config = &game.game.exit_watcher;
-        let recipients = game.recipients(root);
+    pub fn start(
+        game: &Builder,
+        process: &Process,
+        provider: &Config,
+        service_manager: &Directory,
+    ) -> Option<Self> {
+        let config = &game.game.extra.exit_watcher;
+        let recipients = game.recipients(&process.settings, provider);
         if !config.enabled
             || !IS_SUPPORTED
-            || !recipients.has_global_cache && root.provider.mesh_listen().is_none()
+            || !recipients.has_global_cache && provider.mesh_listen().is_none()
         {
             return None;
         }
@@ -91,7 +102,7 @@ impl Watcher {
         let task = node::task::spawn(inform(
             lifeline,
             config.socket.clone(),
-            node.clone(),
+            process.node.clone(),
             recipients,
             service_manager.clone(),
             stop.clone(),
@@ -158,60 +169,64 @@ impl Builder {
     pub(super) async fn report_once(mut self, sources: &SourceArgs, line: &str) {
         let failed =
             |error| format!("failed to report a provider's exit: {error}; its leases expire instead");
-        let start = usable(self.prepare(sources).map_err(failed));
-        usable(startup::begin(&start.root.node, &[]));
-        self.report_exit(&start, line).await;
+        let (start, sections) = usable(self.prepare(sources).map_err(failed));
+        usable(startup::begin(&start.resolved.node, &[]));
+        self.report_exit(&start, &sections, line).await;
         telemetry::flush();
     }
 
     pub(super) async fn watch_exits(mut self, sources: &SourceArgs) {
-        let start = usable(self.prepare(sources));
-        let socket = self.game.exit_watcher.socket.clone();
+        let (mut start, mut sections) = usable(self.prepare(sources));
+        let socket = self.game.extra.exit_watcher.socket.clone();
         if socket.as_os_str().is_empty() {
             exit(
                 2,
                 &"watch-exit needs provider.exit_watcher.socket; set it to the same path as in the provider",
             );
         }
-        usable(startup::begin(&start.root.node, &[]));
-        let mut exits = Exits::listen(socket, &start.root.node);
+        usable(startup::begin(&start.resolved.node, &[]));
+        let mut exits = Exits::listen(socket, &start.resolved.node);
         tracing::info!(target: LOG_TARGET, socket = %exits.socket.display(), "watching for the exits of providers");
 
         while let Some(line) = exits.recv().await {
             // The certificate may have been renewed.
-            let renewed = self.prepare(sources);
-            self.report_exit(renewed.as_ref().unwrap_or(&start), &line).await;
+            if let Ok(renewed) = self.prepare(sources) {
+                (start, sections) = renewed;
+            }
+            self.report_exit(&start, &sections, &line).await;
         }
         telemetry::flush();
     }
 
-    async fn report_exit(&mut self, start: &Start, line: &str) {
+    async fn report_exit(&mut self, start: &Start, sections: &Sections, line: &str) {
         let Some((node, exited)) = Incarnation::parse(line) else {
             return tracing::warn!(
                 target: LOG_TARGET,
                 "failed to report a provider's exit: its description is invalid; its leases expire instead"
             );
         };
-        let own = self.recipients(&start.root);
+        *self.game.extra = sections.provider.extra.clone();
+        let own = self.recipients(&start.resolved.node, &sections.provider.config);
         // Only the exited process knows its claim.
         let recipients = exited.recipients.as_ref().filter(|given| given.claim.is_some()).unwrap_or(&own);
         exited.report(&node, recipients, &start.prepared.security.security).await;
     }
 
-    fn recipients(&self, root: &Root) -> Recipients {
-        let records = &root.provider.records;
+    fn recipients(&self, settings: &NodeConfig, provider: &Config) -> Recipients {
+        let records = &provider.records;
         let modules: Vec<_> = self.match_types.iter().map(|it| it.game.module).collect();
         let claim = self.game.claim.as_ref().map(|claim| claim.token());
         let needs_database = !modules.is_empty() || claim.is_some();
 
         Recipients {
-            settings: root.node.clone(),
+            settings: settings.clone(),
             has_global_cache: records.arbiter != Arbiter::Embedded,
             claim,
             hosts: needs_database.then(|| MatchHosts {
                 modules,
                 records: records.clone(),
                 url: records.url.clone(),
+                piped: self.game.extra.records.files.piped(),
             }),
         }
     }
@@ -321,7 +336,8 @@ async fn to_database(recipients: &Recipients, node: &NodeId, epoch: Epoch) -> Re
     let Some(hosts) = &recipients.hosts else { return Ok(()) };
     let records = RecordsConfig { url: hosts.url.clone(), ..hosts.records.clone() };
     let purpose = if recipients.claim.is_some() { Purpose::Claim } else { Purpose::Share };
-    let Some(database) = crate::records::connect(&records, purpose).await?.map(Arc::new) else {
+    let files = NamedFiles::new(hosts.piped.clone());
+    let Some(database) = crate::records::connect(&records, &files, purpose).await?.map(Arc::new) else {
         return Ok(());
     };
     let backend: Arc<dyn Backend> = database.clone();

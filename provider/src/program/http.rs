@@ -17,7 +17,6 @@ use crate::runtime::handle::Running;
 use crate::runtime::setup::Setup;
 use crate::runtime::start::Builder;
 use crate::shared::error::{Error, Result};
-use crate::shared::http_config::HttpConfig;
 use crate::shared::start_error::StartError;
 
 impl Builder {
@@ -66,18 +65,21 @@ impl Running {
 }
 
 /// Serves the game's routes on the provider's pool until it has stopped. Returns `None` if there are none.
-pub(crate) fn serve(running: &Running, config: &HttpConfig) -> Result<Option<SocketAddr>, BadSetting> {
+/// `listen` replaces the configured address.
+pub(crate) fn serve(running: &Running, listen: Option<SocketAddr>) -> Result<Option<SocketAddr>, BadSetting> {
     let Some(mut routes) = running.take_routes() else { return Ok(None) };
 
+    let config = &running.parts.common.game.extra.http;
+    let listen = listen.unwrap_or(config.listen);
     let common = running.parts.common.clone();
     let is_guarded = common.game.is_development || common.game.storage.defaults >= Some(Defaults::V2027_02);
-    if !config.origins.is_empty() || (is_guarded && config.listen.ip().to_canonical().is_loopback()) {
+    if !config.origins.is_empty() || (is_guarded && listen.ip().to_canonical().is_loopback()) {
         routes = refuse_other_sites(routes, &config.origins);
     }
 
     let _pool = running.parts.common.pool().enter();
     let port = Port {
-        listen: config.listen,
+        listen,
         timeout: config.timeout.0,
         body_bytes_max: usize::try_from(config.body_max.0).unwrap_or(usize::MAX),
         connections_max: config.connections_max,

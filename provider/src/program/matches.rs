@@ -1,9 +1,10 @@
 //! The builder's side of the `match` subcommand, and of the child process that simulates one match.
 
 use game_program::output::{exit, usable};
-use game_program::sources::{DATA_DIR, SourceArgs};
+use game_program::sources::SourceArgs;
 use match_commands::{Catalog, DataFiles, Game, Location};
 
+use super::load::with_own_storage;
 use crate::runtime::start::Builder;
 use crate::shared::records_config::BackendKind;
 use crate::shared::start_error::StartError;
@@ -39,18 +40,13 @@ impl Game for Builder {
 
     /// Reads `[provider.records]` with the defaults of `dev`.
     fn location(&self, sources: &SourceArgs) -> Result<Location, String> {
-        let loaded = self.load_unchecked(sources).map_err(|error| error.to_string())?;
-        let config = &loaded.config.provider.records;
+        let mut loaded = self.load_unchecked(sources).map_err(|error| error.to_string())?;
+        let config = with_own_storage(&mut loaded).map_err(|bad| StartError::Config(bad).to_string())?;
 
-        if let Some(settings) = config.database().map_err(|bad| StartError::from(bad).to_string())? {
-            return Ok(Location::Database(settings));
-        }
-        if config.backend == BackendKind::Memory && loaded.is_set("provider.records.backend") {
-            return Ok(Location::Memory);
-        }
-        if config.data_dir.as_os_str().is_empty() {
-            return Ok(Location::Local(DATA_DIR.into()));
-        }
-        Ok(Location::Local(config.data_dir.clone()))
+        Ok(match config.database(&loaded.files()).map_err(|bad| bad.to_string())? {
+            Some(settings) => Location::Database(settings),
+            None if config.backend == BackendKind::Memory => Location::Memory,
+            None => Location::Local(config.data_dir),
+        })
     }
 }

@@ -4,10 +4,10 @@
 //! | module | purpose |
 //! |---|---|
 //! | `command_line` | selects the subcommand |
-//! | `load` | reads and checks the configuration |
+//! | `load` | passes the game's sections to the resolver |
 //! | `settings` | the game's own settings |
 //! | `production` | the checks for a live game |
-//! | `process` | telemetry, the ops port and signal handling |
+//! | `process` | the provider's start and readiness |
 //! | `serve` | the same process with a gateway and the console in it |
 //! | `exit_report` | ends the leases of a provider whose process has exited |
 //! | `before_main` | sends that report without the game's `main` |
@@ -32,10 +32,10 @@ mod settings;
 mod types;
 
 pub use game_program::bots::{BotArgs, plan, report};
-pub use game_program::defaults;
 pub use game_program::ops::Credentials;
 pub use game_program::production::ProductionArgs;
 pub use game_program::traces::{check_tracing, start_tracing};
+pub use game_program::{defaults, process::Process, resolve};
 pub use production::check_records;
 
-pub use crate::shared::http_config::ProviderExtra;
+pub use crate::shared::section::{ProviderExtra, ProviderSection};

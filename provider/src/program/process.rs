@@ -1,33 +1,29 @@
-//! Runs a provider as a process: telemetry, the ops port, readiness and signal handling.
+//! Runs a provider in its process: its start, its readiness and the reload of its thresholds.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base::NodeId;
-use net::hello::Role;
-use net::{InOrder, Security};
+use game_program::output::usable;
+use game_program::process::Process;
+use game_program::resolve::Start;
+use game_program::sources::SourceArgs;
+use net::InOrder;
 use node::admin::Operate;
-use node::config::BadSetting;
-use node::signal::ReloadTrigger;
-use node::startup::{self, Prepared};
 use node::watchdog::{Runs, watch_pool, watch_thread};
-use node::{Clock, Directory, Join, Shutdown, ops, output, signal, telemetry};
+use node::{Directory, ops, output, telemetry};
 use tables::Backend;
-use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
 
 use super::exit_report::Watcher;
-use super::load::{OPS_PORT, Start};
+use super::load::in_cluster;
 use super::reload::Reload;
 use crate::runtime::handle::Running;
 use crate::runtime::operator::Operator;
 use crate::runtime::parts::Parts;
-use crate::runtime::program::Root;
 use crate::runtime::start::{Builder, Env, Linkds};
 use crate::runtime::unsaved::{self, UnsavedCommits};
+use crate::shared::config::Config;
 use crate::shared::error::Result;
-use crate::shared::http_config::HttpConfig;
 use crate::shared::start_error::StartError;
 
 /// The target by which operators' filters select these log lines.
@@ -42,102 +38,41 @@ const LINKDS_OVERDUE: Duration = Duration::from_secs(10);
 impl Builder {
     /// Joins the cluster and serves until a signal or an operator stops the provider. Returns the commits that
     /// call for an exit code of their own.
-    pub(crate) async fn run_in_cluster(self, start: Start) -> Result<Option<UnsavedCommits>> {
-        let mut process = Process::open(start, "directory")?;
-        let settings = &process.root.node;
-        let security = process.security.clone();
-        let join =
-            Join::new(settings, process.node.clone(), "provider", process.ops_address.clone(), security);
-        let service_manager = node::discovery::join(join, process.cancel.clone());
+    pub(super) async fn run_in_cluster(mut self, args: &SourceArgs) -> Result<Option<UnsavedCommits>> {
+        let (start, sections) = usable(self.prepare(args));
+        let reload = Reload { sources: args.sources(), mode: in_cluster, sections };
+        let mut provider = ProviderProcess::open(start, &self.name, reload, "directory");
+        let service_manager = provider.process.join();
 
-        let watcher = Watcher::start(&self, &process.root, &process.node, &service_manager);
-        let ended = process.run(self, service_manager, None, |operator| operator).await;
-        if let Some(watcher) = watcher.filter(|_| matches!(ended, Ok(None)) && process.has_served) {
+        let watcher = Watcher::start(&self, &provider.process, &provider.config, &service_manager);
+        let ended = provider.run(self, service_manager, None, |operator| operator).await;
+        if let Some(watcher) = watcher.filter(|_| matches!(ended, Ok(None)) && provider.role.get().is_some())
+        {
             watcher.stop().await;
         }
 
-        process.close().await;
+        provider.process.close().await;
         ended
     }
 }
 
-/// The parts of a process that exist before its provider. `O` handles the operators' requests.
-pub(super) struct Process<O> {
-    pub root: Root,
-    pub node: NodeId,
-    /// How the provider and other nodes authenticate each other.
-    pub security: Security,
-    pub ops_address: String,
-    pub shutdown: Shutdown,
-    pub readiness: ops::Readiness,
-    has_served: bool,
-    http: HttpConfig,
+/// A process before its provider has started. `O` handles the operators' requests.
+pub(super) struct ProviderProcess<O> {
+    pub process: Process,
+    pub config: Config,
     reload: Reload,
-    hangups: ReloadTrigger,
     role: Arc<ops::RoleSlot<O>>,
-    cancel: CancellationToken,
-    ops_port: JoinHandle<io::Result<()>>,
-    certificate_reload: Option<JoinHandle<()>>,
 }
 
-impl<O: Operate> Process<O> {
-    /// Starts the log, the watchdog and the signal handlers, and opens the ops and probe ports. `/status` names
-    /// `waits_for` until the provider has started.
-    pub fn open(start: Start, waits_for: &'static str) -> Result<Self, StartError> {
-        let Start { root, http, prepared, probes, warnings, reload, watchdog, .. } = start;
-        let settings = &root.node;
-        let Prepared { node, security: proven, .. } = prepared;
-        startup::begin(settings, &warnings)?;
-        let metrics = telemetry::metrics()?;
-
-        let security = proven.security.clone();
-        let taken = |error: io::Error| BadSetting::new("node", "ops", error.to_string());
-        let listener = net::Tcp::listen(settings.ops_or(OPS_PORT)).map_err(taken)?;
-        let ops_address = startup::ops_address(settings, listener.local_addr()?);
-
-        let shutdown = Shutdown::new(settings.budgets(), Clock::start())?;
-        // Installed before anything advertises the process, so that the first signal always stops it
-        // gracefully.
-        signal::take_over(shutdown.clone())?;
-        node::watchdog::start(&watchdog, shutdown.clone())?;
-        let hangups = Reload::trigger();
-
+impl<O: Operate> ProviderProcess<O> {
+    /// `/status` names `waits_for` until the provider has started.
+    pub fn open(start: Start, game: &str, reload: Reload, waits_for: &'static str) -> Self {
         let readiness = ops::Readiness::new(&["linkds"]);
         readiness.unmet("linkds", "the service manager has not admitted this node yet");
-        let certificate_reload = proven.keep(readiness.clone());
-        startup::show_warnings(&warnings, &readiness);
 
-        let cancel = CancellationToken::new();
-        let shown =
-            ops::Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics: Some(metrics) };
-        let role = Arc::new(
-            ops::RoleSlot::new(node.clone(), Role::Provider, shutdown.clone()).waiting_for(waits_for),
-        );
-        startup::open_probes(probes, &shown, &cancel)?;
-        let ops_port = node::task::spawn(ops::serve_secured(
-            listener,
-            shown,
-            role.clone(),
-            security.clone(),
-            cancel.clone(),
-        ));
-
-        Ok(Self {
-            root,
-            node,
-            security,
-            ops_address,
-            shutdown,
-            readiness,
-            has_served: false,
-            http,
-            reload,
-            hangups,
-            role,
-            cancel,
-            ops_port,
-            certificate_reload,
-        })
+        let mut process = Process::open(start, game, readiness);
+        let role = process.serve_ops(waits_for);
+        Self { process, config: reload.sections.provider.config.clone(), reload, role }
     }
 
     /// Starts the provider, and serves until it has stopped.
@@ -148,32 +83,32 @@ impl<O: Operate> Process<O> {
         storage: Option<Arc<dyn Backend>>,
         operator: impl FnOnce(Operator) -> O,
     ) -> Result<Option<UnsavedCommits>> {
-        let settings = &self.root.node;
+        let Process { settings, node, security, shutdown, readiness, hangups, cancel, .. } =
+            &mut self.process;
         let has_own_gateway = storage.is_some();
         let env = Env {
             budgets: settings.budgets(),
-            reconnect: settings.backoff(&self.node),
-            security: self.security.clone(),
+            reconnect: settings.backoff(node),
+            security: security.clone(),
             storage,
-            ..Env::new(&settings.cluster, self.node.clone(), Linkds::Directory(service_manager.clone()))
+            ..Env::new(&settings.cluster, node.clone(), Linkds::Directory(service_manager.clone()))
         };
 
         let starting = game.program.starting.clone();
-        let config = self.root.provider.clone();
+        let config = self.config.clone();
         let running = tokio::select! {
             biased;
-            () = self.shutdown.stopping().cancelled_owned() => {
+            () = shutdown.stopping().cancelled_owned() => {
                 let unsaved = save_abandoned_start(starting.get(), settings.stop.save.0 / 2).await;
                 service_manager.leave().await;
                 return Ok(unsaved);
             }
-            () = show_admission(&service_manager, &self.readiness) => return Ok(None),
-            running = game.begin_boxed(config, env, self.shutdown.clone(), self.cancel.clone()) => running?,
+            () = show_admission(&service_manager, readiness) => return Ok(None),
+            running = game.begin_boxed(config, env, shutdown.clone(), cancel.clone()) => running?,
         };
 
-        super::http::serve(&running, &self.http).map_err(StartError::from)?;
+        super::http::serve(&running, None).map_err(StartError::from)?;
         self.role.serve(operator(Operator { status: running.reader(), directory: service_manager }));
-        self.has_served = true;
         if has_own_gateway {
             // A host that takes no matches only delays the start.
             let _ = tokio::time::timeout(HOSTS_EXPECTED, until_hosts_serve(&running)).await;
@@ -184,22 +119,11 @@ impl<O: Operate> Process<O> {
         let stopped = tokio::select! {
             biased;
             stopped = watch_thread("main", Runs::GameCode, running.stopped()) => stopped,
-            () = follow(&self.node, &running, &self.readiness) => Ok(()),
-            () = self.reload.follow(&mut self.hangups, &running) => Ok(()),
+            () = follow(node, &running, readiness) => Ok(()),
+            () = self.reload.follow(hangups, &running) => Ok(()),
         };
 
         running.unsaved_for_exit().map_or(stopped.map(|()| None), |unsaved| Ok(Some(unsaved)))
-    }
-
-    /// Closes the ops port. It ends last, so that the stop can be watched.
-    pub async fn close(self) {
-        self.cancel.cancel();
-        if let Some(reloading) = self.certificate_reload {
-            reloading.abort();
-        }
-        if let Ok(Err(error)) = self.ops_port.await {
-            tracing::warn!(target: LOG_TARGET, %error, "the ops port failed");
-        }
     }
 }
 

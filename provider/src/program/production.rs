@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use node::config::BadSetting;
+use node::config::{BadSetting, NamedFiles};
 use node::production;
 use node::task::Boxed;
 use tables::backend::{BackendError, Database, DatabaseSettings, Purpose};
 
-use super::load::Start;
 use crate::runtime::start::Builder;
 use crate::shared::config::Config;
 use crate::shared::records_config::BackendKind;
+use crate::shared::section::ProviderSection;
 
 impl Builder {
     /// Adds a rule for the [settings](Self::settings) of type `T` that only `check-config --production` applies.
@@ -31,31 +31,27 @@ impl Builder {
         self.program.production_checks.push(Arc::new(move |settings| check(&*settings.get::<T>()?).err()));
         self
     }
+}
 
-    pub(crate) async fn production_findings(self, start: &Start) -> Vec<BadSetting> {
-        production::advise_ops(&start.root.node, &start.prepared.security.security);
-
-        let provider = &start.root.provider;
-        let mut found = production::check(&start.root.node, &start.listeners);
-
-        found.extend(self.program.production_checks.iter().filter_map(|check| check(&self.game.settings)));
-        found.extend(check_records(provider).await);
-        found
+impl ProviderSection {
+    /// Like [`check_records`], with the files that the load has read.
+    pub fn check_storage(&self) -> Boxed<'_, Vec<BadSetting>> {
+        check_records_boxed(&self.config, self.extra.records.files.clone())
     }
 }
 
 /// Returns the risks of a provider's storage. Like a start, it creates the tables of a new database.
 pub async fn check_records(config: &Config) -> Vec<BadSetting> {
-    check_records_boxed(config).await
+    check_records_boxed(config, NamedFiles::default()).await
 }
 
 #[inline(never)]
-fn check_records_boxed(config: &Config) -> Boxed<'_, Vec<BadSetting>> {
-    Box::pin(record_findings(config))
+fn check_records_boxed(config: &Config, files: NamedFiles) -> Boxed<'_, Vec<BadSetting>> {
+    Box::pin(record_findings(config, files))
 }
 
-async fn record_findings(config: &Config) -> Vec<BadSetting> {
-    let checked = match config.records.database() {
+async fn record_findings(config: &Config, files: NamedFiles) -> Vec<BadSetting> {
+    let checked = match config.records.database(&files) {
         Ok(Some(settings)) => check_database(&settings).await,
         Ok(None) => {
             let is_volatile = config.records.backend == BackendKind::Memory;

@@ -2,22 +2,15 @@
 
 use std::time::Duration;
 
-use game_program::defaults::Defaults;
-use node::config::{self, BadSetting, Problem, Sources, Time};
+use node::config::{BadSetting, Loaded, Problem, Sources, Time};
 use node::signal::ReloadTrigger;
-use schemars::Schema;
 
-use crate::runtime::defaults::{self, Settings};
+use super::load::Sections;
 use crate::runtime::handle::Running;
-use crate::runtime::program::Root;
-use crate::shared::common::GameInputs;
 use crate::shared::config::Overload;
-use crate::shared::http_config::ProviderExtra;
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::runtime::program::reload";
-/// Only SIGHUP reloads the thresholds, so the trigger's timer is idle.
-const TIMER: Duration = Duration::from_secs(86_400);
 
 impl Running {
     /// Replaces the settings of `[provider.overload]`, also for queued requests. A `request_age_max` of zero
@@ -36,17 +29,11 @@ impl Running {
 /// The sources from which a provider was configured.
 pub(crate) struct Reload {
     pub sources: Sources,
-    /// The game's sections, which the files may contain.
-    pub sections: Vec<(&'static str, Schema)>,
-    pub defaults: Option<Defaults>,
+    pub mode: fn(&mut Loaded<()>) -> Result<(), Vec<Problem>>,
+    pub sections: Sections,
 }
 
 impl Reload {
-    /// Takes SIGHUP over. A signal during the start is handled once the provider runs.
-    pub fn trigger() -> ReloadTrigger {
-        ReloadTrigger::new(TIMER)
-    }
-
     /// Reloads the thresholds on each SIGHUP. Never returns.
     pub async fn follow(&self, trigger: &mut ReloadTrigger, running: &Running) {
         loop {
@@ -78,17 +65,10 @@ impl Reload {
         }
     }
 
-    fn read(&self) -> Result<(Overload, Time), Vec<Problem>> {
-        let loaded = config::load_with::<Root>(&self.sources, &self.sections)?;
-        let extra = loaded.section::<ProviderExtra>("provider")?;
-
-        let game = GameInputs { overload: extra.overload, ..GameInputs::default() };
-        let mut settings = Settings { config: loaded.config.provider.clone(), game };
-        defaults::entries().apply(self.defaults, &|key| loaded.is_set(key), &mut settings);
-
-        let overload = settings.config.overload;
-        overload.check().map_err(|bad| vec![loaded.problem(&bad.key, &bad.why)])?;
-        Ok((overload, settings.game.overload.request_age_max))
+    pub fn read(&self) -> Result<(Overload, Time), Vec<Problem>> {
+        let mut sections = self.sections.clone();
+        sections.resolve(&self.sources, &self.mode, None)?;
+        Ok((sections.provider.config.overload, sections.provider.extra.overload.request_age_max))
     }
 }
 
@@ -98,9 +78,9 @@ mod tests {
 
     #[test]
     fn reload_keeps_the_dated_thresholds() {
-        let defaults = Some(Defaults::V2027_01);
-        let (limits, _) =
-            Reload { sources: Sources::default(), sections: Vec::new(), defaults }.read().unwrap();
+        let sections = crate::provider("game").defaults(crate::Defaults::V2027_01).sections().unwrap();
+        let mode = crate::program::load::in_cluster;
+        let (limits, _) = Reload { sources: Sources::default(), mode, sections }.read().unwrap();
         assert_eq!((limits.threshold, limits.overload), (Time::millis(20), Time::millis(40)));
     }
 }

@@ -2,28 +2,28 @@
 //! user. The crate `linkstead-serve` has the parts that need no provider.
 
 use game_program::output::{exit, print_line, usable};
+use game_program::process::Process;
 use game_program::production::ProductionArgs;
-use game_program::sources::{DATA_DIR, SourceArgs};
-use game_program::traces::start_tracing;
+use game_program::resolve::{Resolved, Start};
+use game_program::sources::SourceArgs;
 use net::Security;
-use node::config::{Loaded, NodeConfig, Problem, Time};
-use node::startup::print_warnings;
+use node::config::{Loaded, NodeTls, Problem, Time};
 use serve::{Services, Storage};
-use tables::backend::{self, LocalKind, LocalOptions, Purpose};
+use tables::backend::{LocalKind, Purpose};
 
 use super::exit_report::Watcher;
-use super::load::{Configuration, Start};
+use super::load::{Sections, with_journal, with_own_storage};
 use super::process::needs_a_fix;
+use super::reload::Reload;
 use crate::records;
 use crate::runtime::operator::Operator;
-use crate::runtime::program::Root;
 use crate::runtime::start::Builder;
 use crate::runtime::unsaved::UnsavedCommits;
 use crate::shared::error::Result;
-use crate::shared::records_config::BackendKind;
+use crate::shared::records_config::{BackendKind, RecordsExtra};
 use crate::shared::start_error::StartError;
 
-type Process = super::process::Process<serve::Operator<Operator>>;
+type ProviderProcess = super::process::ProviderProcess<serve::Operator<Operator>>;
 
 /// The findings of `check-config --production` that concern only the traffic between processes.
 const CLUSTER_FINDINGS: [&str; 2] = ["node.insecure", "node.stop.propagation"];
@@ -35,26 +35,26 @@ impl Builder {
         sources: &SourceArgs,
         recover: bool,
     ) -> Result<Option<UnsavedCommits>> {
-        let (start, config) = usable(self.prepare_serve(sources));
-        usable(start_tracing(&start.tracing, &self.name, start.prepared.node.as_str()));
-        let mut process = Process::open(start, Storage::CONDITION)?;
-        process.readiness.unmet("linkds", "the gateway has not started");
+        let (start, sections, config) = usable(self.prepare_serve(sources));
+        let reload = Reload { sources: sources.sources(), mode: alone, sections };
+        let mut provider = ProviderProcess::open(start, &self.name, reload, Storage::CONDITION);
 
-        let Process { root, ops_address, readiness, shutdown, .. } = &process;
+        let Process { settings, ops_address, readiness, shutdown, .. } = &provider.process;
+        readiness.unmet("linkds", "the gateway has not started");
         let env = serve::Env::new(
             &config,
-            root.node.clone(),
+            settings.clone(),
             ops_address.clone(),
             readiness.clone(),
             shutdown.clone(),
         );
         let env = env.unwrap_or_else(|error| fail(&error));
 
-        let stopping = process.shutdown.stopping();
-        let opening = open_storage(&process, self.game.records.local_options());
+        let stopping = shutdown.stopping();
+        let opening = open_storage(&provider, &self.game.extra.records);
         let Some(opened) = stopping.run_until_cancelled(Box::pin(opening)).await else {
             // The reply to a stop request may not have been sent yet.
-            process.close().await;
+            provider.process.close().await;
             return Ok(None);
         };
         let storage = opened.unwrap_or_else(|error| fail(&error));
@@ -64,7 +64,7 @@ impl Builder {
             biased;
             // The storage rejects this process's writes, so a graceful stop could save nothing.
             error = storage.lost() => fail(&error),
-            ended = Box::pin(self.serve_on(&storage, &mut process, &config, env, recover, &mut watcher)) => ended,
+            ended = Box::pin(self.serve_on(&storage, &mut provider, &config, env, recover, &mut watcher)) => ended,
         };
 
         if storage.release().await
@@ -72,7 +72,7 @@ impl Builder {
         {
             watcher.stop().await;
         }
-        process.close().await;
+        provider.process.close().await;
         ended.unwrap_or_else(|error| fail(&error))
     }
 
@@ -80,32 +80,35 @@ impl Builder {
     async fn serve_on(
         mut self,
         storage: &Storage,
-        process: &mut Process,
+        provider: &mut ProviderProcess,
         config: &serve::Config,
         env: serve::Env,
         recover: bool,
         watcher: &mut Option<Watcher>,
     ) -> Result<Result<Option<UnsavedCommits>>, serve::Error> {
-        let Process { root, shutdown, .. } = &*process;
-        let started =
-            shutdown.stopping().run_until_cancelled(Services::start(config, env, storage, recover)).await;
+        let process = &mut provider.process;
+        let started = process
+            .shutdown
+            .stopping()
+            .run_until_cancelled(Services::start(config, env, storage, recover))
+            .await;
         let Some(services) = started.transpose()? else { return Ok(Ok(None)) };
 
         let service_manager = services.join(process.node.clone());
         self.game.claim.clone_from(&storage.claim);
         if storage.claim.is_some() {
-            *watcher = Watcher::start(&self, root, &process.node, &service_manager);
+            *watcher = Watcher::start(&self, process, &provider.config, &service_manager);
         }
 
         // Named services need a mesh. A certificate is only for the ops port.
-        process.root.provider.mesh =
+        provider.config.mesh =
             mesh::Config { listen: Some(net::in_process::reserve()), ..Default::default() };
         process.security = Security::Insecure;
         let backend = Some(storage.backend.clone());
         let ended = tokio::select! {
             biased;
             never = services.admit_clients(storage) => match never {},
-            ended = process.run(self, service_manager, backend, |provider| services.operator(provider)) => ended,
+            ended = provider.run(self, service_manager, backend, |operator| services.operator(operator)) => ended,
         };
 
         services.stop().await;
@@ -114,128 +117,101 @@ impl Builder {
 
     /// `check-config --serve`. Exits the process after a finding.
     pub(super) async fn check_serve(mut self, sources: &SourceArgs, args: &ProductionArgs) {
-        let (start, config) = usable(self.prepare_serve(sources));
-        print_warnings(&start.warnings);
-        print_warnings(&config.warnings);
+        let (start, mut sections, mut config) = usable(self.prepare_serve(sources));
+        start.print_warnings();
         #[cfg(feature = "data")]
         self.warn_of_missing_data();
 
         if args.production {
-            start.missed.advise();
-            let mut found = self.production_findings(&start).await;
+            let mut found = start.check_production(&sections.with(Some(&mut config)));
             found.retain(|finding| !CLUSTER_FINDINGS.contains(&finding.key.as_str()));
-            found.extend(config.check_production());
+            found.extend(sections.provider.check_storage().await);
             usable(node::production::verdict(&found, &args.allow));
         }
         print_line("the configuration is valid for serve");
     }
 
-    fn prepare_serve(&mut self, args: &SourceArgs) -> Result<(Start, serve::Config), StartError> {
-        let (configuration, config) = self.load_for_serve(args)?;
-        let is_set = |key: &str| configuration.loaded.is_set(key);
-        let missed = serve::linkd_entries().missed(configuration.key.selected(), &is_set);
-
-        let mut start = self.check_start(configuration, args, &config.listeners())?;
-        start.missed.node.extend(missed);
-        Ok((start, config))
-    }
-
     /// `print-config --serve`.
     pub(super) fn print_serve(mut self, args: &SourceArgs) {
-        let (configuration, config) = usable(self.load_for_serve(args));
-        print_line(usable(self.print_config(&configuration).and_then(|text| config.print(&text))).trim_end());
+        let (resolved, mut sections, mut config) = usable(self.load_for_serve(args));
+        super::command_line::print_config(&resolved, &sections.with(Some(&mut config)));
     }
 
-    fn load_for_serve(&mut self, args: &SourceArgs) -> Result<(Configuration, serve::Config), StartError> {
-        let mut sources = args.sources();
-        // No other node can take the players meanwhile, so the wait would only lengthen a restart.
-        sources.set.push("node.stop.propagation=0s".to_owned());
-        let mut configuration = self.load_with_services(sources, &serve::Config::sections())?;
-        let defaults = configuration.key.selected();
-        let loaded = &mut configuration.loaded;
-        self.choose_storage(loaded).map_err(|problem| StartError::Config(vec![problem]))?;
-        drop_cluster_settings(loaded);
+    fn prepare_serve(&mut self, args: &SourceArgs) -> Result<(Start, Sections, serve::Config), StartError> {
+        let (resolved, mut sections, mut config) = self.load_for_serve(args)?;
+        Ok((self.check_start(resolved, &mut sections, Some(&mut config))?, sections, config))
+    }
 
-        let url = &loaded.config.provider.records.url;
-        let config = serve::Config::read(loaded, defaults, self.authenticator.is_some(), url);
-        let config = config.map_err(StartError::Config)?;
-        if let Some(bad) = config.conflict(&loaded.config.node.id, &loaded.config.provider.records.data_dir) {
+    pub(super) fn load_for_serve(
+        &mut self,
+        args: &SourceArgs,
+    ) -> Result<(Resolved, Sections, serve::Config), StartError> {
+        let mut config = serve::Config::unread(self.authenticator.is_some());
+        let (resolved, mut sections) = self.load(&args.sources(), &alone, Some(&mut config))?;
+        let Resolved { node, loaded, .. } = &resolved;
+        if let Some(bad) = config.conflict(&node.id, &sections.provider.config.records.data_dir) {
             return Err(bad.into());
         }
 
+        // A layer would displace the value of `Builder::control`.
+        let control = &mut sections.provider.extra.control;
         if !loaded.is_set("provider.control.heartbeat") {
             // This connection cannot break, so its heartbeats only bring the load to the console.
-            self.game.control.heartbeat = Time::secs(10);
+            control.heartbeat = Time::secs(10);
         }
-        self.game.control.connect_to(config.agent_addr(), &self.name, &loaded.config.node.cluster);
-        self.game.control.scope(&self.name, &loaded.config.node.cluster)?;
+        control.connect_to(config.agent_addr(), &self.name, &node.cluster);
+        self.game.extra.control = control.clone();
 
-        Ok((configuration, config))
-    }
-
-    /// Selects the directory of `dev` if the configuration names no storage.
-    fn choose_storage(&mut self, loaded: &mut Loaded<Root>) -> Result<(), Problem> {
-        const KEY: &str = "provider.records.backend";
-        let records = &loaded.config.provider.records;
-        let is_default = records.backend == BackendKind::Memory;
-        if is_default && loaded.is_set(KEY) {
-            return Err(loaded
-                .problem(KEY, "`serve` would lose all records at its exit; use redb or a database server"));
-        }
-        if is_default && !records.url.is_empty() {
-            return Err(
-                loaded.problem("provider.records.url", format!("it needs {KEY}: postgres, mysql or mongodb"))
-            );
-        }
-
-        let records = &mut loaded.config.provider.records;
-        if is_default {
-            records.backend = BackendKind::Redb;
-        }
-        if records.data_dir.as_os_str().is_empty() {
-            records.data_dir = DATA_DIR.into();
-        }
-        if backend::is_new_local(&records.data_dir) {
-            self.game.records.journal.get_or_insert(true);
-        }
-        Ok(())
+        Ok((resolved, sections, config))
     }
 }
 
-/// Replaces the settings that exist for other nodes.
-fn drop_cluster_settings(loaded: &mut Loaded<Root>) {
-    if !loaded.is_set("provider.max_online_new") {
-        // It sends logins to other providers.
-        loaded.config.provider.max_online_new = u32::MAX;
-    }
+/// The mode of `serve`, for `[node]` and `[provider]`. `docs/guides/serve.md` lists its keys.
+pub(super) fn alone(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
+    // No other node can take the players during a stop, so the wait would only lengthen a restart.
+    loaded.replace("node.stop.propagation = '0s'");
+    loaded.replace(&format!("node.insecure = {}", !loaded.section::<NodeTls>("node.tls")?.is_set()));
+    loaded.ignore("node.directory");
+    loaded.ignore("provider.mesh.listen");
+    loaded.add_defaults(&format!("node.ops = '127.0.0.1:{}'", serve::OPS_PORT));
+    // The limit sends logins to other providers.
+    loaded.add_defaults(&format!("provider.max_online_new = {}", u32::MAX));
 
     if !["node.grace", "node.stop.close", "node.stop.drain", "node.stop.save"]
         .iter()
         .any(|key| loaded.is_set(key))
     {
         // No other node has the records, so the stop waits for a database that restarts.
-        loaded.config.node.stop.save = Time::secs(20);
-        loaded.config.node.grace = Time::secs(38);
+        loaded.add_defaults("node.stop.save = '20s'\nnode.grace = '38s'");
     }
 
-    let Root { node, provider } = &mut loaded.config;
-    node.directory = NodeConfig::default().directory;
-    node.insecure = !node.tls.is_set();
-    node.ops = Some(node.ops_or(serve::OPS_PORT));
-    provider.mesh.listen = None;
+    const BACKEND: &str = "provider.records.backend";
+    let records = with_own_storage(loaded)?;
+    if records.backend == BackendKind::Memory {
+        let why = "`serve` would lose all records at its exit; use redb or a database server";
+        return Err(vec![loaded.problem(BACKEND, why)]);
+    }
+    if !loaded.is_set(BACKEND) && !records.url.is_empty() {
+        let why = format!("it needs {BACKEND}: postgres, mysql or mongodb");
+        return Err(vec![loaded.problem("provider.records.url", why)]);
+    }
+
+    with_journal(loaded, &records.data_dir);
+    Ok(())
 }
 
-async fn open_storage(process: &Process, options: LocalOptions) -> Result<Storage, serve::Error> {
-    let config = &process.root.provider.records;
+async fn open_storage(provider: &ProviderProcess, extra: &RecordsExtra) -> Result<Storage, serve::Error> {
+    let process = &provider.process;
+    let config = &provider.config.records;
     process.readiness.unmet(Storage::CONDITION, "it is not open yet");
 
-    let database = records::connect(config, Purpose::Claim).await;
+    let database = records::connect(config, &extra.files, Purpose::Claim).await;
     let Some(database) = database.map_err(|error| serve::Error::new(&error, needs_a_fix(&error)))? else {
         let kind = if config.backend == BackendKind::Sled { LocalKind::Sled } else { LocalKind::Redb };
-        return Storage::lock(kind, &config.data_dir, options, &process.readiness).await;
+        return Storage::lock(kind, &config.data_dir, extra.local_options(), &process.readiness).await;
     };
 
-    let name = format!("{} (process {} on {})", process.node, std::process::id(), process.root.node.host);
+    let name = format!("{} (process {} on {})", process.node, std::process::id(), process.settings.host);
     Storage::claim(database, &name, &process.readiness).await
 }
 

@@ -1,25 +1,25 @@
 //! A game's own settings: the `[game]` section of its configuration.
 
 use std::any::{TypeId, type_name};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use game_program::game_file::GameFile;
-use node::config::{self, BadSetting, Loaded, Problem};
-use schemars::{JsonSchema, Schema};
+use game_program::resolve::GameDefaults;
+use node::config::{self, BadSetting, Findings, Loaded, NodeConfig, Problem};
+use schemars::{JsonSchema, Schema, json_schema};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use wire::code;
 
-use crate::runtime::program::{Root, Section};
+use crate::runtime::program::Section;
 use crate::runtime::setup::Setup;
 use crate::runtime::start::Builder;
 use crate::shared::error::{Error, Result};
-use crate::shared::settings::GameSettings;
+use crate::shared::settings::{Check, GameSettings};
 use crate::shared::start_error::StartError;
 
 /// The only section that every other role ignores.
-pub(super) const SECTION: &str = "game";
+const SECTION: &str = "game";
 
 impl Builder {
     /// Declares settings of type `T` in the section `game`, or in one below it such as `game.shop`. They come from
@@ -112,7 +112,8 @@ impl Builder {
         self
     }
 
-    pub(super) fn settings_schemas(&self) -> Result<Vec<(&'static str, Schema)>, StartError> {
+    /// Returns the game's settings for the resolver.
+    pub(super) fn game_section(&self) -> Result<GameSection, StartError> {
         let sections = &self.program.sections;
         for (at, Section { name, type_id, .. }) in sections.iter().enumerate() {
             let bad = |why: &str| Err(BadSetting { key: (*name).to_owned(), why: why.to_owned() }.into());
@@ -129,35 +130,78 @@ impl Builder {
                 return bad("this section or its type is declared twice; remove one `.settings(…)`");
             }
         }
-        Ok(sections.iter().map(|section| (section.name, (section.schema)())).collect())
-    }
 
-    /// Stores the value of each section, and returns the bad values.
-    pub(super) fn read_settings(&mut self, loaded: &Loaded<Root>) -> Vec<Problem> {
-        let settings = &mut self.game.settings;
-        let read = |section: &Section| (section.read)(loaded, section.name, settings).err();
-        self.program.sections.iter().filter_map(read).flatten().collect()
-    }
-
-    /// Adds the game's settings to a printed configuration.
-    pub(super) fn print_settings(&self, printed: String) -> Result<String, String> {
-        let add = |printed, section: &Section| (section.print)(&self.game.settings, section.name, printed);
-        self.program.sections.iter().try_fold(printed, add)
+        let file = self.program.file.as_deref();
+        Ok(GameSection {
+            values: self.game.settings.clone(),
+            dated: GameDefaults {
+                entries: self.program.dated.clone(),
+                selected: self.game.storage.defaults,
+                file: file.map(|file| file.path.clone()),
+            },
+            declared: sections.clone(),
+            production_checks: self.program.production_checks.clone(),
+            file_warnings: file.map(|file| file.warnings.clone()).unwrap_or_default(),
+        })
     }
 }
 
-fn print<T>(settings: &GameSettings, name: &str, printed: String) -> Result<String, String>
+/// `[game]` and the sections below it.
+#[derive(Clone)]
+pub(crate) struct GameSection {
+    pub values: GameSettings,
+    pub dated: GameDefaults,
+    declared: Vec<Section>,
+    production_checks: Vec<Check>,
+    file_warnings: Vec<Problem>,
+}
+
+impl config::Section for GameSection {
+    fn schemas(&self) -> Vec<(&'static str, Schema)> {
+        if self.declared.is_empty() {
+            // Several games may share a file.
+            return vec![(SECTION, json_schema!({}))];
+        }
+        self.declared.iter().map(|section| (section.name, (section.schema)())).collect()
+    }
+
+    fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
+        let read = |section: &Section| (section.read)(loaded, section.name, &mut self.values).err();
+        let problems: Vec<_> = self.declared.iter().filter_map(read).flatten().collect();
+
+        // A plugin's entries are functions, so they cannot be a layer.
+        self.dated.entries.apply(self.dated.selected, &|key| loaded.is_set(key), &mut self.values);
+        if problems.is_empty() { Ok(()) } else { Err(problems) }
+    }
+
+    fn check(&self, _: &NodeConfig) -> Vec<BadSetting> {
+        self.values.violations()
+    }
+
+    fn prepare(&mut self, _: &NodeConfig, _: &mut Findings) {}
+
+    fn warnings(&self, loaded: &Loaded<()>) -> Vec<Problem> {
+        let why = "this game declares no settings, so the section is ignored; add `.settings::<T>(\"game\")`";
+        let ignored =
+            (self.declared.is_empty() && loaded.is_set(SECTION)).then(|| loaded.problem(SECTION, why));
+        self.file_warnings.iter().cloned().chain(ignored).collect()
+    }
+
+    fn risks(&self) -> Vec<BadSetting> {
+        self.production_checks.iter().filter_map(|check| check(&self.values)).collect()
+    }
+
+    fn print(&self, printed: &str) -> Result<String, String> {
+        let add = |printed: String, section: &Section| (section.print)(&self.values, section.name, &printed);
+        self.declared.iter().try_fold(printed.to_owned(), add)
+    }
+}
+
+fn print<T>(settings: &GameSettings, name: &str, printed: &str) -> Result<String, String>
 where
     T: Serialize + Send + Sync + 'static,
 {
-    let Some(value) = settings.get::<T>() else { return Ok(printed) };
-    let added = match name.split_once('.') {
-        Some((outer, inner)) => {
-            config::print_extra(&printed, &BTreeMap::from([(outer, BTreeMap::from([(inner, value)]))]))
-        }
-        None => config::print_extra(&printed, &BTreeMap::from([(name, value)])),
-    };
-    added.map_err(|error| format!("failed to print [{name}]: {error}"))
+    settings.get::<T>().map_or(Ok(printed.to_owned()), |value| config::print_section(printed, name, &value))
 }
 
 impl Setup {

@@ -27,9 +27,9 @@ pub(crate) async fn apply_defaults(
 
     if storage.is_none() && config.backend != BackendKind::Memory {
         if backend::is_new_local(&config.data_dir) {
-            game.records.journal.get_or_insert(true);
+            game.extra.records.journal.get_or_insert(true);
         }
-        storage = Some(open::own(config, &game.records)?);
+        storage = Some(open::own(config, &game.extra.records)?);
     }
 
     let has_dependents = match (game.storage.has_dependents, &storage) {

@@ -42,7 +42,7 @@ impl Records {
         let (config, identity) = (&common.config.records, &common.identity);
         let backend = match shared {
             Some(backend) => backend,
-            None => open::own(config, &common.game.records)?,
+            None => open::own(config, &common.game.extra.records)?,
         };
         let settings = Settings {
             node: identity.node.clone(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use node::config::BadSetting;
+use node::config::{BadSetting, NamedFiles};
 use tables::Backend;
 use tables::backend::{
     self, BackendError, Database, FailureKind, LocalError, LocalKind, Purpose, StoreError,
@@ -76,19 +76,21 @@ pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dy
 pub(crate) async fn shared(
     given: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
+    files: &NamedFiles,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
     if given.is_some() {
         return Ok(given);
     }
-    Ok(connect(config, Purpose::Share).await?.map(|database| Arc::new(database) as Arc<dyn Backend>))
+    Ok(connect(config, files, Purpose::Share).await?.map(|database| Arc::new(database) as Arc<dyn Backend>))
 }
 
 /// Like [`shared`], for any purpose.
 pub(crate) async fn connect(
     config: &RecordsConfig,
+    files: &NamedFiles,
     purpose: Purpose,
 ) -> Result<Option<Database>, StartError> {
-    let Some(settings) = config.database()? else { return Ok(None) };
+    let Some(settings) = config.database(files)? else { return Ok(None) };
     let mut warned = false;
     loop {
         let error = match Database::open_for(&settings, purpose).await {

@@ -1,51 +1,33 @@
 //! The dated defaults of a game: the provider's entries, and those that plugins add. `docs/reference/defaults.md` lists
 //! them all. A released set never changes.
 
-use std::time::Duration;
-
 use game_program::defaults::{Defaults, Entries};
-use node::config::Time;
+use node::config::Loaded;
 
 use super::setup::Setup;
 use super::start::Builder;
-use crate::shared::common::GameInputs;
-use crate::shared::config::Config;
-
-/// The values that a game's entries change.
-pub(crate) struct Settings {
-    pub config: Config,
-    pub game: GameInputs,
-}
+use crate::shared::section::ProviderExtra;
+use crate::shared::settings::GameSettings;
 
 /// Returns the provider's own entries. The code of a switch tests [`StorageChoices::defaults`] or
 /// [`Setup::has_defaults`].
 ///
 /// [`StorageChoices::defaults`]: crate::shared::common::StorageChoices::defaults
-pub(crate) fn entries() -> Entries<Settings> {
-    use Defaults::V2027_01;
+pub(crate) fn entries() -> Entries<GameSettings> {
+    use Defaults::{V2027_01, V2027_02};
 
-    Entries::<Settings>::default()
-        // These two follow each other, so that one explicit value cannot put them in the wrong order.
-        .setting(V2027_01, r#"provider.overload.threshold = "20ms""#, |settings| {
-            let limits = &mut settings.config.overload;
-            limits.threshold = Time::millis(20).min(limits.overload);
-        })
-        .setting(V2027_01, r#"provider.overload.overload = "40ms""#, |settings| {
-            let limits = &mut settings.config.overload;
-            limits.overload = Time(limits.threshold.0.saturating_mul(2).max(Duration::from_millis(40)));
-        })
-        .setting(V2027_01, r#"provider.matches.state_gap_max = "200ms""#, |settings| {
-            settings.game.matches.state_gap_max = Time::millis(200);
-        })
-        .setting(V2027_01, "provider.matches.set_aside_refused_events = true", |settings| {
-            settings.game.matches.set_aside_refused_events = true;
-        })
+    Entries::default()
+        .key(V2027_01, r#"provider.overload.threshold = "20ms""#)
+        .key(V2027_01, r#"provider.overload.overload = "40ms""#)
+        .key(V2027_01, r#"provider.matches.state_gap_max = "200ms""#)
+        .key(V2027_01, "provider.matches.set_aside_refused_events = true")
         .switch(V2027_01, "a journal for a new redb directory, unless provider.records.journal is set")
         .switch(V2027_01, "dependent records for a new storage, unless the game decides")
         .switch(
             V2027_01,
             "stored replies expire after 7 days with dependent records, unless the game decides",
         )
+        .switch(V2027_02, "dev keeps the overload thresholds of a test cluster")
 }
 
 /// A change of the builder that waits for the game to select a set.
@@ -58,7 +40,7 @@ impl Builder {
     /// [`start`](Self::start) uses its `Config` as it is, and applies only the other entries.
     ///
     /// ```
-    /// linkstead::provider("game").defaults(linkstead::Defaults::V2027_01);
+    /// linkstead::provider("game").defaults(linkstead::Defaults::V2027_02);
     /// ```
     pub fn defaults(mut self, date: Defaults) -> Self {
         self.game.storage.defaults = self.game.storage.defaults.max(Some(date));
@@ -71,7 +53,7 @@ impl Builder {
     /// so, and otherwise when it does. It is for [plugins](Self::with), which must add their modules outside it.
     ///
     /// ```
-    /// linkstead::provider("game").when_defaults(linkstead::Defaults::V2027_01, |builder| builder.guests());
+    /// linkstead::provider("game").when_defaults(linkstead::Defaults::V2027_02, |builder| builder.guests());
     /// ```
     pub fn when_defaults(
         mut self,
@@ -92,7 +74,7 @@ impl Builder {
     ///
     /// ```
     /// # struct Rules { strict: bool }
-    /// let since = linkstead::Defaults::V2027_01;
+    /// let since = linkstead::Defaults::V2027_02;
     /// linkstead::provider("game").dated_setting(since, "game.strict = true", |rules: &mut Rules| rules.strict = true);
     /// ```
     pub fn dated_setting<T: Send + Sync + 'static>(
@@ -102,7 +84,7 @@ impl Builder {
         change: fn(&mut T),
     ) -> Self {
         self.program.dated = self.program.dated.setting(since, text, move |settings| {
-            if let Some(value) = settings.game.settings.get_mut() {
+            if let Some(value) = settings.get_mut() {
                 change(value);
             }
         });
@@ -113,27 +95,27 @@ impl Builder {
     /// `check-config --production`. Its code tests [`Setup::has_defaults`].
     ///
     /// ```
-    /// linkstead::provider("game").dated_switch(linkstead::Defaults::V2027_01, "quests expire");
+    /// linkstead::provider("game").dated_switch(linkstead::Defaults::V2027_02, "quests expire");
     /// ```
     pub fn dated_switch(mut self, since: Defaults, text: &'static str) -> Self {
         self.program.dated = self.program.dated.switch(since, text);
         self
     }
 
-    /// Makes the settings of the selected set whose keys are not set.
-    pub(crate) fn apply_defaults(&mut self, config: &mut Config, is_set: &dyn Fn(&str) -> bool) {
-        let mut settings = Settings { config: std::mem::take(config), game: std::mem::take(&mut self.game) };
-        self.program.dated.apply(settings.game.storage.defaults, is_set, &mut settings);
-
-        *config = settings.config;
-        self.game = GameInputs { are_defaults_applied: true, ..settings.game };
-    }
-
     /// Applies the selected set for a start without sources. The program's `Config` is explicit in all its fields.
     pub(super) fn apply_defaults_once(&mut self) {
-        if !self.game.are_defaults_applied {
-            self.apply_defaults(&mut Config::default(), &|_| false);
+        if self.game.are_defaults_applied {
+            return;
         }
+
+        let selected = self.game.storage.defaults;
+        self.program.dated.apply(selected, &|_| false, &mut self.game.settings);
+
+        let mut layer = Loaded::empty();
+        self.program.dated.add_layer(selected, &mut layer);
+        let dated = layer.section("provider").expect("the dated defaults are valid");
+        *self.game.extra = ProviderExtra { control: self.game.extra.control.clone(), ..dated };
+        self.game.are_defaults_applied = true;
     }
 }
 
@@ -142,7 +124,7 @@ impl Setup {
     ///
     /// ```
     /// fn quests_expire(setup: &linkstead::Setup) -> bool {
-    ///     setup.has_defaults(linkstead::Defaults::V2027_01)
+    ///     setup.has_defaults(linkstead::Defaults::V2027_02)
     /// }
     /// ```
     pub fn has_defaults(&self, since: Defaults) -> bool {
@@ -152,6 +134,8 @@ impl Setup {
 
 #[cfg(test)]
 mod tests {
+    use node::config::Time;
+
     use super::*;
 
     #[test]
@@ -162,7 +146,7 @@ mod tests {
             .dated_setting(Defaults::V2027_01, "game.number = 2", |number: &mut u8| *number = 2);
 
         builder.apply_defaults_once();
-        assert_eq!(builder.game.matches.state_gap_max, Time::millis(200));
+        assert_eq!(builder.game.extra.matches.state_gap_max, Time::millis(200));
         assert_eq!(builder.game.settings.get::<u8>().as_deref(), Some(&1));
     }
 }

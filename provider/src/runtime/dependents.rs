@@ -23,7 +23,7 @@ impl Builder {
     /// without them can use it too.
     ///
     /// ```
-    /// linkstead::provider("game").defaults(linkstead::Defaults::V2027_01).without_dependent_records();
+    /// linkstead::provider("game").defaults(linkstead::Defaults::V2027_02).without_dependent_records();
     /// ```
     pub fn without_dependent_records(mut self) -> Self {
         self.game.storage.has_dependents.get_or_insert(false);

@@ -133,7 +133,7 @@ pub(super) fn open(config: &Config, modules: &[Descriptor], plugin_modules: &[i3
     // The home also gets the static modules, so it is chosen as their provider would be. No role exists at a login.
     let choices: Vec<_> = modules.iter().filter(|it| !it.dynamic).map(|it| choice_of(config, it)).collect();
     Box::new(move |setup, table| {
-        let candidates = if setup.parts.common.game.sessions.route_by_role { choices.len() } else { 1 };
+        let candidates = if setup.parts.common.game.extra.sessions.route_by_role { choices.len() } else { 1 };
         let choice = choices.into_iter().take(candidates).find(|choice| *choice != Choice::HashRole.as_str());
         let db = setup.db().map_err(|error| failed(&error))?;
         let service = Service::open(&setup.parts.gateways, db).map_err(|error| failed(&error))?;
@@ -151,7 +151,7 @@ pub(super) fn route_by_role(modules: &mut [Descriptor], parts: &Parts) {
     let is_by_role =
         |module: &Descriptor| choice_of(&parts.common.config, module) == Choice::HashRole.as_str();
     for module in modules.iter_mut().filter(|module| !module.dynamic && is_by_role(module)) {
-        module.dynamic = parts.common.game.sessions.route_by_role;
+        module.dynamic = parts.common.game.extra.sessions.route_by_role;
         if !module.dynamic {
             tracing::warn!(
                 module = module.name,

@@ -10,7 +10,7 @@ use node::config::{Loaded, NodeConfig, Problem, add_keys};
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
-use super::defaults::{Pending, Settings};
+use super::defaults::Pending;
 use super::invariants::Invariant;
 use super::parts::Parts;
 use super::start::Builder;
@@ -37,7 +37,7 @@ pub(crate) type Factory = Arc<dyn Fn() -> Builder + Send + Sync>;
 pub(crate) struct ProgramParts {
     pub sections: Vec<Section>,
     pub production_checks: Vec<Check>,
-    pub dated: Entries<Settings>,
+    pub dated: Entries<GameSettings>,
     pub pending_defaults: Vec<Pending>,
     pub bots: Scenarios,
     pub invariants: Vec<Invariant>,
@@ -62,12 +62,13 @@ impl ProgramParts {
 }
 
 /// A section of settings that the game declared, with the functions of its type.
+#[derive(Clone)]
 pub(crate) struct Section {
     pub name: &'static str,
     pub type_id: TypeId,
     pub schema: fn() -> Schema,
     pub read: Read,
-    pub print: fn(&GameSettings, &str, String) -> Result<String, String>,
+    pub print: fn(&GameSettings, &str, &str) -> Result<String, String>,
 }
 
-type Read = fn(&Loaded<Root>, &str, &mut GameSettings) -> Result<(), Vec<Problem>>;
+type Read = fn(&Loaded<()>, &str, &mut GameSettings) -> Result<(), Vec<Problem>>;

@@ -125,7 +125,7 @@ impl Setup {
         if game.storage.has_dependents == Some(true) {
             db.enable_dependents();
         }
-        let once = crate::tx::once::open(&db, &game.records.write_back)
+        let once = crate::tx::once::open(&db, &game.extra.records.write_back)
             .map_err(|error| Error::framework(&code::EXCEPTION, error.to_string()))?;
         // These are only set here, under the lock.
         let _ = (

@@ -244,7 +244,7 @@ impl Builder {
         let config = checked(config, &env)?;
         self.check_game()?;
         let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
-        let scope = self.game.control.scope(&self.name, &cluster)?;
+        let scope = self.game.extra.control.scope(&self.name, &cluster)?;
         let (service_manager, epoch, linkds) = linkds.found().await?;
         Self::check_match_peers(&self.match_types, service_manager.as_ref(), &node, &config).await?;
         let mut opens = Vec::from_iter(self.open_matches(home));
@@ -254,7 +254,7 @@ impl Builder {
             self.makes.insert(0, hooks);
         }
         self.complete();
-        let storage = records::shared(storage, &config.records).await?;
+        let storage = records::shared(storage, &config.records, &self.game.extra.records.files).await?;
         let storage = records::apply_defaults(storage, &config.records, &mut self.game).await?;
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;

@@ -18,15 +18,13 @@ use tokio_util::task::TaskTracker;
 use wire::link::message;
 
 use super::ban::Bans;
-use super::config::{Config, OverloadExtra};
-use super::control_config::ControlConfig;
+use super::config::Config;
 use super::descriptor::Descriptor;
 use super::game_codes::AllCodes;
 use super::metrics::Metrics;
 use super::overload::Gauge;
 use super::overload::scheduler::Scheduler;
-use super::records_config::RecordsExtra;
-use super::sessions_config::SessionsConfig;
+use super::section::ProviderExtra;
 use super::settings::GameSettings;
 use super::stored_result::Results;
 use super::wake_queue::{Time, WakeQueue};
@@ -51,12 +49,7 @@ pub(crate) struct Identity {
 pub(crate) struct GameInputs {
     pub clock: GameClock,
     pub settings: GameSettings,
-    pub sessions: SessionsConfig,
-    pub overload: OverloadExtra,
-    pub records: RecordsExtra,
-    pub matches: arena::Config,
-    pub control: ControlConfig,
-    pub exit_watcher: super::exit_watcher_config::ExitWatcherConfig,
+    pub extra: Box<ProviderExtra>,
     pub codes: AllCodes,
     pub storage: StorageChoices,
     /// Only `serve` on a database server has one.
@@ -121,7 +114,7 @@ impl Common {
         game: GameInputs,
         pool: Handle,
     ) -> Arc<Self> {
-        let thresholds = config.overload.thresholds(game.overload.request_age_max.span());
+        let thresholds = config.overload.thresholds(game.extra.overload.request_age_max.span());
         let clock = Clock::start();
         Arc::new(Self {
             identity,

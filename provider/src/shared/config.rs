@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::{AppVersion, ServerId, Span};
-use node::config::{BadSetting, NodeConfig, Preset, Time};
+use node::config::{BadSetting, NamedFiles, NodeConfig, Preset, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tables::backend::{LocalKind, check_local};
@@ -17,7 +17,7 @@ pub const PRESETS: &[Preset] = game_program::sources::PRESETS;
 /// How a provider serves its modules.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[schemars(transform = node::config::add_keys::<super::http_config::ProviderExtra>)]
+#[schemars(transform = node::config::add_keys::<super::section::ProviderExtra>)]
 pub struct Config {
     /// This provider's server id, unique among the cluster's providers.
     pub server_id: u32,
@@ -209,6 +209,10 @@ impl Config {
     /// Returns the settings that pass [`check`](Self::check), but with which a provider cannot start on this
     /// machine and with this `[node]` section. Changes no file.
     pub fn check_start(&self, node: &NodeConfig) -> Vec<BadSetting> {
+        self.check_start_with(node, &NamedFiles::default())
+    }
+
+    pub(crate) fn check_start_with(&self, node: &NodeConfig, files: &NamedFiles) -> Vec<BadSetting> {
         let dir = &self.records.data_dir;
         let kind = match self.records.backend {
             BackendKind::Sled => Some(LocalKind::Sled),
@@ -222,7 +226,7 @@ impl Config {
         let mesh = self.mesh_listen().and_then(|addr| node.refuse_beyond_loopback(addr));
         let found = [("records.data_dir", data_dir), ("mesh.listen", mesh)];
         let found = found.into_iter().filter_map(|(key, why)| Some(BadSetting::new("provider", key, why?)));
-        found.chain(self.records.check_database().err()).collect()
+        found.chain(self.records.database(files).err()).collect()
     }
 
     pub(crate) fn mesh_listen(&self) -> Option<std::net::SocketAddr> {

@@ -7,40 +7,6 @@ use node::config::{BadSetting, Size, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::common::GameInputs;
-use super::config::OverloadExtra;
-use super::control_config::ControlConfig;
-use super::exit_watcher_config::ExitWatcherConfig;
-use super::records_config::RecordsExtra;
-use super::sessions_config::SessionsConfig;
-
-/// Further keys of `[provider]`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default)]
-pub struct ProviderExtra {
-    /// The server for a game's own HTTP routes. A game without routes opens no port.
-    pub(crate) http: HttpConfig,
-    /// Cluster-wide sessions, for a game that enables them.
-    pub(crate) sessions: SessionsConfig,
-    /// Thresholds for load shedding.
-    pub(crate) overload: OverloadExtra,
-    /// Where records are stored.
-    pub(crate) records: RecordsExtra,
-    /// Authoritative matches, for a game that has them.
-    pub(crate) matches: arena::Config,
-    /// The connection to the control plane.
-    pub(crate) control: ControlConfig,
-    /// The process that reports this one's exit, so that its players need not wait for its leases.
-    pub(crate) exit_watcher: ExitWatcherConfig,
-}
-
-impl ProviderExtra {
-    pub(crate) fn new(http: &HttpConfig, game: &GameInputs) -> Self {
-        let GameInputs { sessions, overload, records, matches, control, exit_watcher, .. } = game.clone();
-        Self { http: http.clone(), sessions, overload, records, matches, control, exit_watcher }
-    }
-}
-
 /// The server for a game's own HTTP routes.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]

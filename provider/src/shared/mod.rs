@@ -17,6 +17,7 @@ pub(crate) mod metrics;
 pub mod overload;
 pub(crate) mod records_config;
 pub(crate) mod request_field;
+pub(crate) mod section;
 pub(crate) mod sessions_config;
 pub(crate) mod start_error;
 pub(crate) mod stored_result;

@@ -1,14 +1,12 @@
 //! The `[provider.records]` section.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use node::config::{BadSetting, Size, Time, mask_passwords};
+use node::config::{BadSetting, NamedFiles, Size, Time, mask_passwords};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 use tables::backend::{BackendError, DatabaseKind, DatabaseSettings, LocalOptions};
 
-/// Maximum size of the password file and of the CA file.
-const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;
 const MONGODB: &str = "mongodb";
 
 /// Where records are stored, and which global cache coordinates access to them.
@@ -65,6 +63,8 @@ pub(crate) struct RecordsExtra {
     /// Tables whose commits go to a log on the database server, and whose rows are written later, in addition to
     /// those with `write_back = true`. `_once` is the table of stored replies.
     pub write_back: Vec<String>,
+    #[serde(skip)]
+    pub files: NamedFiles,
 }
 
 fn is_a_variant(backend: &str) -> bool {
@@ -190,14 +190,15 @@ impl RecordsConfig {
     ///
     /// Returns the setting that would fail the start.
     pub fn check_database(&self) -> Result<(), BadSetting> {
-        self.database().map(drop)
+        self.database(&NamedFiles::default()).map(drop)
     }
 
     /// Reads and validates the settings of the database server. Returns `None` for a local backend.
-    pub(crate) fn database(&self) -> Result<Option<DatabaseSettings>, BadSetting> {
+    pub(crate) fn database(&self, files: &NamedFiles) -> Result<Option<DatabaseSettings>, BadSetting> {
         if !matches!(self.backend, BackendKind::Postgres | BackendKind::Mysql) {
             return Ok(None);
         }
+        let read_text = |key, path| files.text("provider.records", key, path);
         let settings = DatabaseSettings {
             url: self.url.clone(),
             password: read_text("password_file", &self.password_file)?.map(|text| text.trim_end().to_owned()),
@@ -266,17 +267,6 @@ fn bad_url(error: BackendError) -> BadSetting {
     BadSetting::new("provider", "records.url", why)
 }
 
-/// Reads a file without its byte order mark. Returns `None` if the path is empty.
-fn read_text(key: &str, path: &Path) -> Result<Option<String>, BadSetting> {
-    if path.as_os_str().is_empty() {
-        return Ok(None);
-    }
-    let bad = |why: String| {
-        BadSetting::new("provider", &format!("records.{key}"), format!("{} {why}", path.display()))
-    };
-    node::files::read_text(path, FILE_BYTES_MAX).map(Some).map_err(|error| bad(error.to_string()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -310,7 +300,7 @@ mod tests {
     fn password_in_the_url_is_accepted_and_masked() {
         for url in ["postgres://game:a/plum@db/game", "postgres://game@db/game?password=plum"] {
             let config = server(url);
-            assert_eq!(config.database().unwrap().unwrap().url, url);
+            assert_eq!(config.database(&NamedFiles::default()).unwrap().unwrap().url, url);
             let (toml, json) = (toml::to_string(&config).unwrap(), serde_json::to_string(&config).unwrap());
             for text in [toml, json, format!("{config:?}")] {
                 assert!(text.contains("***") && !text.contains("plum"), "{text}");
@@ -322,7 +312,7 @@ mod tests {
     fn unusable_files_fail_the_database_check() {
         let good = server("postgres://game@db/game");
         assert_eq!(good.check_database(), Ok(()));
-        let not_pem = Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml");
+        let not_pem = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml");
         let cases = [
             (RecordsConfig { password_file: "not-there".into(), ..good.clone() }, "password_file: not-there"),
             (RecordsConfig { ca_file: "not-there".into(), ..good.clone() }, "ca_file: not-there"),

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use arena::host::Audit;
 use dev::simulation::Simulation;
-use dev::{Ports, Progress};
 use game_program::sources::SourceArgs;
 use net::machine::{Usage, report};
 use node::config::Time;
@@ -17,7 +16,6 @@ use super::{Cluster, Failure, Result};
 use crate::dev::config::ClusterConfig;
 use crate::runtime::program::Factory;
 use crate::runtime::start::Builder;
-use crate::shared::config::Overload;
 
 /// The most providers of one cluster.
 const PROVIDERS_MAX: usize = 256;
@@ -103,28 +101,24 @@ impl ClusterBuilder {
             let mut sources = self.sources.sources();
             sources.env.clear();
             let mut first = (self.game)();
-            let mut config = ClusterConfig::load(&mut first, sources, Ports::new(0), Progress::Quiet)?;
+            let simulation = Simulation::for_new_cluster();
+            let has_guests = self.is_trial && first.program.has_guests;
+            let mut config = ClusterConfig::for_test(&mut first, &sources, simulation.is_some(), has_guests)?;
 
-            if config.loaded.is_set("node.log.level") {
-                telemetry::logs(&config.loaded.config.node.log)?;
+            if config.has_log_level {
+                telemetry::logs(&config.resolved.node.log)?;
             }
-            game_program::traces::start_tracing(config.loaded.tracing(), &first.name, "test")?;
+            game_program::traces::start_tracing(config.resolved.loaded.tracing(), &first.name, "test")?;
 
             let services = &mut config.services;
-            (services.listen, services.ws_listen, config.providers.http_listen) = (None, None, None);
             // The recorder is global, and a test program may have its own.
             services.metrics = false;
-            services.simulation = Simulation::for_new_cluster();
             services.linkds = self.linkds;
-            if !config.loaded.is_set("linkd.workers") {
-                services.linkd.workers = 1;
+            if simulation.is_none() {
+                services.node_ttl = Time::secs(30);
             }
-
-            if services.simulation.is_none() {
-                lengthen_leases(&mut config, &mut first);
-            }
+            services.simulation = simulation;
             if self.is_trial {
-                config.use_game_logins(&first);
                 first.game.audit = Some(audit_of(&first));
             }
 
@@ -141,22 +135,4 @@ fn audit_of(game: &Builder) -> Audit {
         }
     }
     Audit::new(names)
-}
-
-/// Many clusters share the machine, and a busy node must neither expire nor shed requests.
-fn lengthen_leases(config: &mut ClusterConfig, game: &mut Builder) {
-    config.services.node_ttl = Time::secs(30);
-
-    if !["threshold", "overload"].iter().any(|key| config.loaded.is_set(&format!("provider.overload.{key}")))
-    {
-        let limits = &mut config.providers.config.overload;
-        *limits = Overload { in_flight_max: limits.in_flight_max, ..Overload::default() };
-    }
-
-    let matches = &mut game.game.matches;
-    for (key, period) in [("lease", &mut matches.lease), ("tick_delay_max", &mut matches.tick_delay_max)] {
-        if !config.loaded.is_set(&format!("provider.matches.{key}")) {
-            *period = Time::secs(30);
-        }
-    }
 }

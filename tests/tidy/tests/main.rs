@@ -21,6 +21,7 @@ mod platforms;
 mod promises;
 mod purity;
 mod required_crates;
+mod resolver;
 mod rust;
 mod selects;
 mod size;
@@ -53,6 +54,7 @@ fn rust_files_follow_the_rules() {
         purity::the_tree_keeps_cores_pure,
         purity::the_tree_marks_its_cores,
         required_crates::production_code_uses_the_required_crates,
+        resolver::only_the_resolver_tests_for_keys,
         selects::every_select_is_biased,
         size::the_tree_keeps_files_short,
         size::the_tree_keeps_functions_short,

@@ -3,18 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
 use control::cluster::Env;
 use control::{Instance, Operator, StartError};
+use linkstead::program::Process;
 use net::hello::Role;
-use node::ops::{self, Ops, Readiness, RoleSlot};
-use node::startup::{self, Prepared};
-use node::{Clock, Shutdown, descriptors, output, telemetry};
-use tokio_util::sync::CancellationToken;
+use node::ops::Readiness;
+use node::{Shutdown, descriptors, output};
 
-use super::{begin, listen, open_probes, supervise};
 use crate::Failed;
-use crate::config::{ConfigSources, Start};
+use crate::config::{ConfigSources, Sections};
 
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -30,27 +27,15 @@ pub struct Options {
 
 /// Runs a control instance until it is stopped.
 pub async fn run(Options { given, recover }: &Options) -> Result<(), Failed> {
-    let Start { config, extra, prepared, ops, probes, warnings, watchdog, .. } = begin(given, Role::Control)?;
-    let Prepared { node, security: proven, .. } = prepared;
+    let (mut process, Sections { control: section, .. }) = super::open(given, Role::Control, "store")?;
+    let late = process.serve_ops("directory");
     descriptors::raise();
-    let readiness = Readiness::new(&["store"]);
-    let shutdown = Shutdown::new(config.node.budgets(), Clock::start()).context("node.grace")?;
-    supervise(shutdown.clone(), &watchdog)?;
-    startup::show_warnings(&warnings, &readiness);
-    let (listener, cancel) = (listen("node.ops", ops)?, CancellationToken::new());
-    let security = proven.security.clone();
-    let _keeping = proven.keep(readiness.clone());
-    let metrics = Some(telemetry::metrics().context("failed to set up metrics")?);
-    let ops = Ops { shutdown: shutdown.clone(), readiness: readiness.clone(), metrics };
-    let late = Arc::new(RoleSlot::new(node.clone(), Role::Control, shutdown.clone()));
-    open_probes(probes, &ops, &cancel)?;
-    let serving =
-        node::task::spawn(ops::serve_secured(listener, ops, late.clone(), security.clone(), cancel.clone()));
 
-    let env = Env { cluster: config.node.cluster.clone(), node: Some(node), security };
+    let Process { settings, node, security, shutdown, readiness, .. } = &process;
+    let env = Env { cluster: settings.cluster.clone(), node: Some(node.clone()), security: security.clone() };
     let instance = tokio::select! {
         biased;
-        started = Box::pin(Instance::start(&extra.control, env)) => Arc::new(started.map_err(not_started)?),
+        started = Box::pin(Instance::start(&section.config, env)) => Arc::new(started.map_err(not_started)?),
         () = shutdown.stopping().cancelled_owned() => return Ok(()),
     };
     late.serve(Operator::new(instance.clone(), shutdown.clone()));
@@ -64,10 +49,8 @@ pub async fn run(Options { given, recover }: &Options) -> Result<(), Failed> {
     }
     let (http, agents) = (instance.http_addr(), instance.agent_addr());
     output::print_line(&format!("control ready, console on http://{http}, agents on {agents}"));
-    let is_superseded = Box::pin(serve(&instance, &shutdown, &readiness)).await;
-    cancel.cancel();
-    // The ops port ends last, so that the stop can be watched.
-    let _ = serving.await;
+    let is_superseded = Box::pin(serve(&instance, shutdown, readiness)).await;
+    process.close().await;
     match is_superseded {
         true => Err(Failed::Running(anyhow::anyhow!("stopped: superseded by a newer instance of this node"))),
         false => Ok(()),

@@ -29,7 +29,7 @@ impl Default for Settings {
 pub fn provider() -> linkstead::Builder {
     linkstead::provider("my-game")
         // The recommended settings of that date. `print-config` lists them.
-        .defaults(linkstead::Defaults::V2027_01)
+        .defaults(linkstead::Defaults::V2027_02)
         .descriptors(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))
         .settings::<Settings>("game")
         .module(mine::Mine::open)

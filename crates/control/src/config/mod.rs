@@ -3,22 +3,22 @@
 mod access;
 mod http;
 mod production;
+mod section;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use base::Span;
 use control_store::{DatabaseSettings, RedisOptions, Store};
-use node::config::{BadSetting, Time, mask_passwords};
+use node::config::{BadSetting, NamedFiles, Time, mask_passwords};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 
 pub use self::access::AccessConfig;
 pub use self::http::HttpConfig;
+#[doc(hidden)]
+pub use self::section::ControlSection;
 use crate::start_error::StartError;
-
-/// Maximum size of the password file and of the CA file.
-const FILE_BYTES_MAX: usize = 1024 * 1024;
 
 /// The control plane, `linkstead control`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -82,6 +82,8 @@ pub struct RegistryConfig {
     pub replicas: Option<u8>,
     /// File with the password of the Sentinels, if it differs from that of Redis.
     pub sentinel_password_file: PathBuf,
+    #[serde(skip)]
+    files: NamedFiles,
 }
 
 /// Membership and forwarding. Instances find each other in the store, so there is no list of peers.
@@ -131,6 +133,7 @@ impl Default for RegistryConfig {
             key_prefix: "linkstead:control:".to_owned(),
             replicas: None,
             sentinel_password_file: PathBuf::new(),
+            files: NamedFiles::default(),
         }
     }
 }
@@ -231,6 +234,10 @@ impl Config {
 }
 
 impl RegistryConfig {
+    fn read_text(&self, key: &str, path: &Path) -> Result<Option<String>, BadSetting> {
+        self.files.text("control.registry", key, path)
+    }
+
     fn redis_options(&self) -> Result<RedisOptions, BadSetting> {
         if self.store != StoreKind::Redis && self.replicas.is_some_and(|count| count > 0) {
             let why = "applies only to Redis; a database waits for the standbys that its own settings name";
@@ -238,7 +245,8 @@ impl RegistryConfig {
         }
         let mut options = RedisOptions::default();
         options.replicas = self.replicas;
-        options.sentinel_password = read_text("sentinel_password_file", &self.sentinel_password_file)?
+        options.sentinel_password = self
+            .read_text("sentinel_password_file", &self.sentinel_password_file)?
             .map(|text| text.trim_end().to_owned());
         Ok(options)
     }
@@ -248,8 +256,8 @@ impl RegistryConfig {
         let bad = |why: &str| BadSetting::new("control", "registry.url", why);
         let mut settings = DatabaseSettings::new(self.url.trim());
         settings.password =
-            read_text("password_file", &self.password_file)?.map(|text| text.trim_end().to_owned());
-        settings.ca = read_text("ca_file", &self.ca_file)?.map(String::into_bytes);
+            self.read_text("password_file", &self.password_file)?.map(|text| text.trim_end().to_owned());
+        settings.ca = self.read_text("ca_file", &self.ca_file)?.map(String::into_bytes);
         match (self.store, settings.url.split_once("://").map(|(scheme, _)| scheme)) {
             (StoreKind::Memory, _) if settings.url.is_empty() => return Ok(None),
             (StoreKind::Memory, _) => {
@@ -292,14 +300,6 @@ impl std::fmt::Debug for RegistryConfig {
 
 fn masked<S: Serializer>(url: &str, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(&mask_passwords(url))
-}
-
-fn read_text(key: &str, path: &Path) -> Result<Option<String>, BadSetting> {
-    if path.as_os_str().is_empty() {
-        return Ok(None);
-    }
-    let bad = |why: String| BadSetting::new("control.registry", key, format!("{} {why}", path.display()));
-    node::files::read_text(path, FILE_BYTES_MAX).map(Some).map_err(|error| bad(error.to_string()))
 }
 
 #[cfg(test)]

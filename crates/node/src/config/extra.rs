@@ -34,7 +34,26 @@ impl<T> Loaded<T> {
     /// Returns every bad value.
     pub fn extra<E: DeserializeOwned>(&self) -> Result<E, Vec<Problem>> {
         let mut problems = Vec::new();
-        typed(&mut self.tree.clone(), &mut problems).filter(|_| problems.is_empty()).ok_or(problems)
+        typed(&mut self.values(), &mut problems).filter(|_| problems.is_empty()).ok_or(problems)
+    }
+
+    /// Reads one section into its frozen type and into that of its further keys.
+    #[doc(hidden)]
+    pub fn split_section<S: DeserializeOwned, E: DeserializeOwned>(
+        &self,
+        name: &str,
+    ) -> Result<(S, E), Vec<Problem>> {
+        match (self.section(name), self.section(name)) {
+            (Ok(frozen), Ok(extra)) => Ok((frozen, extra)),
+            (frozen, extra) => {
+                let mut problems = frozen.err().unwrap_or_default();
+                // Both types read some keys.
+                let more: Vec<_> =
+                    extra.err().into_iter().flatten().filter(|it| !problems.contains(it)).collect();
+                problems.extend(more);
+                Err(problems)
+            }
+        }
     }
 }
 

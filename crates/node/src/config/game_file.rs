@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use super::schema::Keys;
-use super::{Loaded, Problem, load_tree, schema_of, source, tree};
+use super::{Loaded, Problem, schema_of, source, tree};
 
 /// The variable with a game's file, for the cluster of `dev --watch`.
 pub const WATCHED_FILE: &str = "LINKSTEAD_WATCHED_FILE";
@@ -26,5 +26,6 @@ pub fn read_game_file<T: DeserializeOwned + JsonSchema>(path: &Path) -> Result<L
     let text = source::read_as(copy.as_deref().unwrap_or(path), path);
     let tree = text.and_then(|text| tree::parse(&text, path)).map_err(|problem| vec![problem])?;
 
-    load_tree(tree, Keys::root(&schema_of::<T>()), Vec::new(), Vec::new())
+    let mut problems = Vec::new();
+    Loaded::of_tree(tree, Keys::root(&schema_of::<T>()), &mut problems).into_root(problems)
 }

@@ -10,7 +10,9 @@ mod dynamic;
 mod extra;
 mod forms;
 mod game_file;
+mod layers;
 mod mask;
+mod named_files;
 mod problem;
 mod raft;
 mod reference;
@@ -20,15 +22,18 @@ mod source;
 mod tree;
 mod units;
 mod variables;
+mod whole_section;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use schemars::{JsonSchema, Schema};
+use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_path_to_error::Segment;
 
+#[doc(hidden)]
+pub use dynamic::gather;
 pub use dynamic::load_with;
 pub use extra::{add_keys, print_extra};
 pub use game_file::{WATCHED_COPY, WATCHED_FILE, read_game_file};
@@ -43,12 +48,19 @@ pub use schema::schema_of;
 pub use section::{Log, LogFormat, NodeConfig, NodeTls, PRESETS, Reconnect, Stop, Tracing, Watchdog};
 pub use source::{ENV_PREFIX, Preset, Sources, environment};
 pub use units::{BadUnit, Secret, Size, Time};
+#[doc(hidden)]
+pub use {
+    named_files::NamedFiles,
+    whole_section::{Findings, Section, print_section},
+};
 
 /// A configuration, and where each of its values was written.
 #[derive(Debug, Clone)]
 pub struct Loaded<T> {
     pub config: T,
     tree: tree::Table,
+    defaults: tree::Table,
+    files: NamedFiles,
     node: section::NodeExtra,
     warnings: Vec<Problem>,
 }
@@ -111,6 +123,74 @@ impl<T> Loaded<T> {
     }
 }
 
+#[doc(hidden)]
+impl<T> Loaded<T> {
+    /// Adds its place to each setting.
+    pub fn locate(&self, bad: impl IntoIterator<Item = BadSetting>) -> Vec<Problem> {
+        bad.into_iter().map(|bad| self.problem(&bad.key, bad.why)).collect()
+    }
+
+    pub fn files(&self) -> NamedFiles {
+        self.files.clone()
+    }
+
+    pub fn with_config<U>(&self, config: U) -> Loaded<U> {
+        let Self { config: _, tree, defaults, files, node, warnings } = self;
+        Loaded {
+            config,
+            tree: tree.clone(),
+            defaults: defaults.clone(),
+            files: files.clone(),
+            node: node.clone(),
+            warnings: warnings.clone(),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Loaded<()> {
+    /// Returns a configuration without sources.
+    pub fn empty() -> Self {
+        Self {
+            config: (),
+            tree: tree::Table::new(),
+            defaults: tree::Table::new(),
+            files: NamedFiles::new(BTreeMap::new()),
+            node: section::NodeExtra::default(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Keeps the known keys of the merged sources, and adds the others to `problems`.
+    fn of_tree(mut tree: tree::Table, keys: schema::Keys<'_>, problems: &mut Vec<Problem>) -> Self {
+        let mut warnings = Vec::new();
+        forms::normalize(&mut tree, keys, "", &mut warnings);
+        schema::take_unknown(&mut tree, keys, "", problems);
+        Self { tree, warnings, ..Self::empty() }
+    }
+
+    /// Returns the root `U`, and reads the further keys of `[node]`. It adds each bad value to `problems`.
+    pub fn read_root<U: DeserializeOwned>(&mut self, problems: &mut Vec<Problem>) -> Option<U> {
+        let mut values = self.values();
+        let config = typed(&mut values, problems);
+        self.node = typed::<Added>(&mut values, problems)?.node;
+
+        let why = self.watchdog().refuse_timeout();
+        problems.extend(why.map(|why| self.problem("node.watchdog.timeout", why)));
+        config
+    }
+
+    fn into_root<U: DeserializeOwned>(
+        mut self,
+        mut problems: Vec<Problem>,
+    ) -> Result<Loaded<U>, Vec<Problem>> {
+        match self.read_root(&mut problems) {
+            Some(config) if problems.is_empty() => Ok(self.with_config(config)),
+            _ => Err(problems),
+        }
+    }
+}
+
 /// Reads all sources into `T`.
 ///
 /// # Errors
@@ -120,42 +200,7 @@ pub fn load<T>(sources: &Sources) -> Result<Loaded<T>, Vec<Problem>>
 where
     T: Serialize + DeserializeOwned + Default + JsonSchema,
 {
-    load_by_schema(sources, &schema_of::<T>())
-}
-
-fn load_by_schema<T: DeserializeOwned>(
-    sources: &Sources,
-    schema: &Schema,
-) -> Result<Loaded<T>, Vec<Problem>> {
-    let keys = schema::Keys::root(schema);
-    let mut problems = Vec::new();
-    let tree = source::gather(sources, keys, &mut problems);
-    let unread = sources.env.iter().filter(|(name, _)| source::env_path(name).is_none());
-    let warnings = unread.filter_map(|(name, value)| variables::misspelt(name, value, keys)).collect();
-    load_tree(tree, keys, problems, warnings)
-}
-
-/// Checks the merged sources, and adds to the problems and warnings of reading them.
-fn load_tree<T: DeserializeOwned>(
-    mut tree: tree::Table,
-    keys: schema::Keys<'_>,
-    mut problems: Vec<Problem>,
-    mut warnings: Vec<Problem>,
-) -> Result<Loaded<T>, Vec<Problem>> {
-    forms::normalize(&mut tree, keys, "", &mut warnings);
-    schema::take_unknown(&mut tree, keys, "", &mut problems);
-    let config = typed(&mut tree, &mut problems);
-    let added: Option<Added> = typed(&mut tree, &mut problems);
-    match (config, added) {
-        (Some(config), Some(added)) if problems.is_empty() => {
-            let loaded = Loaded { config, tree, node: added.node, warnings };
-            match loaded.watchdog().refuse_timeout() {
-                Some(why) => Err(vec![loaded.problem("node.watchdog.timeout", why)]),
-                None => Ok(loaded),
-            }
-        }
-        _ => Err(problems),
-    }
+    load_with(sources, &[])
 }
 
 /// Deserializes the tree. A rejected text is tried once more in another spelling. Each bad value is recorded

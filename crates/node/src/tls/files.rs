@@ -21,7 +21,7 @@ pub struct Pair {
 }
 
 /// The files of one end, and the section of the configuration that names them.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Files {
     section: &'static str,
     ca: Option<PathBuf>,

@@ -24,7 +24,7 @@ pub struct NodeSecurity {
 }
 
 /// The certificate of a players' port and the files to reload it from.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Players {
     pub tls: ServerTls,
     files: (Files, u64, (i64, i64), Time),

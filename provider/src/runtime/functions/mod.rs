@@ -44,7 +44,7 @@ impl Builder {
     /// linkstead::provider("game").control(control);
     /// ```
     pub fn control(mut self, control: ControlConfig) -> Self {
-        self.game.control = control;
+        self.game.extra.control = control;
         self
     }
 }
@@ -52,7 +52,7 @@ impl Builder {
 /// Validates the game's functions, and prepares the built-in ones. Runs after the modules are built.
 pub(super) fn open(setup: &Setup, table: &mut Table) -> Result<(), StartError> {
     check(table)?;
-    let (parts, control) = (&setup.parts, &setup.parts.common.game.control);
+    let (parts, control) = (&setup.parts, &setup.parts.common.game.extra.control);
     let failed = |error: Error| StartError::Module { name: "with bans", why: error.to_string() };
     if control.bans.unwrap_or(control.is_in_use() && parts.records.get().is_some()) {
         let bans = setup.table().map_err(failed)?;

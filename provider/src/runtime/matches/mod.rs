@@ -186,7 +186,7 @@ fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
         node: common.identity.node.clone(),
         incarnation: common.identity.epoch.0,
         region: common.config.region.clone(),
-        config: common.game.matches.clone(),
+        config: common.game.extra.matches.clone(),
         tables,
         storage: Storage::start(backend, &pool.handle),
         runtime: pool.handle.clone(),

@@ -1,7 +1,9 @@
 //! A game's database settings on the command line: passwords are masked, and mistakes exit with 2.
 
+use std::io::Write;
 use std::process::Command;
 
+use servers::process::{Capture, Launcher};
 use servers::{Kind, Server};
 
 use super::world::game;
@@ -80,4 +82,42 @@ fn permanent_database_mistake_exits_with_2() {
         assert_eq!(provider.end().code(), Some(2));
         assert!(!provider.seen.concat().contains("plum"), "{:#?}", provider.seen);
     }
+}
+
+/// Runs a command whose standard input is a pipe with this text, and returns its exit code and all its output.
+fn piped(mut command: Command, text: &str) -> (Option<i32>, String) {
+    let mut process = Launcher::new(Capture::Both).with_input().start(&mut command).unwrap();
+    process.input.take().unwrap().write_all(text.as_bytes()).unwrap();
+    (process.end().code(), process.seen.join("\n"))
+}
+
+/// The checks of `[provider]` and of `[control]`, and the connection, all need the password.
+#[test]
+fn piped_password_opens_the_database() {
+    let mut server = Server::start(Kind::Postgres).unwrap();
+    server.add_user("postgres", "player", "plum").unwrap();
+    let url = server.url("postgres").replace("linkstead@", "player@");
+    let mut check =
+        linkstead(&["check-config", "--role=provider", "--production", "--set=node.insecure=true"]);
+    for set in ["backend=postgres", "arbiter=directory", "password_file=/dev/stdin", &format!("url={url}")] {
+        check.arg(format!("--set=provider.records.{set}"));
+    }
+    check.args([
+        "--set=control.registry.store=db",
+        "--allow=node",
+        "--allow=sysctl",
+        "--allow=database.settings",
+        "--allow=database.standby",
+    ]);
+
+    let (code, text) = piped(check, "plum\n");
+    assert_eq!(code, Some(0), "{text}");
+}
+
+#[test]
+fn piped_configuration_is_read_once() {
+    let mut command = Command::new(game("cards"));
+    command.args(["check-config", "--serve", "--config=/dev/stdin"]);
+    let (code, text) = piped(command, "[provider.records]\nbackend = \"sled\"\n");
+    assert_eq!(code, Some(0), "{text}");
 }

@@ -94,3 +94,22 @@ fn provider_without_capacity_warns() {
     let (code, text) = run(&World::new(), GAME, true, &["provider.propose_max_online=0"]);
     assert!(code == Some(0) && text.contains("linkd ignores load reports"), "{text}");
 }
+
+/// The `linkstead` command has no game, but shares the checks of `[provider]`. Other roles start with such a file.
+#[test]
+fn command_refuses_what_a_provider_refuses() {
+    for bad in [
+        "matches.lease=100ms",
+        "http.connections_max=0",
+        "sessions.devices_max=0",
+        "records.store_cache_max=1",
+    ] {
+        let set = ["--set=node.insecure=true", &format!("--set=provider.{bad}")];
+        let start = std::process::Command::new(super::world::game("tavern")).args(set).output().unwrap();
+        let check = |role| crate::process::output(&[&["check-config", role], &set[..]].concat());
+
+        let (code, _, error) = check("--role=provider");
+        assert_eq!((Some(code), error.into_bytes()), (start.status.code(), start.stderr), "{bad}");
+        assert_eq!((code, check("--role=linkd").0), (2, 0), "{bad}");
+    }
+}

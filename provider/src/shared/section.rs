@@ -1,0 +1,153 @@
+//! `[provider]` with all its keys, for the resolver. The `linkstead` command and a game's program both use it.
+
+use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, print_section, schema_of};
+use schemars::{JsonSchema, Schema};
+use serde::{Deserialize, Serialize};
+
+use super::config::{Config, OverloadExtra};
+use super::control_config::ControlConfig;
+use super::exit_watcher_config::ExitWatcherConfig;
+use super::http_config::HttpConfig;
+use super::records_config::RecordsExtra;
+use super::sessions_config::SessionsConfig;
+
+/// Further keys of `[provider]`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct ProviderExtra {
+    /// The server for a game's own HTTP routes. A game without routes opens no port.
+    pub(crate) http: HttpConfig,
+    /// Cluster-wide sessions, for a game that enables them.
+    pub(crate) sessions: SessionsConfig,
+    /// Thresholds for load shedding.
+    pub(crate) overload: OverloadExtra,
+    /// Where records are stored.
+    pub(crate) records: RecordsExtra,
+    /// Authoritative matches, for a game that has them.
+    pub(crate) matches: arena::Config,
+    /// The connection to the control plane.
+    pub(crate) control: ControlConfig,
+    /// The process that reports this one's exit, so that its players need not wait for its leases.
+    pub(crate) exit_watcher: ExitWatcherConfig,
+}
+
+/// The whole section.
+#[derive(Clone, Default)]
+pub struct ProviderSection {
+    /// The keys that an embedded start also has.
+    pub config: Config,
+    pub(crate) extra: ProviderExtra,
+    /// `None` in the `linkstead` command, which knows no game.
+    pub(crate) game: Option<GameOutline>,
+    /// Whether the process has another role. It then skips the checks of the further keys, as it did in every release.
+    pub is_unused: bool,
+}
+
+/// The facts of a game that the checks of `[provider]` need.
+#[derive(Clone)]
+pub(crate) struct GameOutline {
+    pub name: String,
+    pub modules: Vec<&'static str>,
+    pub has_routes: bool,
+}
+
+impl Section for ProviderSection {
+    fn schemas(&self) -> Vec<(&'static str, Schema)> {
+        vec![("provider", schema_of::<Config>())]
+    }
+
+    fn read(&mut self, loaded: &Loaded<()>) -> Result<(), Vec<Problem>> {
+        let given = self.extra.control.clone();
+        (self.config, self.extra) = loaded.split_section("provider")?;
+        self.extra.records.files = loaded.files();
+        // A value from `Builder::control` stays unless the configuration has its own.
+        if self.extra.control == ControlConfig::default() {
+            self.extra.control = given;
+        }
+
+        // The name of an environment variable has lost its case.
+        let modules = &mut self.config.modules;
+        for name in self.game.iter().flat_map(|game| &game.modules) {
+            let respelt = modules.keys().find(|key| key.eq_ignore_ascii_case(name) && key != name);
+            if let Some(settings) = respelt.cloned().and_then(|key| modules.remove(&key)) {
+                modules.insert((*name).to_owned(), settings);
+            }
+        }
+        Ok(())
+    }
+
+    fn check(&self, node: &NodeConfig) -> Vec<BadSetting> {
+        if self.is_unused {
+            return Vec::from_iter(self.config.check().err());
+        }
+
+        let ProviderExtra { http, sessions, overload: _, records, matches, control, exit_watcher } =
+            &self.extra;
+        let name = self.game.as_ref().map_or("game", |game| &game.name);
+        let checked = [
+            records.check_backend(&self.config.records).and_then(|()| self.config.check()),
+            http.check(),
+            sessions.check(),
+            records.check(),
+            matches.check(),
+            exit_watcher.check(),
+            control.scope(name, &node.cluster).map(drop),
+        ];
+        checked.into_iter().filter_map(Result::err).collect()
+    }
+
+    fn prepare(&mut self, node: &NodeConfig, found: &mut Findings) {
+        let has_routes = self.game.as_ref().is_some_and(|game| game.has_routes);
+        found.listeners.push(("provider.mesh.listen", self.config.mesh_listen()));
+        found.listeners.push(("provider.http.listen", has_routes.then_some(self.extra.http.listen)));
+        found.errors.extend(self.config.check_start_with(node, &self.extra.records.files));
+    }
+
+    fn warnings(&self, loaded: &Loaded<()>) -> Vec<Problem> {
+        let mut found = Vec::new();
+        let mut warn = |key: &str, why| found.push(loaded.problem(&format!("provider.{key}"), why));
+
+        let is_unknown =
+            |name: &&String| self.game.as_ref().is_some_and(|it| !it.modules.contains(&name.as_str()));
+        for name in self.config.modules.keys().filter(is_unknown) {
+            warn(&format!("modules.{name}"), "no module has this name, so its settings are ignored");
+        }
+
+        if self.config.propose_max_online == 0 {
+            warn(
+                "propose_max_online",
+                "linkd ignores load reports with a capacity of 0; set it to at least 1",
+            );
+        }
+
+        let arena::Config { launcher, command, .. } = &self.extra.matches;
+        match command.first() {
+            Some(_) if *launcher != arena::Launcher::Process => {
+                warn("matches.command", "it is ignored unless launcher is \"process\"");
+            }
+            Some(program)
+                if program.contains(std::path::is_separator) && !std::path::Path::new(program).is_file() =>
+            {
+                warn("matches.command", "this program does not exist, so every match will fail to start");
+            }
+            _ => {}
+        }
+
+        let ControlConfig { address, game, env, .. } = &self.extra.control;
+        let unused =
+            [("control.game", game), ("control.env", env)].into_iter().find(|(_, name)| !name.is_empty());
+        if let Some((key, _)) = unused.filter(|_| address.is_empty()) {
+            warn(key, "it is ignored unless provider.control.address is set");
+        }
+        found
+    }
+
+    fn risks(&self) -> Vec<BadSetting> {
+        // Those of the storage need a connection.
+        Vec::new()
+    }
+
+    fn print(&self, printed: &str) -> Result<String, String> {
+        print_section(&print_section(printed, "provider", &self.config)?, "provider", &self.extra)
+    }
+}
