@@ -129,7 +129,7 @@ impl Url {
         let host = self.uri.authority().map_or("", |authority| authority.as_str());
         let headers = request.headers_mut();
         headers.insert(header::HOST, HeaderValue::from_str(host).map_err(|error| error.to_string())?);
-        headers.insert(header::USER_AGENT, HeaderValue::from_static("linkstead"));
+        headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static("linkstead"));
         let fetched =
             tokio::time::timeout(timeout, Box::pin(self.exchange(net, request, timeout, needs_body))).await;
         fetched.unwrap_or_else(|_| Err(format!("the request timed out after {timeout:?}")))
