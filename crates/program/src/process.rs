@@ -60,9 +60,9 @@ impl Process {
         or_exit(2, start_tracing(loaded.tracing(), service, node.as_str()));
         let metrics = or_exit(1, telemetry::metrics());
 
-        let bound = net::Tcp::listen(ops).and_then(|listener| Ok((listener.local_addr()?, listener)));
-        let (ops, listener) =
-            or_exit(2, bound.map_err(|error| BadSetting::new("node", "ops", error.to_string())));
+        let unusable = |error: io::Error| BadSetting::new("node", "ops", error.to_string());
+        let listener = or_exit(2, net::Tcp::listen(ops).map_err(unusable));
+        let ops = or_exit(1, listener.local_addr());
 
         let clock = Clock::start();
         let shutdown = or_exit(2, Shutdown::new(settings.budgets(), clock));

@@ -193,7 +193,8 @@ fn modes_and_dates_keep_their_values() {
         test, no date: provider.records.data_dir = "./data"
         test, 2027-01: provider.matches.set_aside_refused_events = true
         test, 2027-01: provider.matches.state_gap_max = "200ms"
-    "#]].assert_eq(&record);
+    "#]]
+    .assert_eq(&record);
 }
 
 #[test]
