@@ -6,7 +6,7 @@ use client::Client;
 use prost::Message;
 use servers::cluster::Member;
 use servers::proxy::{Proxy, Way};
-use servers::{Kind, Server};
+use servers::{Kind, Poll, Server};
 use wire::Rpc;
 
 use super::deployment::{Deployment, Node, open_with_retry};
@@ -52,9 +52,12 @@ async fn sessions_leave_a_provider_without_its_database() {
     proxy.set(Way::Broken);
     isolated.shows("/readyz", "the database is unreachable").await;
     // Reads of cached records succeed at either provider, until the sessions move.
-    while requests(&healthy).await == 0 {
+    let has_moved = async || {
         bound[0].request(Bank::BALANCE, Look {}).await.unwrap();
-    }
+        requests(&healthy).await > 0
+    };
+    // A faster client would exceed the gateway's limit.
+    Poll::every_ms(20).until("a session moves", has_moved).await;
     let before = requests(&isolated).await;
     for client in &bound {
         assert!(!client.request(Bank::OPEN, Open {}).await.unwrap().fresh);
