@@ -126,16 +126,16 @@ impl SessionTask {
         let (stream, peer) = hello::dial(net, &self.security, address, &self.identity, Role::Arbiter).await?;
         if let Some(mut services) = self.listed_global_caches() {
             // A global cache listens a moment before it registers.
-            let listed = services.wait_for(|services| !is_unlisted(services, &peer)).in_order();
-            let _ = tokio::time::timeout(LISTING_WAIT, listed).await;
+            let listed = services.wait_for(|services| !lists_another(services, address, &peer)).in_order();
+            let is_unlisted = tokio::time::timeout(LISTING_WAIT, listed).await.is_err();
+            self.unlisted.borrow_mut().insert(peer.node.clone(), is_unlisted);
         }
         Ok((stream, peer))
     }
 
     /// Returns the encoded [`message::Listing`] for a login at `peer`.
     pub fn listing(&self, peer: &Peer) -> Vec<u8> {
-        let unlisted =
-            self.listed_global_caches().is_some_and(|services| is_unlisted(&services.borrow(), peer));
+        let unlisted = self.unlisted.borrow().get(&peer.node) == Some(&true);
         message::Listing { unlisted }.encode_to_vec()
     }
 
@@ -212,8 +212,11 @@ impl SessionTask {
     }
 }
 
-fn is_unlisted(services: &Services, peer: &Peer) -> bool {
-    !services.is_empty() && !services.values().any(|one| one.node == peer.node && one.epoch == peer.epoch)
+/// Returns whether another process than `peer` is listed at its address. An address without an entry comes from a
+/// member's redirect, to a leader that may be cut off from the service manager.
+fn lists_another(services: &Services, address: &str, peer: &Peer) -> bool {
+    let is_listed = services.values().any(|one| one.node == peer.node && one.epoch == peer.epoch);
+    !is_listed && services.values().any(|one| one.service.address == address)
 }
 
 /// Returns the next address to dial and the number of addresses.
@@ -257,5 +260,32 @@ impl Handler for Inbound {
 
     fn stray_reply(&mut self) {
         self.task.shared.dropped("late", 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base::{Epoch, NodeId};
+    use node::{Instance, Service};
+
+    use super::*;
+
+    #[test]
+    fn leader_without_an_entry_is_no_foreign_cache() {
+        let node = |name| NodeId::new(name).unwrap();
+        let service = Service { address: "follower:1".to_owned(), ..Service::default() };
+        let follower = Instance { node: node("follower"), epoch: Epoch(1), service, unreachable: false };
+        let services = Services::from([((MEMBER_SERVICE.to_owned(), node("follower")), follower)]);
+        let peer = |name, epoch| Peer {
+            node: node(name),
+            role: Role::Arbiter,
+            epoch: Epoch(epoch),
+            features: 0,
+            worker: 0,
+        };
+
+        assert!(!lists_another(&services, "leader:1", &peer("leader", 1)));
+        assert!(!lists_another(&services, "follower:1", &peer("follower", 1)));
+        assert!(lists_another(&services, "follower:1", &peer("follower", 2)));
     }
 }

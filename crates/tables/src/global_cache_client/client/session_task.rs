@@ -55,6 +55,8 @@ pub(super) struct SessionTask {
     pub member_count: Cell<usize>,
     /// The leader address from the last redirect.
     pub redirect: RefCell<Option<String>>,
+    /// For each global cache, whether the service manager listed another process at its address at the last dial.
+    pub unlisted: RefCell<std::collections::BTreeMap<base::NodeId, bool>>,
     /// The current session, watched by the shard connections.
     held: watch::Sender<Option<Fence>>,
     goodbye: Cell<Option<Goodbye>>,
@@ -100,6 +102,7 @@ impl SessionTask {
             redial_delay: Cell::new(Span::ZERO),
             member_count: Cell::new(0),
             redirect: RefCell::default(),
+            unlisted: RefCell::default(),
             held: watch::Sender::default(),
             goodbye: Cell::new(None),
         })
