@@ -54,6 +54,13 @@ impl Snapshot {
     pub fn function(&self, id: &str) -> Option<&Function> {
         self.functions.iter().find(|function| function.id == id)
     }
+
+    /// Returns whether this agent takes its name from `holder`, or `None` if their generations decide that. Those of
+    /// two storages come from two service managers, and do not compare.
+    pub fn takes_back_from(&self, holder: &Self) -> Option<bool> {
+        let own = self.storages.first()?;
+        (own != holder.storages.first()?).then(|| holder.storages.get(1) == Some(own))
+    }
 }
 
 /// An agent as it was last read from the store.
@@ -145,8 +152,12 @@ impl Registry {
         for _ in 0..CLAIM_ATTEMPTS_MAX {
             let found = self.store.get::<Owner>(&key).await?;
             let is_own = found.as_ref().is_some_and(|row| row.value == *owner);
-            if !is_own && found.as_ref().is_some_and(|row| row.value.generation >= owner.generation) {
-                return Ok(false);
+            if let Some(holder) = found.as_ref().filter(|_| !is_own) {
+                let takes_back =
+                    self.snapshot(&owner.agent).await?.and_then(|held| snapshot.takes_back_from(&held));
+                if !takes_back.unwrap_or(owner.generation > holder.value.generation) {
+                    return Ok(false);
+                }
             }
             let mut write = Write::put(&key, found.map_or(0, |row| row.version), owner);
             if registers || !is_own {

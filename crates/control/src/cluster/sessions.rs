@@ -92,7 +92,9 @@ impl Cluster {
             ));
         }
 
-        let previous = known.into_iter().find(|known| known != storage);
+        // Once the previous storage is back, the other one is forgotten, so the two never take turns.
+        let is_back = known.get(1).is_some_and(|previous| previous == storage);
+        let previous = known.into_iter().find(|known| known != storage && !is_back);
         Ok(std::iter::once(storage.to_owned()).chain(previous).collect())
     }
 
@@ -230,11 +232,16 @@ impl Cluster {
     }
 
     fn insert(&self, session: &Arc<Session>) -> Result<(), String> {
+        let replaces = |entry: &Session| {
+            let takes_back = session.snapshot.takes_back_from(&entry.snapshot);
+            takes_back.unwrap_or(session.owner.generation > entry.owner.generation)
+        };
+
         let mut sessions = self.0.sessions.lock();
         match sessions.get(&session.owner.agent) {
             _ if self.0.draining.is_cancelled() => return Err(format!("{} is stopping", self.instance())),
             Some(entry) if Arc::ptr_eq(entry, session) => return Ok(()),
-            Some(entry) if entry.owner.generation >= session.owner.generation => {
+            Some(entry) if !replaces(entry) => {
                 return Err(superseded(session));
             }
             Some(entry) => entry.close.cancel(),

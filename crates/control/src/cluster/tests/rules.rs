@@ -305,7 +305,12 @@ async fn namesake_with_another_storage_takes_no_claim() {
 
     // A free name goes to any storage, as after a restore, but the previous one can take it back.
     a.cluster.disconnect(&own).await;
-    assert!(connect(&b, "foreign").await.is_ok());
+    world.set_epoch("game-1", 9);
+    let foreign = connect(&b, "foreign").await.unwrap();
+    world.set_epoch("game-1", 1);
     assert!(connect(&a, "own").await.is_ok());
+
+    assert!(!b.cluster.0.registry.touch(&foreign.owner, &foreign.snapshot).await.unwrap());
+    assert!(connect(&b, "foreign").await.is_err());
     assert!(connect(&a, "").await.is_ok());
 }

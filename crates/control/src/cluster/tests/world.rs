@@ -110,6 +110,10 @@ impl World {
         self.dial_with(agent, instance, Vec::new())
     }
 
+    pub fn set_epoch(&self, agent: &str, epoch: u64) {
+        self.agents.lock().entry(agent.to_owned()).or_default().generation.epoch = epoch;
+    }
+
     /// Like [`dial`](Self::dial), with the result of the storage check.
     pub fn dial_with(
         self: &Arc<Self>,
