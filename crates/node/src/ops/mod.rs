@@ -18,7 +18,7 @@ mod role_slot;
 use std::sync::Arc;
 
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -93,7 +93,7 @@ pub async fn serve_secured<O: Operate>(
         .route("/status", get(status::<O>))
         .route_service("/linkstead.admin.Admin/{*call}", admin)
         .route_layer(middleware::from_fn(refuse_pages))
-        // The routes below change nothing and show no player's data, and probes use any host name for them.
+        // The routes below change nothing, and probes and scrapers use any host name for them.
         .route("/healthz", get(healthz::<O>))
         .with_state(Arc::new(Page { ops, role }))
         .merge(probes);
@@ -126,7 +126,7 @@ pub async fn serve_probes(listener: TcpListener, ops: Ops, cancel: CancellationT
 fn probes(ops: Ops, shows_warnings: bool) -> Router {
     Router::new()
         .route("/livez", get(|| async { livez() }))
-        .route("/readyz", get(move |State(ops)| async move { readyz(&ops, shows_warnings) }))
+        .route("/readyz", get(move |State(ops), headers| async move { readyz(&ops, shows_warnings && is_own_host(&headers)) }))
         .route("/metrics", get(metrics))
         .route_service("/grpc.health.v1.Health/{*call}", health(ops.clone()))
         .with_state(ops)
@@ -165,14 +165,21 @@ fn readyz(ops: &Ops, shows_warnings: bool) -> Response {
     (code, Json(page_json)).into_response()
 }
 
-async fn healthz<O: Operate>(State(page): State<Arc<Page<O>>>) -> Json<Value> {
+async fn healthz<O: Operate>(State(page): State<Arc<Page<O>>>, headers: HeaderMap) -> Json<Value> {
     let reasons = reasons(&page.ops);
     let build = json!({ "version": BUILD.version, "profile": BUILD.profile, "commit": COMMIT });
     let lifecycle = lifecycle_json(page.ops.shutdown.statistics());
     let mut page_json =
         json!({ "ready": reasons.is_empty(), "reasons": reasons, "lifecycle": lifecycle, "build": build });
-    with_warnings(&page.ops, &mut page_json);
+    if is_own_host(&headers) {
+        with_warnings(&page.ops, &mut page_json);
+    }
     Json(page_json)
+}
+
+/// The warnings name files and settings, which a page under a rebound host name must not read.
+fn is_own_host(headers: &HeaderMap) -> bool {
+    net::sites::rebindable_host(headers).is_none()
 }
 
 /// Adds the warnings that do not affect readiness, such as a failed certificate reload.

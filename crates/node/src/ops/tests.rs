@@ -142,6 +142,14 @@ async fn web_pages_are_refused_and_probes_are_not() {
     for path in ["/livez", "/readyz", "/healthz", "/metrics"] {
         assert_eq!(status(path, "prod-game.games:7700").await, 200, "{path}");
     }
+
+    ops.readiness.warn("config", "secret/path");
+    for path in ["/readyz", "/healthz"] {
+        for (host, is_shown) in [("localhost", true), ("other.example", false)] {
+            let (_, body) = send(&addr, &format!("GET {path} HTTP/1.1\r\nHost: {host}"), "").await;
+            assert_eq!(body.contains("secret/path"), is_shown, "{path} {host}");
+        }
+    }
 }
 
 /// A node that waits for the service manager still answers probes and operators, and can be stopped.
