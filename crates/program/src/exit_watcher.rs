@@ -26,7 +26,8 @@ pub const STDIN: &str = "-";
 /// A shell takes far less memory than a second copy of the game. It ignores the signals that stop a whole service,
 /// and SIGPIPE, which a Rust program ignores only from its `main` on. `unset` keeps the line out of the environment.
 const WAIT: &str = r#"trap '' HUP INT PIPE TERM; unset last line; while read -r line; do last=$line; done; [ -z "$last" ] ||"#;
-const LINE_BYTES_MAX: u64 = 64 * 1024;
+/// A line may have the text of a piped CA file.
+const LINE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Exits that wait for their report. Further ones wait in their threads.
 const EXITS_MAX: usize = 16;
 

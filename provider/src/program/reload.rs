@@ -66,6 +66,14 @@ impl Reload {
     }
 
     pub fn read(&self) -> Result<(Overload, Time), Vec<Problem>> {
+        // Opening a named pipe without a writer would block the main thread for ever.
+        if let Some(pipe) = self.sources.files.iter().find(|path| path.exists() && !path.is_file()) {
+            return Err(vec![Problem::File {
+                path: pipe.clone(),
+                why: "is a pipe, which only a start reads".to_owned(),
+            }]);
+        }
+
         let mut sections = self.sections.clone();
         sections.resolve(&self.sources, &self.mode, None)?;
         Ok((sections.provider.config.overload, sections.provider.extra.overload.request_age_max))
@@ -75,6 +83,20 @@ impl Reload {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(unix)]
+    #[test]
+    fn reload_opens_no_pipe() {
+        let dir = tempfile::tempdir().unwrap();
+        let pipe = dir.path().join("pipe");
+        servers::program::run(std::process::Command::new("mkfifo").arg(&pipe)).unwrap();
+
+        let sources = Sources { files: vec![pipe], ..Sources::default() };
+        let sections = crate::provider("game").sections().unwrap();
+        let problems =
+            Reload { sources, mode: crate::program::load::in_cluster, sections }.read().unwrap_err();
+        assert!(problems[0].to_string().ends_with("is a pipe, which only a start reads"), "{problems:?}");
+    }
 
     #[test]
     fn reload_keeps_the_dated_thresholds() {

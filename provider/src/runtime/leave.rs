@@ -94,6 +94,8 @@ pub(super) async fn close(parts: &Arc<Parts>, budgets: Budgets, pass: Pass) {
 /// Gives the requests that have outlasted the drain `limit` more, while their replies can still be sent. The rest are
 /// aborted, so that none commits after its player was sent PROVIDER_BROKEN.
 pub(super) async fn end_requests(parts: &Parts, limit: Duration) {
+    // A stop without waits has skipped the close stage.
+    drain(&parts.gateways);
     if tokio::time::timeout(limit, until_idle(parts)).await.is_err() {
         parts.gateways.is_cut_off.store(true, Ordering::Release);
         tracing::warn!(

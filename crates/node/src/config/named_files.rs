@@ -52,7 +52,8 @@ impl NamedFiles {
     /// Returns the texts that another process cannot read again.
     pub fn piped(&self) -> BTreeMap<PathBuf, String> {
         let mut texts = self.0.as_ref().map(|texts| texts.lock().clone()).unwrap_or_default();
-        texts.retain(|path, _| !path.is_file());
+        // A path such as `/dev/stdin` leads elsewhere in another process.
+        texts.retain(|path, _| !path.is_file() || path.starts_with("/dev") || path.starts_with("/proc"));
         texts
     }
 }
