@@ -72,16 +72,19 @@ pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dy
 ///
 /// # Errors
 ///
-/// Fails if a setting is unusable or the server rejects the user.
+/// Fails if a setting is unusable, the server rejects the user, or another cluster uses the database.
 pub(crate) async fn shared(
     given: Option<Arc<dyn Backend>>,
     config: &RecordsConfig,
     files: &NamedFiles,
+    cluster: &str,
 ) -> Result<Option<Arc<dyn Backend>>, StartError> {
     if given.is_some() {
         return Ok(given);
     }
-    Ok(connect(config, files, Purpose::Share).await?.map(|database| Arc::new(database) as Arc<dyn Backend>))
+
+    let database = connect(config, files, Purpose::provider_of(cluster)).await?;
+    Ok(database.map(|database| Arc::new(database) as Arc<dyn Backend>))
 }
 
 /// Like [`shared`], for any purpose.

@@ -254,7 +254,8 @@ impl Builder {
             self.makes.insert(0, hooks);
         }
         self.complete();
-        let storage = records::shared(storage, &config.records, &self.game.extra.records.files).await?;
+        let storage =
+            records::shared(storage, &config.records, &self.game.extra.records.files, &cluster).await?;
         let storage = records::apply_defaults(storage, &config.records, &mut self.game).await?;
         let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
         let pool = Pool::new(home, config.worker_count())?;

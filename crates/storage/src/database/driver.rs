@@ -150,6 +150,16 @@ pub(super) trait Session {
 
     async fn users(&mut self) -> Result<Users, Fault>;
 
+    /// Shows this connection in [`other_clusters`](Self::other_clusters) until it closes, if the server can.
+    async fn mark_cluster(&mut self, _cluster_hash: u32) -> Result<(), Fault> {
+        Ok(())
+    }
+
+    /// Returns the addresses of the connections that another cluster has marked, unless this cluster has one too.
+    async fn other_clusters(&mut self, _cluster_hash: u32) -> Answers<String> {
+        Ok(Vec::new())
+    }
+
     /// Tables that hold records.
     async fn tables(&mut self) -> Answers<TableId>;
 

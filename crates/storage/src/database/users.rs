@@ -1,9 +1,14 @@
-//! Keeps a cluster and the holder of a [claim](super::claim) out of each other's database.
+//! Keeps clusters, and the holder of a [claim](super::claim), out of each other's database.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::driver::{Driver, FORMAT_CLAIMED, Fault, IfEmpty, Session};
 use crate::FailureKind;
+
+/// How long a server may still list the connections of a process that has just exited.
+const CLOSE_DELAY: Duration = Duration::from_secs(2);
 
 /// Why a process opens a database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,6 +20,21 @@ pub enum Purpose {
     Claim,
     /// Only to read, which a claimed database allows.
     Read,
+    /// Like `Share`, for a provider. PostgreSQL refuses it while only another cluster's providers are connected.
+    #[doc(hidden)]
+    Provide { cluster_hash: u32 },
+}
+
+impl Purpose {
+    #[doc(hidden)]
+    pub fn provider_of(cluster: &str) -> Self {
+        // All releases must compute the same number, and it must fit a signed one.
+        Self::Provide { cluster_hash: (base::hash::bytes(cluster.as_bytes()) >> 33) as u32 }
+    }
+
+    pub(super) fn is_shared(self) -> bool {
+        matches!(self, Self::Share | Self::Provide { .. })
+    }
 }
 
 /// The server's evidence of processes that share the database. Providers of earlier releases leave it too.
@@ -34,21 +54,47 @@ pub(super) async fn connect<D: Driver>(
 ) -> Result<D::Session, Fault> {
     let mut session = driver.connect(if_empty).await?;
     admit(&mut session, purpose).await?;
+
+    if let Purpose::Provide { cluster_hash } = purpose {
+        // A running provider is never refused. The mark comes last, so that a refused one keeps no other out.
+        if if_empty == IfEmpty::Create {
+            refuse_other_cluster(&mut session, cluster_hash).await?;
+        }
+        session.mark_cluster(cluster_hash).await?;
+    }
     Ok(session)
+}
+
+async fn refuse_other_cluster<S: Session>(session: &mut S, cluster_hash: u32) -> Result<(), Fault> {
+    if session.other_clusters(cluster_hash).await?.is_empty() {
+        return Ok(());
+    }
+
+    tokio::time::sleep(CLOSE_DELAY).await;
+    let addresses = session.other_clusters(cluster_hash).await?.join(", ");
+    if addresses.is_empty() {
+        return Ok(());
+    }
+
+    let text = format!(
+        "providers with another node.cluster use this database, from {addresses}; give each cluster its own \
+         database, or stop those providers first"
+    );
+    Err(Fault::new(FailureKind::Denied, text, true))
 }
 
 /// Checks that a connection may be used for its purpose.
 pub(super) async fn admit<S: Session>(session: &mut S, purpose: Purpose) -> Result<(), Fault> {
     match purpose {
         Purpose::Claim => session.mark_as_standalone().await,
-        Purpose::Share if session.format().await? == FORMAT_CLAIMED => {
+        Purpose::Share | Purpose::Provide { .. } if session.format().await? == FORMAT_CLAIMED => {
             let text = "a `serve` process has claimed it; use its console and ops port, or stop that process and its standbys first, or after a crash \
                         start `serve` once and stop it";
             Err(Fault::new(FailureKind::Denied, text, true))
         }
         // A reader must not block a restart of `serve`, and must also work on a server that refuses the mark.
         Purpose::Read => session.mark_as_standalone().await.or(Ok(())),
-        Purpose::Share => Ok(()),
+        Purpose::Share | Purpose::Provide { .. } => Ok(()),
     }
 }
 

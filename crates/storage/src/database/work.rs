@@ -166,7 +166,7 @@ pub(super) async fn run<D: Driver>(
                 let mut attempts = 0;
                 let attempt = async |session: &mut D::Session| {
                     let now = Instant::now();
-                    if purpose == Purpose::Share && now >= claim_checked_at + CLAIM_CHECK_INTERVAL {
+                    if purpose.is_shared() && now >= claim_checked_at + CLAIM_CHECK_INTERVAL {
                         users::admit(session, purpose).await?;
                         claim_checked_at = now;
                     }

@@ -40,8 +40,9 @@ impl Hub {
         let next = Epoch(epoch_min.0 + UNSEEN + current.0 % UNSEEN);
         tracing::warn!(
             provider = %node, epoch = %current, seen = %epoch_min, %next,
-            "the global cache's epoch is lower than one already in use, as after the loss of the service \
-             manager's data; restarting with a higher epoch"
+            "the global cache's epoch is lower than one already in use: another cluster uses the same \
+             database, or the service manager has lost its data; restarting with a higher epoch; if this \
+             repeats, stop the other cluster and correct its provider.records.url"
         );
         self.restart.send_replace(Some(next));
     }

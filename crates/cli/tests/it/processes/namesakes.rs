@@ -1,6 +1,8 @@
-//! Two clusters with the default names, of which one takes over an address of the other.
+//! Two clusters, of which one takes over an address or the database of the other.
 
 use std::path::Path;
+
+use servers::{Kind, Server};
 
 use super::deployment::{Deployment, Node};
 use crate::process::free_addr;
@@ -31,4 +33,23 @@ async fn foreign_provider_gets_no_session() {
 
     let _provider = provider(&own, &dir.path().join("own"));
     assert!(own.open("ann").await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn other_cluster_on_the_same_database_exits() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("bazaar").unwrap();
+    let production = Deployment::new();
+    let _services = [production.service_manager(), production.global_cache(&[]), production.linkd()];
+    let _provider = production.provider(1, &url).ready();
+
+    let staging = Deployment::new();
+    let name = "node.cluster=staging";
+    let _staging_services = [staging.service_manager_with(&[name]), staging.global_cache(&[name])];
+    let url = format!("provider.records.url={url}");
+    let settings = [name, "provider.records.backend=postgres", &url, "provider.records.arbiter=directory"];
+    let mut refused = staging.provider_with(1, &settings);
+    refused.process.wait_for("another node.cluster");
+    assert_eq!(refused.process.end().code(), Some(2));
+    assert!(production.open("ann").await);
 }

@@ -10,6 +10,7 @@
 //! | `errors` | error classification |
 
 mod apply;
+mod clusters;
 mod conditional;
 mod connect;
 mod errors;

@@ -17,7 +17,7 @@ use super::super::driver::{
 };
 use super::super::users::Users;
 use super::apply::Prepared;
-use super::conditional;
+use super::{clusters, conditional};
 use crate::error::FailureKind;
 use crate::{BackendError, Batch, ConditionalWrite, Order, Stored, TableId};
 
@@ -391,6 +391,14 @@ impl Session for PostgresSession {
         let rows = within(self.timeout, self.client.query(USERS, &[])).await?;
         let connections = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
         Ok(Users { connections, ..Users::default() })
+    }
+
+    async fn mark_cluster(&mut self, cluster_hash: u32) -> Result<(), Fault> {
+        clusters::mark(self, cluster_hash).await
+    }
+
+    async fn other_clusters(&mut self, cluster_hash: u32) -> Answers<String> {
+        clusters::others(self, cluster_hash).await
     }
 
     async fn variables(&mut self) -> Answers<(String, String)> {

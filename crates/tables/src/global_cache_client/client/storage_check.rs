@@ -104,7 +104,11 @@ impl StorageCheck {
     /// Ends the session, so that the next login reports the storage's epoch.
     fn outdated(&self, stored: Epoch) {
         let epoch = self.fence.epoch;
-        tracing::warn!(%epoch, %stored, "the global cache's epoch is lower than the storage's; requesting a higher one");
+        tracing::warn!(
+            %epoch, %stored,
+            "the global cache's epoch is lower than the storage's; requesting a higher one; if this repeats, another \
+             cluster uses the same database"
+        );
         let is_news = self.guard.saw_epoch(stored);
         self.task.step(Event::Abandon { fence: self.fence });
         if !is_news {

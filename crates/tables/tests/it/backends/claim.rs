@@ -213,3 +213,21 @@ async fn holder_notices_lost_commits_on_postgres() {
     server.sql("game", "update linkstead_record set version = 1").unwrap();
     assert!(holder.claim.lost().await.to_string().contains("has lost commits"));
 }
+
+#[tokio::test]
+async fn only_a_live_cluster_keeps_another_out_on_postgres() {
+    let server = Server::start(Kind::Postgres).unwrap();
+    let url = server.create("game").unwrap();
+    let provider = async |cluster| open(&url, Purpose::provider_of(cluster)).await;
+
+    let production = [provider("production").await.unwrap(), provider("production").await.unwrap()];
+    let refusal = provider("staging").await.unwrap_err().to_string();
+    assert!(refusal.contains("another node.cluster"), "{refusal}");
+
+    // Tools, earlier releases and other databases are not affected.
+    let _tool = open(&url, Purpose::Share).await.unwrap();
+    open(&server.create("copy").unwrap(), Purpose::provider_of("staging")).await.unwrap();
+
+    drop(production);
+    provider("renamed").await.unwrap();
+}
