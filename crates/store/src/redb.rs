@@ -1,7 +1,8 @@
 //! The redb store, recommended for unreplicated data on one machine. Like sled, it panics on some corruption,
 //! so every call is guarded.
 
-use std::fs::File;
+use std::fs::{self, File};
+use std::io::ErrorKind;
 use std::ops::{Bound, ControlFlow};
 use std::path::Path;
 
@@ -36,15 +37,22 @@ impl Redb {
         let cache_bytes = usize::try_from(cache_bytes).unwrap_or(usize::MAX);
         let mut builder = Database::builder();
         builder.set_cache_size(cache_bytes);
-        // redb also runs its repair on a new file, which is not worth a log line.
-        if let Ok(bytes @ 1..) = std::fs::metadata(&path).map(|file| file.len()) {
-            let file = path.display().to_string();
-            builder.set_repair_callback(move |repair| {
-                let percent = (repair.progress() * 100.0).round();
-                tracing::info!(%file, bytes, percent, "repairing the store after a crash");
-            });
+
+        let bytes = match fs::metadata(&path) {
+            Ok(file) => file.len(),
+            Err(error) if error.kind() == ErrorKind::NotFound => 0,
+            Err(error) => return Err(StoreError::io(&path, &error)),
+        };
+        if bytes == 0 {
+            create(dir, &path)?;
         }
-        let opened = builder.create(&path);
+
+        let file = path.display().to_string();
+        builder.set_repair_callback(move |repair| {
+            let percent = (repair.progress() * 100.0).round();
+            tracing::info!(%file, bytes, percent, "repairing the store after a crash");
+        });
+        let opened = builder.open(&path);
         let db = opened.map_err(|error| map_error(&path, error))?;
         Ok(Self { db, guard: Guard::new(path), _lock: lock })
     }
@@ -144,6 +152,21 @@ impl Redb {
     }
 }
 
+/// Creates an empty database under another name first, because redb never opens a file that it has left half made.
+fn create(dir: &Path, path: &Path) -> Result<(), StoreError> {
+    let new = dir.join("records.redb.new");
+    let failed = |error| StoreError::io(path, &error);
+    let steps = || {
+        // This empties the file of a creation that has crashed. No record is ever written under this name.
+        File::create(&new).map_err(failed)?;
+        drop(Database::create(&new).map_err(|error| map_error(path, error))?);
+        platform::files::sync(&new).map_err(failed)?;
+        platform::files::rename(&new, path).map_err(failed)?;
+        platform::files::sync(dir).map_err(failed)
+    };
+    steps().inspect_err(|_| drop(fs::remove_file(&new)))
+}
+
 fn map_error(path: &Path, error: impl Into<::redb::Error>) -> StoreError {
     match error.into() {
         ::redb::Error::Io(error) => StoreError::io(path, &error),
@@ -182,6 +205,6 @@ impl Store for Redb {
 
     fn size_bytes(&self) -> Result<u64, StoreError> {
         let path = self.guard.path();
-        Ok(std::fs::metadata(path).map_err(|error| StoreError::io(path, &error))?.len())
+        Ok(fs::metadata(path).map_err(|error| StoreError::io(path, &error))?.len())
     }
 }

@@ -203,3 +203,33 @@ fn journal_survives_a_disk_that_fills_up_needs_mount() {
         assert!(found >= failed - 1, "round {round}: batch {failed} failed, found {found}");
     }
 }
+
+/// Each amount of free space fails another step of the creation.
+#[test]
+fn creation_on_a_full_disk_can_be_repeated_needs_mount() {
+    let disk = Disk::in_memory();
+    disk.run("cat /dev/zero > mounted/filler; true");
+    for free_kib in (0..100).step_by(4) {
+        disk.run(&format!(
+            "rm -rf mounted/data; cat /dev/zero >> mounted/filler; truncate -s -{free_kib}K mounted/filler"
+        ));
+        let failed = store::open_redb(&disk.path(), true, &Options::default()).err();
+        assert!(failed.is_some() || free_kib > 0);
+        assert!(
+            failed.iter().all(|error| error.to_string().contains("is full")),
+            "{free_kib} KiB: {failed:?}"
+        );
+        assert!(!disk.path().join("records.redb.new").exists());
+
+        disk.run("truncate -s -8M mounted/filler");
+        open(&disk.path(), JOURNAL).store.write(&numbered(1), Durability::Durable).unwrap();
+    }
+}
+
+#[test]
+fn creation_after_a_crash_starts_over() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("records.redb.new"), [0; 4096]).unwrap();
+    assert!(open(dir.path(), "redb").fresh);
+    assert!(!dir.path().join("records.redb.new").exists());
+}
