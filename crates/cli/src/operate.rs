@@ -157,8 +157,17 @@ fn line(status: &Value) -> String {
     if status.get("disabled").and_then(Value::as_bool) == Some(true) {
         words.push("closed to new players".into());
     }
-    if text(status, "waiting_for") == "storage" {
-        words.push("waiting for its storage".into());
+    match text(status, "waiting_for") {
+        "" => {}
+        "storage" => words.push("waiting for its storage".into()),
+        // The field keeps its value during the rest of the start, such as a provider's wait for its database.
+        _ => words.push("starting (see its log)".into()),
+    }
+    if let Some(cause) = status["obstacle"].as_str().or(status["records"]["unavailable"].as_str()) {
+        words.push(format!("cannot serve: {cause}"));
+    }
+    if let Some(cause) = status["records"]["failing"].as_str() {
+        words.push(format!("writes fail: {cause}"));
     }
     if let Some(stage) = status["drain"]["stage"].as_str() {
         words.push(format!("closed to new players ({stage})"));
@@ -220,4 +229,22 @@ pub async fn kick(kick: &Kick) -> Result<(), Failed> {
         println!("{kicked} sessions ended at {} linkds", addrs.len());
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unhealthy_provider_has_its_cause_in_the_line() {
+        for (status, wanted) in [
+            (json!({ "obstacle": null, "records": { "failing": null, "unavailable": null } }), ""),
+            (json!({ "waiting_for": "directory" }), "starting (see its log)"),
+            (json!({ "obstacle": "cut off" }), "cannot serve: cut off"),
+            (json!({ "records": { "unavailable": "no lease" } }), "cannot serve: no lease"),
+            (json!({ "records": { "failing": "disk full" } }), "writes fail: disk full"),
+        ] {
+            assert_eq!(line(&status).trim(), wanted);
+        }
+    }
 }
