@@ -67,6 +67,8 @@ struct Core {
     outcome: Outcome,
     /// The live passes that are no requests.
     holds: u64,
+    /// See [`Shutdown::report_aborted`].
+    aborted: Option<u64>,
 }
 
 /// An admitted request. Dropping it marks the request as finished.
@@ -104,7 +106,13 @@ impl Shutdown {
     /// Rejects budgets that exceed the grace period.
     pub fn new(budgets: Budgets, clock: Clock) -> Result<Self, BadBudgets> {
         let lifecycle = Lifecycle::new(budgets)?;
-        let core = Mutex::new(Core { lifecycle, actions: Vec::new(), outcome: Outcome::default(), holds: 0 });
+        let core = Mutex::new(Core {
+            lifecycle,
+            actions: Vec::new(),
+            outcome: Outcome::default(),
+            holds: 0,
+            aborted: None,
+        });
         let inner = Inner {
             clock,
             budgets,
@@ -141,6 +149,20 @@ impl Shutdown {
         pass.is_hold = true;
         self.inner.core.lock().holds += 1;
         Ok(pass)
+    }
+
+    /// Returns the number of running requests that have [entered](Self::enter).
+    #[doc(hidden)]
+    pub fn entered(&self) -> u64 {
+        let core = self.inner.core.lock();
+        core.lifecycle.statistics().in_flight - core.holds
+    }
+
+    /// For a save stage in which requests can still reply: the stop's result counts only these as cut off, instead of
+    /// all that have outlasted the drain.
+    #[doc(hidden)]
+    pub fn report_aborted(&self, requests: u64) {
+        self.inner.core.lock().aborted = Some(requests);
     }
 
     /// Begins the stop. Safe to call again and from anywhere.
@@ -206,7 +228,8 @@ impl Shutdown {
             }
             for mut action in actions {
                 log(&action);
-                report.follow(self.inner.clock.now(), &mut action);
+                let aborted = self.inner.core.lock().aborted;
+                report.follow(self.inner.clock.now(), &mut action, aborted);
                 match action {
                     Action::CloseListeners => {
                         if let Some(close) = close.take() {

@@ -93,16 +93,30 @@ pub(super) async fn close(parts: &Arc<Parts>, budgets: Budgets, pass: Pass) {
 
 /// Gives the requests that have outlasted the drain `limit` more, while their replies can still be sent. The rest are
 /// aborted, so that none commits after its player was sent PROVIDER_BROKEN.
-pub(super) async fn end_requests(parts: &Parts, limit: Duration) {
+pub(super) async fn end_requests(parts: &Parts, shutdown: &Shutdown, limit: Duration) {
     // A stop without waits has skipped the close stage.
     drain(&parts.gateways);
-    if tokio::time::timeout(limit, until_idle(parts)).await.is_err() {
-        parts.gateways.is_cut_off.store(true, Ordering::Release);
-        tracing::warn!(
-            in_flight = parts.gateways.in_flight(),
-            "timed out waiting for requests at shutdown; aborting them; shorten them or raise node.stop.drain"
-        );
+
+    let ended = async {
+        until_idle(parts).await;
+        // These are HTTP routes and game-master calls.
+        while shutdown.entered() > 0 {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    if tokio::time::timeout(limit, ended).await.is_ok() {
+        return shutdown.report_aborted(0);
     }
+
+    // Counted first, since the flag makes requests end.
+    let in_flight = counts(parts).in_flight + shutdown.entered();
+    parts.gateways.is_cut_off.store(true, Ordering::Release);
+    shutdown.report_aborted(in_flight);
+    tracing::warn!(
+        in_flight,
+        "timed out waiting for requests at shutdown; aborting them; shorten them, or raise node.stop.drain together \
+         with node.grace and the supervisor's timeout; under `serve`, also set node.stop.save = \"20s\""
+    );
 }
 
 /// Stops accepting new requests.

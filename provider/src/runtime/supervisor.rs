@@ -100,7 +100,8 @@ pub(crate) async fn run(supervisor: Supervisor) -> Result<(), node::shutdown::St
                 agent.stop(settle / 2).await;
             }
         };
-        tokio::join!(parts.matches.stop(settle / 2), disconnect, leave::end_requests(&parts, settle / 2));
+        let requests = leave::end_requests(&parts, &shutdown, settle / 2);
+        tokio::join!(parts.matches.stop(settle / 2), disconnect, requests);
         stop_dialling.cancel();
         parts.gateways.goodbye.cancel();
         // Ends when the last connection has.

@@ -106,9 +106,12 @@ async fn stop_during_a_request(after: Span) -> (JoinHandle<linkstead::Result<()>
 /// The drain ends after 1 s, and the save stage waits 2 s more.
 #[simulated]
 async fn request_that_ends_in_the_save_stage_replies() {
-    let (_stopping, stage, mut linkd) = stop_during_a_request(Span::secs(2)).await;
+    let (stopping, stage, mut linkd) = stop_during_a_request(Span::secs(2)).await;
     stage.gate.0.add_permits(1);
     assert_eq!(linkd.sent().await.result(1), 0);
+
+    linkd.ended().await;
+    stopping.await.unwrap().unwrap();
 }
 
 /// Its player has got PROVIDER_BROKEN by then.

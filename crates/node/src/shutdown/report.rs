@@ -1,4 +1,4 @@
-//! The metrics of a stop. The last log line repeats them, because the process may exit before the next scrape.
+//! The metrics of a stop. The log line `stop: finished` repeats them, because the process may exit before the next scrape.
 
 use std::time::Duration;
 
@@ -62,11 +62,11 @@ impl Report {
     }
 
     /// Records an action. In the outcome, it replaces the number of passes by that of requests.
-    pub fn follow(&mut self, now: Mono, action: &mut Action) {
+    pub fn follow(&mut self, now: Mono, action: &mut Action, aborted: Option<u64>) {
         if let Action::Exit(outcome) = action
             && outcome.cut_off > 0
         {
-            outcome.cut_off = self.counts.in_flight;
+            outcome.cut_off = aborted.unwrap_or(self.counts.in_flight);
         }
         match action {
             Action::Started { stage, .. } => self.stage = Some((*stage, now)),
