@@ -9,7 +9,7 @@ use node::task::Boxed;
 use node::{Clock, Pass, Shutdown, descriptors, signal, startup, telemetry, watchdog};
 
 use crate::web::Page;
-use crate::{Error, Services, game_page};
+use crate::{Error, Services, game_page, terminal};
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::dev::foreground";
@@ -49,6 +49,13 @@ impl Foreground {
         signal::take_over(shutdown.clone()).map_err(Error::failed_to("install signal handlers"))?;
         watchdog::start(&Watchdog::default(), shutdown.clone())
             .map_err(Error::failed_to("start the watchdog"))?;
+
+        let closed = terminal::closed()?;
+        let orphaned = shutdown.clone();
+        tokio::spawn(async move {
+            closed.await;
+            orphaned.stop();
+        });
 
         // The hold precedes "the cluster is up", since a reader of that line may stop the cluster immediately.
         let Ok(pass) = shutdown.hold() else { return Ok(None) };

@@ -26,6 +26,7 @@ pub mod playground;
 mod ports;
 mod services;
 pub mod simulation;
+mod terminal;
 mod types_file;
 pub mod watch;
 pub mod web;

@@ -62,6 +62,7 @@ pub fn run_with<'a>(
 ) -> Boxed<'a, Result<(), Error>> {
     Box::pin(async move {
         let mut stops = Stops::listen().map_err(Error::failed_to("install signal handlers"))?;
+        let terminal_closed = crate::terminal::closed()?;
 
         let path = std::env::current_exe().map_err(Error::failed_to("find this program"))?;
         let cargo = Cargo::from_environment(&path, args.build_flags.as_deref().unwrap_or_default());
@@ -72,6 +73,7 @@ pub fn run_with<'a>(
         tokio::select! {
             biased;
             _ = stops.recv() => {}
+            () = terminal_closed => {}
             ended = watcher.run() => return ended,
         }
 
