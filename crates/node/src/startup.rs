@@ -80,6 +80,10 @@ pub fn warnings<T>(loaded: &Loaded<T>, config: &NodeConfig) -> Vec<Problem> {
     if config.reconnect.first.0.is_zero() {
         warn("node.reconnect.first", "0s retries without any backoff; use a value such as 200ms".to_owned());
     }
+    if loaded.ops_requires_certificate() && loaded.probes().is_none() {
+        let why = "health checks and scrapers without a certificate now have no port; set node.probes";
+        warn("node.ops_requires_certificate", why.to_owned());
+    }
     warnings
 }
 

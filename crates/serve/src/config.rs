@@ -8,7 +8,7 @@ use control::config::{ControlSection, RegistryConfig, StoreKind};
 use game_program::defaults::{Defaults, Entries};
 use linkd::config::{Auth, Extra, LinkdSection};
 use net::in_process::reserve;
-use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, schema_of};
+use node::config::{BadSetting, Findings, Loaded, NodeConfig, Problem, Section, Stop, schema_of};
 use schemars::Schema;
 
 use crate::services::GATEWAY;
@@ -154,8 +154,12 @@ impl Section for Config {
         found.listeners.extend(self.listeners());
     }
 
-    fn warnings(&self, _: &Loaded<()>) -> Vec<Problem> {
-        Vec::new()
+    fn warnings(&self, loaded: &Loaded<()>) -> Vec<Problem> {
+        const SAVE: &str = "node.stop.save";
+        let is_short = loaded.section::<Stop>("node.stop").is_ok_and(|it| it.save == Stop::default().save);
+        let why = "it falls from 20s to 5s because node.grace or the time of another stage is set, so a stop may not \
+                   outlast a restart of the database; set it too, and node.grace above the sum of the stages";
+        Vec::from_iter((is_short && !loaded.is_set(SAVE)).then(|| loaded.problem(SAVE, why)))
     }
 
     fn risks(&self) -> Vec<BadSetting> {

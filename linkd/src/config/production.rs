@@ -34,8 +34,9 @@ impl Config {
                     "per_address_max",
                     self.hides_addresses(extra),
                     "a port on loopback or without TLS implies a proxy, whose clients would share all limits per \
-                     address; from a proxy on loopback they can also create kit accounts without limit, unless the game \
-                     has the defaults 2027-02; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy",
+                     address; set linkd.proxy_protocol, or linkd.websocket.trusted_proxies for an HTTP proxy. In a game \
+                     with the defaults 2027-02 they share the kit's limit on sign-ups too; only in an older game can \
+                     they sign up without limit from loopback",
                 ),
                 (
                     "frames_per_second",
@@ -44,6 +45,7 @@ impl Config {
                 ),
             ],
         );
+        found.extend(self.check_proxied_pages(extra));
 
         for name in ["net.core.somaxconn", "net.ipv4.tcp_max_syn_backlog"] {
             found.extend(check_sysctl(

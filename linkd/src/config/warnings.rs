@@ -67,6 +67,7 @@ impl Config {
         for (key, _, cause) in unused.into_iter().filter(|(_, unused, _)| *unused) {
             warn(key, format!("has no effect, because linkd.{cause}"));
         }
+        found.extend(self.check_proxied_pages(extra));
         found
     }
 }

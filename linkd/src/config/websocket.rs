@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use wire::frame::HEADER_BYTES;
 
-use super::{Auth, Config, Extra, Listen};
+use super::{Auth, Config, Extra, Listen, ProxyProtocol};
 
 /// The wildcard origin.
 const ANY: &str = "*";
@@ -67,6 +67,17 @@ impl Config {
             false => self.websocket.origins(),
         }
     }
+
+    /// Returns the risk of a gateway that is evidently behind a proxy, but admits only local pages.
+    pub(super) fn check_proxied_pages(&self, extra: &Extra) -> Option<BadSetting> {
+        let has_proxy =
+            !extra.websocket.trusted_proxies.is_empty() || self.proxy_protocol == ProxyProtocol::Required;
+        let is_local_only = self.websocket.origins.is_empty() && !matches!(self.origins(extra), Origins::Any);
+        let why = "the gateway is behind a proxy but admits only local pages, so the game's page on another host \
+                   gets 403; list its origin, such as \"https://game.example\"";
+        (has_proxy && is_local_only && self.ws_listen.addr().is_some())
+            .then(|| BadSetting::new("linkd", "websocket.origins", why))
+    }
 }
 
 #[cfg(test)]
@@ -87,5 +98,26 @@ mod tests {
         assert!(!admits_all(Auth::Module, true, &[]));
         assert!(admits_all(Auth::Module, false, &[]));
         assert!(admits_all(Auth::Open, true, &[ANY]));
+    }
+
+    #[test]
+    fn local_pages_behind_a_proxy_are_reported() {
+        let reports = |config: &Config, extra: &Extra| {
+            let found = [config.warnings(extra), config.check_production(extra)].concat();
+            found.iter().filter(|bad| bad.key == "linkd.websocket.origins").count()
+        };
+        let mut config = Config { auth: Auth::Module, ..Config::default() };
+        let balanced = Config { proxy_protocol: ProxyProtocol::Required, ..config.clone() };
+        let mut extra = Extra::default();
+        assert_eq!(reports(&balanced, &extra), 0);
+
+        extra.websocket.local_pages_only = true;
+        assert_eq!([reports(&config, &extra), reports(&balanced, &extra)], [0, 2]);
+
+        extra.websocket.trusted_proxies = vec!["127.0.0.1".to_owned().try_into().unwrap()];
+        assert_eq!(reports(&config, &extra), 2);
+
+        config.websocket.origins = vec!["https://game.example".to_owned()];
+        assert_eq!(reports(&config, &extra), 0);
     }
 }

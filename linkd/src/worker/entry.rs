@@ -121,6 +121,10 @@ async fn upgrade<S: Stream>(
     let (layers, options, addr) = (&worker.settings.layers, &worker.options, arrival.addr);
     let failed = |refused| match refused {
         ws::Refused::Io(_) => Rejection::Left,
+        ws::Refused::Origin(_) => {
+            tracing::warn!(%addr, %refused, "refused a WebSocket upgrade");
+            Rejection::Upgrade
+        }
         refused => {
             tracing::debug!(%addr, %refused, "WebSocket upgrade failed");
             Rejection::Upgrade

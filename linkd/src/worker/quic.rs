@@ -40,7 +40,10 @@ async fn handshake(worker: Rc<Worker>, admitted: Admitted) -> Result<(), Rejecti
         tracing::debug!(%addr, %error, "client QUIC handshake failed");
         match error {
             Refused::Tls(_) => Rejection::Tls,
-            Refused::Request(_) => Rejection::Upgrade,
+            Refused::Request(refused) => {
+                tracing::warn!(%addr, %refused, "refused a WebTransport request");
+                Rejection::Upgrade
+            }
             _ => Rejection::Left,
         }
     })?;

@@ -48,6 +48,7 @@ pub struct Client {
     addr: String,
     stub: AdminClient<Channel>,
     channel: Channel,
+    has_certificate: bool,
 }
 
 impl Client {
@@ -56,7 +57,12 @@ impl Client {
         let unreachable = |why: String| AdminError::Unreachable { addr: addr.to_owned(), why };
         let channel =
             discovery::channel(addr).await.map_err(|error| unreachable(discovery::chain(&error)))?;
-        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel.clone()), channel })
+        Ok(Self {
+            addr: addr.to_owned(),
+            stub: AdminClient::new(channel.clone()),
+            channel,
+            has_certificate: false,
+        })
     }
 
     pub async fn status(&mut self) -> Result<Value, AdminError> {
@@ -236,8 +242,11 @@ impl Client {
             }
             // A status that the node sent has no source. The outcome of the request is unknown.
             _ if std::error::Error::source(status).is_some() => {
-                let why =
+                let mut why =
                     format!("no reply ({why}); check that this is an ops port, and that the node is running");
+                if !self.has_certificate {
+                    why += "; pass --cert if it is on another machine or has node.ops_requires_certificate";
+                }
                 AdminError::Refused { addr, why }
             }
             _ => AdminError::Refused { addr, why },

@@ -42,6 +42,12 @@ fn rewrite(entry: &mut Entry, keys: Keys<'_>, key: &str, warnings: &mut Vec<Prob
             if let Some(plain) = scalar(leaf, keys, &mut warn) {
                 *leaf = plain;
             }
+            if key.ends_with(".data_dir") && leaf.as_str().is_some_and(|path| path.starts_with('~')) {
+                warn(
+                    "`~` is not expanded, so this is below the working directory; write the full path"
+                        .to_owned(),
+                );
+            }
         }
     }
 }

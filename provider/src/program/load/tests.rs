@@ -24,6 +24,26 @@ fn unusable_match_command_gets_a_warning() {
     }
 }
 
+#[test]
+fn surprising_settings_of_serve_get_a_warning() {
+    for (set, wanted) in [
+        (&[][..], None),
+        (&["node.stop.drain=20s"], Some("node.stop.save: it falls")),
+        (&["node.grace=60s"], Some("node.stop.save: it falls")),
+        (&["node.grace=60s", "node.stop.save=5s"], None),
+        (&["provider.records.data_dir=~/data"], Some("`~` is not expanded")),
+        (&["control.data_dir=~/data"], Some("`~` is not expanded")),
+        (&["node.ops_requires_certificate=true"], Some("set node.probes")),
+        (&["node.ops_requires_certificate=true", "node.probes=127.0.0.1:7792"], None),
+    ] {
+        let args = SourceArgs { set: set.iter().map(ToString::to_string).collect(), ..SourceArgs::default() };
+        let (resolved, mut sections, mut services) = game(None).load_for_serve(&args).unwrap();
+        let warnings = resolved.warnings(&sections.with(Some(&mut services)));
+        let text: String = warnings.iter().map(ToString::to_string).collect();
+        assert!(wanted.map_or(text.is_empty(), |words| text.contains(words)), "{set:?}: {text}");
+    }
+}
+
 fn printed(builder: Builder, set: &[&str]) -> String {
     let (resolved, mut sections) = load(builder, set);
     resolved.print(&sections.with(None)).unwrap()

@@ -247,7 +247,8 @@ fn ops_port_can_require_a_certificate_on_loopback() {
 
     for node in [SERVICE_MANAGER, "game-1"] {
         let topology = |more: &[&str]| run(&[&["topology", "--ops", world.ops(node)], more].concat());
-        assert!(!topology(&[]).0, "{node}");
+        let (is_done, text) = topology(&[]);
+        assert!(!is_done && text.contains("--cert"), "{node}: {text}");
         let (is_done, text) = topology(&["--cert=linkd-1.pem"]);
         assert!(!is_done && text.contains("role control"), "{node}: {text}");
     }

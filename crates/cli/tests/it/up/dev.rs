@@ -8,6 +8,7 @@ use bazaar::Bank;
 use bazaar::messages::Open;
 use client::{Client, Options};
 use serde_json::Value;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
 use crate::process::{Process, addr_after, free_addr, linkstead, output};
 
@@ -192,4 +193,42 @@ fn file_backend_needs_no_directory_setting() {
         Process::spawn(game("bazaar", dir.path(), &args)).wait_for("the cluster is up");
         assert!(dir.path().join(created).is_dir(), "{created}");
     }
+}
+
+#[tokio::test]
+async fn refused_origin_is_logged() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut dev = Process::spawn_with_log(game("bazaar", dir.path(), &DEV));
+    let addr = addr_after(&dev.wait_for("  ws "), "  ws ");
+
+    let mut request = format!("ws://{addr}/").into_client_request().unwrap();
+    request.headers_mut().insert("Origin", "https://game.example".parse().unwrap());
+    tokio_tungstenite::client_async(request, net::Tcp::dial(&addr).await.unwrap()).await.unwrap_err();
+    dev.wait_for("\"https://game.example\" may not connect");
+}
+
+/// `script` provides the terminal, and closes it by its exit.
+#[cfg(target_os = "linux")]
+#[test]
+fn hangup_stops_it_only_after_its_terminal_has_closed() {
+    let dir = tempfile::tempdir().unwrap();
+    let program = servers::ours::program("bazaar").unwrap();
+    let line = format!("echo $$ > pid; exec '{}' {} > log 2>&1", program.display(), DEV.join(" "));
+    let mut script = Command::new("script");
+    script.current_dir(dir.path()).env("SHELL", "/bin/sh").args(["-qc", &line, "/dev/null"]);
+    let mut terminal = Process::spawn(script);
+
+    let read = |name| std::fs::read_to_string(dir.path().join(name)).unwrap_or_default();
+    let logged = |words: &str| {
+        let find =
+            || read("log").lines().find(|line| line.contains(words)).map(str::to_owned).ok_or(read("log"));
+        servers::Poll::every_ms(50).blocking_until(words, find)
+    };
+    let ops = addr_after(&logged("linkstead status"), "--ops ");
+    servers::process::signal(read("pid").trim(), "HUP").unwrap();
+    assert_eq!(output(&["status", "--ops", &ops]).0, 0);
+    assert!(!read("log").contains("stopped"));
+
+    terminal.kill();
+    servers::Poll::every_ms(50).blocking_until("a graceful stop", || read("log").ends_with("\nstopped\n"));
 }

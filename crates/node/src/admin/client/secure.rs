@@ -19,6 +19,7 @@ impl Client {
     ///
     /// Fails if the node is unreachable or the handshake fails.
     pub async fn connect_with(addr: &str, security: &Security) -> Result<Self, AdminError> {
+        let has_certificate = matches!(security, Security::Tls(_));
         let (target, security) = (addr.to_owned(), security.clone());
         let connector = tower::service_fn(move |_: Uri| {
             let (addr, security) = (target.clone(), security.clone());
@@ -34,7 +35,7 @@ impl Client {
             addr: addr.to_owned(),
             why: crate::discovery::chain(&error),
         })?;
-        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel.clone()), channel })
+        Ok(Self { addr: addr.to_owned(), stub: AdminClient::new(channel.clone()), channel, has_certificate })
     }
 }
 
