@@ -223,17 +223,24 @@ export class LinksteadError extends Error {
 
 /** The tagged field of a refusal's body that names the game's code. */
 const NAME_FIELD = 4095;
+/** The one with the message and the line of a script's mistake, during development. */
+const MISTAKE_FIELD = 4094;
 
-/** Returns the name in a refusal's body, or "" if there is no valid one. @param {Uint8Array} body */
-function nameIn(body) {
+/** Returns a text in a refusal's body, or "" if there is no valid one. @param {Uint8Array} body @param {number} field */
+function textIn(body, field) {
   try {
-    const bytes = decodeTagged(body).get(NAME_FIELD);
-    const name = bytes instanceof Uint8Array ? text(bytes) : "";
-    return /^\w{1,64}$/.test(name) ? name : "";
+    const bytes = decodeTagged(body).get(field);
+    return bytes instanceof Uint8Array ? text(bytes) : "";
   } catch (error) {
     if (error instanceof BadBytes) return "";
     throw error;
   }
+}
+
+/** Returns the name in a refusal's body, or "" if there is no valid one. @param {Uint8Array} body */
+function nameIn(body) {
+  const name = textIn(body, NAME_FIELD);
+  return /^\w{1,64}$/.test(name) ? name : "";
 }
 
 /** The tagged field of a refusal's body that has the retry time, and that time's limit. */
@@ -272,7 +279,8 @@ function refusal(result, body, errors = {}) {
   const row = CODES.find((code) => BigInt(code.result) === result);
   if (!row) return new LinksteadError("refused", `refused with the unknown code ${result}`);
   const { number, name, what, remedy, retry, retryAfterMs } = row;
-  return new LinksteadError("refused", `${name} (${number}): ${what}; ${remedy}`, {
+  const mistake = name === "EXCEPTION" && body && textIn(body, MISTAKE_FIELD);
+  return new LinksteadError("refused", `${name} (${number}): ${mistake || `${what}; ${remedy}`}`, {
     code: number,
     codeName: name,
     retry,
@@ -909,7 +917,8 @@ function writeMessage(out, type, value, at, depth) {
   const chosen = new Map();
   for (const field of type.fields) {
     const given = value[field.name];
-    if (given === undefined) continue;
+    // Every object inherits functions such as `constructor`, which may also be the name of a field.
+    if (given === undefined || (typeof given === "function" && field.name in Object.prototype)) continue;
     if (field.oneof) {
       const other = chosen.get(field.oneof);
       if (other) throw badMessage(at, `has both ${other} and ${field.name}, of which at most one may be there`);
@@ -1050,6 +1059,12 @@ export function decodeMessage(type, bytes) {
   }
 }
 
+/** An absent field must still hide an inherited function of its name. @type {(value: any, name: string) => void} */
+function unset(value, name) {
+  if (name in Object.prototype) value[name] = undefined;
+  else delete value[name];
+}
+
 /** @type {(type: MessageType) => any} */
 function defaults(type) {
   /** @type {any} */
@@ -1058,6 +1073,7 @@ function defaults(type) {
     if (field.kind === "map") value[field.name] = new Map();
     else if (field.repeated) value[field.name] = [];
     else if (!field.optional && field.kind !== "message") value[field.name] = zero(field.kind);
+    else if (field.name in value) unset(value, field.name);
   }
   return value;
 }
@@ -1113,7 +1129,7 @@ function readField(reader, type, field, wire, value, depth) {
   } else read = readScalar(reader, field.kind);
   if (field.repeated) return void value[name].push(read);
   if (field.oneof) {
-    for (const other of type.fields) if (other.oneof === field.oneof && other !== field) delete value[other.name];
+    for (const other of type.fields) if (other.oneof === field.oneof && other !== field) unset(value, other.name);
   }
   value[name] = read;
 }

@@ -325,6 +325,7 @@ function assemble(previous, pieces) {
 /** @param {Ended} ended @param {Client} client */
 function errorOf({ code, name }, client) {
   const error = wire.refusal(code, undefined, client.hooks.errors());
+  if (error.codeName === "EXCEPTION" && name) error.message = `EXCEPTION (${error.code}): ${name}`;
   if (!error.game || error.gameName || !/^\w{1,64}$/.test(name)) return error;
   return new LinksteadError("refused", `${name}: ${error.message}`, { game: error.game, gameName: name });
 }

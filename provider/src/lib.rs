@@ -187,6 +187,7 @@ pub fn provider(name: &str) -> Builder {
 pub mod private {
     pub use base::TypeId;
     pub use base::hash::hash32;
+    pub use client_types::js_names;
     pub use tables::private::{Fields, Index, IndexSpec, Scalar, describe, kept, normalize};
 
     pub use crate::dispatch::table::type_id;

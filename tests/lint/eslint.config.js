@@ -6,4 +6,8 @@ import typescript from "typescript-eslint";
 
 export default defineConfig(js.configs.recommended, typescript.configs.recommended, {
   languageOptions: { globals: { ...globals.browser, ...globals.node } },
+}, {
+  // A message may have no fields.
+  files: ["**/generated/messages.ts"],
+  rules: { "@typescript-eslint/no-empty-object-type": "off" },
 });

@@ -98,6 +98,19 @@ async function loadTypes() {
   return import(pathToFileURL(file).href);
 }
 
+it("a new project has its types, and passes their check with zod", async (test) => {
+  await run("npm exec -- tsc --skipLibCheck false");
+
+  execFileSync("npm", ["install", "--no-save", "--ignore-scripts", "--no-audit", "--no-progress", "zod@4"], { cwd: game });
+  prepare(test).edit("src/index.ts", 'import "./bot";', 'import { z } from "zod";\nz.string();');
+  await run("npm run check");
+});
+
+it("a message that does not exist fails the build", async (test) => {
+  prepare(test).edit("src/index.ts", 'import "./bot";', 'import * as all from "../generated/messages";\nconsole.log(all.Sock);');
+  assert.match(await run("linkstead-server data check", 2), /"Sock".*generated\/messages.ts/);
+});
+
 it("npm test passes, and tsc finds a wrong field", async (test) => {
   assert.match(await run("npm test"), /pass 2\b/);
 
@@ -167,8 +180,36 @@ it("dev --watch applies a function, names a mistake's line, and restarts for a d
   edit("src/mine.ts", "return { dug: 777 ;", 'throw new Error("cave-in");');
   await until("the mistake", () => client.request(Mine.dig, {}).then(() => false, () => true));
   await until("its line", () => /cave-in at src\/mine.ts:19:/.test(log));
+  await assert.rejects(client.request(Mine.dig, {}), /EXCEPTION.*cave-in at src\/mine.ts:19:/);
 
   edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
+  await server.line("the new version is running");
+  await server.end();
+});
+
+it("dev --watch follows imports, and returns to the last scripts after a refusal", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const { Mine } = await loadTypes();
+  const server = start("linkstead-server", ["dev", "--watch", "--base-port=0", "--controls=0", "--data-dir=refused"]);
+  let log = "";
+  server.child.stderr.on("data", (data) => (log += data));
+  await server.line("waiting for a save");
+  const address = wordAfter(await server.line("linkd-1"), " ws ");
+  const dig = async () => (await (await logIn(defer, address)).request(Mine.dig, {})).nuggets;
+
+  edit("src/mine.ts", "const Errors", 'import prize from "../prize.json";\nconst Errors');
+  edit("src/mine.ts", "return sack;", "return { nuggets: prize };");
+  await until("the missing file", () => log.includes("Could not resolve"));
+  for (const prize of [7n, 8n]) {
+    writeFileSync(join(game, "prize.json"), `${prize}`);
+    await until("the prize", async () => (await dig()) === prize);
+  }
+
+  edit("proto/game.proto", "dug = 2;", "total = 2;");
+  await server.line("the previous version is running");
+  assert.equal(await dig(), 8n);
+
+  edit("src/sacks.ts", "id: 2,", 'id: 2, was: { total: "dug" },');
   await server.line("the new version is running");
   await server.end();
 });
@@ -219,6 +260,12 @@ it("the ledger stays exact on two providers through kills and publications", asy
     assert.ok(dug > replies && nuggets === 1002n);
     assert.equal((await client.request(Wallet.balances, {})).goods[0].amount, 10n * dug);
   }
+
+  // Only development shows a mistake to the client.
+  edit("src/mine.ts", "  rest: handler(Empty, Empty, () => {}),\n", "");
+  edit("src/mine.ts", "return { ...sack,", 'throw new Error("cave-in");\n    return { ...sack,');
+  await run(`linkstead-server data publish --code --ops ${ops[0]}`);
+  await assert.rejects(players[0].client.request(Mine.dig, {}), /the handler failed unexpectedly/);
 });
 
 it("a server with only dist/ runs new code after a second operator's approval", async (test) => {
@@ -266,7 +313,7 @@ it("a record's field is renamed with `was`", async (test) => {
   await run(dev);
 
   edit("proto/game.proto", "gems", "jewels");
-  assert.match(await run(dev, 2), /was = "gems"/);
+  assert.match(await run(dev, 2), /was: { jewels: "gems" }/);
   edit("src/sacks.ts", "id: 2,", 'id: 2, was: { jewels: "gems" },');
   await run(dev);
 });

@@ -179,3 +179,16 @@ it("a message that can't be sent is refused by the field's name", () => {
   }
   assert.equal(Mirror.wave.notify, Everything);
 });
+
+it("a field may have the name of a function of every object", () => {
+  /** @type {import("../linkstead.js").MessageType<any>} */
+  const Part = {
+    name: "Part",
+    fields: [
+      { tag: 1, name: "constructor", kind: "message", type: () => Part },
+      { tag: 2, name: "valueOf", kind: "uint32", optional: true },
+    ],
+  };
+  const decoded = decodeMessage(Part, encodeMessage(Part, { constructor: { valueOf: 7 } }));
+  assert.deepEqual([decoded.valueOf, decoded.constructor.valueOf, decoded.constructor.constructor], [undefined, 7, undefined]);
+});

@@ -146,6 +146,13 @@ describe("a game's error", () => {
     return error;
   }
 
+  it("has a script's mistake if the provider sent one", async () => {
+    const { client, far } = await open();
+    const error = failure(client.request(PAY));
+    far.answer(await far.next(), Buffer.from("\xf3\x8f\xef\x07cave-in\0", "latin1"), -1n);
+    assert.equal((await error).message, "EXCEPTION (-1): cave-in");
+  });
+
   it("has the name that the provider sent", async () => {
     const error = await refused("\xf3\x8f\xf0\x07NO_GOLD\0");
     assert.deepEqual([error.gameName, error.game], ["NO_GOLD", { module: 7, code: 3 }]);

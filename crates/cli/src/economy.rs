@@ -48,7 +48,7 @@ pub async fn run(Command::Audit { node, args }: Command) -> Result<(), Failed> {
     let providers = Providers::query(&args, &nodes(&args).await?).await;
     if let Err(Failed::Usage(_)) = providers.table(LEDGER_TABLE) {
         return Err(Failed::Usage(
-            "no provider has a ledger; a game adds one with `Kit::economy`".to_owned(),
+            "no provider has a ledger; enable the part `economy` in game.toml, or in Rust with `Kit::economy`".to_owned(),
         ));
     }
     let json = audit(&args, providers.choose(LEDGER_TABLE, node.as_deref())?).await?;

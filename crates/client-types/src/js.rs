@@ -1,71 +1,17 @@
 //! Generates the JavaScript or TypeScript module: types, message shapes, and protocols by module.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
+use super::js_names::{Names, RESERVED_WORDS};
 use super::matches::{MatchMessages, ROLES};
 use super::shapes::{Field, Kind, Shapes};
 use super::syntax::{Property, Syntax};
 use super::{ModuleDetails, TypesError, details_of, last, own_modules, ts_methods, used_types};
 use crate::descriptor::{Descriptor, Protocol};
 
-/// The generated module's own exports, the global that it calls, and JavaScript's reserved words.
-const TAKEN: &[&str] = &[
-    "messages",
-    "enums",
-    "modules",
-    "MessageType",
-    "Rpc",
-    "Notify",
-    "Push",
-    "Object",
-    "await",
-    "break",
-    "case",
-    "catch",
-    "class",
-    "const",
-    "continue",
-    "debugger",
-    "default",
-    "delete",
-    "do",
-    "else",
-    "enum",
-    "export",
-    "extends",
-    "false",
-    "finally",
-    "for",
-    "function",
-    "if",
-    "implements",
-    "import",
-    "in",
-    "instanceof",
-    "interface",
-    "let",
-    "new",
-    "null",
-    "package",
-    "private",
-    "protected",
-    "public",
-    "return",
-    "static",
-    "super",
-    "switch",
-    "this",
-    "throw",
-    "true",
-    "try",
-    "typeof",
-    "var",
-    "void",
-    "while",
-    "with",
-    "yield",
-];
+/// The generated module's own exports, and the global that it calls.
+const TAKEN: &str = "messages enums modules MessageType Rpc Notify Push Object";
 
 /// Generates the JavaScript module.
 pub fn module(
@@ -87,19 +33,18 @@ pub fn module_in(
 ) -> Result<String, TypesError> {
     // The protocols and error codes of a match type are in match.js.
     let own = || own_modules(modules, match_types);
-    let reachable = used_types(modules, match_types, shapes)?;
-    distinct(shapes, &reachable)?;
+    let names = Names::new(syntax, shapes, &used_types(modules, match_types, shapes)?);
 
     let mut out = syntax.head().to_owned();
     let mut write = |text: &dyn Display| {
         // Writing to a string cannot fail.
         let _ = write!(out, "{text}");
     };
-    for name in &reachable {
-        write(&typedef(syntax, shapes, name));
+    for full in names.all_messages() {
+        write(&typedef(&names, full));
     }
-    write(&enums(shapes, &reachable));
-    write(&messages(syntax, shapes, &reachable));
+    write(&enums(&names));
+    write(&messages(&names));
 
     write(&"\n/** Which modules there are, and how a gateway picks a provider for them. */\n");
     write(&"export const modules = Object.freeze([\n");
@@ -110,11 +55,11 @@ pub fn module_in(
     write(&"]);\n");
 
     for module in own() {
-        write(&protocols(syntax, module, details_of(details, module), shapes)?);
+        write(&protocols(&names, module, details_of(details, module))?);
     }
 
     let exports = [
-        ("matches", matches(syntax, match_types, shapes)?),
+        ("matches", matches(&names, match_types)?),
         ("rejections", rejections(match_types)),
         ("errors", errors(own().filter_map(|it| Some((it, details.iter().find(|one| one.id == it.id)?))))),
     ];
@@ -126,27 +71,29 @@ pub fn module_in(
     }
 
     if syntax == Syntax::TypeScript {
-        write(&ts_methods::function(&own().collect::<Vec<_>>(), details, shapes)?);
+        write(&ts_methods::function(&own().collect::<Vec<_>>(), details, &names)?);
     }
 
     Ok(out)
 }
 
 /// Returns the match types, or nothing if there are none.
-fn matches(syntax: Syntax, match_types: &[MatchMessages], shapes: &Shapes) -> Result<String, TypesError> {
+fn matches(names: &Names<'_>, match_types: &[MatchMessages]) -> Result<String, TypesError> {
     if match_types.is_empty() {
         return Ok(String::new());
     }
 
+    let syntax = names.syntax;
     let mut out = String::from("\n/** The match types, for `joinMatch` of match.js. */\n");
     out.push_str("export const matches = Object.freeze({\n");
     for match_type in match_types {
-        let names = match_type.resolve(shapes)?.map(|full| (!full.is_empty()).then(|| local(shapes, full)));
-        let types = names.each_ref().map(|name| name.as_deref().unwrap_or("object")).join(", ");
+        let messages = match_type.resolve(names.shapes)?;
+        let types = messages.map(|full| names.type_name(full)).join(", ");
         let [key, name] = [&match_type.name.replace('.', "_"), match_type.name].map(serde_json::Value::from);
         let mut value = format!("{{\n    name: {name},\n    module: {},\n", match_type.module);
-        for (role, name) in ROLES.iter().zip(names) {
-            let shape = name.map_or("null".to_owned(), |name| format!("messages.{name}"));
+        for (role, full) in ROLES.iter().zip(messages) {
+            let shape =
+                if full.is_empty() { "null".to_owned() } else { format!("messages.{}", names.key(full)) };
             let _ = writeln!(value, "    {role}: {shape},");
         }
         out +=
@@ -201,32 +148,16 @@ fn errors<'a>(modules: impl Iterator<Item = (&'a Descriptor, &'a ModuleDetails)>
     )
 }
 
-/// Rejects messages of different packages that have the same JavaScript name.
-fn distinct(shapes: &Shapes, reachable: &BTreeSet<&str>) -> Result<(), TypesError> {
-    let mut seen = BTreeMap::new();
-    for full in reachable {
-        let Some(shape) = shapes.messages.get(*full) else { continue };
-        if let Some(other) = seen.insert(&shape.name, full) {
-            let why = format!("`{other}` has the same name in JavaScript; rename one");
-            return Err(TypesError::Unsupported((*full).to_owned(), why));
-        }
-    }
-    Ok(())
-}
-
 /// Returns the type of a message.
-fn typedef(syntax: Syntax, shapes: &Shapes, full: &str) -> String {
-    let Some(shape) = shapes.messages.get(full).filter(|_| shapes.entry(full).is_none()) else {
-        return String::new();
-    };
-
+fn typedef(names: &Names<'_>, full: &str) -> String {
+    let shape = &names.shapes.messages[full];
     let properties = shape.fields.iter().map(|field| Property {
         name: &field.name,
-        ty: type_of(syntax, shapes, field),
+        ty: type_of(names, field),
         is_optional: field.optional || (matches!(field.kind, Kind::Message(_)) && !field.repeated),
         comment: comment(&field.comment),
     });
-    syntax.typedef(&shape.name, &comment(&shape.comment), properties)
+    names.syntax.typedef(names.type_name(full), &comment(&shape.comment), properties)
 }
 
 /// Escapes text for use inside a block comment.
@@ -234,64 +165,63 @@ pub(super) fn comment(text: &str) -> String {
     text.replace("*/", "*\\/")
 }
 
-fn type_of(syntax: Syntax, shapes: &Shapes, field: &Field) -> String {
+fn type_of(names: &Names<'_>, field: &Field) -> String {
     if let Kind::Message(name) = &field.kind
-        && let Some([key, value]) = shapes.entry(name)
+        && let Some([key, value]) = names.shapes.entry(name)
     {
-        return format!(
-            "{}<{}, {}>",
-            syntax.map(),
-            type_of(syntax, shapes, key),
-            type_of(syntax, shapes, value)
-        );
+        let map = match names.syntax {
+            Syntax::JsDoc => names.global("Map"),
+            Syntax::TypeScript => "globalThis.Map".to_owned(),
+        };
+        return format!("{map}<{}, {}>", type_of(names, key), type_of(names, value));
     }
 
     let one = match &field.kind {
         Kind::Scalar("string") => "string".into(),
-        Kind::Scalar("bytes") => "Uint8Array".into(),
+        Kind::Scalar("bytes") => names.global("Uint8Array"),
         Kind::Scalar("bool") => "boolean".into(),
         Kind::Scalar(name) if name.ends_with("64") => "bigint".into(),
         Kind::Scalar(_) | Kind::Enum(_) => "number".into(),
-        Kind::Message(name) => local(shapes, name),
+        Kind::Message(name) => names.type_name(name).to_owned(),
     };
     if field.repeated { format!("{one}[]") } else { one }
 }
 
-/// A message's name in the file.
-pub(super) fn local(shapes: &Shapes, full: &str) -> String {
-    shapes.messages.get(full).map_or_else(|| last(full).to_owned(), |shape| shape.name.clone())
-}
-
-fn enums(shapes: &Shapes, reachable: &BTreeSet<&str>) -> String {
-    let found: Vec<_> = reachable.iter().filter_map(|name| shapes.enums.get(*name)).collect();
-    if found.is_empty() {
+fn enums(names: &Names<'_>) -> String {
+    if names.enums.is_empty() {
         return String::new();
     }
 
+    let enums = &names.shapes.enums;
+    let mut keys: Vec<_> = names.enums.iter().map(|(full, key)| (key, &enums[*full])).collect();
+    // Clients of earlier releases use a shared short name for the last enum that has it.
+    let renamed = keys.iter().filter(|(key, one)| **key != one.name && one.name != "__proto__");
+    let aliases: BTreeMap<_, _> = renamed.map(|(_, one)| (&one.name, *one)).collect();
+    keys.extend(aliases);
+
+    let member = |(name, number): &(String, i32)| match name.as_str() {
+        "__proto__" => format!("[\"__proto__\"]: {number}"),
+        _ => format!("{name}: {number}"),
+    };
     let mut out = String::from("\n/** Names of numbers. */\nexport const enums = Object.freeze({\n");
-    for one in found {
+    for (key, one) in keys {
         if !one.comment.is_empty() {
             let _ = writeln!(out, "  /** {} */", comment(&one.comment));
         }
-        let values: Vec<_> = one.values.iter().map(|(name, number)| format!("{name}: {number}")).collect();
-        let _ = writeln!(out, "  {}: Object.freeze({{ {} }}),", one.name, values.join(", "));
+        let values: Vec<_> = one.values.iter().map(member).collect();
+        let _ = writeln!(out, "  {key}: Object.freeze({{ {} }}),", values.join(", "));
     }
     out.push_str("});\n");
     out
 }
 
-fn messages(syntax: Syntax, shapes: &Shapes, reachable: &BTreeSet<&str>) -> String {
-    let shown: Vec<_> = reachable
-        .iter()
-        .filter_map(|full| Some((*full, shapes.messages.get(*full)?)))
-        .filter(|(full, _)| shapes.entry(full).is_none())
-        .collect();
-
-    let mut out = syntax.messages(shown.iter().map(|(_, shape)| shape.name.as_str()));
-    for (full, shape) in shown {
-        let _ = write!(out, "  {}: {{ name: \"{full}\", fields: [", shape.name);
+fn messages(names: &Names<'_>) -> String {
+    let mut out = names.syntax.messages(names);
+    for full in names.all_messages() {
+        let shape = &names.shapes.messages[full];
+        let _ = write!(out, "  {}: {{ name: \"{full}\", fields: [", names.key(full));
         for field in &shape.fields {
-            let _ = write!(out, "\n    {},", shape_of(shapes, field));
+            let _ = write!(out, "\n    {},", shape_of(names, field));
         }
         out.push_str(if shape.fields.is_empty() { "] },\n" } else { "\n  ] },\n" });
     }
@@ -299,17 +229,17 @@ fn messages(syntax: Syntax, shapes: &Shapes, reachable: &BTreeSet<&str>) -> Stri
     out
 }
 
-fn shape_of(shapes: &Shapes, field: &Field) -> String {
-    let mut out = format!("{{ tag: {}, name: \"{}\", ", field.tag, field.name);
-    let entry = if let Kind::Message(name) = &field.kind { shapes.entry(name) } else { None };
+fn shape_of(names: &Names<'_>, field: &Field) -> String {
+    let mut out = format!("{{ tag: {}, name: {}, ", field.tag, serde_json::Value::from(&*field.name));
+    let entry = if let Kind::Message(name) = &field.kind { names.shapes.entry(name) } else { None };
     let _ = match (&field.kind, entry) {
         (_, Some([key, value])) => {
-            write!(out, "kind: \"map\", entry: [{}, {}]", shape_of(shapes, key), shape_of(shapes, value))
+            write!(out, "kind: \"map\", entry: [{}, {}]", shape_of(names, key), shape_of(names, value))
         }
         (Kind::Scalar(name), _) => write!(out, "kind: \"{name}\""),
         (Kind::Enum(_), _) => write!(out, "kind: \"enum\""),
         (Kind::Message(name), _) => {
-            write!(out, "kind: \"message\", type: () => messages.{}", local(shapes, name))
+            write!(out, "kind: \"message\", type: () => messages.{}", names.key(name))
         }
     };
 
@@ -328,32 +258,30 @@ fn shape_of(shapes: &Shapes, field: &Field) -> String {
     out
 }
 
-fn protocols(
-    syntax: Syntax,
-    module: &Descriptor,
-    details: &ModuleDetails,
-    shapes: &Shapes,
-) -> Result<String, TypesError> {
+fn protocols(names: &Names<'_>, module: &Descriptor, details: &ModuleDetails) -> Result<String, TypesError> {
+    let syntax = names.syntax;
     let name = module.name.replace('.', "_");
     let fine = name.is_ascii() && !name.starts_with(|c: char| c.is_ascii_digit());
-    if !fine || TAKEN.contains(&name.as_str()) {
+    if !fine || TAKEN.split(' ').chain(RESERVED_WORDS.split(' ')).any(|taken| taken == name) {
         return Err(TypesError::Name(module.name.to_owned()));
     }
 
     let mut out = format!("\n/** The protocols of module `{}`. */\n", module.name);
     let _ = writeln!(out, "export const {name} = Object.freeze({{");
-    let local =
-        |message: &str, protocol: &str| shapes.find(message, protocol).map(|full| local(shapes, full));
+    // Returns a message's type and its shape.
+    let describe = |message: &str, protocol: &str| match message {
+        "" => Ok(("object", "{ name: \"()\", fields: [] }".to_owned())),
+        _ => {
+            let found = names.shapes.find(message, protocol);
+            found.map(|full| (names.type_name(full), format!("messages.{}", names.key(full))))
+        }
+    };
 
     for protocol in module.protocols {
         let Protocol { id, name, request, reply, notify, .. } = *protocol;
-        let describe = |message| match message {
-            "" => Ok(("object".to_owned(), "{ name: \"()\", fields: [] }".to_owned())),
-            message => local(message, name).map(|it| (it.clone(), format!("messages.{it}"))),
-        };
-        let (arguments, request) = describe(request)?;
+        let (arguments, request) = describe(request, name)?;
         if details.views.contains(&id) {
-            let (value, reply) = describe(reply)?;
+            let (value, reply) = describe(reply, name)?;
             let ty = format!("{}<{arguments}, {value}>", syntax.view());
             out += &line(
                 syntax,
@@ -371,8 +299,8 @@ fn protocols(
         } else if reply.is_empty() {
             (format!("Rpc<{arguments}, void>"), format!("request: {request}, reply: null"))
         } else {
-            let reply = local(reply, name)?;
-            (format!("Rpc<{arguments}, {reply}>"), format!("request: {request}, reply: messages.{reply}"))
+            let (value, reply) = describe(reply, name)?;
+            (format!("Rpc<{arguments}, {value}>"), format!("request: {request}, reply: {reply}"))
         };
         if let Some(tag) = details.once_tags.get(&id) {
             let _ = write!(rest, ", once: {tag}");
@@ -381,14 +309,14 @@ fn protocols(
     }
 
     for &(name, id) in module.pushes {
-        let message = local(last(name), name)?;
+        let (message, shape) = describe(last(name), name)?;
         out += &line(
             syntax,
             module.id,
             name,
             id,
             &format!("{}Push<{message}>", syntax.client()),
-            &format!("push: messages.{message}"),
+            &format!("push: {shape}"),
         );
     }
 

@@ -7,6 +7,7 @@
 //! | [`descriptor`], [`method`], [`matches`](mod@matches) | the descriptions of modules, redirect methods and match types |
 //! | [`shapes`], `json` | the fields of messages, and encoded messages as JSON |
 //! | `js`, `cpp`, `csharp`, `lua` | one generator each |
+//! | `js_names` | the names of types in JavaScript and TypeScript |
 //! | `ts_methods` | the methods that TypeScript has in addition to JavaScript |
 //! | `names`, `protocols`, `syntax` | the parts that several languages share |
 
@@ -14,6 +15,8 @@ mod cpp;
 mod csharp;
 pub mod descriptor;
 mod js;
+#[doc(hidden)]
+pub mod js_names;
 mod json;
 mod lua;
 pub mod matches;
@@ -63,7 +66,7 @@ impl Game {
     ///
     /// # Errors
     ///
-    /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
+    /// Fails unless every protocol message is in the descriptors exactly once, and has no group.
     pub fn generate(self, language: Language) -> Result<String, TypesError> {
         let Self { name, modules, details, match_types, shapes } = self;
         let shapes = shapes?;
@@ -135,7 +138,7 @@ pub enum TypesError {
     #[error("`{0}` can't be described: {1}")]
     Unsupported(String, String),
     /// A module's name is not a valid JavaScript identifier.
-    #[error("`{0}` can't be a name in JavaScript; give the module another with `name = \"…\"`")]
+    #[error("`{0}` can't be a name in JavaScript; rename the module, in Rust with `name = \"…\"`")]
     Name(String),
 }
 

@@ -21,6 +21,10 @@ pub struct Shapes {
     plugin_of_module: BTreeMap<&'static str, &'static str>,
     /// By the IDs of module and protocol.
     handler_comments: BTreeMap<(i32, i32), &'static str>,
+    /// The full name of a push's message, by the push's name.
+    push_messages: BTreeMap<&'static str, &'static str>,
+    /// The messages that clients cannot encode, by full name. They are an error only if a protocol uses them.
+    unsupported: BTreeMap<String, TypesError>,
 }
 
 /// The `.proto` files of a plugin, whose messages may have the same names as the game's.
@@ -78,6 +82,12 @@ impl Shapes {
         self.handler_comments.extend(comments.iter().map(|&(protocol, text)| ((module, protocol), text)));
     }
 
+    /// Adds the name of a push with the full name of its message, whose short name need not be unique.
+    #[doc(hidden)]
+    pub fn add_push_message(&mut self, push: &'static str, message: &'static str) {
+        self.push_messages.insert(push, message);
+    }
+
     /// Returns the doc comment of a handler, which may be empty.
     pub(super) fn handler_comment(&self, module: i32, protocol: i32) -> &'static str {
         self.handler_comments.get(&(module, protocol)).copied().unwrap_or_default()
@@ -93,7 +103,7 @@ impl Shapes {
 
         let mut shapes = Self::default();
         for file in &set.file {
-            shapes.file(file, name_prefix)?;
+            shapes.file(file, name_prefix);
         }
         Ok(shapes)
     }
@@ -104,16 +114,37 @@ impl Shapes {
         self.plugin_of_module.extend(plugin.modules.iter().map(|module| (*module, plugin.prefix)));
         self.messages.extend(added.messages);
         self.enums.extend(added.enums);
+        self.unsupported.extend(added.unsupported);
         Ok(())
     }
 
-    /// Finds the only message called `name`, in any package. A game and a plugin each prefer their own.
+    /// Finds the only message called `name`, in any package. A game and a plugin each prefer their own. As in a
+    /// `.proto` file, a name that starts with a dot is a full one.
     pub fn find(&self, name: &str, protocol: &str) -> Result<&str, TypesError> {
-        let mut found: Vec<&String> = self.messages.keys().filter(|full| last(full) == name).collect();
+        let full = self.resolve(name, protocol)?;
+        if self.unsupported.is_empty() {
+            return Ok(full);
+        }
+
+        let unsupported = self.reachable([full]).into_iter().find_map(|it| self.unsupported.get(it));
+        unsupported.map_or(Ok(full), |error| Err(error.clone()))
+    }
+
+    fn resolve(&self, name: &str, protocol: &str) -> Result<&str, TypesError> {
+        let exact = name.strip_prefix('.').or_else(|| self.push_messages.get(protocol).copied());
+        let is_named = |full: &&String| exact.map_or(last(full) == name, |exact| *full == exact);
+        let mut found: Vec<&String> = self.messages.keys().filter(is_named).collect();
+
         let plugin = protocol.rsplit_once('.').and_then(|(module, _)| self.plugin_of_module.get(module));
         let is_own = |full: &&String| self.plugin_of_message.get(*full) == plugin;
         if found.iter().any(is_own) {
             found.retain(is_own);
+        }
+
+        // A custom option imports descriptor.proto, which has a `Location` and other everyday names.
+        let is_declared = |full: &&String| !full.starts_with("google.protobuf.");
+        if found.iter().any(is_declared) {
+            found.retain(is_declared);
         }
 
         let name = name.to_owned();
@@ -151,21 +182,15 @@ impl Shapes {
         self.messages.get(name).filter(|shape| shape.is_map_entry).map(|shape| &shape.fields[..])
     }
 
-    fn file(&mut self, file: &FileDescriptorProto, name_prefix: &str) -> Result<(), TypesError> {
-        if file.syntax() != "proto3" {
-            let why = "only `syntax = \"proto3\"` is supported".to_owned();
-            return Err(TypesError::Unsupported(file.name().to_owned(), why));
-        }
-
-        let comments = Comments::of(file);
+    fn file(&mut self, file: &FileDescriptorProto, name_prefix: &str) {
+        let source = Source::of(file);
         let prefix = if file.package().is_empty() { String::new() } else { format!("{}.", file.package()) };
         for (index, one) in file.enum_type.iter().enumerate() {
-            self.enumeration(one, &prefix, name_prefix, &comments, vec![5, index as i32]);
+            self.enumeration(one, &prefix, name_prefix, &source, vec![5, index as i32]);
         }
         for (index, message) in file.message_type.iter().enumerate() {
-            self.message(message, &prefix, name_prefix, &comments, &[4, index as i32])?;
+            self.message(message, &prefix, name_prefix, &source, &[4, index as i32]);
         }
-        Ok(())
     }
 
     fn message(
@@ -173,9 +198,9 @@ impl Shapes {
         message: &DescriptorProto,
         prefix: &str,
         outer: &str,
-        comments: &Comments,
+        source: &Source<'_>,
         path: &[i32],
-    ) -> Result<(), TypesError> {
+    ) {
         let full = format!("{prefix}{}", message.name());
         let name = format!("{outer}{}", message.name());
         let below = |kind: i32, index: usize| [path, &[kind, index as i32]].concat();
@@ -183,21 +208,27 @@ impl Shapes {
         let inner_prefix = format!("{full}.");
         let inner_outer = format!("{name}_");
         for (index, one) in message.enum_type.iter().enumerate() {
-            self.enumeration(one, &inner_prefix, &inner_outer, comments, below(4, index));
+            self.enumeration(one, &inner_prefix, &inner_outer, source, below(4, index));
         }
         for (index, inner) in message.nested_type.iter().enumerate() {
-            self.message(inner, &inner_prefix, &inner_outer, comments, &below(3, index))?;
+            self.message(inner, &inner_prefix, &inner_outer, source, &below(3, index));
         }
 
         let mut fields = Vec::new();
         for (index, one) in message.field.iter().enumerate() {
-            fields.push(field(one, message, &full, comments.at(&below(2, index)))?);
+            match field(one, message, source.file.syntax(), source.comment(&below(2, index))) {
+                Ok(field) => fields.push(field),
+                Err(why) => {
+                    let why = format!("{why}; change it in {}", source.file.name());
+                    let error = TypesError::Unsupported(format!("{full}.{}", one.name()), why);
+                    self.unsupported.entry(full.clone()).or_insert(error);
+                }
+            }
         }
         fields.sort_by_key(|field| field.tag);
 
-        let is_map_entry = message.options.as_ref().is_some_and(|options| options.map_entry());
-        self.messages.insert(full, Shape { name, comment: comments.at(path), fields, is_map_entry });
-        Ok(())
+        let is_map_entry = is_map_entry(message);
+        self.messages.insert(full, Shape { name, comment: source.comment(path), fields, is_map_entry });
     }
 
     fn enumeration(
@@ -205,28 +236,37 @@ impl Shapes {
         one: &EnumDescriptorProto,
         prefix: &str,
         outer: &str,
-        comments: &Comments,
+        source: &Source<'_>,
         path: Vec<i32>,
     ) {
         let values = one.value.iter().map(|value| (value.name().to_owned(), value.number())).collect();
         let name = format!("{outer}{}", one.name());
-        let comment = comments.at(&path);
+        let comment = source.comment(&path);
         self.enums.insert(format!("{prefix}{}", one.name()), Enum { name, comment, values });
     }
 }
 
+fn is_map_entry(message: &DescriptorProto) -> bool {
+    message.options.as_ref().is_some_and(|options| options.map_entry())
+}
+
+/// Fails with the reason why clients cannot encode the field.
 fn field(
     field: &FieldDescriptorProto,
     message: &DescriptorProto,
-    full: &str,
+    syntax: &str,
     comment: String,
-) -> Result<Field, TypesError> {
-    let kind = kind(field)
-        .map_err(|why| TypesError::Unsupported(format!("{full}.{}", field.name()), why.to_owned()))?;
+) -> Result<Field, &'static str> {
+    let is_proto2 = match syntax {
+        "" | "proto2" => true,
+        "proto3" => false,
+        _ => return Err("only the syntaxes proto2 and proto3 are supported"),
+    };
+
+    let kind = kind(field)?;
     let name = if field.json_name().is_empty() { field.name() } else { field.json_name() };
     if name == "__proto__" {
-        let why = "the name is reserved in JavaScript".to_owned();
-        return Err(TypesError::Unsupported(format!("{full}.{}", field.name()), why));
+        return Err("the name `__proto__` is reserved in JavaScript");
     }
 
     let repeated = field.label() == Label::Repeated;
@@ -235,7 +275,8 @@ fn field(
         Kind::Enum(_) => true,
         Kind::Message(_) => false,
     };
-    let packed = field.options.as_ref().and_then(|options| options.packed).unwrap_or(true);
+    let packed = field.options.as_ref().and_then(|options| options.packed).unwrap_or(!is_proto2);
+    let has_presence = is_proto2 && !repeated && !is_map_entry(message);
     let group = field.oneof_index.filter(|_| !field.proto3_optional());
     let oneof = group.and_then(|index| message.oneof_decl.get(usize::try_from(index).ok()?));
 
@@ -245,7 +286,7 @@ fn field(
         comment,
         repeated,
         packed: repeated && numeric && packed,
-        optional: field.proto3_optional() || oneof.is_some(),
+        optional: has_presence || field.proto3_optional() || oneof.is_some(),
         oneof: oneof.map(|oneof| oneof.name().to_owned()),
         kind,
     })
@@ -275,18 +316,23 @@ fn kind(field: &FieldDescriptorProto) -> Result<Kind, &'static str> {
     })
 }
 
-/// Leading comments, by their path in the descriptor.
-struct Comments(BTreeMap<Vec<i32>, String>);
+/// A `.proto` file.
+struct Source<'a> {
+    file: &'a FileDescriptorProto,
+    /// Leading comments, by their path in the descriptor.
+    comments: BTreeMap<Vec<i32>, String>,
+}
 
-impl Comments {
-    fn of(file: &FileDescriptorProto) -> Self {
+impl<'a> Source<'a> {
+    fn of(file: &'a FileDescriptorProto) -> Self {
         let locations = file.source_code_info.iter().flat_map(|info| &info.location);
         let text = |comment: &str| comment.split_whitespace().collect::<Vec<_>>().join(" ");
         let noted = locations.filter(|location| !location.leading_comments().trim().is_empty());
-        Self(noted.map(|location| (location.path.clone(), text(location.leading_comments()))).collect())
+        let comments = noted.map(|location| (location.path.clone(), text(location.leading_comments())));
+        Self { file, comments: comments.collect() }
     }
 
-    fn at(&self, path: &[i32]) -> String {
-        self.0.get(path).cloned().unwrap_or_default()
+    fn comment(&self, path: &[i32]) -> String {
+        self.comments.get(path).cloned().unwrap_or_default()
     }
 }

@@ -2,6 +2,9 @@
 
 use std::fmt::Write;
 
+use super::js::comment as escape;
+use super::js_names::{Names, property};
+
 const JS_HEAD: &str = "\
 // @ts-check
 // Written by the game's own binary, `types js`, from its modules and its .proto files. Change those, not this.
@@ -32,6 +35,13 @@ pub(super) struct Property<'a> {
     pub comment: String,
 }
 
+impl Property<'_> {
+    /// Returns it as a member of an object type.
+    fn member(&self) -> String {
+        format!("{}{}: {};", property(self.name), if self.is_optional { "?" } else { "" }, self.ty)
+    }
+}
+
 impl Syntax {
     fn pick(self, jsdoc: &'static str, typescript: &'static str) -> &'static str {
         if self == Self::JsDoc { jsdoc } else { typescript }
@@ -46,9 +56,9 @@ impl Syntax {
         self.pick("", "$.")
     }
 
-    /// The map type, even if the game has a message `Map`.
-    pub(super) fn map(self) -> &'static str {
-        self.pick("Map", "globalThis.Map")
+    /// The types that the head declares.
+    pub(super) fn own_types(self) -> &'static str {
+        self.pick("MessageType Rpc Notify Push", "$")
     }
 
     pub(super) fn match_type(self) -> &'static str {
@@ -68,14 +78,19 @@ impl Syntax {
     }
 
     /// Returns the start of the constant `messages`. Its type is explicit, because shapes may be recursive.
-    pub(super) fn messages<'a>(self, names: impl Iterator<Item = &'a str>) -> String {
-        let start = "\n/** The shapes of the messages. */\nexport const messages: {\n";
-        let mut out =
-            self.pick("\n/**\n * The shapes of the messages.\n * @type {Readonly<{\n", start).to_owned();
-        for name in names {
+    pub(super) fn messages(self, names: &Names<'_>) -> String {
+        let mut out = match self {
+            Self::JsDoc => {
+                format!("\n/**\n * The shapes of the messages.\n * @type {{{}<{{\n", names.global("Readonly"))
+            }
+            Self::TypeScript => "\n/** The shapes of the messages. */\nexport const messages: {\n".to_owned(),
+        };
+        for full in names.all_messages() {
+            let key = names.key(full);
+            let name = names.type_name(full);
             let _ = writeln!(
                 out,
-                "{}{name}: {}MessageType<{name}>,",
+                "{}{key}: {}MessageType<{name}>,",
                 self.pick(" *   ", "  readonly "),
                 self.client()
             );
@@ -95,20 +110,30 @@ impl Syntax {
             text => format!("{start}{text}{end}"),
         };
 
+        // The tag `@property` cannot quote a name.
+        let fields: Vec<_> = fields.collect();
+        if self == Self::JsDoc && fields.iter().any(|field| property(field.name) != field.name) {
+            let members = escape(&fields.iter().map(Property::member).collect::<Vec<_>>().join(" "));
+            return format!(
+                "\n/**\n{} * @typedef {{{{ {members} }}}} {name}\n */\n",
+                comment(" * ", about, "\n")
+            );
+        }
+
         let mut out = match self {
             Self::JsDoc => format!("\n/**\n{} * @typedef {{object}} {name}\n", comment(" * ", about, "\n")),
             Self::TypeScript => format!("\n{}export type {name} = {{\n", comment("/** ", about, " */\n")),
         };
 
-        for Property { name, ty, is_optional, comment: about } in fields {
+        for field in &fields {
+            let Property { name, ty, is_optional, comment: about } = field;
             let _ = match self {
                 Self::JsDoc => {
-                    let name = if is_optional { format!("[{name}]") } else { name.to_owned() };
-                    writeln!(out, " * @property {{{ty}}} {name}{}", comment(" ", &about, ""))
+                    let name = if *is_optional { format!("[{name}]") } else { (*name).to_owned() };
+                    writeln!(out, " * @property {{{ty}}} {name}{}", comment(" ", about, ""))
                 }
                 Self::TypeScript => {
-                    let mark = if is_optional { "?" } else { "" };
-                    writeln!(out, "{}  {name}{mark}: {ty};", comment("  /** ", &about, " */\n"))
+                    writeln!(out, "{}  {}", comment("  /** ", about, " */\n"), field.member())
                 }
             };
         }

@@ -253,14 +253,65 @@ fn errors_name_the_unsupported_item() {
     assert!(twice.contains("Rooms.say uses `Say`") && twice.contains("a.Say, b.Say"), "{twice}");
     let group = message("Say", vec![field("old", 1, Type::Group, Label::Optional)]);
     let group = refused(vec![file("game", vec![group, said()])], &[ROOMS]);
-    assert!(group.starts_with("`game.Say.old`"), "{group}");
+    assert!(group.starts_with("`game.Say.old`") && group.ends_with("in game.proto"), "{group}");
     let named = Descriptor { name: "class", protocols: &[], pushes: &[], ..ROOMS };
     let named = refused(vec![], &[named]);
     assert!(named.starts_with("`class`"), "{named}");
-    let proto2 = FileDescriptorProto { syntax: None, ..file("game", vec![]) };
-    assert!(refused(vec![proto2], &[]).contains("proto3"));
+    let edition =
+        FileDescriptorProto { syntax: Some("editions".into()), ..file("game", vec![say(), said()]) };
+    assert!(refused(vec![edition], &[ROOMS]).contains("proto2 and proto3"));
     let unreadable = Shapes::read(&[0xff]).unwrap_err();
     assert!(matches!(unreadable, TypesError::Unreadable(_)), "{unreadable}");
+}
+
+/// The unused group and protobuf's own `Say` are no obstacle.
+#[test]
+fn proto2_fields_are_optional_and_unpacked() {
+    let unused = message("Old", vec![field("old", 1, Type::Group, Label::Optional)]);
+    let game =
+        FileDescriptorProto { syntax: None, ..file("game", vec![say(), message("Said", vec![]), unused]) };
+    let shapes = read(vec![game, file("google.protobuf", vec![say()])]).unwrap();
+
+    let text = module(&[ROOMS], &[], &[], &shapes).unwrap();
+    assert!(text.contains(r#"name: "text", kind: "string", optional: true }"#), "{text}");
+    assert!(text.contains(r#"name: "loud", kind: "double", repeated: true }"#), "{text}");
+}
+
+#[test]
+fn messages_of_two_packages_may_share_a_name() {
+    const MODULES: &[Descriptor] =
+        &[Descriptor { protocols: &[Protocol { request: ".a.Say", reply: ".b.Say", ..SAY }], ..ROOMS }];
+    let files = ["a", "b"].map(|package| file(package, vec![say(), message("Said", vec![])]));
+    let mut shapes = read(files.into()).unwrap();
+    shapes.add_push_message("Rooms.Said", "b.Said");
+
+    let text = module(MODULES, &[], &[], &shapes).unwrap();
+    for expected in
+        ["Rpc<a_Say, b_Say>", "messages.a_Say, reply: messages.b_Say", r#"Said: { name: "b.Said""#]
+    {
+        assert!(text.contains(expected), "{expected} is not in {text}");
+    }
+}
+
+#[test]
+fn messages_hide_no_name_of_javascript() {
+    const MODULES: &[Descriptor] = &[Descriptor {
+        protocols: &[Protocol { request: "class", reply: "Uint8Array", ..SAY }],
+        pushes: &[("Rooms.Push", 1)],
+        ..ROOMS
+    }];
+    let bytes = || vec![field("raw-bytes", 1, Type::Bytes, Label::Optional)];
+    let messages = ["class", "Uint8Array", "Push"].map(|name| message(name, bytes()));
+    let shapes = read(vec![file("game", messages.into())]).unwrap();
+
+    let text = module(MODULES, &[], &[], &shapes).unwrap();
+    for expected in
+        ["Rpc<class_, Uint8Array>", "request: messages.class,", "Push<Push_>", "{{ \"raw-bytes\": globalThis"]
+    {
+        assert!(text.contains(expected), "{expected} is not in {text}");
+    }
+    let text = super::js::module_in(super::Syntax::TypeScript, MODULES, &[], &[], &shapes).unwrap();
+    assert!(text.contains("type Push = {\n  \"raw-bytes\": globalThis.Uint8Array;"), "{text}");
 }
 
 #[test]

@@ -4,10 +4,10 @@
 
 use std::fmt::Write;
 
-use super::js::{comment, local};
+use super::js::comment;
+use super::js_names::Names;
 use super::names::Scope;
 use super::protocols::{self, Protocol};
-use super::shapes::Shapes;
 use super::{ModuleDetails, TypesError, details_of, last};
 use crate::descriptor::Descriptor;
 
@@ -28,7 +28,7 @@ struct Parameters {
 pub(super) fn function(
     modules: &[&Descriptor],
     details: &[ModuleDetails],
-    shapes: &Shapes,
+    names: &Names<'_>,
 ) -> Result<String, TypesError> {
     let constants: Vec<_> = modules.iter().map(|module| module.name.replace('.', "_")).collect();
     let mut file = Scope::new(&constants.iter().map(String::as_str).collect::<Vec<_>>());
@@ -45,10 +45,10 @@ pub(super) fn function(
     for (module, constant) in modules.iter().zip(&constants) {
         let _ = writeln!(out, "    {}: {{", members.claim_exact(constant.clone()));
         let mut methods = Scope::new(&["__proto__"]);
-        for protocol in protocols::of(module, details_of(details, module), shapes)? {
+        for protocol in protocols::of(module, details_of(details, module), names.shapes)? {
             let prefix = if protocol.class == "Push" { "on" } else { "" };
             let name = methods.claim_exact(format!("{prefix}{}", last(protocol.name)));
-            let method = method(constant, &protocol, &parameters, shapes);
+            let method = method(constant, &protocol, &parameters, names);
             let _ = writeln!(out, "{}      {name}: {method},", doc_comment(protocol.comment));
         }
         out.push_str("    },\n");
@@ -57,13 +57,10 @@ pub(super) fn function(
     Ok(out + "  });\n}\n")
 }
 
-fn method(module: &str, protocol: &Protocol<'_>, parameters: &Parameters, shapes: &Shapes) -> String {
+fn method(module: &str, protocol: &Protocol<'_>, parameters: &Parameters, names: &Names<'_>) -> String {
     let Parameters { client, message, options, handler } = parameters;
     let constant = format!("{module}.{}", last(protocol.name));
-    let ty = match protocol.messages[0] {
-        "" => "object".to_owned(),
-        full => local(shapes, full),
-    };
+    let ty = names.type_name(protocol.messages[0]);
 
     match protocol.class {
         "Push" => format!("({handler}: (push: {ty}) => void) => {client}.on({constant}, {handler})"),

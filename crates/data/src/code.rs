@@ -20,7 +20,7 @@ pub trait Code: Send + Sync + std::panic::RefUnwindSafe + 'static {
     /// Returns the code on this machine, after building it if it can.
     fn read(&self) -> Result<CodeFiles, String>;
 
-    /// Returns the files and directories whose saves `dev` publishes.
+    /// Returns the files and directories whose saves `dev` publishes. Each build may change them.
     fn sources(&self) -> Vec<PathBuf>;
 
     /// Evaluates one version. [`Data::code`](crate::Data::code) returns the result.

@@ -308,7 +308,9 @@ impl Schema {
             return Err("give the field a name of its own, of letters a-z, digits and _".to_owned());
         }
         if spec.keys().any(|key| key == at) && !kind.is_key() {
-            return Err("a key is an integer, a `String` or a `Choice`".to_owned());
+            return Err(
+                "a key is an integer, a string or an enum, and neither optional nor a list".to_owned()
+            );
         }
         if matches!(kind.element(), Kind::Optional(_) | Kind::List(_)) {
             return Err("`Option` and `Vec` do not nest; use `Json<…>`".to_owned());
@@ -327,7 +329,7 @@ impl Schema {
         let Some(target) = references else { return Ok(()) };
         let key = self.tables.iter().find(|it| it.name == *target).map(|it| &it.columns[it.key].kind);
         match key.map(std::mem::discriminant) {
-            None => Err(format!("it references table {target}; add that to the schema")),
+            None => Err(format!("it references table {target}; declare that table too")),
             Some(key) if key == std::mem::discriminant(referring) => Ok(()),
             Some(_) => Err(format!("its type differs from the key of table {target}")),
         }

@@ -232,5 +232,8 @@ function explain(game, error) {
   if (module?.match) return { name: place, text: "The match's rules rejected the input." };
   const name = known?.name ?? error.gameName;
   if (name) return { name, text: `${known?.text ?? ""} (${place})`.trim() };
-  return { name: place, text: "To see a name here, derive ErrorCode and list the enum in #[module(errors(…))]." };
+  return {
+    name: place,
+    text: "To see a name here, list the code in the module's errors. In Rust, derive ErrorCode and use #[module(errors(…))].",
+  };
 }

@@ -11,7 +11,7 @@ use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::http::{HeaderName, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use client_types::{Game, Language};
+use client_types::{Game, Language, TypesError};
 use node::files::{self, FileError};
 
 use crate::Error;
@@ -70,13 +70,23 @@ const CONTENT_TYPES: &[(&str, &str)] = &[
 pub struct GamePage {
     directory: PathBuf,
     /// The content of `game.js`, unless the directory has that file.
-    types: Option<String>,
+    types: Result<String, TypesError>,
 }
 
 impl GamePage {
-    /// The directory need not exist yet. With a game that has descriptors, the page also gets its types.
+    /// The directory need not exist yet. With a game that has descriptors, the page also gets its types. If they
+    /// cannot be generated, this prints the cause.
     pub fn new(directory: impl Into<PathBuf>, game: Option<Game>) -> Self {
-        Self { directory: directory.into(), types: game.and_then(|game| game.generate(Language::Js).ok()) }
+        let directory = directory.into();
+        let types = game.map_or(Err(TypesError::NoDescriptors), |game| game.generate(Language::Js));
+
+        match &types {
+            Ok(_) | Err(TypesError::NoDescriptors) => {}
+            // A game without a page may have messages that no `.proto` file describes.
+            Err(TypesError::UnknownMessage { .. }) if !directory.exists() => {}
+            Err(error) => node::output::error_line(&format!("warning: {}", types_failure(error))),
+        }
+        Self { directory, types }
     }
 
     /// Returns the routes.
@@ -115,7 +125,9 @@ impl GamePage {
             (Err(FileError::Directory), _) => with_slash(uri),
             (Err(error), Some(text)) if is_absent(&error) => content(&path, text.into()),
             (Err(error), None) if is_absent(&error) => {
-                (StatusCode::NOT_FOUND, format!("{} does not exist\n", path.display())).into_response()
+                let cause = self.types.as_ref().err().filter(|_| name == "game.js");
+                let cause = cause.map(|error| format!("{}\n", types_failure(error))).unwrap_or_default();
+                (StatusCode::NOT_FOUND, format!("{} does not exist\n{cause}", path.display())).into_response()
             }
             (Err(error), _) => {
                 (StatusCode::INTERNAL_SERVER_ERROR, format!("{} {error}\n", path.display())).into_response()
@@ -125,10 +137,14 @@ impl GamePage {
 
     fn built_in(&self, name: &str) -> Option<&str> {
         match name {
-            "game.js" => self.types.as_deref(),
+            "game.js" => self.types.as_deref().ok(),
             _ => CLIENT.iter().find(|(file, _)| *file == name).map(|(_, text)| *text),
         }
     }
+}
+
+fn types_failure(error: &TypesError) -> String {
+    format!("failed to generate game.js for the page: {error}")
 }
 
 async fn file(

@@ -30,6 +30,8 @@ const CLOCK_POLL: Duration = Duration::from_secs(1);
 const FILE_POLL: Duration = Duration::from_millis(200);
 /// A programmer waits for a saved function.
 const CODE_POLL: Duration = Duration::from_millis(50);
+/// The files that one poll may list. With more, the pause grows.
+const FILES_PER_POLL: usize = 500;
 const REFUSAL_BYTES_MAX: usize = 2_000;
 const WARNINGS_LOGGED_MAX: usize = 20;
 
@@ -231,16 +233,23 @@ impl Subject {
     /// Lists the files at once, so that a save during the start is not missed.
     fn publish_on_save(self: Arc<Self>, files: &Files) -> impl Future<Output = ()> + use<> {
         let path = files.path(&FilesConfig::of(&self.provider.settings));
-        let sources = files.schema.code_sources();
-        let pause = if sources.is_empty() { FILE_POLL } else { CODE_POLL };
-        let marks =
-            move || sources.iter().chain([&path]).flat_map(|it| modification_marks(it)).collect::<Vec<_>>();
+        let schema = files.schema.clone();
+        let pause = if schema.code_sources().is_empty() { FILE_POLL } else { CODE_POLL };
+        // Each build may find other sources.
+        let marks = move || {
+            schema
+                .code_sources()
+                .iter()
+                .chain([&path])
+                .flat_map(|it| modification_marks(it))
+                .collect::<Vec<_>>()
+        };
         let mut published = marks();
         let mut seen = published.clone();
 
         async move {
             loop {
-                tokio::time::sleep(pause).await;
+                tokio::time::sleep(pause.max(CODE_POLL * (seen.len() / FILES_PER_POLL) as u32)).await;
                 // An editor saves in several steps, so the files must rest for one interval.
                 if std::mem::replace(&mut seen, marks()) != seen || seen == published {
                     continue;

@@ -16,6 +16,7 @@ use crate::codec::Codec;
 use crate::data_tables::DataType;
 use crate::functions::describe;
 use crate::manifest::{self, Errors, Member, MemberKind};
+use crate::messages::{self, protocol_name};
 use crate::program::Program;
 use crate::records::{Layout, TableType, is_name};
 
@@ -40,6 +41,7 @@ pub(crate) struct ModuleType {
 impl Declarations {
     pub fn new(program: &'static Program) -> Result<Self, String> {
         let manifest = &program.manifest;
+        messages::check(program)?;
         manifest.hooks.iter().try_for_each(|hook| crate::kit::check_hook(&hook.name))?;
         require_distinct("table ID", manifest.tables.iter().map(|it| it.id.to_string()))?;
         require_distinct("table", manifest.tables.iter().map(|it| it.name.clone()))?;
@@ -178,6 +180,8 @@ impl ModuleType {
             pushes: leak(module.pushes.iter().map(push)),
             methods: &[],
         });
+        require_distinct("push", raw.descriptor.pushes.iter().map(|(name, _)| (*name).to_owned()))?;
+        raw.push_messages = leak(module.pushes.iter().map(String::as_str));
         let of_matches = (!program.matches.is_empty()).then_some(Refusal::CODES);
         raw.codes = leak([game_codes(&module.errors)].into_iter().chain(of_matches));
         raw.views = leak(of_kind(&[MemberKind::View, MemberKind::SharedView]).map(id));
@@ -237,8 +241,8 @@ fn protocol(member: &'static Member, program: &'static Program) -> Protocol {
         },
         parallel: member.parallel,
         notify: false,
-        request: signature.map_or("", |it| it.request.name()),
-        reply: signature.map_or("", |it| it.reply.name()),
+        request: signature.map_or("", |it| protocol_name(&it.request)),
+        reply: signature.map_or("", |it| protocol_name(&it.reply)),
     }
 }
 

@@ -63,7 +63,16 @@ fn schema(message: &MessageDescriptor, depth: usize) -> Value {
     }
 
     let property = |field: FieldDescriptor| (field.name().to_owned(), field_schema(&field, depth));
-    json!({ "type": "object", "properties": message.fields().map(property).collect::<Map<_, _>>(), "additionalProperties": false })
+    let properties: Map<_, _> = message.fields().map(property).collect();
+    let mut schema = json!({ "type": "object", "properties": properties, "additionalProperties": false });
+
+    // Only an optional field shows the function that the operator has omitted it.
+    let required = message.fields().filter(|field| !field.supports_presence() || field.is_required());
+    let required: Vec<_> = required.map(|field| field.name().to_owned()).collect();
+    if !required.is_empty() {
+        schema["required"] = required.into();
+    }
+    schema
 }
 
 fn field_schema(field: &FieldDescriptor, depth: usize) -> Value {
@@ -84,4 +93,20 @@ fn field_schema(field: &FieldDescriptor, depth: usize) -> Value {
         _ => json!({ "type": "integer" }),
     };
     if field.is_list() { json!({ "type": "array", "items": one }) } else { one }
+}
+
+#[cfg(test)]
+mod tests {
+    use prost_reflect::DescriptorPool;
+
+    use super::*;
+
+    #[test]
+    fn form_requires_the_fields_that_cannot_be_unset() {
+        let compiled =
+            protox::compile(["game.proto"], [concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it")]).unwrap();
+        let hero =
+            DescriptorPool::from_file_descriptor_set(compiled).unwrap().get_message_by_name("test.Hero");
+        assert_eq!(schema(&hero.unwrap(), 0)["required"], json!(["name", "power"]));
+    }
 }

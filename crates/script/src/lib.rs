@@ -20,11 +20,11 @@
 //! | `fault`, `values`, `codec`, `keys` | errors and values at the border |
 //! | `vm`, `budget`, `source_map`, `log` | the engine and its limits |
 //! | `manifest`, `program` | one version of the code |
-//! | `declarations`, `records`, `data_tables` | the declarations of a process |
+//! | `declarations`, `messages`, `records`, `data_tables` | the declarations of a process |
 //! | `provider`, `modules`, `transaction`, `functions`, `kit` | calls in a transaction |
 //! | `matches` | turn-based matches |
 //! | `task`, `actions`, `fetch`, `bots` | async functions |
-//! | `project`, `typings` | the sources, and their build |
+//! | `project`, `inputs`, `typings` | the sources, and their build |
 
 #![warn(missing_docs)]
 
@@ -37,11 +37,13 @@ mod declarations;
 mod fault;
 mod fetch;
 mod functions;
+mod inputs;
 mod keys;
 mod kit;
 mod log;
 mod manifest;
 mod matches;
+mod messages;
 mod modules;
 mod program;
 mod project;
@@ -93,8 +95,13 @@ impl Scripts {
     ///
     /// Fails if the code does not build, throws at its top level, or has an invalid declaration.
     pub fn load(directory: impl Into<PathBuf>) -> Result<Self, LoadError> {
+        if let Some(files) = Project::read_rollback() {
+            return Self::from_files(files.map_err(LoadError)?);
+        }
+
         let project = Project::new(directory.into());
-        let scripts = Self::from_files(project.read().map_err(LoadError)?)?;
+        let scripts = project.read().map_err(LoadError).and_then(Self::from_files);
+        let scripts = scripts.inspect_err(|_| project.report_sources())?;
         Ok(Self { project: Some(project), ..scripts })
     }
 
@@ -161,6 +168,10 @@ impl Code for Scripts {
         let mut program = Program::load(files)?;
         program.process = Some(self.declarations);
         program.layouts = self.declarations.layouts(&program);
+
+        if let Some(project) = &self.project {
+            project.keep_for_rollback(files, || self.declarations.are_those_of(&program))?;
+        }
         Ok(Arc::new(program))
     }
 

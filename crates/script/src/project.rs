@@ -1,18 +1,27 @@
 //! A project's directory: compiles `proto/` and bundles `src/index.ts` into `dist/`, or reads an earlier build there.
 
+use std::collections::BTreeSet;
+use std::env::var_os;
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
-use linkstead::crates::node::{files, out_file};
+use linkstead::crates::node::config::{WATCHED_PATH_REPORT, WATCHED_ROLLBACK, WATCHED_SCRIPTS};
+use linkstead::crates::node::{files, out_file, output};
 use linkstead::crates::platform::files::canonical;
 use linkstead::data::CodeFiles;
+use parking_lot::Mutex;
 use protox::file::{ChainFileResolver, File, FileResolver, GoogleFileResolver};
+use walkdir::WalkDir;
 
 use crate::program::{CODE, MESSAGES, SOURCE_MAP};
-use crate::{kit, typings};
+use crate::{inputs, kit, typings};
 
 const ENTRY: &str = "src/index.ts";
+const TYPES: &str = "generated/messages.ts";
+const METAFILE: &str = "meta.json";
 /// Each of the built files. Together they must also fit into a bundle.
 const FILE_BYTES_MAX: usize = 16 * 1024 * 1024;
 const FLAGS: &[&str] = &[
@@ -25,31 +34,73 @@ const FLAGS: &[&str] = &[
     "--define:process.env.NODE_ENV=\"production\"",
     "--sourcemap=external",
     "--sources-content=false",
-    "--log-level=error",
+    "--log-level=warning",
     "--color=false",
 ];
 
 #[derive(Clone)]
-pub(crate) struct Project(PathBuf);
+pub(crate) struct Project {
+    directory: PathBuf,
+    latest: Arc<Mutex<Build>>,
+}
+
+/// The results of the latest build.
+#[derive(Default)]
+struct Build {
+    /// Relative to the project. After a failure, it also has those of the last success.
+    inputs: BTreeSet<PathBuf>,
+    /// The code under `dev --watch`, until it is copied for a rollback.
+    files: Option<CodeFiles>,
+}
+
+/// No update of the [`Build`] has several steps.
+impl std::panic::RefUnwindSafe for Project {}
 
 impl Project {
     pub fn new(directory: PathBuf) -> Self {
-        Self(if directory.as_os_str().is_empty() { ".".into() } else { directory })
+        let directory = if directory.as_os_str().is_empty() { ".".into() } else { directory };
+        Self { directory, latest: Arc::default() }
     }
 
     pub fn sources(&self) -> Vec<PathBuf> {
-        vec![self.0.join("src"), self.0.join("proto")]
+        let latest = self.latest.lock();
+        let paths = inputs::ALWAYS.iter().map(Path::new).chain(latest.inputs.iter().map(PathBuf::as_path));
+        paths.map(|path| self.directory.join(path)).collect()
     }
 
     pub fn read(&self) -> Result<CodeFiles, String> {
-        match self.esbuild().filter(|_| self.0.join(ENTRY).is_file()) {
-            Some(esbuild) => self.build(&esbuild),
-            None => read_built(&self.0.join("dist")).map_err(|why| {
+        let files = match self.esbuild().filter(|_| self.directory.join(ENTRY).is_file()) {
+            Some(esbuild) => self.build(&esbuild)?,
+            None => read_built(&self.directory.join("dist")).map_err(|why| {
                 format!(
                     "{why}; run `npm install` in {} to build the scripts, or copy its `dist` here",
-                    self.0.display()
+                    self.directory.display()
                 )
-            }),
+            })?,
+        };
+
+        self.latest.lock().files = var_os(WATCHED_SCRIPTS).map(|_| files.clone());
+        Ok(files)
+    }
+
+    /// Returns the code of the previous cluster, if `dev --watch` has started this one in place of a failed one.
+    pub fn read_rollback() -> Option<Result<CodeFiles, String>> {
+        var_os(WATCHED_ROLLBACK).and(var_os(WATCHED_SCRIPTS)).map(|copy| read_built(Path::new(&copy)))
+    }
+
+    /// Copies code that fits this process for such a rollback. It ignores the earlier versions in the storage.
+    pub fn keep_for_rollback(&self, files: &CodeFiles, fits: impl FnOnce() -> bool) -> Result<(), String> {
+        let is_latest = self.latest.lock().files.take_if(|latest| latest == files).is_some();
+        match var_os(WATCHED_SCRIPTS) {
+            Some(copy) if is_latest && fits() => write_built(Path::new(&copy), files),
+            _ => Ok(()),
+        }
+    }
+
+    /// Lets `dev --watch` wait for a correction. A process that has no scripts cannot report their sources later.
+    pub fn report_sources(&self) {
+        for path in var_os(WATCHED_SCRIPTS).iter().flat_map(|_| self.sources()) {
+            output::error_line(&format!("{WATCHED_PATH_REPORT}{}", path.display()));
         }
     }
 
@@ -66,7 +117,7 @@ impl Project {
         let program = if cfg!(windows) { "esbuild.exe" } else { "bin/esbuild" };
         let package = format!("@esbuild/{system}-{processor}/{program}");
 
-        let directory = std::path::absolute(&self.0).ok()?;
+        let directory = std::path::absolute(&self.directory).ok()?;
         let modules = directory.ancestors().map(|it| it.join("node_modules"));
         // pnpm keeps a package's dependencies beside the target of its link.
         let beside =
@@ -75,33 +126,56 @@ impl Project {
     }
 
     fn build(&self, esbuild: &Path) -> Result<CodeFiles, String> {
-        let compiler = compile(&self.0.join("proto"))?;
-        write(&self.0.join("generated/messages.ts"), &typings::of_game(&compiler.descriptor_pool())?)?;
-        write(
-            &self.0.join("generated/linkstead.d.ts"),
-            &[include_str!("../js/linkstead.d.ts"), &kit::typings()].concat(),
-        )?;
+        let directory = &self.directory;
+        let compiler = self.generate()?;
 
         // Beside `dist`, so that the source map's paths fit. Other processes may build and read meanwhile.
-        let draft = tempfile::Builder::new().prefix(".dist-").tempdir_in(&self.0);
-        let draft = draft.map_err(|error| format!("failed to write to {}: {error}", self.0.display()))?;
-        let mut output = std::ffi::OsString::from("--outfile=");
-        output.push(Path::new(draft.path().file_name().unwrap_or_default()).join(CODE));
+        let draft = tempfile::Builder::new().prefix(".dist-").tempdir_in(directory);
+        let draft = draft.map_err(|error| format!("failed to write to {}: {error}", directory.display()))?;
+        let outputs = [("--outfile=", CODE), ("--metafile=", METAFILE)].map(|(flag, name)| {
+            let mut flag = OsString::from(flag);
+            flag.push(Path::new(draft.path().file_name().unwrap_or_default()).join(name));
+            flag
+        });
 
-        let done = Command::new(esbuild).current_dir(&self.0).arg(ENTRY).args(FLAGS).arg(output).output();
+        let done = Command::new(esbuild).current_dir(directory).arg(ENTRY).args(FLAGS).args(outputs).output();
         let done = done.map_err(|error| format!("failed to run {}: {error}", esbuild.display()))?;
-        if !done.status.success() {
-            return Err(format!(
-                "failed to bundle the scripts:\n{}",
-                String::from_utf8_lossy(&done.stderr).trim_end()
-            ));
+        let log = String::from_utf8_lossy(&done.stderr);
+        if !done.status.success() || log.lines().any(names_missing_message) {
+            self.latest.lock().inputs.extend(inputs::of_errors(&log));
+            return Err(format!("failed to bundle the scripts:\n{}", log.trim_end()));
         }
+
+        let inputs = fs::read(draft.path().join(METAFILE)).and_then(|it| Ok(inputs::of_metafile(&it)?));
+        self.latest.lock().inputs =
+            inputs.map_err(|error| format!("failed to read esbuild's metafile: {error}"))?;
 
         write(&draft.path().join(MESSAGES), &hex::encode(compiler.encode_file_descriptor_set()))?;
         let built = read_built(draft.path())?;
-        built.iter().try_for_each(|(name, text)| write(&self.0.join("dist").join(name), text))?;
+        write_built(&directory.join("dist"), &built)?;
         Ok(built)
     }
+
+    /// Compiles `proto/`, and writes `generated/`.
+    fn generate(&self) -> Result<protox::Compiler, String> {
+        let compiler = compile(&self.directory.join("proto"))?;
+        write(&self.directory.join(TYPES), &typings::of_game(&compiler.descriptor_pool()))?;
+        write(
+            &self.directory.join("generated/linkstead.d.ts"),
+            &[include_str!("../js/linkstead.d.ts"), &kit::typings()].concat(),
+        )?;
+        Ok(compiler)
+    }
+}
+
+/// esbuild only warns of some missing imports. Its flag for an error would also refuse the packages that test for an
+/// export.
+fn names_missing_message(line: &str) -> bool {
+    line.ends_with("[import-is-undefined]") && line.contains(TYPES)
+}
+
+fn write_built(directory: &Path, files: &CodeFiles) -> Result<(), String> {
+    files.iter().try_for_each(|(name, text)| write(&directory.join(name), text))
 }
 
 fn read_built(directory: &Path) -> Result<CodeFiles, String> {
@@ -120,15 +194,10 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
         .map_err(|error| format!("failed to write {}: {error}", path.display()))
 }
 
-/// Compiles the `.proto` files of a directory, and those that they import.
+/// Compiles the `.proto` files in and below a directory, and those that they import.
 fn compile(directory: &Path) -> Result<protox::Compiler, String> {
-    let names = fs::read_dir(directory)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .filter_map(|it| it.file_name().into_string().ok());
-    let mut names: Vec<_> = names.filter(|name| name.ends_with(".proto") && !name.starts_with('.')).collect();
-    names.sort();
+    let names =
+        proto_names(directory).map_err(|error| format!("failed to list the .proto files: {error}"))?;
 
     let mut resolver = ChainFileResolver::new();
     resolver.add(Protos(directory.to_owned()));
@@ -139,6 +208,33 @@ fn compile(directory: &Path) -> Result<protox::Compiler, String> {
     let failed = |error| format!("failed to compile {}: {error:?}", directory.display());
     compiler.include_source_info(true).include_imports(true).open_files(names).map_err(failed)?;
     Ok(compiler)
+}
+
+/// Returns the names by which the files import each other.
+fn proto_names(directory: &Path) -> walkdir::Result<BTreeSet<String>> {
+    let is_visible = |path: &Path| !path.file_name().unwrap_or_default().as_encoded_bytes().starts_with(b".");
+    let mut names = BTreeSet::new();
+
+    for entry in WalkDir::new(directory)
+        .follow_links(true)
+        .min_depth(1)
+        .into_iter()
+        .filter_entry(|it| is_visible(it.path()))
+    {
+        let path = match entry {
+            Ok(entry) if entry.file_type().is_file() => entry.into_path(),
+            Ok(_) => continue,
+            // A project needs no messages, and an editor's lock may be a link without a target.
+            Err(error) if error.path().is_some_and(|path| !path.exists()) => continue,
+            Err(error) => return Err(error),
+        };
+
+        if path.extension().is_some_and(|extension| extension == "proto") {
+            let parts = path.strip_prefix(directory).unwrap_or(&path).iter().map(|it| it.to_string_lossy());
+            names.insert(parts.collect::<Vec<_>>().join("/"));
+        }
+    }
+    Ok(names)
 }
 
 /// Reads `.proto` files as editors save them.
@@ -156,3 +252,6 @@ impl FileResolver for Protos {
         File::from_source(name, &text.replace("\r\n", "\n"))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -58,7 +58,9 @@ impl TableType {
         }
 
         let key = KeyType(table.key.clone());
-        let mut schema = RawSchema::new(&table.name, TableId(table.id), key.shape(), graph(message));
+        let (graph, messages) = graph(message);
+        let mut schema = RawSchema::new(&table.name, TableId(table.id), key.shape(), graph);
+        schema.optional = Some(optional_fields(&messages));
         for field in schema.graph.messages.iter_mut().flatten() {
             field.names.extend(table.was.get(&field.names[0]).cloned());
         }
@@ -108,7 +110,7 @@ impl TableType {
     /// rollback needs no restart.
     pub fn layout(&self, message: MessageDescriptor) -> Option<Layout> {
         let own = &self.schema.graph;
-        let other = graph(&message);
+        let (other, _) = graph(&message);
 
         let mut is_older = false;
         let mut seen = BTreeSet::new();
@@ -244,8 +246,8 @@ fn scalar(field: &FieldDescriptor) -> Option<Scalar> {
     }
 }
 
-/// Returns the layout that `#[derive(Shape)]` gives the same message.
-fn graph(record: &MessageDescriptor) -> Graph {
+/// Returns the layout that `#[derive(Shape)]` gives the same message, and the messages in its order.
+fn graph(record: &MessageDescriptor) -> (Graph, Vec<MessageDescriptor>) {
     let mut known = vec![record.clone()];
     let mut graph = Graph::default();
 
@@ -273,5 +275,17 @@ fn graph(record: &MessageDescriptor) -> Graph {
         };
         graph.messages.push(message.fields().map(&mut describe).collect());
     }
-    graph
+    (graph, known)
+}
+
+/// Returns [`RawSchema::optional`].
+fn optional_fields(messages: &[MessageDescriptor]) -> BTreeMap<(usize, u32), u32> {
+    let mut optional = BTreeMap::new();
+    for (position, message) in messages.iter().enumerate() {
+        for field in message.fields().filter(FieldDescriptor::supports_presence) {
+            let first = field.containing_oneof().and_then(|oneof| oneof.fields().map(|it| it.number()).min());
+            optional.insert((position, field.number()), first.unwrap_or(field.number()));
+        }
+    }
+    optional
 }

@@ -2,6 +2,7 @@
 //! module `raw` reads and writes them.
 
 use std::any::Any;
+use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::encoding::{DecodeContext, WireType, decode_varint, encode_key, encode_varint};
@@ -175,6 +176,9 @@ pub struct RawSchema {
     pub history: bool,
     /// As [`Record::REMOVED_INDEXES`].
     pub removed_indexes: Vec<&'static str>,
+    /// The singular fields that can be unset, by message and tag. Each maps to its tag, or to the first of its oneof.
+    /// Without this list, operators see every absent field as unset. It is not stored.
+    pub optional: Option<BTreeMap<(usize, u32), u32>>,
     pub(crate) indexes: Vec<IndexSpec>,
     /// By the position of the index.
     fields: Vec<Vec<RawField>>,
@@ -272,6 +276,7 @@ impl RawSchema {
             durability: Durability::default(),
             history: false,
             removed_indexes: Vec::new(),
+            optional: None,
             indexes: Vec::new(),
             fields: Vec::new(),
         }

@@ -7,6 +7,7 @@ mod removal;
 mod shortcuts;
 mod spec;
 
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -106,6 +107,10 @@ impl<K: Key> ErasedTable for Inner<K> {
 
     fn shape(&self) -> &Graph {
         &self.shape
+    }
+
+    fn optional_fields(&self) -> Option<&BTreeMap<(usize, u32), u32>> {
+        self.raw?.optional.as_ref()
     }
 
     fn forget(&self, key: &[u8], cell: &CellRef) {

@@ -247,7 +247,7 @@ impl Setup {
 
 fn undeclared<T: 'static>() -> Error {
     let text = match TypeId::of::<T>() == TypeId::of::<Data>() {
-        true => "the game declares no data tables; add `.data(path, schema)`".to_owned(),
+        true => "the game declares no data tables; set `tables` in game.toml, or in Rust add `.data(path, schema)`".to_owned(),
         false => format!(
             "the game does not declare these settings; add `.live_settings::<{}>(…)`",
             type_name::<T>()

@@ -39,12 +39,14 @@ pub struct RawModule {
     pub once_tags: &'static [(i32, u32)],
     /// The ID and the comment of each protocol that has one.
     pub comments: &'static [(i32, &'static str)],
+    /// The full protobuf name of each of the descriptor's pushes. Without them, each short name must be unique.
+    pub push_messages: &'static [&'static str],
 }
 
 impl RawModule {
     /// Describes a module without error codes, views and `once` protocols.
     pub fn new(descriptor: Descriptor) -> Self {
-        Self { descriptor, codes: &[], views: &[], once_tags: &[], comments: &[] }
+        Self { descriptor, codes: &[], views: &[], once_tags: &[], comments: &[], push_messages: &[] }
     }
 
     pub(crate) fn request_fields(&self) -> Vec<RequestField> {

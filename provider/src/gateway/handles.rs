@@ -8,6 +8,7 @@ use tokio::runtime::Handle;
 
 use super::connection::Conn;
 use crate::shared::common::Common;
+use crate::shared::error::Error;
 use crate::shared::game_codes::AllCodes;
 use crate::shared::metrics::Metrics;
 use crate::shared::overload::Gauge;
@@ -34,6 +35,16 @@ impl Conn {
 
     pub fn error_codes(&self) -> &AllCodes {
         &self.provider().game.codes
+    }
+
+    /// Returns the text of a script's mistake for its client. It may quote code and records, so only development has it.
+    pub fn mistake_for_client<'a>(&self, error: &'a Error) -> Option<&'a str> {
+        const BYTES_MAX: usize = 4_096;
+
+        let game = &self.provider().game;
+        let Error::Framework { code, text } = error else { return None };
+        let is_shown = game.is_development && game.codes.has_binding && **code == wire::code::EXCEPTION;
+        is_shown.then(|| &text[..text.floor_char_boundary(BYTES_MAX)])
     }
 
     /// Returns the gauge of the requests' queueing delay.

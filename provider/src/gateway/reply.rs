@@ -23,6 +23,9 @@ use crate::shared::error::{Cause, Error, Result};
 use crate::shared::game_codes::GameCodes;
 use crate::shared::metrics::{Drop, HandlerIndex};
 
+/// The tagged field of a refusal's body that has the text of a script's mistake.
+const MISTAKE_FIELD: u32 = 4_094;
+
 /// The destination of a request's reply.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Answer {
@@ -77,8 +80,9 @@ impl Answer {
                 let (result, name) = conn.error_codes().resolve(self.type_id.module(), codes, error);
                 log_failure(protocol, name, error);
 
-                let named = name.and_then(client::game_code::encode_name);
-                self.send(conn, *sid, result, named.as_deref().map_or(Body::Refusal, Body::Encoded))
+                let mistake = conn.mistake_for_client(error).filter(|_| !self.is_bean).map(encode_mistake);
+                let body = name.and_then(client::game_code::encode_name).or(mistake);
+                self.send(conn, *sid, result, body.as_deref().map_or(Body::Refusal, Body::Encoded))
             }
         }
     }
@@ -164,6 +168,14 @@ impl Answer {
             backpressure::retry(&conn.link.outbox, push).await.unwrap_or_else(|_| lost(&conn));
         })
     }
+}
+
+fn encode_mistake(text: &str) -> Vec<u8> {
+    let mut body = Vec::new();
+    let mut bean = wire::tagged::Writer::new(&mut body);
+    bean.bytes(MISTAKE_FIELD, text.as_bytes());
+    bean.end();
+    body
 }
 
 #[cold]

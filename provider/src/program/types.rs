@@ -25,7 +25,7 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
+    /// Fails unless every protocol message is in the descriptors exactly once, and has no group.
     pub fn types_js(&self) -> Result<String, TypesError> {
         self.for_clients().generate(Language::Js)
     }
@@ -62,7 +62,7 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// Fails unless every protocol message is in the descriptors exactly once, in `proto3`.
+    /// Fails unless every protocol message is in the descriptors exactly once, and has no group.
     pub fn types_lua(&self) -> Result<String, TypesError> {
         self.for_clients().generate(Language::Lua)
     }
@@ -113,6 +113,7 @@ impl Builder {
         let mut shapes = Shapes::read(self.descriptors.unwrap_or_default())?;
         self.plugins.iter().try_for_each(|plugin| shapes.add(plugin))?;
         self.details.iter().for_each(|module| shapes.add_handler_comments(module.id, module.comments));
+        self.push_messages.iter().for_each(|(push, message)| shapes.add_push_message(push, message));
         Ok(shapes)
     }
 }

@@ -38,7 +38,10 @@ impl Builder {
         module: RawModule,
         fill: impl FnOnce(&Setup, &mut RawHandlers) -> Result<()> + Send + 'static,
     ) -> Self {
-        let RawModule { descriptor, codes, views, comments, .. } = module;
+        let RawModule { descriptor, codes, views, comments, push_messages, .. } = module;
+        self.push_messages.extend(
+            descriptor.pushes.iter().zip(push_messages).map(|((push, _), message)| (*push, *message)),
+        );
         self.modules.push(descriptor);
         self.movable.push(descriptor.id);
         self.details.push(ModuleDetails {
@@ -54,12 +57,13 @@ impl Builder {
     }
 
     /// Runs `open` once at the start, for the tables and timers of a binding that may have no module. `name` labels
-    /// its error.
+    /// its error. In development, the clients of such a game receive the text of an `EXCEPTION`.
     pub fn raw_setup(
         mut self,
         name: &'static str,
         open: impl FnOnce(&Setup) -> Result<()> + Send + 'static,
     ) -> Self {
+        self.game.codes.has_binding = true;
         let failed = move |error: Error| StartError::Module { name, why: error.to_string() };
         self.makes.push(Box::new(move |setup, _| open(setup).map_err(failed)));
         self

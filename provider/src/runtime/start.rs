@@ -118,6 +118,8 @@ pub struct Builder {
     /// The message descriptors, for the `types` subcommand.
     pub(crate) descriptors: Option<&'static [u8]>,
     pub(crate) plugins: Vec<PluginMessages>,
+    /// The name of each push of a raw module, with the full name of its message.
+    pub(crate) push_messages: Vec<(&'static str, &'static str)>,
     pub(crate) authenticator: Option<Make>,
     /// Set if the game enables cluster-wide sessions.
     pub(crate) sessions: Option<MakeHooks>,
@@ -140,6 +142,7 @@ impl Builder {
             interceptors: Vec::new(),
             descriptors: None,
             plugins: Vec::new(),
+            push_messages: Vec::new(),
             authenticator: None,
             sessions: None,
             session_hooks: Vec::new(),

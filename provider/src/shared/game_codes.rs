@@ -15,6 +15,8 @@ pub(crate) struct AllCodes {
     pub listed: Vec<(i32, GameCodes)>,
     /// The ids of the modules that plugins have added.
     pub plugin_modules: Vec<i32>,
+    /// The game has code in another language.
+    pub has_binding: bool,
 }
 
 impl AllCodes {
@@ -96,7 +98,11 @@ mod tests {
         const BAG: GameCodes = &[&[GameCode::new(1, "FULL", "no slot")]];
         const ROOM: GameCodes = &[&[GameCode::new(1, "FULL", "no seat")]];
         const PLUGIN: GameCodes = &[&[GameCode::new(901, "MUTED", "")]];
-        let all = AllCodes { listed: vec![(1, BAG), (2, ROOM), (9, PLUGIN)], plugin_modules: vec![9] };
+        let all = AllCodes {
+            listed: vec![(1, BAG), (2, ROOM), (9, PLUGIN)],
+            plugin_modules: vec![9],
+            has_binding: false,
+        };
         let owner =
             |module, code, text: &str| all.resolve(ModuleId(module), &[], &Error::code(code, text)).0 >> 32;
         assert_eq!(owner(9, 1, "FULL: no slot"), 1);

@@ -210,6 +210,7 @@ pub(super) async fn reserve<'a>(conn: &'a Conn, view: &View) -> Slot<'a> {
 /// Sends Ended. It never waits: if the send buffer is full, a pool task retries.
 pub(super) fn send_end(session: &Arc<Session>, view: &Arc<View>, subscription: u64, error: &Error) {
     let (code, name) = session.conn.error_codes().resolve(view.module, view.codes, error);
+    let name = name.or_else(|| session.conn.mistake_for_client(error));
     let ended = Ended { subscription, code, name: name.unwrap_or_default().to_owned() };
     // If the connection is closed, the linkd reports that to the client.
     if let Err(NotQueued::Full { .. }) = push(session, view, view::ENDED, &ended) {

@@ -201,6 +201,7 @@ mod tests {
         expected.extend(
             [".gitattributes", "game.schema.json", "linkstead.toml", "web/gateways.json"].map(Into::into),
         );
+        expected.insert("generated/linkstead.d.ts".to_owned());
         assert_eq!(files(&project, &project), expected);
     }
 

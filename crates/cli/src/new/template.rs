@@ -70,6 +70,8 @@ static TYPESCRIPT: Template = Template {
         ("design/assets.csv", include_str!("../../template-typescript/design/assets.csv")),
         ("design/offers.csv", include_str!("../../template-typescript/design/offers.csv")),
         ("design/quests.csv", include_str!("../../template-typescript/design/quests.csv")),
+        ("generated/linkstead.d.ts", include_str!("../../template-typescript/generated/linkstead.d.ts")),
+        ("generated/messages.ts", include_str!("../../template-typescript/generated/messages.ts")),
         ("proto/game.proto", include_str!("../../template-typescript/proto/game.proto")),
         ("src/bot.ts", include_str!("../../template-typescript/src/bot.ts")),
         ("src/duel.ts", include_str!("../../template-typescript/src/duel.ts")),

@@ -62,7 +62,7 @@ pub(crate) fn convert(kind: &Kind, cell: Cell, locale: &Locale) -> Result<Value,
         (Kind::Literal, cell) => convert(&Kind::Text, cell, locale),
         (Kind::Optional(_), Cell::Empty) => Ok(Value::Null),
         (Kind::List(_), Cell::Empty) => Ok(Value::Array(Vec::new())),
-        (_, Cell::Empty) => Err("the value is missing; enter one, or make the field an `Option`".to_owned()),
+        (_, Cell::Empty) => Err("the value is missing, and the column is not optional; enter one".to_owned()),
         (Kind::Optional(inner), cell) => convert(inner, cell, locale),
         (Kind::List(inner), cell) => {
             list::elements(inner, cell)?.into_iter().map(|it| convert(inner, it, locale)).collect()
@@ -162,7 +162,7 @@ fn json_scalar(kind: &Kind, value: Value) -> Result<Value, String> {
         }
         (Kind::Bool, ..) if value.is_boolean() => Ok(value),
         _ if value.is_array() || value.is_object() => Err(format!(
-            "{} is no single value; make the field a `Vec` or `Json`",
+            "{} is no single value; enter one, since the column takes neither a list nor JSON",
             quoted(&value.to_string())
         )),
         _ => scalar(kind, value.to_string(), &Locale::default()),

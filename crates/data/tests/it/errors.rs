@@ -20,7 +20,7 @@ fn all_errors_are_reported_with_their_place() {
           ./items.csv, row 6, column C (price): it is cheaper than its parts
           ./items.csv, row 7, column A (id): the key is missing; enter one, or begin the row with ##
           ./items.csv, row 7, column E (drop_rate): "NaN" is not a number
-          ./items.csv, row 9, column B (name): the value is missing; enter one, or make the field an `Option`"#]].assert_eq(&build("items.csv", format!("{HEADER}{rows}")).unwrap_err());
+          ./items.csv, row 9, column B (name): the value is missing, and the column is not optional; enter one"#]].assert_eq(&build("items.csv", format!("{HEADER}{rows}")).unwrap_err());
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn declarations_are_checked() {
         item: String,
     }
     let error = |schema: Schema| build_all(&schema, &[], &ReadOptions::default()).unwrap_err();
-    assert!(error(Schema::new().table::<Drop>()).contains("add that to the schema"));
+    assert!(error(Schema::new().table::<Drop>()).contains("declare that table too"));
     assert!(error(schema().table::<Drop>()).contains("its type differs from the key of table items"));
     assert!(error(schema().table::<Item>()).contains("a name of its own"));
 }

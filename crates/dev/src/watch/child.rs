@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 
 use crate::{Error, Ports};
 
-pub(super) const DATA: &str = "linkstead-watch: data ";
+pub(super) const DATA: &str = node::config::WATCHED_PATH_REPORT;
 pub(super) const PREPARED: &str = "linkstead-watch: prepared";
 pub(super) const STARTED: &str = "linkstead-watch: started";
 pub(super) const OUTDATED: &str = "linkstead-watch: outdated";

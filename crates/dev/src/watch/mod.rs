@@ -119,11 +119,13 @@ struct Watcher {
     /// `None` for a program that is never rebuilt.
     cargo: Option<Cargo>,
     files: Files,
-    /// The data files of a process that has failed. A running one reloads its own.
+    /// The data files of a process that has failed. A running one reloads its own, except after a rollback.
     data: Option<Box<Files>>,
     config: Vec<PathBuf>,
     /// Whether a configuration file was saved after the cluster's start.
     is_config_stale: bool,
+    /// Whether the cluster runs a copy of earlier scripts. It then ignores their sources, so each save restarts it.
+    has_earlier_scripts: bool,
     watched: Watched,
     cluster: Option<Process>,
     game_file: Option<PathBuf>,
@@ -166,6 +168,7 @@ impl Watcher {
             cargo,
             config: config.to_vec(),
             is_config_stale: false,
+            has_earlier_scripts: false,
             watched: Watched { ports, status_file: scratch.status_file() },
             cluster: None,
             is_artifact_ambiguous,
@@ -234,7 +237,8 @@ impl Watcher {
         let built = Instant::now();
         let noun = self.noun();
 
-        if self.is_running() && !self.is_config_stale && version.has_content_of(&self.version) {
+        let is_stale = self.is_config_stale || self.has_earlier_scripts;
+        if self.is_running() && !is_stale && version.has_content_of(&self.version) {
             self.scratch.publish(&Status::Current);
             return print_line(&format!("watch: the running {noun} is current; waiting for a save"));
         }
@@ -245,6 +249,8 @@ impl Watcher {
         }
 
         self.version = version;
+        self.has_earlier_scripts = false;
+        self.data = None;
         self.scratch.publish(&Status::Current);
         let building =
             self.cargo.as_ref().map(|_| format!("built in {:.1} s, ", (built - began).as_secs_f64()));
@@ -323,17 +329,17 @@ impl Watcher {
 
         self.cluster.insert(next).start().await?;
         self.is_config_stale = false;
-        self.data = None;
         Ok(())
     }
 
     /// Starts the previous build again, if it was stopped for a program that failed.
     async fn roll_back(&mut self, failed: &Version, failure: &Failure) {
-        if self.is_running() || failed.has_content_of(&self.version) {
+        if self.is_running() || (failed.has_content_of(&self.version) && !self.version.has_scripts()) {
             return;
         }
 
-        match self.restart(self.version.command()).await {
+        self.has_earlier_scripts = self.version.has_scripts();
+        match self.restart(self.version.rollback_command()).await {
             // The lines of this start have scrolled the error away.
             Ok(()) => error_line(&format!("\n{}", failure.output)),
             Err(again) => {
@@ -367,8 +373,9 @@ impl Watcher {
         self.scratch.publish(&Status::Failed { summary: &summary, output: &failure.output });
         print_line(&format!("watch: {summary}"));
 
-        // A process whose scripts do not load fails before it has named any file.
-        self.data = failure.data.or(self.data.take().filter(|_| self.cluster.is_none()));
+        // A process with an invalid configuration fails before it has named any file.
+        let needs_data = self.cluster.is_none() || self.has_earlier_scripts;
+        self.data = failure.data.or(self.data.take().filter(|_| needs_data));
     }
 }
 

@@ -1,11 +1,11 @@
-//! The watcher's directory. It has the programs and game files that may have to start again after cargo or an editor
+//! The watcher's directory. It has the programs, game files and scripts that may have to start again after cargo or an editor
 //! has replaced them, and the status that the playground shows. It has no records.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-use node::config::{WATCHED_COPY, WATCHED_FILE};
+use node::config::{WATCHED_COPY, WATCHED_FILE, WATCHED_ROLLBACK, WATCHED_SCRIPTS};
 use platform::process::CAN_REPLACE_RUNNING;
 use tokio::process::Command;
 
@@ -62,7 +62,8 @@ impl Scratch {
             let copy = self.place_for(file).ok()?;
             fs::copy(file, &copy.path).ok().map(|_| (file.to_owned(), copy))
         };
-        Version { program, game_file: game_file.and_then(copy) }
+        let game_file = game_file.and_then(copy);
+        Version { program, game_file, scripts: self.place_for(Path::new("scripts")).ok() }
     }
 
     fn place_for(&mut self, file: &Path) -> io::Result<Kept> {
@@ -118,6 +119,8 @@ pub(super) struct Version {
     pub program: Kept,
     /// The game's file, and its copy.
     game_file: Option<(PathBuf, Kept)>,
+    /// The directory into which the cluster copies its scripts, if it has any.
+    scripts: Option<Kept>,
 }
 
 impl Version {
@@ -126,7 +129,19 @@ impl Version {
         if let Some((file, copy)) = &self.game_file {
             command.env(WATCHED_FILE, file).env(WATCHED_COPY, &copy.path);
         }
+        command.envs(self.scripts.iter().map(|scripts| (WATCHED_SCRIPTS, &scripts.path)));
         command
+    }
+
+    /// Like [`command`](Self::command), with the scripts of the last run in place of those of the project.
+    pub fn rollback_command(&self) -> Command {
+        let mut command = self.command();
+        command.envs(self.has_scripts().then_some((WATCHED_ROLLBACK, "1")));
+        command
+    }
+
+    pub fn has_scripts(&self) -> bool {
+        self.scripts.as_ref().is_some_and(|scripts| scripts.path.is_dir())
     }
 
     pub fn has_content_of(&self, other: &Self) -> bool {

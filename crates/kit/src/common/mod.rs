@@ -153,7 +153,9 @@ impl Common {
 }
 
 fn not_enabled(part: &str) -> String {
-    format!("the part `{part}` is not enabled; add `.{part}()` after `Kit::new()`")
+    format!(
+        "the part `{part}` is not enabled; enable it in game.toml, or in Rust add `.{part}()` after `Kit::new()`"
+    )
 }
 
 /// Parses an account ID from a request or a record.

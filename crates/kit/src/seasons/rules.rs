@@ -124,7 +124,10 @@ impl Season {
             (bytes <= REWARDS_BYTES_MAX, "the rewards exceed 60 KiB"),
             (has_valid_size, "a bracket must have 2 to 1,000 players"),
             (has_valid_fee, "a fee has at most 16 assets, each with an amount from 1"),
-            (self.fee.is_empty() || common.has("economy"), "a fee needs the ledger; add `.economy(…)`"),
+            (
+                self.fee.is_empty() || common.has("economy"),
+                "a fee needs the ledger; enable the part `economy`",
+            ),
             (self.review <= REVIEW_MAX, "the review exceeds 365 days"),
         ];
         conditions.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, why)| Err(why.to_owned()))

@@ -99,7 +99,7 @@ impl MatchArgs {
     async fn perform(self, game: Box<dyn Game>, mut sources: SourceArgs) -> Result<(), String> {
         let catalog = game.catalog();
         if catalog.types.is_empty() {
-            return Err("this game declares no match type; add one with `.matches`".to_owned());
+            return Err("this game declares no match type; add one with a script's `match`, or in Rust with `.matches`".to_owned());
         }
 
         let (Action::Export { sources: later, .. }

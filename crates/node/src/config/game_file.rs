@@ -14,6 +14,15 @@ use super::{Loaded, Problem, schema_of, source, tree};
 pub const WATCHED_FILE: &str = "LINKSTEAD_WATCHED_FILE";
 /// The variable with the copy that is read in its place. A previous version can thus start again.
 pub const WATCHED_COPY: &str = "LINKSTEAD_WATCHED_COPY";
+/// The variable with the directory in which that cluster keeps a copy of the scripts that it runs.
+#[doc(hidden)]
+pub const WATCHED_SCRIPTS: &str = "LINKSTEAD_WATCHED_SCRIPTS";
+/// The variable that is set if the cluster must run that copy, because newer scripts have failed to start.
+#[doc(hidden)]
+pub const WATCHED_ROLLBACK: &str = "LINKSTEAD_WATCHED_ROLLBACK";
+/// Precedes a path on that cluster's standard error. If the cluster fails, a save there starts another.
+#[doc(hidden)]
+pub const WATCHED_PATH_REPORT: &str = "linkstead-watch: data ";
 
 /// Reads one TOML file of at most 4 MiB into `T`.
 ///

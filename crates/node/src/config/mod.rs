@@ -36,7 +36,9 @@ use serde_path_to_error::Segment;
 pub use dynamic::gather;
 pub use dynamic::load_with;
 pub use extra::{add_keys, print_extra};
-pub use game_file::{WATCHED_COPY, WATCHED_FILE, read_game_file};
+pub use game_file::{
+    WATCHED_COPY, WATCHED_FILE, WATCHED_PATH_REPORT, WATCHED_ROLLBACK, WATCHED_SCRIPTS, read_game_file,
+};
 pub use mask::mask_passwords;
 #[deprecated(note = "renamed to `Origin`")]
 #[doc(hidden)]

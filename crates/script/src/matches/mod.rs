@@ -19,6 +19,7 @@ pub(crate) use self::rules::Script;
 use crate::codec::Codec;
 use crate::declarations::{check_module, game_codes};
 use crate::manifest::MatchType;
+use crate::messages::protocol_name;
 use crate::program::Program;
 
 const RULES: [&str; 5] = ["init", "apply", "deadline", "seatChanged", "view"];
@@ -81,8 +82,8 @@ pub(crate) fn describe(
     let Messages { input, reply, entity, summary, event, .. } = &program.matches[&declared.name];
 
     let mut raw = RawMatchType::new::<Script>(declared.id, &declared.name);
-    raw.messages = [input, reply, entity, summary].map(Codec::name);
-    raw.event = event.name();
+    raw.messages = [input, reply, entity, summary].map(protocol_name);
+    raw.event = protocol_name(event);
     raw.rejections = game_codes(&declared.errors);
     raw.duration_max = declared.duration_max.map_or(raw.duration_max, |time| time.0);
     raw.matches_per_player = declared.matches_per_player.unwrap_or(raw.matches_per_player);

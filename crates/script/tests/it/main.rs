@@ -5,6 +5,8 @@
 mod actions;
 mod matches;
 mod mistakes;
+mod operators;
+mod protos;
 mod publishing;
 mod rust_modules;
 mod transactions;

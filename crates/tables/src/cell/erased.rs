@@ -1,5 +1,7 @@
 //! A table as the cache sees it, without its key and value types.
 
+use std::collections::BTreeMap;
+
 use storage::TableId;
 
 use super::{CellRef, Held};
@@ -23,6 +25,10 @@ pub trait ErasedTable: Send + Sync {
     fn decode(&self, bytes: &[u8]) -> Result<Held, prost::DecodeError>;
     /// The compiled field layout of its records.
     fn shape(&self) -> &Graph;
+    /// The optional fields of a raw table, whose decoder does not reveal them.
+    fn optional_fields(&self) -> Option<&BTreeMap<(usize, u32), u32>> {
+        None
+    }
     /// Removes an evicted cell from the table.
     fn forget(&self, key: &[u8], cell: &CellRef);
     /// Whether the table has change listeners.

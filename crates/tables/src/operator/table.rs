@@ -44,8 +44,12 @@ impl JsonTable {
 
     pub(super) fn values(&self) -> &ValueCodec {
         self.values.get_or_init(|| {
-            let reencode = |bytes: &[u8]| Some(self.entry.erased.decode(bytes).ok()??.encode());
-            ValueCodec::new(self.entry.erased.shape().clone(), &reencode)
+            let table = &self.entry.erased;
+            let reencode = |bytes: &[u8]| Some(table.decode(bytes).ok()??.encode());
+            match table.optional_fields() {
+                Some(optional) => ValueCodec::with_optional(table.shape().clone(), optional.clone()),
+                None => ValueCodec::new(table.shape().clone(), &reencode),
+            }
         })
     }
 

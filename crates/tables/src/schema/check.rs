@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use storage::TableId;
 
 use super::declarations::key_type;
+use super::language::Language;
 use super::shape::{Field, Graph, Kind, Schema, TableShape, Value};
 use super::stored;
 
@@ -40,10 +41,18 @@ pub struct Refused {
 ///
 /// All incompatibilities, ordered by table and tag. Nothing should be registered then.
 pub fn merge(registered: &Schema, mine: &[TableShape]) -> Result<Option<Schema>, Vec<Refused>> {
+    merge_declared(registered, &mine.iter().map(|table| (table, Language::Rust)).collect::<Vec<_>>())
+}
+
+/// Like [`merge`], with remedies in the language of each table.
+pub(super) fn merge_declared(
+    registered: &Schema,
+    mine: &[(&TableShape, Language)],
+) -> Result<Option<Schema>, Vec<Refused>> {
     let mut merged = registered.clone();
     let mut refused = Vec::new();
-    for table in mine {
-        add(&mut merged, table, &mut refused);
+    for (table, language) in mine {
+        add(&mut merged, table, *language, &mut refused);
     }
     if !refused.is_empty() {
         return Err(refused);
@@ -54,7 +63,7 @@ pub fn merge(registered: &Schema, mine: &[TableShape]) -> Result<Option<Schema>,
     let bytes = stored::write(&merged).len();
     if bytes > SCHEMA_BYTES_MAX {
         let why = format!("the schema of all tables would have {bytes} bytes; at most {SCHEMA_BYTES_MAX}");
-        return Err(mine.iter().map(|table| of_table(table, why.clone())).collect());
+        return Err(mine.iter().map(|(table, _)| of_table(table, why.clone())).collect());
     }
     Ok(Some(merged))
 }
@@ -63,14 +72,14 @@ fn of_table(table: &TableShape, why: String) -> Refused {
     Refused { id: table.id, table: table.name().to_owned(), field: None, why }
 }
 
-fn add(merged: &mut Schema, mine: &TableShape, refused: &mut Vec<Refused>) {
+fn add(merged: &mut Schema, mine: &TableShape, language: Language, refused: &mut Vec<Refused>) {
     let position = merged.tables.binary_search_by_key(&mine.id, |table| table.id);
     let before = position.ok().and_then(|position| merged.tables.get(position));
-    if let Some(why) = table_refused(merged, before, mine) {
+    if let Some(why) = table_refused(merged, before, mine, language) {
         return refused.push(of_table(mine, why));
     }
     let nothing = Graph::default();
-    let mut walk = Walk::new(mine, before.map_or(&nothing, |before| &before.graph));
+    let mut walk = Walk::new(mine, language, before.map_or(&nothing, |before| &before.graph));
     let graph = walk.all(before.is_some());
     if !walk.refused.is_empty() {
         return refused.append(&mut walk.refused);
@@ -85,7 +94,12 @@ fn add(merged: &mut Schema, mine: &TableShape, refused: &mut Vec<Refused>) {
 }
 
 /// Why a table as a whole can't be used.
-fn table_refused(all: &Schema, before: Option<&TableShape>, mine: &TableShape) -> Option<String> {
+fn table_refused(
+    all: &Schema,
+    before: Option<&TableShape>,
+    mine: &TableShape,
+    language: Language,
+) -> Option<String> {
     for other in all.tables.iter().filter(|table| table.id != mine.id) {
         if let Some(name) = mine.names.iter().find(|name| other.names.contains(name)) {
             let (theirs, id) = (other.id.0, mine.id.0);
@@ -100,10 +114,11 @@ fn table_refused(all: &Schema, before: Option<&TableShape>, mine: &TableShape) -
     }
     let before = before?;
     if !is_known(&before.names, &mine.names) {
-        let (id, known) = (mine.id.0, last(&before.names));
+        let id = mine.id.0;
+        let known = last(&before.names);
+        let remedy = language.rename_table(known);
         return Some(format!(
-            "id {id} is registered to table `{known}`; give the new table its own id, or add `was = \
-                 \"{known}\"` if `{known}` was renamed"
+            "id {id} is registered to table `{known}`; give the new table its own id, or {remedy}"
         ));
     }
     let was = key_type(&before.key);
@@ -152,6 +167,7 @@ struct Pair {
 /// Two graphs side by side.
 struct Walk<'a> {
     table: &'a TableShape,
+    language: Language,
     before: &'a Graph,
     positions: BTreeMap<Pair, usize>,
     /// In the order in which they were met, each with the field that it was met in.
@@ -161,9 +177,16 @@ struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    fn new(table: &'a TableShape, before: &'a Graph) -> Self {
-        let (positions, pairs) = (BTreeMap::new(), Vec::new());
-        Self { table, before, positions, pairs, fields: 0, refused: Vec::new() }
+    fn new(table: &'a TableShape, language: Language, before: &'a Graph) -> Self {
+        Self {
+            table,
+            language,
+            before,
+            positions: BTreeMap::new(),
+            pairs: Vec::new(),
+            fields: 0,
+            refused: Vec::new(),
+        }
     }
 
     fn all(&mut self, is_registered: bool) -> Graph {
@@ -212,7 +235,7 @@ impl<'a> Walk<'a> {
     fn field(&mut self, before: Option<&Field>, mine: Option<&Field>, path: &str) -> Option<Field> {
         let one = mine.or(before)?;
         let within = format!("{path}{}", one.names.first().map_or("", String::as_str));
-        if let Some(why) = field_refused(before, mine) {
+        if let Some(why) = field_refused(before, mine, self.language) {
             let (id, table) = (self.table.id, self.table.name().to_owned());
             self.refused.push(Refused { id, table, field: Some(within), why });
             return None;
@@ -229,7 +252,7 @@ impl<'a> Walk<'a> {
 }
 
 /// Returns why a field is incompatible, if it is.
-fn field_refused(before: Option<&Field>, mine: Option<&Field>) -> Option<String> {
+fn field_refused(before: Option<&Field>, mine: Option<&Field>, language: Language) -> Option<String> {
     let mine = mine?;
     if let Some(name) = mine.names.iter().find(|name| name.len() > NAME_BYTES_MAX) {
         return Some(too_long(name));
@@ -243,10 +266,8 @@ fn field_refused(before: Option<&Field>, mine: Option<&Field>) -> Option<String>
         ));
     }
     if !is_known(&before.names, &mine.names) {
-        return Some(format!(
-            "tag {tag} is registered to `{known}`; use a new tag, or add `was = \"{known}\"` if \
-                 `{known}` was renamed"
-        ));
+        let remedy = language.rename_field(known, mine.names.first().map_or("", String::as_str));
+        return Some(format!("tag {tag} is registered to `{known}`; use a new tag, or {remedy}"));
     }
     None
 }

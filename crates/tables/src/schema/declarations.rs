@@ -14,6 +14,7 @@ use prost::Message;
 use storage::TableId;
 
 use super::check::Refused;
+use super::language::Language;
 use super::shape::{Schema, TableShape};
 use crate::index_spec::IndexSpec;
 
@@ -33,6 +34,7 @@ pub(crate) struct Declared {
     pub indexes: &'static [IndexSpec],
     pub removed: &'static [&'static str],
     pub has_dependents: bool,
+    pub language: Language,
 }
 
 impl Declared {
@@ -125,7 +127,7 @@ pub(super) fn merge(
         for (_, one) in all.iter().filter(|(id, _)| *id == table.id) {
             let is_declared = declared.all().any(|own| own == one);
             if !is_declared && !declared.removed.contains(&name_of(one)) {
-                refused.push(undeclared(table.id, table.name(), one));
+                refused.push(undeclared(table.id, table.name(), one, declared.language));
             }
         }
     }
@@ -133,16 +135,17 @@ pub(super) fn merge(
     refused
 }
 
-pub(super) fn undeclared(id: TableId, table: &str, declaration: &str) -> Refused {
+pub(super) fn undeclared(id: TableId, table: &str, declaration: &str, language: Language) -> Refused {
     if declaration == DEPENDENTS {
         let why = "it has dependent records; call `Builder::dependent_records` in every program that uses this storage";
         return Refused { id, table: table.to_owned(), field: None, why: why.to_owned() };
     }
 
     let name = name_of(declaration);
+    let remove = language.remove_index(name);
     let why = format!(
         "it has the index `{declaration}`, which this version of the game does not declare in that form; declare it, \
-         or remove it with `removed_index = \"{name}\"`, or start a version that has it and run `linkstead record \
+         or {remove}, or start a version that has it and run `linkstead record \
          drop-index {table} {name}`; a changed index needs a new name"
     );
     Refused { id, table: table.to_owned(), field: None, why }

@@ -9,6 +9,7 @@
 //! | [`groups`] | checks group counts against the registered schema (a core) |
 //! | [`stored`] | the schema's stored encoding |
 //! | `declarations` | the indexes and migrations that the schema lists |
+//! | `language` | the remedies that differ between Rust and scripts |
 //! | `logs` | the schema with its lists, among them that of the commit logs |
 //! | `survey` | which of those the running providers declare |
 //! | `registry` | registers a provider's tables |
@@ -20,6 +21,7 @@ pub mod check;
 pub(crate) mod declarations;
 pub mod groups;
 pub mod keep;
+pub(crate) mod language;
 pub(crate) mod logs;
 pub(crate) mod pieces;
 pub(crate) mod registration;

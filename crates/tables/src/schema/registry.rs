@@ -107,8 +107,8 @@ async fn try_register(
         Err(why) => return Ok(Outcome::Unreadable(why)),
     };
     let (mut merged, mut refused) = (registered.clone(), Vec::new());
-    let shapes: Vec<_> = mine.iter().map(|(shape, _)| shape.clone()).collect();
-    match check::merge(&registered, &shapes) {
+    let shapes: Vec<_> = mine.iter().map(|(shape, declared)| (shape, declared.language)).collect();
+    match check::merge_declared(&registered, &shapes) {
         Err(all) => refused = all,
         Ok(Some(with_mine)) => merged = with_mine,
         Ok(None) => {}

@@ -13,6 +13,7 @@ use tokio::sync::{Notify, watch};
 use wire::cache::message::{LogSupport, MissingDeclaration, SchemaSurvey};
 
 use super::declarations::{Declarations, Declared, name_of, undeclared};
+use super::language::Language;
 use super::logs::Document;
 use super::registration::Registration;
 use crate::error::Error;
@@ -40,6 +41,7 @@ struct State {
 }
 
 struct OpenTable {
+    language: Language,
     name: &'static str,
     registration: Arc<Registration>,
     declared: BTreeSet<String>,
@@ -61,12 +63,12 @@ impl Survey {
         declared: Declared,
         registration: Arc<Registration>,
     ) {
-        let removing = declared.removed;
+        let Declared { removed: removing, language, .. } = declared;
         let declared = declared.all().map(str::to_owned).collect();
         self.state
             .lock()
             .tables
-            .insert(id, OpenTable { name, registration, declared, removing, removed_at: u64::MAX });
+            .insert(id, OpenTable { name, registration, declared, removing, removed_at: u64::MAX, language });
     }
 
     pub fn declare(&self, table: TableId, declaration: &str) {
@@ -137,7 +139,7 @@ impl Survey {
             if table.declared.contains(&one) || was_removing {
                 continue;
             }
-            let why = undeclared(id, table.name, &one).to_string();
+            let why = undeclared(id, table.name, &one, table.language).to_string();
             // A pending registration reports its own failure.
             if table.registration.is_open() {
                 tracing::error!("closing a table: {why}");

@@ -5,6 +5,7 @@ use crate::raw_record::RawSchema;
 use crate::record::Record;
 use crate::schema::TableShape;
 use crate::schema::declarations::Declared;
+use crate::schema::language::Language;
 
 pub(crate) struct Spec {
     pub meta: Meta,
@@ -19,7 +20,7 @@ impl Spec {
         Self {
             meta: Meta { id: V::ID, name: V::TABLE, durability: V::DURABILITY, history: V::HISTORY },
             shape: TableShape::of::<V>(),
-            declared: Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES, has_dependents: false },
+            declared: Declared { indexes: V::INDEXES, removed: V::REMOVED_INDEXES, ..Declared::default() },
             write_back: V::WRITE_BACK,
             raw: None,
         }
@@ -39,6 +40,7 @@ impl Spec {
                 indexes: &schema.indexes,
                 removed: &schema.removed_indexes,
                 has_dependents: false,
+                language: Language::TypeScript,
             },
             write_back: false,
             raw: Some(schema),

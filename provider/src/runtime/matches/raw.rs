@@ -26,7 +26,8 @@ pub struct RawMatchType {
     pub module: i32,
     /// As [`Match::NAME`].
     pub name: &'static str,
-    /// The names of the input, the reply, the entity and the summary, without their package. `""` stands for none.
+    /// The names of the input, the reply, the entity and the summary, without their package, or in full after a dot.
+    /// `""` stands for none.
     pub messages: [&'static str; 4],
     /// The name of the event.
     pub event: &'static str,

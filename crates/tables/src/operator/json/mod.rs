@@ -51,6 +51,10 @@ impl ValueCodec {
         }
         Self { shape, optional }
     }
+
+    pub fn with_optional(shape: Graph, optional: BTreeMap<(usize, u32), u32>) -> Self {
+        Self { shape, optional }
+    }
 }
 
 /// Returns, for each message, the fields that lead to it from the record.

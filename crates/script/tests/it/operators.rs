@@ -1,0 +1,42 @@
+//! A script's tables as operators and the schema check see them.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use linkstead::crates::tables::operator::{RecordOperation, RecordRequest};
+use linkstead::testing::{Cluster, Result, simulated};
+use serde_json::json;
+
+use crate::{CODE, Game, train};
+
+#[simulated]
+async fn record_shows_defaults_and_only_unset_as_null() -> Result {
+    let cluster = Game::new().cluster().start().await?;
+    train(&*cluster.player("ann").await?, 0).await?;
+
+    let mut request = RecordRequest::new(RecordOperation::Get, "hero");
+    request.key = Some("ann".to_owned());
+    let record = cluster.db()?.operate(&request).await.unwrap();
+    assert_eq!(record["value"], json!({ "name": "ann", "power": "0", "left": null, "right": null }));
+    Ok(())
+}
+
+#[tokio::test]
+async fn refused_table_gets_a_remedy_for_scripts() -> Result {
+    let changes = [
+        ("  durability:", "  name: \"champion\", durability:", "add `name: \"hero\"` to its options"),
+        (", by_power: { fields: [\"power\"] }", "", "`removedIndexes: [\"by_power\"]`"),
+    ];
+    for (old, new, remedy) in changes {
+        let games = [Game::new(), Game::with_code(&CODE.replace(old, new))].map(|game| game.provider());
+        let is_changed = Arc::new(AtomicBool::new(false));
+        let chosen = is_changed.clone();
+        let mut cluster = Cluster::start(move || games[usize::from(chosen.load(Ordering::SeqCst))]()).await?;
+
+        is_changed.store(true, Ordering::SeqCst);
+        cluster.stop_provider(0).await?;
+        let refusal = cluster.restart_provider(0).await.unwrap_err().to_string();
+        assert!(refusal.contains(remedy), "{refusal}");
+    }
+    Ok(())
+}
