@@ -200,6 +200,20 @@ def script(runs: list[Run]) -> str:
     return table(["measure", "script", "Rust", "ratio"], rows)
 
 
+def rules(runs: list[Run]) -> str:
+    labels = {
+        "linkstead": "a move in the template's duel",
+        "packages": "the same with zod and lodash in the bundle",
+        "apart": "two loops that edit and pay 1,000 players",
+        "together": "the same in one loop",
+    }
+    rows = []
+    for subject, label in labels.items():
+        of = partial(values, runs, subject=subject)
+        rows.append([label, spread(of("cpu_us"), "ms", 1e3), millis(of("p50_us"))])
+    return table(["request", "CPU time", "median latency"], rows)
+
+
 def reloads(runs: list[Run]) -> str:
     publication = partial(values, runs, workload="publication", subject="linkstead")
     memory = partial(values, runs, workload="memory", subject="linkstead")
@@ -227,6 +241,7 @@ TABLES: dict[str, Callable[[list[Run]], str]] = {
     "javascript": partial(nakama, title="CPU time, µs", field="server_us+database_us"),
     "javascript-rate": partial(nakama, title="per second", field="ops_per_s"),
     "script": script,
+    "rules": rules,
     "reloads": reloads,
     "transfer": partial(versus, peer="pgbench"),
     "ledger": partial(versus, peer="pgbench"),

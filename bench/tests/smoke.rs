@@ -125,10 +125,19 @@ fn nakama_script_gets_right_replies_from_cards() {
 /// The workloads themselves audit the accounts, and wait for replies from each new version of the code.
 #[test]
 fn script_publications_fail_no_request() {
-    let rows = run("script --accounts 1000 --publications 2 --seconds 0.1 --json");
+    let workloads = "--workload transfer --workload publication --workload memory";
+    let rows = run(&format!("script {workloads} --accounts 1000 --publications 2 --seconds 0.1 --json"));
     let workloads: Vec<_> = rows.iter().map(|row| &row["workload"]).collect();
     assert_eq!(workloads, ["transfer", "transfer", "publication", "memory"]);
     assert!(rows.iter().all(|row| row["errors"] == 0), "{rows:?}");
+}
+
+/// The workloads themselves fail on a rejected move or payout.
+#[test]
+fn script_moves_and_payouts_have_their_baselines() {
+    let rows = run("script --workload move --workload payout --seconds 0.1 --json");
+    let subjects: Vec<_> = rows.iter().map(|row| &row["subject"]).collect();
+    assert_eq!(subjects, ["linkstead", "packages", "apart", "together"]);
 }
 
 /// The workloads themselves check the counters and audit the ledger.

@@ -30,6 +30,8 @@ pub fn load(code: &str) -> Result<Scripts> {
     let mut set = Vec::new();
     prost::encoding::message::encode(1, file.file_descriptor_proto(), &mut set);
 
-    let files = [("game.js", code), ("game.js.map", "{}"), ("messages.hex", &hex::encode(set))];
+    // The first line of a bundle that is built under the defaults 2027-02.
+    let code = format!("require(\"linkstead/runtime-2/2027-02\");{code}");
+    let files = [("game.js", code.as_str()), ("game.js.map", "{}"), ("messages.hex", &hex::encode(set))];
     Ok(Scripts::from_files(files.map(|(name, text)| (name.to_owned(), text.to_owned())).into())?)
 }

@@ -2,6 +2,7 @@
 //! Nakama's JavaScript is a workload of `bench nakama`.
 
 pub mod game;
+mod project;
 mod reloads;
 
 use std::path::Path;
@@ -20,14 +21,14 @@ use crate::transfer::game::Ledger;
 use crate::transfer::load::{self, Choice};
 
 const BENCH: &str = "script";
-const WORKLOADS: [&str; 3] = ["transfer", "publication", "memory"];
+const WORKLOADS: [&str; 5] = ["transfer", "move", "payout", "publication", "memory"];
 const SESSIONS: usize = 64;
 const RATE_RATIO_MIN: f64 = 0.7;
 
 /// How to measure.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// Measured seconds of each subject of `transfer`.
+    /// Measured seconds of each subject of `transfer` and `move`.
     #[arg(long, default_value_t = 5.0)]
     seconds: f64,
     /// Only this workload; may be given more than once.
@@ -57,6 +58,8 @@ pub async fn run(options: &Options) -> Result<()> {
     for name in WORKLOADS.into_iter().filter(is_selected) {
         let ran = match name {
             "transfer" => transfer(options, design).await,
+            "move" => Box::pin(project::moves(options)).await,
+            "payout" => Box::pin(project::payout(options)).await,
             "publication" => reloads::publication(options, design).await,
             _ => reloads::memory(options, design).await,
         };

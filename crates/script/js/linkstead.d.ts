@@ -73,12 +73,15 @@ declare module "linkstead" {
 
   export interface FetchRequest {
     method?: string;
-    headers?: Record<string, string>;
-    body?: string;
+    headers?: Record<string, string> | ReadonlyMap<string, string> | readonly [string, string][];
+    /** Unless a header names another type, a text is sent as `text/plain`, and parameters as a form. */
+    body?: string | URLSearchParams;
   }
 
   export interface FetchResponse {
     status: number;
+    /** Whether the status is 200 to 299. */
+    ok: boolean;
     /** By their names in lower case. */
     headers: Record<string, string>;
     body: string;
@@ -91,7 +94,7 @@ declare module "linkstead" {
     /** Runs a transaction, and returns the result of the attempt that has committed. */
     transact<R>(run: (tx: Tx) => R): Promise<R>;
     /** Requests a URL at one of `game.scripts.hosts`. It follows no redirect. */
-    fetch(url: string, request?: FetchRequest): Promise<FetchResponse>;
+    fetch(url: string | URL, request?: FetchRequest): Promise<FetchResponse>;
     /** Calls a named service, such as `room` or `game-2:room`, with JSON values. An integer beyond 2^53 is a `bigint`. */
     call(service: string, method: string, values?: unknown): Promise<unknown>;
     /** Returns a value of `[game.scripts.secrets]`. */
@@ -269,7 +272,7 @@ declare module "linkstead" {
 
   /** The context of a match's rules. Its effects take place only if the function returns. */
   export interface Play<Event, Summary> {
-    /** The milliseconds since the start, without downtime. `Date` has the same time. */
+    /** The milliseconds since the start, without downtime. The rules have no `Date`. */
     readonly elapsed: number;
     readonly random: Random;
     /** Calls `deadline` after milliseconds, or a time such as "30s". It replaces the one with the same key. */
@@ -401,7 +404,7 @@ declare module "linkstead" {
   ): MatchType<Setup, Payload, In, Out, Entity>;
 
   /** Assets with their amounts, such as `{ coins: 100 }`. */
-  export type Amounts = Readonly<Record<string, bigint | number>>;
+  export type Amounts = Readonly<Record<string, bigint | number>> | ReadonlyMap<string, bigint | number>;
 
   export interface Letter {
     subject: string;
@@ -465,6 +468,19 @@ declare module "linkstead" {
 
   /** Declares a rule that `simulate` checks at its end. Throw an error if it is broken. */
   export function invariant(name: string, check: (cx: Context) => Promise<void>): void;
+
+  /** Bytes, or a text as UTF-8. */
+  type Data = Uint8Array | string;
+  type Encoding = "hex" | "base64" | "base64url";
+
+  /** Returns the hash, by default in hexadecimal. */
+  export function sha256(data: Data, encoding?: Encoding): string;
+  export function sha256(data: Data, encoding: "bytes"): Uint8Array;
+  /** Returns the signature, by default in hexadecimal. */
+  export function hmacSha256(key: Data, data: Data, encoding?: Encoding): string;
+  export function hmacSha256(key: Data, data: Data, encoding: "bytes"): Uint8Array;
+  /** Compares two signatures in a time that does not depend on where they differ. */
+  export function timingSafeEqual(one: Data, other: Data): boolean;
 }
 
 /** Its lines go to the server's log; in a transaction, only those of the last attempt. */

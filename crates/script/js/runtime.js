@@ -1,5 +1,8 @@
 // The module "linkstead" inside a VM, and the entries through which Rust calls a script. Its state is that of one
 // call; the records, the clock and the random numbers are Rust's. linkstead.d.ts documents what scripts see.
+//
+// The rules of released matches run on this file alone, and a replay counts their steps and those of the load. So add
+// no call, branch or loop to those paths, and put corrections into checks.js.
 
 /**
  * @param {(name: string, ...values: any[]) => any} host
@@ -105,11 +108,13 @@ function createRuntime(host, kitNames) {
 
   // Transactions.
 
-  /** @typedef {{ table: string, key: any, value: any }} Edit */
+  /** @typedef {{ table: string, key: any, value: any, place?: Error }} Edit */
 
   class Tx {
     /** The records that `edit` has returned. They are written when the function returns. @type {Map<string, Edit>} */
     edits = new Map();
+    /** The functions that have reached a hook. @type {Set<string>} */
+    hooked = new Set();
     random = random;
 
     get account() {
@@ -127,13 +132,28 @@ function createRuntime(host, kitNames) {
       if (this !== current) throw new Error("this transaction has ended; do not keep `tx` in a variable");
       return host(name, ...values);
     }
-    flush() {
-      for (const { table, key, value } of this.edits.values()) this.call("put", table, key, value);
+    /** @param {string} [only] a table */
+    flush(only) {
+      for (const { table, key, value, place } of this.edits.values()) {
+        try {
+          if (!only || table === only) this.call("put", table, key, value);
+        } catch (error) {
+          if (!(error instanceof TypeError)) throw error;
+          error.message = `the record ${[key].flat().join(", ")} of the table ${table}: ${error.message}`;
+          throw Object.assign(error, place && { stack: place.stack });
+        }
+      }
     }
     /** A hook runs in another VM, and may read and write the edited records. @type {(name: string, ...values: any[]) => any} */
     withHooks(name, ...values) {
-      if (!declared.hooks.length && name === "kit") return this.call(name, ...values);
+      if (!this.edits.size) return this.call(name, ...values);
 
+      // Most calls reach no hook, and so need not write the edits.
+      const method = `${values[0]} ${name === "match" && values[1]}`;
+      const tried = this.hooked.has(method) ? undefined : this.call("withoutHooks", name, ...values);
+      if (tried) return tried[0];
+
+      this.hooked.add(method);
       this.flush();
       const before = [...this.edits].map(([id, edit]) => ({ ...edit, id, hash: this.call("hash", edit.table, edit.key) }));
       const result = this.call(name, ...values);
@@ -185,6 +205,7 @@ function createRuntime(host, kitNames) {
 
     /** After a cache miss, the attempt cannot commit. It goes on to find its other misses. @type {(items: Iterable<any>, step: Function) => any[]} */
     each(items, step) {
+      if (typeof items === "string") throw new TypeError("expected a list, got one text");
       const failures = [];
       const results = [];
       for (const item of items) {
@@ -230,12 +251,13 @@ function createRuntime(host, kitNames) {
     if (tx !== current) tx.call("now");
     if (kit) return kit;
 
-    kit = {};
+    /** @type {any} */
+    const parts = {};
     for (const name of kitNames) {
       const [part, method] = name.split(".");
-      (kit[part] ??= {})[method] = (/** @type {any[]} */ ...values) => callKit(name, values);
+      (parts[part] ??= {})[method] = (/** @type {any[]} */ ...values) => callKit(name, values);
     }
-    return kit;
+    return (kit = parts);
   }
 
   /** @type {(name: string, values: any[]) => any} */
@@ -282,7 +304,8 @@ function createRuntime(host, kitNames) {
       const id = this.id(key);
       if (tx !== current || !tx.edits.has(id)) {
         const value = tx.call("edit", this.name, key);
-        tx.edits.set(id, { table: this.name, key: Array.isArray(key) ? [...key] : key, value });
+        const place = entries.tracesEdits ? new Error() : undefined;
+        tx.edits.set(id, { table: this.name, key: Array.isArray(key) ? [...key] : key, value, place });
       }
       return tx.edits.get(id)?.value;
     }
@@ -302,7 +325,7 @@ function createRuntime(host, kitNames) {
     }
     /** @type {(tx: Tx, index: string, value: any) => any} */
     find(tx, index, value) {
-      tx.flush();
+      tx.flush(this.name);
       return tx.call("find", this.name, index, value);
     }
     /** @type {(where: Tx | Context, index: string, range?: any) => any} */
@@ -344,16 +367,21 @@ function createRuntime(host, kitNames) {
       const id = host("transact");
       return new Promise((resolve, reject) => waiting.set(id, { resolve, reject, run }));
     }
-    /** @type {(url: string, request?: any) => Promise<any>} */
-    fetch(url, { method = "GET", headers = {}, body = "" } = {}) {
-      return wait("fetch", url.replace(/[^!-~]+/g, encodeURI), method, Object.entries(headers), body);
+    /** @type {(url: any, request?: any) => Promise<any>} */
+    fetch(url, request = {}) {
+      const { method = "GET", headers = {}, body, ...others } = Object.fromEntries(entries.pairsOf(request));
+      const pairs = Array.isArray(headers) ? headers : entries.pairsOf(headers);
+      for (const name of Object.keys(others)) entries.refuse(`fetch has no option ${name}`);
+
+      const isForm = entries.kindOf(body) === "URLSearchParams";
+      return wait("fetch", entries.kindOf(url) === "URL" ? url.href : url, method, pairs, isForm ? `${body}` : body, isForm);
     }
     /** @type {(service: string, method: string, values: any) => Promise<any>} */
     async call(service, method, values) {
       const { parse, rawJSON } = /** @type {any} */ (JSON);
       /** @type {(key: string, value: unknown, context: { source?: string }) => unknown} */
       const exact = (_, value, { source = "" }) => (/^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value);
-      return parse(await wait("service", service, method, toJson(values, rawJSON)), exact);
+      return parse(await wait("service", service, method, entries.toJson(values, rawJSON)), exact);
     }
     /** @param {string} name */
     secret(name) {
@@ -396,7 +424,7 @@ function createRuntime(host, kitNames) {
     random,
     call: host,
     get elapsed() {
-      return host("now");
+      return host("elapsed");
     },
     /** @type {(key: number, delay: any) => void} */
     setDeadline: (key, delay) => host("setDeadline", key, delay),
@@ -519,8 +547,10 @@ function createRuntime(host, kitNames) {
 
   // The entries.
 
-  return {
-    toJson,
+  /** @type {any} */
+  const entries = {
+    api,
+    functions,
     /** @param {any} value */
     wellFormed: (value) => String(value).toWellFormed(),
 
@@ -575,4 +605,5 @@ function createRuntime(host, kitNames) {
       else entry?.reject(value);
     },
   };
+  return entries;
 }

@@ -10,6 +10,7 @@ use linkstead::{Error, code};
 use rquickjs::{IntoJs, Value};
 use tokio::time::{Instant, timeout};
 
+use crate::edition::Edition;
 use crate::fault::{Result, exception, misuse};
 use crate::fetch::{self, Fetch};
 use crate::program::cause_of;
@@ -17,8 +18,8 @@ use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::{Call, Sender, declared};
-use crate::values::{Arguments, integer, object, optional, unix_millis};
-use crate::vm::{Vm, entry};
+use crate::values::{Arguments, integer, object, optional, random_below, unix_millis};
+use crate::vm::{Purpose, Vm, entry};
 
 enum Operation {
     Transact,
@@ -45,17 +46,23 @@ impl Provider {
         let late = |_| {
             Error::framework(&code::TIMEOUT, format!("{key} exceeded game.scripts.action_timeout, {limit}"))
         };
-        timeout(limit.0, self.run_async(key, sender, request)).await.map_err(late)?
+        timeout(limit.0, self.run_async(key, sender, request, true)).await.map_err(late)?
     }
 
-    async fn run_async(&self, key: &str, sender: &Sender, request: &[u8]) -> Result<Vec<u8>, Error> {
+    async fn run_async(
+        &self,
+        key: &str,
+        sender: &Sender,
+        request: &[u8],
+        is_action: bool,
+    ) -> Result<Vec<u8>, Error> {
         let (version, now): (Version, _) = self.db.transact(|tx| Ok((self.version(tx)?, tx.now()))).await?;
         let call = Call { provider: self, version: &version, sender, key };
         let action = Action { call: &call, began_ms: unix_millis(now), began: Instant::now() };
 
         // A client's malformed request must not cost a VM.
         declared(&version.program, key)?.request.parse(request)?;
-        let vm = version.program.take_vm(self.is_fresh)?;
+        let vm = version.program.take_vm(Purpose::Calls, self.is_fresh)?;
         let mut task = Task::begin(action, &version.program, &vm, self.settings.limits(), key, request)?;
         let mut running = FuturesUnordered::new();
 
@@ -72,7 +79,8 @@ impl Provider {
             tokio::task::yield_now().await;
         }
 
-        let result = task.result.take();
+        // Without the dated defaults, an action may have relied on a failure that nothing awaits.
+        let result = task.finish(!is_action || version.program.source.edition == Edition::Dated);
         drop((task, running));
         if matches!(result, Some(Ok(_) | Err(Error::Game { .. }))) && !self.is_fresh {
             version.program.return_vm(vm);
@@ -88,7 +96,7 @@ pub(crate) fn add_invariants(setup: &Setup, provider: &Arc<Provider>) {
         let key = format!("invariant {}", invariant.name);
         setup.invariant(&invariant.name, async move |_| {
             let provider = provider.upgrade().ok_or_else(|| exception("the provider has stopped"))?;
-            match provider.run_async(&key, &Sender::default(), &[]).await {
+            match provider.run_async(&key, &Sender::default(), &[], false).await {
                 Err(error @ Error::Game { .. }) => Err(exception(cause_of(error))),
                 result => result.map(drop),
             }
@@ -106,12 +114,7 @@ impl Service for Action<'_> {
         Ok(match name {
             "account" => Served::Now(arguments.result(sender.account()?.as_str())?),
             "now" => Served::Now(arguments.result(self.began_ms + self.began.elapsed().as_millis() as f64)?),
-            "below" => {
-                let number = (u128::from(linkstead::random_number())
-                    * u128::from(integer::<u64>(&arguments.at(0))?))
-                    >> 64;
-                Served::Now(arguments.result(number as f64)?)
-            }
+            "below" => Served::Now(arguments.result(random_below(integer(&arguments.at(0))?) as f64)?),
             "secret" => {
                 let name = arguments.text(0)?;
                 let unset = || misuse(format_args!("set game.scripts.secrets.{name}"));

@@ -10,7 +10,6 @@ use linkstead::client::{self, Rpc};
 use linkstead::raw::{RawMatchType, RawMessage};
 use linkstead::requests::Protocol;
 use rquickjs::{IntoJs, Value};
-use tokio::time::Instant;
 
 use crate::budget::Limits;
 use crate::codec::Codec;
@@ -20,10 +19,15 @@ use crate::matches::Messages;
 use crate::program::cause_of;
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::declared;
-use crate::values::{Arguments, array, integer};
+use crate::values::{Arguments, array, integer, wall_clock_millis};
+use crate::vm::Purpose;
 
-const LIMITS: Limits =
-    Limits { time: Duration::from_secs(2), heap_bytes: 64 * 1024 * 1024, is_replayed: true };
+const LIMITS: Limits = Limits {
+    time: Duration::from_secs(2),
+    heap_bytes: 64 * 1024 * 1024,
+    is_replayed: true,
+    last_resort: None,
+};
 
 /// The command line names a scenario by its type.
 pub(crate) struct Script(pub &'static Declarations);
@@ -31,7 +35,6 @@ pub(crate) struct Script(pub &'static Declarations);
 struct Round<'a> {
     bot: &'a mut Bot,
     declarations: &'static Declarations,
-    began: Instant,
     /// The match that it has joined last.
     joined: Option<(&'static RawMatchType, MatchClient)>,
 }
@@ -61,8 +64,8 @@ impl Script {
         let failed = |error| Failure::Check(cause_of(error));
         let program = self.0.program;
         // Otherwise a global variable would reach the next seed, which then would not replay alone.
-        let vm = program.take_vm(true).map_err(failed)?;
-        let round = Round { bot, declarations: self.0, began: Instant::now(), joined: None };
+        let vm = program.take_vm(Purpose::Calls, true).map_err(failed)?;
+        let round = Round { bot, declarations: self.0, joined: None };
         let mut task = Task::begin(round, program, &vm, LIMITS, "bot", &[]).map_err(failed)?;
 
         while !task.requested.is_empty() && !task.service.bot.is_over() {
@@ -71,7 +74,7 @@ impl Script {
             task.settle(number, performed).map_err(failed)?;
         }
 
-        task.result.take().transpose().map(drop).map_err(failed)
+        task.finish(true).transpose().map(drop).map_err(failed)
     }
 }
 
@@ -83,7 +86,7 @@ impl Service for Round<'_> {
         let now = match name {
             "account" => arguments.result(bot.account())?,
             "index" => arguments.result(bot.index)?,
-            "now" => arguments.result(self.began.elapsed().as_millis() as f64)?,
+            "now" => arguments.result(wall_clock_millis())?,
             "below" => arguments.result(bot.random.below(integer(&arguments.at(0))?) as f64)?,
             "otherAccount" => {
                 let other = bot.random.below(bot.bots().into()) as u32;

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
+use cpu_time::ThreadTime;
 use linkstead::crates::net::machine::simulator;
 
 /// The engine polls after 10,000 steps, which take about this long.
@@ -16,14 +17,32 @@ pub(crate) struct Limits {
     pub heap_bytes: usize,
     /// Only the counted work matters, so that a replay has the same outcome.
     pub is_replayed: bool,
+    /// The processor time that ends a replayed call all the same. Its caller must then abort the match.
+    pub last_resort: Option<Duration>,
+}
+
+/// The limit that a call has exceeded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Exceeded {
+    Steps,
+    ProcessorTime,
+    /// The heap or the stack.
+    Memory,
 }
 
 #[derive(Default)]
 pub(crate) struct Budget {
     spent_micros: u64,
     micros_max: u64,
-    deadline: Option<Instant>,
-    pub is_spent: bool,
+    deadline: Option<Deadline>,
+    pub exceeded: Option<Exceeded>,
+}
+
+/// A limit of this thread's processor time, which a pause of the process does not use up.
+struct Deadline {
+    /// The limit cannot be reached before this time. Its clock is much cheaper to read.
+    earliest: Instant,
+    thread_time: Duration,
 }
 
 /// Counts work of Rust by an estimate of its time.
@@ -41,18 +60,31 @@ pub(crate) fn measure<T>(work: impl FnOnce() -> T) -> (T, u64) {
 #[allow(clippy::disallowed_methods, reason = "a loop is stopped in real time, except in a simulation")]
 impl Budget {
     pub fn new(limits: Limits) -> Self {
-        if limits.is_replayed || simulator().is_some() {
-            return Self { micros_max: limits.time.as_micros() as u64, ..Self::default() };
-        }
-        Self { micros_max: u64::MAX, deadline: Some(Instant::now() + limits.time), ..Self::default() }
+        let counts_steps = limits.is_replayed || simulator().is_some();
+        let time_max = if counts_steps { limits.last_resort } else { Some(limits.time) };
+        let deadline = |time| Deadline { earliest: Instant::now() + time, thread_time: thread_time() + time };
+
+        let micros_max = if counts_steps { limits.time.as_micros() as u64 } else { u64::MAX };
+        Self { micros_max, deadline: time_max.map(deadline), ..Self::default() }
     }
 
-    /// Returns whether to interrupt. A short call never reads the clock, and so survives a pause of the process.
+    /// Returns whether to interrupt.
     pub fn spend(&mut self, micros: u64) -> bool {
         self.spent_micros += micros;
-        let is_late =
-            self.spent_micros > 2 * POLL_MICROS && self.deadline.is_some_and(|it| Instant::now() > it);
-        self.is_spent |= is_late || self.spent_micros > self.micros_max;
-        self.is_spent
+        if self.spent_micros > self.micros_max {
+            self.exceeded.get_or_insert(Exceeded::Steps);
+        }
+        if self
+            .deadline
+            .as_ref()
+            .is_some_and(|it| Instant::now() > it.earliest && thread_time() > it.thread_time)
+        {
+            self.exceeded.get_or_insert(Exceeded::ProcessorTime);
+        }
+        self.exceeded.is_some()
     }
+}
+
+fn thread_time() -> Duration {
+    ThreadTime::now().as_duration()
 }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use linkstead::ErrorCode;
 use linkstead::arena::Refusal;
@@ -28,6 +29,8 @@ pub(crate) struct Declarations {
     pub tables: Vec<TableType>,
     pub data: Vec<DataType>,
     pub matches: Vec<RawMatchType>,
+    /// Whether its providers use a new VM for each call. The rules of a match have no other access to settings.
+    pub is_development: AtomicBool,
     items: BTreeMap<String, String>,
 }
 
@@ -62,6 +65,7 @@ impl Declarations {
         };
         Ok(Self {
             program,
+            is_development: AtomicBool::new(false),
             matches: manifest.matches.iter().map(game).collect::<Result<_, _>>()?,
             modules: manifest.modules.iter().map(module).collect::<Result<_, _>>()?,
             tables: manifest.tables.iter().map(table).collect::<Result<_, _>>()?,

@@ -7,12 +7,12 @@ use std::time::Duration;
 use linkstead::crates::net::{Tcp, machine};
 use linkstead::crates::node::fetch::Url;
 use linkstead::embedding::BadSetting;
-use linkstead::routes::http::{Request, Response, Uri};
+use linkstead::routes::http::{HeaderValue, Method, Request, Response, Uri, header};
 use rquickjs::{Ctx, Object, Value};
 
 use crate::fault::{Result, misuse};
 use crate::settings::SECTION;
-use crate::values::{Arguments, elements, text};
+use crate::values::{Arguments, boolean, is_absent, pairs, text};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The connection sets these itself.
@@ -45,26 +45,52 @@ impl Hosts {
         origins.iter().map(open).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Reads the URL, the method, the headers and the body.
+    /// Reads the URL, the method, the headers, the body and whether that is a form.
     pub fn prepare(&self, arguments: &Arguments<'_, '_>) -> Result<Fetch> {
-        let uri: Uri =
-            arguments.text(0)?.parse().map_err(|error| misuse(format_args!("the URL: {error}")))?;
-        let unlisted = || misuse(format_args!("add {} to game.scripts.hosts", origin(&uri)));
-        let host = self.0.get(&origin(&uri)).ok_or_else(unlisted)?.clone();
+        let url =
+            url::Url::parse(&arguments.text(0)?).map_err(|error| misuse(format_args!("the URL: {error}")))?;
+        if !url.username().is_empty() || url.password().is_some() {
+            return Err(misuse("the URL has a login; send it in the header `authorization`"));
+        }
+        let origin = url.origin().ascii_serialization();
+        let unlisted = || misuse(format_args!("add {origin} to game.scripts.hosts"));
+        let host = self.0.get(&origin).ok_or_else(unlisted)?.clone();
 
-        let path =
-            format!("{}{}", uri.path(), uri.query().map(|query| format!("?{query}")).unwrap_or_default());
-        let mut request =
-            Request::builder().method(arguments.text(1)?.to_ascii_uppercase().as_str()).uri(path);
-        for header in elements(&arguments.at(2))? {
-            let pair = elements(&header?)?.map(|part| text(&part?)).collect::<Result<Vec<_>>>()?;
-            if let [name, value] = &pair[..]
-                && !RESERVED_HEADERS.contains(&name.to_ascii_lowercase().as_str())
-            {
-                request = request.header(name, value);
+        let method = arguments.text(1)?.to_ascii_uppercase();
+        let path = &url[url::Position::BeforePath..url::Position::AfterQuery];
+        let mut request = Request::builder().method(method.as_str()).uri(path);
+        for (name, value) in pairs(&arguments.at(2))? {
+            if !RESERVED_HEADERS.contains(&name.to_ascii_lowercase().as_str()) {
+                request = request.header(&name, text(&value).map_err(|fault| fault.within(&name))?.trim());
             }
         }
-        Ok(Fetch { host, request: request.body(arguments.text(3)?).map_err(misuse)? })
+
+        let body = Some(arguments.at(3)).filter(|body| !is_absent(body));
+        let body = body.map(|body| text(&body).map_err(|fault| fault.within("the body"))).transpose()?;
+        let has_body = body.is_some();
+        let mut request = request.body(body.unwrap_or_default()).map_err(misuse)?;
+        add_standard_headers(&mut request, has_body, boolean(&arguments.at(4))?);
+        Ok(Fetch { host, request })
+    }
+}
+
+fn add_standard_headers(request: &mut Request<String>, has_body: bool, is_form: bool) {
+    let needs_length = matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH);
+    let is_empty = request.body().is_empty();
+    let headers = request.headers_mut();
+    headers.entry(header::ACCEPT).or_insert(HeaderValue::from_static("*/*"));
+
+    // The connection omits a length of 0.
+    if needs_length && is_empty {
+        headers.insert(header::CONTENT_LENGTH, HeaderValue::from(0));
+    }
+    if has_body {
+        let kind = if is_form {
+            "application/x-www-form-urlencoded;charset=UTF-8"
+        } else {
+            "text/plain;charset=UTF-8"
+        };
+        headers.entry(header::CONTENT_TYPE).or_insert(HeaderValue::from_static(kind));
     }
 }
 
@@ -86,8 +112,10 @@ pub(crate) fn response<'js>(ctx: &Ctx<'js>, response: &Response<Vec<u8>>) -> Res
 
     let object = Object::new(ctx.clone())?;
     object.set("status", response.status().as_u16())?;
+    object.set("ok", response.status().is_success())?;
     object.set("headers", headers)?;
-    object.set("body", &*String::from_utf8_lossy(response.body()))?;
+    let body = String::from_utf8_lossy(response.body());
+    object.set("body", body.strip_prefix('\u{feff}').unwrap_or(&body))?;
     Ok(object.into_value())
 }
 

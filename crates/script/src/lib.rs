@@ -9,7 +9,7 @@
 //! use linkstead_script::Scripts;
 //!
 //! # fn main() -> Result<(), linkstead_script::LoadError> {
-//! let scripts = Scripts::load("scripts")?;
+//! let scripts = Scripts::load_with_defaults("scripts", linkstead::Defaults::V2027_02)?;
 //! let kit = scripts.add_hooks(Kit::all());
 //! scripts.add_to(linkstead::provider("game").data("design", linkstead::data::Schema::new()).with(kit));
 //! # Ok(()) }
@@ -17,8 +17,8 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `fault`, `values`, `codec`, `keys` | errors and values at the border |
-//! | `vm`, `budget`, `source_map`, `log` | the engine and its limits |
+//! | `fault`, `thrown`, `values`, `codec`, `keys` | errors and values at the border |
+//! | `vm`, `edition`, `standard`, `stack`, `budget`, `source_map`, `log` | the engine and its limits |
 //! | `manifest`, `program` | one version of the code |
 //! | `declarations`, `messages`, `records`, `data_tables` | the declarations of a process |
 //! | `provider`, `modules`, `transaction`, `functions`, `kit` | calls in a transaction |
@@ -34,6 +34,7 @@ mod budget;
 mod codec;
 mod data_tables;
 mod declarations;
+mod edition;
 mod fault;
 mod fetch;
 mod functions;
@@ -51,7 +52,10 @@ mod provider;
 mod records;
 mod settings;
 mod source_map;
+mod stack;
+mod standard;
 mod task;
+mod thrown;
 mod transaction;
 mod typings;
 mod values;
@@ -60,11 +64,12 @@ mod vm;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use linkstead::Builder;
 use linkstead::data::{Code, CodeFiles, Schema};
+use linkstead::{Builder, Defaults};
 use linkstead_kit::Kit;
 
 use self::declarations::Declarations;
+use self::edition::Edition;
 use self::program::Program;
 use self::project::Project;
 use self::provider::Provider;
@@ -95,11 +100,23 @@ impl Scripts {
     ///
     /// Fails if the code does not build, throws at its top level, or has an invalid declaration.
     pub fn load(directory: impl Into<PathBuf>) -> Result<Self, LoadError> {
+        Self::load_project(Project::new(directory.into(), Edition::for_build(None)))
+    }
+
+    /// Like [`load`](Self::load), and builds the sources under the game's dated defaults.
+    ///
+    /// # Errors
+    ///
+    /// As [`load`](Self::load).
+    pub fn load_with_defaults(directory: impl Into<PathBuf>, defaults: Defaults) -> Result<Self, LoadError> {
+        Self::load_project(Project::new(directory.into(), Edition::for_build(Some(defaults))))
+    }
+
+    fn load_project(project: Project) -> Result<Self, LoadError> {
         if let Some(files) = Project::read_rollback() {
             return Self::from_files(files.map_err(LoadError)?);
         }
 
-        let project = Project::new(directory.into());
         let scripts = project.read().map_err(LoadError).and_then(Self::from_files);
         let scripts = scripts.inspect_err(|_| project.report_sources())?;
         Ok(Self { project: Some(project), ..scripts })
@@ -148,6 +165,10 @@ impl Scripts {
         let names = modules.chain(declarations.matches.iter().map(|raw| raw.name)).collect();
         builder
             .raw_setup("scripts", move |setup| Provider::open(setup, declarations).map(drop))
+            .dated_switch(
+                Defaults::V2027_02,
+                "scripts get true dates and locales or an error, and rules reuse their VMs",
+            )
             .raw_descriptors(self.compiled, names)
             .settings::<Settings>(settings::SECTION)
             .check_settings(Settings::check)
@@ -166,6 +187,7 @@ impl Code for Scripts {
 
     fn load(&self, files: &CodeFiles) -> Result<Arc<dyn std::any::Any + Send + Sync>, String> {
         let mut program = Program::load(files)?;
+        program.warnings.iter().for_each(|mistake| standard::warn(mistake));
         program.process = Some(self.declarations);
         program.layouts = self.declarations.layouts(&program);
 

@@ -1,6 +1,6 @@
 //! One version of the game's code, and its idle VMs. They are freed with the version.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,18 +10,20 @@ use linkstead::crates::base::{ModuleId, ProtocolId, TypeId};
 use linkstead::data::CodeFiles;
 use parking_lot::Mutex;
 use prost_reflect::DescriptorPool;
-use rquickjs::Value;
+use rquickjs::function::Constructor;
+use rquickjs::{Object, Value};
 
 use crate::budget::Limits;
 use crate::codec::Codec;
 use crate::declarations::Declarations;
-use crate::fault::{Result, misuse};
+use crate::edition::Edition;
+use crate::fault::{Result, exception, misuse};
 use crate::manifest::Manifest;
 use crate::matches::Messages;
 use crate::records::Layout;
 use crate::source_map::SourceMap;
-use crate::values::{Arguments, integer, text};
-use crate::vm::{Host, Vm, entry};
+use crate::values::{Arguments, integer, random_below, text, wall_clock_millis};
+use crate::vm::{Host, Purpose, Source, Vm, entry};
 
 /// The names in [`CodeFiles`]: esbuild's bundle in CommonJS, its source map, and the `FileDescriptorSet` in hexadecimal.
 pub(crate) const CODE: &str = "game.js";
@@ -29,8 +31,12 @@ pub(crate) const SOURCE_MAP: &str = "game.js.map";
 pub(crate) const MESSAGES: &str = "messages.hex";
 
 /// A load counts steps, so that all providers accept the same code.
-const LOAD: Limits =
-    Limits { time: Duration::from_secs(2), heap_bytes: 256 * 1024 * 1024, is_replayed: true };
+pub(crate) const LOAD: Limits = Limits {
+    time: Duration::from_secs(2),
+    heap_bytes: 256 * 1024 * 1024,
+    is_replayed: true,
+    last_resort: None,
+};
 /// A further VM is freed after its call.
 const IDLE_MAX: usize = 32;
 
@@ -41,15 +47,17 @@ pub(crate) struct Program {
     pub layouts: BTreeMap<String, Arc<Layout>>,
     pub manifest: Manifest,
     pub messages: DescriptorPool,
-    pub map: Arc<SourceMap>,
+    pub source: Source,
+    /// The stand-ins that its top level reads.
+    pub warnings: BTreeSet<String>,
     /// The request and the reply of each declared function, by its key in the runtime.
     signatures: BTreeMap<String, Signature>,
     /// By the full name of the message.
     pushes: BTreeMap<String, (TypeId, Codec)>,
     /// By the name of the match type.
     pub matches: BTreeMap<String, Messages>,
-    code: String,
     idle: Mutex<Vec<Vm>>,
+    idle_for_rules: Mutex<Vec<Vm>>,
 }
 
 /// A VM is out of the list during its call, so a panic drops it.
@@ -70,11 +78,13 @@ impl Program {
         let messages =
             DescriptorPool::decode(&compiled[..]).map_err(|error| format!("{MESSAGES}: {error}"))?;
         let map = Arc::new(SourceMap::new(file(SOURCE_MAP)?.clone()));
-        let code = file(CODE)?.clone();
+        let (edition, code) = Edition::split(file(CODE)?);
+        let source = Source { edition, code: code.to_owned(), map };
 
-        let describe = |vm: Vm| vm.enter(&mut Loading(0), LOAD, |ctx| text(&entry(ctx, "describe", ())?));
+        let mut loading = Loading::new(&source, Purpose::Declarations);
+        let vm = Vm::new(&source, Purpose::Declarations, true, LOAD, &mut loading).map_err(cause_of)?;
         let described =
-            Vm::new(&code, map.clone(), LOAD, &mut Loading(0)).and_then(describe).map_err(cause_of)?;
+            vm.enter(&mut loading, LOAD, |ctx| text(&entry(ctx, "describe", ())?)).map_err(cause_of)?;
         let manifest = serde_json::from_str(&described).map_err(|error| {
             let why = error.to_string();
             format!("a declaration is invalid: {}", why.split(" at line ").next().unwrap_or_default())
@@ -85,12 +95,13 @@ impl Program {
             layouts: BTreeMap::new(),
             manifest,
             messages,
-            map,
+            warnings: loading.warnings,
+            source,
             signatures: BTreeMap::new(),
             pushes: BTreeMap::new(),
             matches: BTreeMap::new(),
-            code,
             idle: Mutex::default(),
+            idle_for_rules: Mutex::default(),
         };
         program.find_messages()?;
         Ok(program)
@@ -144,23 +155,27 @@ impl Program {
     }
 
     /// Returns an idle VM, or a new one. With `is_fresh`, no global variable has a value of an earlier call.
-    pub fn take_vm(&self, is_fresh: bool) -> Result<Vm, Error> {
-        if !is_fresh && let Some(vm) = self.idle.lock().pop() {
+    pub fn take_vm(&self, purpose: Purpose, is_fresh: bool) -> Result<Vm, Error> {
+        if !is_fresh && let Some(vm) = self.idle(purpose).lock().pop() {
             return Ok(vm);
         }
 
         metrics::counter!("linkstead_script_vms_total").increment(1);
-        Vm::new(&self.code, self.map.clone(), LOAD, &mut Loading(0))
+        Vm::new(&self.source, purpose, is_fresh, LOAD, &mut Loading::new(&self.source, purpose))
     }
 
     /// Keeps a VM for the next call, unless its own has failed unexpectedly.
     pub fn return_vm(&self, vm: Vm) {
         if vm.is_reusable() {
-            let mut idle = self.idle.lock();
+            let mut idle = self.idle(vm.purpose).lock();
             if idle.len() < IDLE_MAX {
                 idle.push(vm);
             }
         }
+    }
+
+    fn idle(&self, purpose: Purpose) -> &Mutex<Vec<Vm>> {
+        if purpose == Purpose::Rules { &self.idle_for_rules } else { &self.idle }
     }
 }
 
@@ -172,17 +187,54 @@ pub(crate) fn cause_of(error: Error) -> String {
     }
 }
 
-/// The host of the top level of the files. Every VM gets the same time and numbers, and counts the latter here.
-struct Loading(u64);
+/// The host of the top level of the files.
+struct Loading<'a> {
+    source: &'a Source,
+    purpose: Purpose,
+    draws: u64,
+    warnings: BTreeSet<String>,
+}
 
-impl Host for Loading {
+impl<'a> Loading<'a> {
+    fn new(source: &'a Source, purpose: Purpose) -> Self {
+        Self { source, purpose, draws: 0, warnings: BTreeSet::new() }
+    }
+
+    /// Each VM runs the top level again, so the game cannot use its date or its random numbers. Many packages read them
+    /// when they are imported, and the game cannot change those.
+    fn check_caller(&mut self, arguments: &Arguments<'_, '_>, what: &str) -> Result<()> {
+        if self.purpose != Purpose::Declarations || self.source.edition == Edition::First {
+            return Ok(());
+        }
+
+        let error: Object<'_> = arguments.ctx.globals().get::<_, Constructor<'_>>("Error")?.construct(())?;
+        let Some(place) = self.source.map.own_caller(&error.get::<_, String>("stack")?) else {
+            return Ok(());
+        };
+        let mistake = format!("the top level of a file reads {what} at {place}; move that into a handler");
+        if self.source.edition == Edition::Dated {
+            return Err(exception(mistake).into());
+        }
+        self.warnings.insert(mistake);
+        Ok(())
+    }
+}
+
+impl Host for Loading<'_> {
     fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        // The declarations and the rules must be the same on every host.
+        let is_fixed = self.purpose != Purpose::Calls;
         match name {
-            "now" => arguments.result(0),
+            "now" => {
+                self.check_caller(arguments, "the Date")?;
+                arguments.result(if is_fixed { 0.0 } else { wall_clock_millis() })
+            }
             "below" => {
-                self.0 += 1;
-                let number = linkstead::crates::base::hash::bytes(&self.0.to_le_bytes());
-                arguments.result((number % integer::<u64>(&arguments.at(0))?.max(1)) as f64)
+                self.check_caller(arguments, "a random number")?;
+                self.draws += 1;
+                let bound = integer::<u64>(&arguments.at(0))?;
+                let fixed = linkstead::crates::base::hash::bytes(&self.draws.to_le_bytes()) % bound.max(1);
+                arguments.result(if is_fixed { fixed } else { random_below(bound) } as f64)
             }
             // Each VM would repeat the line.
             "log" => Ok(arguments.undefined()),

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use protox::file::{ChainFileResolver, File, FileResolver, GoogleFileResolver};
 use walkdir::WalkDir;
 
+use crate::edition::Edition;
 use crate::program::{CODE, MESSAGES, SOURCE_MAP};
 use crate::{inputs, kit, typings};
 
@@ -27,9 +28,9 @@ const FILE_BYTES_MAX: usize = 16 * 1024 * 1024;
 const FLAGS: &[&str] = &[
     "--bundle",
     "--format=cjs",
-    "--platform=neutral",
-    "--main-fields=module,main",
     "--target=es2023",
+    // The engine's own `**` depends on the processor.
+    "--supported:exponent-operator=false",
     "--external:linkstead",
     "--define:process.env.NODE_ENV=\"production\"",
     "--sourcemap=external",
@@ -41,6 +42,7 @@ const FLAGS: &[&str] = &[
 #[derive(Clone)]
 pub(crate) struct Project {
     directory: PathBuf,
+    edition: Edition,
     latest: Arc<Mutex<Build>>,
 }
 
@@ -57,9 +59,9 @@ struct Build {
 impl std::panic::RefUnwindSafe for Project {}
 
 impl Project {
-    pub fn new(directory: PathBuf) -> Self {
+    pub fn new(directory: PathBuf, edition: Edition) -> Self {
         let directory = if directory.as_os_str().is_empty() { ".".into() } else { directory };
-        Self { directory, latest: Arc::default() }
+        Self { directory, edition, latest: Arc::default() }
     }
 
     pub fn sources(&self) -> Vec<PathBuf> {
@@ -125,6 +127,24 @@ impl Project {
         modules.flat_map(|it| [Some(it.join(&package)), beside(&it)]).flatten().find(|path| path.is_file())
     }
 
+    /// An earlier project may have declared these itself.
+    fn globals(&self) -> &'static str {
+        if self.edition == Edition::Dated { include_str!("../js/globals.d.ts") } else { "" }
+    }
+
+    fn edition_flags(&self) -> Vec<String> {
+        // A package's variant for browsers uses the standard globals, where its default one imports Node's modules.
+        let platform: &[&str] = match self.edition {
+            Edition::Dated => &["--platform=browser"],
+            _ => &["--platform=neutral", "--main-fields=module,main"],
+        };
+        platform
+            .iter()
+            .map(ToString::to_string)
+            .chain([format!("--banner:js={}", self.edition.first_line())])
+            .collect()
+    }
+
     fn build(&self, esbuild: &Path) -> Result<CodeFiles, String> {
         let directory = &self.directory;
         let compiler = self.generate()?;
@@ -138,7 +158,13 @@ impl Project {
             flag
         });
 
-        let done = Command::new(esbuild).current_dir(directory).arg(ENTRY).args(FLAGS).args(outputs).output();
+        let done = Command::new(esbuild)
+            .current_dir(directory)
+            .arg(ENTRY)
+            .args(FLAGS)
+            .args(self.edition_flags())
+            .args(outputs)
+            .output();
         let done = done.map_err(|error| format!("failed to run {}: {error}", esbuild.display()))?;
         let log = String::from_utf8_lossy(&done.stderr);
         if !done.status.success() || log.lines().any(names_missing_message) {
@@ -162,7 +188,7 @@ impl Project {
         write(&self.directory.join(TYPES), &typings::of_game(&compiler.descriptor_pool()))?;
         write(
             &self.directory.join("generated/linkstead.d.ts"),
-            &[include_str!("../js/linkstead.d.ts"), &kit::typings()].concat(),
+            &[include_str!("../js/linkstead.d.ts"), self.globals(), &kit::typings()].concat(),
         )?;
         Ok(compiler)
     }

@@ -1,6 +1,7 @@
 //! The shared state of one provider's scripts: its tables, timers and settings, and the current version of the code.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
 
 use linkstead::arena::Arena;
@@ -93,9 +94,11 @@ impl Provider {
 
         let settings = setup.settings::<Settings>()?;
         settings.check().map_err(linkstead::embedding::StartError::from)?;
+        let is_fresh = settings.fresh_vms.unwrap_or_else(|| setup.is_development());
+        declarations.is_development.store(is_fresh, Ordering::Relaxed);
         Ok(Self {
             declarations,
-            is_fresh: settings.fresh_vms.unwrap_or_else(|| setup.is_development()),
+            is_fresh,
             db: setup.db()?,
             data: setup.data()?,
             presence: setup.presence(),

@@ -17,7 +17,7 @@ pub(crate) const SECTION: &str = "game.scripts";
 #[serde(default)]
 #[non_exhaustive]
 pub struct Settings {
-    /// How long a script may compute without waiting, 10ms to 10s. It holds one of the provider's threads meanwhile.
+    /// The processor time that a script may use without waiting, 10ms to 10s. It holds one of the provider's threads meanwhile.
     pub time_max: Time,
     /// The heap of one VM, 4MiB to 1GiB.
     pub heap_max: Size,
@@ -66,6 +66,11 @@ impl Settings {
     }
 
     pub(crate) fn limits(&self) -> Limits {
-        Limits { time: self.time_max.0, heap_bytes: self.heap_max.0 as usize, is_replayed: false }
+        Limits {
+            time: self.time_max.0,
+            heap_bytes: self.heap_max.0 as usize,
+            is_replayed: false,
+            last_resort: None,
+        }
     }
 }

@@ -23,6 +23,14 @@ impl SourceMap {
         if frames.is_empty() { String::new() } else { format!(" at {}", frames.join(", from ")) }
     }
 
+    /// Returns the innermost frame in the game's own files, or `None` if a package runs its top level.
+    pub fn own_caller(&self, stack: &str) -> Option<String> {
+        // The bundler calls a CommonJS package from the line of its import.
+        let frames =
+            stack.lines().take_while(|frame| !frame.contains("__require") && !frame.contains("__init"));
+        frames.filter_map(|frame| self.place(frame)).find(|place| !place.contains("node_modules/"))
+    }
+
     fn place(&self, frame: &str) -> Option<String> {
         let (_, position) = frame.trim_end_matches(')').rsplit_once(&format!("{FILE}:"))?;
         let (line, column) = position.split_once(':')?;
@@ -30,7 +38,9 @@ impl SourceMap {
         let column = column.parse::<u32>().ok()?.saturating_sub(1);
 
         let map = self.parsed.get_or_init(|| sourcemap::SourceMap::from_slice(self.json.as_bytes()).ok());
-        let Some(map) = map else { return Some(format!("{FILE}:{position}")) };
+        let Some(map) = map.as_ref().filter(|map| map.get_token_count() > 0) else {
+            return Some(format!("{FILE}:{position}"));
+        };
 
         // A position in the indentation precedes the first token of its line.
         let token = map.lookup_token(line, column).filter(|token| token.get_dst_line() == line);

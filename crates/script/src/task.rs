@@ -6,11 +6,12 @@ use rquickjs::{Ctx, Value};
 
 use crate::budget::Limits;
 use crate::codec::Codec;
-use crate::fault::{Fault, Result, misuse};
+use crate::fault::{Fault, Result, exception, misuse};
 use crate::log::Lines;
-use crate::program::Program;
+use crate::program::{Program, cause_of};
+use crate::thrown::{error_of_thrown, thrown_of};
 use crate::values::Arguments;
-use crate::vm::{Host, Vm, entry, error_of_thrown, thrown_of};
+use crate::vm::{Host, Vm, entry, take_rejections};
 
 /// The operations that one function may wait for at once.
 const WAITING_MAX: usize = 64;
@@ -48,7 +49,7 @@ pub(crate) struct Task<'a, S: Service> {
     /// The operations that the caller has yet to start, with their numbers.
     pub requested: Vec<(u32, S::Operation)>,
     /// Set when the function has ended.
-    pub result: Option<Result<Vec<u8>, Error>>,
+    result: Option<Result<Vec<u8>, Error>>,
     program: &'a Program,
     vm: &'a Vm,
     limits: Limits,
@@ -106,6 +107,27 @@ impl<'a, S: Service> Task<'a, S> {
         self.waiting == 0
     }
 
+    /// Returns the result, or `None` if the function has not ended. It logs each promise that was rejected without a
+    /// handler, and with `is_strict` the first one replaces a success.
+    pub fn finish(&mut self, is_strict: bool) -> Option<Result<Vec<u8>, Error>> {
+        let Self { vm, limits, program, .. } = *self;
+        let lost = vm.enter(self, limits, |ctx| {
+            let describe = |reason| cause_of(error_of_thrown(reason, &program.source.map));
+            Ok(take_rejections(ctx)?.iter().take(WAITING_MAX).map(describe).collect())
+        });
+        let lost: Vec<String> = lost.unwrap_or_else(|error| vec![cause_of(error)]);
+
+        for cause in &lost {
+            tracing::error!(function = self.key, cause, "a promise was rejected without a handler; await it");
+        }
+        match (self.result.take(), lost.first().filter(|_| is_strict)) {
+            (Some(Ok(_)) | None, Some(cause)) => {
+                Some(Err(exception(format_args!("a promise was not awaited: {cause}"))))
+            }
+            (result, _) => result,
+        }
+    }
+
     fn step(&mut self, work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<()>) -> Result<(), Error> {
         let Self { vm, limits, .. } = *self;
         let result = vm.enter(self, limits, |ctx| {
@@ -121,7 +143,7 @@ impl<S: Service> Host for Task<'_, S> {
     fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
         match name {
             "resolve" => self.result = Some(Ok(self.reply.encode(&arguments.at(0))?)),
-            "reject" => self.result = Some(Err(error_of_thrown(&arguments.at(0), &self.program.map))),
+            "reject" => self.result = Some(Err(error_of_thrown(&arguments.at(0), &self.program.source.map))),
             "log" => self.lines.add(arguments)?,
             _ => match self.service.serve(name, arguments)? {
                 Served::Now(value) => return Ok(value),

@@ -1,6 +1,8 @@
 //! Runs a function of a script in one attempt of a transaction, and serves its calls. A cache miss is thrown through
 //! the script, and the framework then runs the attempt again.
 
+use std::cell::Cell;
+
 use linkstead::players::LinkRef;
 use linkstead::prelude::{Account, DbTx};
 use linkstead::raw::{RawMessage, Receivers};
@@ -13,8 +15,11 @@ use crate::fault::{Result, exception, misuse};
 use crate::log::Lines;
 use crate::program::{Program, Signature};
 use crate::provider::{Provider, Version};
-use crate::values::{Arguments, account, elements, integer, millis, time, unix_millis};
-use crate::vm::{Host, Vm, entry};
+use crate::values::{Arguments, account, array, elements, integer, millis, time, unix_millis};
+use crate::vm::{Host, Purpose, Vm, entry};
+
+// While a call is tried without its script's edits: whether it has reached a hook, which must see them.
+thread_local!(static HAS_REACHED_HOOK: Cell<Option<bool>> = const { Cell::new(None) });
 
 /// The client of a request. A view has no connection, and a timer neither.
 #[derive(Clone, Default)]
@@ -72,16 +77,14 @@ impl Call<'_> {
         tx: &mut DbTx,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        let program = &self.version.program;
-        let vm = program.take_vm(self.provider.is_fresh)?;
-        let result = self.run_in(&vm, tx, work);
-
-        if result.is_ok() && vm.has_jobs() {
-            return Err(exception(format_args!(
-                "{} has started async work in a transaction; use an action",
-                self.key
-            )));
+        if HAS_REACHED_HOOK.get().is_some() {
+            HAS_REACHED_HOOK.set(Some(true));
+            return Err(exception("the hook runs after the caller's edits are written"));
         }
+
+        let program = &self.version.program;
+        let vm = program.take_vm(Purpose::Calls, self.provider.is_fresh)?;
+        let result = self.run_in(&vm, tx, work);
         if !self.provider.is_fresh {
             program.return_vm(vm);
         }
@@ -95,7 +98,7 @@ impl Call<'_> {
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
         let mut attempt = Attempt { call: self, tx, lines: Lines::default(), sent_bytes: 0 };
-        let result = vm.enter(&mut attempt, self.provider.settings.limits(), work);
+        let result = vm.enter_once(self.key, &mut attempt, self.provider.settings.limits(), work);
 
         let Attempt { tx, mut lines, .. } = attempt;
         if let Err(Error::Framework { code, text }) = &result
@@ -126,6 +129,7 @@ impl Host for Attempt<'_> {
             "get" | "edit" | "put" | "remove" | "hash" | "find" | "query" => {
                 provider.table(&version.program, &arguments.text(0)?)?.call(tx, name, arguments)
             }
+            "withoutHooks" => self.try_without_hooks(arguments),
             "kit" => crate::kit::call(provider, tx, arguments),
             "match" => crate::matches::call(self.call, tx, arguments),
             "row" | "rows" => crate::data_tables::call(provider.declarations, &version.data, name, arguments),
@@ -148,6 +152,33 @@ impl Host for Attempt<'_> {
 }
 
 impl Attempt<'_> {
+    /// Runs the call in the arguments, and returns its result in an array. If it reaches a hook, it is undone.
+    fn try_without_hooks<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        /// Ends the trial, also after a panic.
+        struct Trial;
+        impl Drop for Trial {
+            fn drop(&mut self) {
+                HAS_REACHED_HOOK.set(None);
+            }
+        }
+
+        let inner = Arguments { ctx: arguments.ctx, values: &arguments.values[1..] };
+        let name = arguments.text(0)?;
+        let _trial = Trial;
+        HAS_REACHED_HOOK.set(Some(false));
+        let tried = self.tx.nested(|tx| {
+            let result =
+                Attempt { call: self.call, tx, lines: Lines::default(), sent_bytes: 0 }.call(&name, &inner);
+            if HAS_REACHED_HOOK.get() == Some(true) { Err(None) } else { result.map_err(Some) }
+        });
+
+        match tried {
+            Ok(result) => array(arguments.ctx, [Ok(result)]),
+            Err(None) => Ok(arguments.undefined()),
+            Err(Some(fault)) => Err(fault),
+        }
+    }
+
     /// A timer's ID is text, so that a record can have it as a `string`.
     fn schedule<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
         let name = arguments.text(0)?;

@@ -9,7 +9,7 @@ use rquickjs::{Array, Coerced, Object, Value};
 
 use crate::budget::add_work;
 use crate::fault::{Fault, Result, misuse};
-use crate::vm::entry;
+use crate::vm::{checked_entry, entry};
 
 const SAFE_INTEGER_MAX: f64 = 9_007_199_254_740_991.0;
 /// The end of the year 9999.
@@ -99,10 +99,30 @@ pub(crate) fn bytes(value: &Value<'_>) -> Result<Vec<u8>> {
 }
 
 pub(crate) fn object<'a, 'js>(value: &'a Value<'js>) -> Result<&'a Object<'js>> {
-    value
-        .as_object()
-        .filter(|_| !value.is_array() && !value.is_function())
-        .ok_or_else(|| expected("an object", value))
+    let object = value.as_object().filter(|_| !value.is_array() && !value.is_function());
+    let object = object.ok_or_else(|| expected("an object", value))?;
+
+    // A `Map`, a promise or a date has no properties, and so would count as empty. Most objects are plain.
+    if object.get_prototype().is_some_and(|prototype| prototype.get_prototype().is_some())
+        && let Some(kind) = kind_of(value)?.filter(|kind| kind != "Object")
+    {
+        return Err(misuse(format_args!("expected an object, got {kind}")));
+    }
+    Ok(object)
+}
+
+/// Returns the name of a value's built-in class, or `None` in rules of the first edition.
+pub(crate) fn kind_of(value: &Value<'_>) -> Result<Option<String>> {
+    Ok(checked_entry(value.ctx(), "kindOf", (value.clone(),))?)
+}
+
+/// Reads an array of pairs with a text as the first of each.
+pub(crate) fn pairs<'js>(list: &Value<'js>) -> Result<Vec<(String, Value<'js>)>> {
+    let read = |pair: Result<Value<'js>>| match &elements(&pair?)?.take(3).collect::<Result<Vec<_>>>()?[..] {
+        [name, value] => Ok((text(name)?, value.clone())),
+        _ => Err(misuse("expected a name and a value")),
+    };
+    elements(list)?.map(read).collect()
 }
 
 pub(crate) fn elements<'js>(
@@ -161,4 +181,18 @@ pub(crate) fn millis(delay: &Value<'_>) -> Result<Duration> {
 
 pub(crate) fn unix_millis(time: SystemTime) -> f64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as f64
+}
+
+/// Returns the date where no game clock is at hand.
+pub(crate) fn wall_clock_millis() -> f64 {
+    (linkstead::crates::node::clock::unix_micros() / 1_000) as f64
+}
+
+pub(crate) fn random_below(bound: u64) -> u64 {
+    scale(linkstead::random_number(), bound)
+}
+
+/// Maps a random number to one below `bound`.
+pub(crate) fn scale(number: u64, bound: u64) -> u64 {
+    ((u128::from(number) * u128::from(bound)) >> 64) as u64
 }

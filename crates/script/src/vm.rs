@@ -7,26 +7,32 @@ use linkstead::Error;
 use parking_lot::Mutex;
 use rquickjs::context::{EvalOptions, intrinsic};
 use rquickjs::function::{IntoArgs, Rest};
-use rquickjs::{Context, Ctx, Exception, Function, Object, Runtime, Value};
+use rquickjs::{Context, Ctx, Exception, FromJs, Function, Object, Runtime, Value};
 use scoped_tls_hkt::scoped_thread_local;
 
-use crate::budget::{Budget, Limits, POLL_MICROS, measure};
+use crate::budget::{Budget, Exceeded, Limits, POLL_MICROS, measure};
+use crate::edition::Edition;
 use crate::fault::{Fault, Result, exception, misuse};
 use crate::source_map::SourceMap;
+use crate::thrown::{error_of_thrown, lacks_memory, last_place, place_of, thrown_of};
 use crate::values::Arguments;
+use crate::{stack, standard};
 
 /// The name of the game's code in the engine's stack traces.
 pub(crate) const FILE: &str = "game.js";
 const RUNTIME: &str = concat!(include_str!("../js/runtime.js"), "\ncreateRuntime");
+const CHECKS: &str = concat!(include_str!("../js/checks.js"), "\ncreate");
+const INTL: &str = concat!(include_str!("../js/intl.js"), "\ncreate");
+const WEB: &str = concat!(include_str!("../js/web.js"), "\ncreate");
 /// The global variable with the runtime's entries.
 const ENTRIES: &str = "__linkstead";
 
-const STACK_BYTES_MAX: usize = 256 * 1024;
-/// Hooks that call the kit, which runs hooks. Their stacks must fit into a thread's 2 MiB.
+/// That of the rules in the first edition.
+const FIRST_STACK_BYTES_MAX: usize = 256 * 1024;
+/// Hooks that call the kit, which runs hooks. Each level has a stack of its own.
 const DEPTH_MAX: u32 = 4;
 /// The cost of any call of the host.
 const CALL_MICROS: u64 = 2;
-const TEXT_CHARS_MAX: usize = 500;
 
 type Intrinsics = (
     intrinsic::Date,
@@ -60,37 +66,81 @@ trait Dispatch {
 scoped_thread_local!(static mut FRAME: for<'a> &'a mut (dyn Dispatch + 'a));
 thread_local!(static DEPTH: Cell<u32> = const { Cell::new(0) });
 
+/// The calls that a VM serves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// None. It checks the top level of the code, and lists its declarations.
+    Declarations,
+    /// The rules of matches, which must not see the globals of other calls.
+    Rules,
+    Calls,
+}
+
+/// A game's bundled code.
+pub(crate) struct Source {
+    pub edition: Edition,
+    pub code: String,
+    pub map: Arc<SourceMap>,
+}
+
 pub(crate) struct Vm {
     context: Context,
     budget: Arc<Mutex<Budget>>,
     map: Arc<SourceMap>,
+    pub purpose: Purpose,
+    /// Whether it has `checks.js`.
+    is_checked: bool,
     /// A call has ended in an unknown state, such as a full heap.
     is_damaged: Mutex<bool>,
 }
 
 impl Vm {
-    /// Evaluates the game's code.
-    pub fn new(code: &str, map: Arc<SourceMap>, limits: Limits, host: &mut dyn Host) -> Result<Self, Error> {
+    /// Evaluates the game's code. A VM that `is_fresh` serves one call, and notes more for its errors.
+    pub fn new(
+        source: &Source,
+        purpose: Purpose,
+        is_fresh: bool,
+        limits: Limits,
+        host: &mut dyn Host,
+    ) -> Result<Self, Error> {
         let failed = |error| exception(format_args!("failed to start a VM: {error}"));
+        let is_checked = source.edition > Edition::First || purpose == Purpose::Calls;
         let runtime = Runtime::new().map_err(failed)?;
         let budget = Arc::new(Mutex::new(Budget::default()));
         let polled = budget.clone();
-        runtime.set_max_stack_size(STACK_BYTES_MAX);
+        runtime.set_max_stack_size(FIRST_STACK_BYTES_MAX);
         runtime.set_interrupt_handler(Some(Box::new(move || polled.lock().spend(POLL_MICROS))));
+        if is_checked {
+            runtime.set_host_promise_rejection_tracker(Some(Box::new(track_rejection)));
+        }
 
         let context = Context::custom::<Intrinsics>(&runtime).map_err(failed)?;
-        let vm = Self { context, budget, map, is_damaged: Mutex::new(false) };
+        let vm = Self {
+            context,
+            budget,
+            map: source.map.clone(),
+            purpose,
+            is_checked,
+            is_damaged: Mutex::new(false),
+        };
         vm.enter(host, limits, |ctx| {
-            let create: Function<'_> = eval(ctx, "linkstead.js", RUNTIME)?;
-            let entries: Object<'_> =
-                create.call((Function::new(ctx.clone(), call_host)?, crate::kit::names()))?;
-            ctx.globals().prop(ENTRIES, entries)?;
+            let options = Object::new(ctx.clone())?;
+            options.set("isDated", source.edition == Edition::Dated)?;
+            options.set("isFresh", is_fresh)?;
+            options.set("isDeclaring", purpose == Purpose::Declarations)?;
+            add_runtime(ctx, is_checked.then_some(options))?;
 
             // On the first line, so that the source map's lines stay right.
-            let bundle: Function<'_> =
-                eval(ctx, FILE, &format!("(function (require, module, exports) {{{code}\n}})"))?;
+            let bundle =
+                eval(ctx, FILE, &format!("(function (require, module, exports) {{{}\n}})", source.code))?;
             entry(ctx, "load", (bundle,))?;
-            Ok(ctx.drain_jobs().map_err(|_| rquickjs::Error::Exception)?)
+            ctx.drain_jobs().map_err(|_| rquickjs::Error::Exception)?;
+
+            let lost = if is_checked { take_rejections(ctx)? } else { Vec::new() };
+            match lost.into_iter().next().filter(|_| purpose == Purpose::Declarations) {
+                Some(reason) => Err(ctx.throw(reason).into()),
+                None => Ok(()),
+            }
         })?;
         Ok(vm)
     }
@@ -107,21 +157,46 @@ impl Vm {
         self.context.runtime().set_memory_limit(limits.heap_bytes);
 
         let mut frame = Frame { host, budget: &self.budget, failure: None };
-        let result = FRAME.set(&mut frame, || {
-            self.context.with(|ctx| work(&ctx).map_err(|fault| self.error_of(&ctx, fault, limits)))
-        });
+        let run = || self.context.with(|ctx| work(&ctx).map_err(|fault| self.error_of(&ctx, fault, limits)));
+        let result = FRAME.set(&mut frame, || stack::run(run))?;
 
-        let is_spent = self.budget.lock().is_spent;
+        // One call of a built-in function may have taken all the time, without a poll.
+        self.budget.lock().spend(0);
+        let exceeded = self.exceeded();
+        if exceeded == Some(Exceeded::Memory) {
+            stack::free_idle();
+        }
         let is_expected = frame.failure.is_some() || result.as_ref().err().is_none_or(is_refusal);
-        *self.is_damaged.lock() |= is_spent || !is_expected;
+        *self.is_damaged.lock() |= exceeded.is_some() || !is_expected;
 
         // A script can catch the error of the call of the host that has exceeded the limit.
-        let result = if is_spent { result.and_then(|_| Err(too_long(limits, ""))) } else { result };
+        let result = if exceeded.is_some() { result.and_then(|_| Err(too_long(limits, ""))) } else { result };
         frame.failure.map_or(result, Err)
     }
 
+    /// Like [`enter`](Self::enter), for the function `key`, which cannot wait.
+    pub fn enter_once<T>(
+        &self,
+        key: &str,
+        host: &mut dyn Host,
+        limits: Limits,
+        work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
+    ) -> Result<T, Error> {
+        let result = self.enter(host, limits, work)?;
+        if self.is_checked && self.has_jobs() {
+            let why = "has started async work, which would never end; remove `async`, or await the work in an action";
+            return Err(exception(format_args!("{key} {why}")));
+        }
+        Ok(result)
+    }
+
+    /// Returns the limit that the last call has exceeded.
+    pub fn exceeded(&self) -> Option<Exceeded> {
+        self.budget.lock().exceeded
+    }
+
     /// Returns whether a promise's callback waits to run.
-    pub fn has_jobs(&self) -> bool {
+    fn has_jobs(&self) -> bool {
         self.context.runtime().is_job_pending()
     }
 
@@ -132,21 +207,65 @@ impl Vm {
     fn error_of(&self, ctx: &Ctx<'_>, fault: Fault, limits: Limits) -> Error {
         let thrown = match fault {
             Fault::Host(error) => return error,
-            Fault::Misuse(why) => return exception(why),
+            Fault::Misuse(why) => return exception(format_args!("{why}{}", last_place(ctx, &self.map))),
             Fault::Engine(rquickjs::Error::Exception) => ctx.catch(),
             Fault::Engine(error) => return exception(error),
         };
 
         // Reading the error needs some heap and some steps.
-        let is_spent = std::mem::replace(&mut *self.budget.lock(), Budget::new(limits)).is_spent;
-        let error = error_of_thrown(&thrown, &self.map);
-        if !is_spent {
-            return error;
-        }
-
-        self.budget.lock().is_spent = true;
-        too_long(limits, &place_of(&thrown, &self.map))
+        let exceeded = std::mem::replace(&mut *self.budget.lock(), Budget::new(limits)).exceeded;
+        let error = match exceeded {
+            Some(_) => too_long(limits, &place_of(&thrown, &self.map)),
+            None => error_of_thrown(&thrown, &self.map),
+        };
+        let exceeded = exceeded.or_else(|| lacks_memory(&thrown).then_some(Exceeded::Memory));
+        self.budget.lock().exceeded = exceeded;
+        error
     }
+}
+
+/// Evaluates the runtime, and with `options` its checks.
+fn add_runtime<'js>(ctx: &Ctx<'js>, options: Option<Object<'js>>) -> Result<()> {
+    let host = Function::new(ctx.clone(), call_host)?;
+    let parse_date: Value<'js> = ctx.globals().get::<_, Object<'js>>("Date")?.get("parse")?;
+    let entries: Object<'js> =
+        eval(ctx, "linkstead.js", RUNTIME)?.call((host.clone(), crate::kit::names()))?;
+    ctx.globals().prop(ENTRIES, entries.clone())?;
+
+    let Some(options) = options else { return Ok(()) };
+    stack::raise_limit(ctx);
+    standard::replace_math(ctx)?;
+    options.set("parseDate", parse_date)?;
+    options.set("load", Function::new(ctx.clone(), load_library)?)?;
+    Ok(eval(ctx, "linkstead.js", CHECKS)?.call((host, entries, options))?)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
+fn load_library(ctx: Ctx<'_>, file: String) -> rquickjs::Result<Function<'_>> {
+    eval(&ctx, &file, if file == "intl.js" { INTL } else { WEB })
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
+fn track_rejection<'js>(ctx: Ctx<'js>, promise: Value<'js>, reason: Value<'js>, is_handled: bool) {
+    // Only a limit can fail this call, and that fails the script's call too.
+    if entry(&ctx, "trackRejection", (promise, reason, is_handled)).is_err() {
+        ctx.catch();
+    }
+}
+
+/// Returns the reasons of the promises that were rejected without a handler, and forgets them.
+pub(crate) fn take_rejections<'js>(ctx: &Ctx<'js>) -> rquickjs::Result<Vec<Value<'js>>> {
+    entry(ctx, "takeRejections", ())?.get()
+}
+
+/// Calls an entry of `checks.js`. Returns `None` in a VM without it.
+pub(crate) fn checked_entry<'js, T: FromJs<'js>>(
+    ctx: &Ctx<'js>,
+    name: &str,
+    arguments: impl IntoArgs<'js>,
+) -> rquickjs::Result<Option<T>> {
+    let Some(entries) = ctx.globals().get::<_, Option<Object<'js>>>(ENTRIES)? else { return Ok(None) };
+    entries.get::<_, Option<Function<'js>>>(name)?.map(|function| function.call(arguments)).transpose()
 }
 
 /// Returns whether a client can cause this error at will. It leaves the VM intact.
@@ -169,44 +288,6 @@ pub(crate) fn entry<'js>(
     arguments: impl IntoArgs<'js>,
 ) -> rquickjs::Result<Value<'js>> {
     ctx.globals().get::<_, Object<'js>>(ENTRIES)?.get::<_, Function<'js>>(name)?.call(arguments)
-}
-
-/// Converts the value of a `throw`.
-pub(crate) fn error_of_thrown(thrown: &Value<'_>, map: &SourceMap) -> Error {
-    let refusal = || -> rquickjs::Result<Option<Error>> {
-        let is_game_error = entry(thrown.ctx(), "isGameError", (thrown.clone(),))?.as_bool() == Some(true);
-        let Some(error) = thrown.as_object().filter(|_| is_game_error) else { return Ok(None) };
-        Ok(Some(Error::code(
-            error.get("number")?,
-            entry(thrown.ctx(), "wellFormed", (error.get::<_, Value<'_>>("message")?,))?.get::<String>()?,
-        )))
-    };
-    if let Ok(Some(refusal)) = refusal() {
-        return refusal;
-    }
-
-    // The engine throws null if it has no room for an error.
-    let text = entry(thrown.ctx(), "wellFormed", (thrown.clone(),)).and_then(|text| text.get::<String>());
-    let text = text.ok().filter(|_| !thrown.is_null());
-    let text = text.unwrap_or_else(|| "InternalError: out of memory".to_owned());
-    let remedy = if text.ends_with("out of memory") { "; the limit is game.scripts.heap_max" } else { "" };
-    exception(format_args!("{text:.TEXT_CHARS_MAX$}{}{remedy}", place_of(thrown, map)))
-}
-
-fn place_of(thrown: &Value<'_>, map: &SourceMap) -> String {
-    let stack = thrown.as_object().and_then(|error| error.get::<_, Option<String>>("stack").ok()?);
-    map.describe(&stack.unwrap_or_default())
-}
-
-/// Returns the value that a script catches for an error of Rust.
-pub(crate) fn thrown_of<'js>(ctx: &Ctx<'js>, error: &Error) -> rquickjs::Result<Value<'js>> {
-    match error {
-        Error::Game { code, text } => {
-            let name = text.split([':', ' ']).next().unwrap_or_default();
-            entry(ctx, "gameError", (name, *code, text.as_str()))
-        }
-        other => Ok(Exception::from_message(ctx.clone(), &other.to_string())?.into_value()),
-    }
 }
 
 fn eval<'js>(ctx: &Ctx<'js>, file: &str, code: &str) -> rquickjs::Result<Function<'js>> {
@@ -244,7 +325,10 @@ impl Dispatch for Frame<'_> {
             return Err(misuse("the script has run too long"));
         }
 
-        let (result, work_micros) = measure(|| self.host.call(name, arguments));
+        let (result, work_micros) = measure(|| match name.strip_prefix("standard.") {
+            Some(name) => standard::call(name, arguments),
+            None => self.host.call(name, arguments),
+        });
         self.budget.lock().spend(work_micros);
         if let Err(Fault::Host(error)) = &result
             && !matches!(error, Error::Game { .. })

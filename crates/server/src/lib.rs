@@ -74,7 +74,7 @@ impl Game {
             let mut mistakes = Mistakes::new(&loaded);
             loaded.config.check(&mut mistakes);
             if let Some(project) = &loaded.config.scripts {
-                let found = scripts::load(&directory_of(&file.path).join(project));
+                let found = scripts::load(&directory_of(&file.path).join(project), loaded.config.defaults);
                 mistakes.add("scripts", found.map(|it| scripts = Some(it)));
             }
             if mistakes.found.is_empty() { Ok(Arc::new(loaded)) } else { Err(mistakes.found) }

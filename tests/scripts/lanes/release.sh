@@ -248,6 +248,12 @@ typescript_seeds() {
         LINKSTEAD_TEST_PROGRAMS="$target/release" LINKSTEAD_TEST_SEEDS=200 typescript
 }
 
+# Popular npm packages in a script and in Node.
+npm_packages() {
+    build_programs && npm --prefix clients/js ci --no-progress &&
+        node --experimental-websocket --test --test-reporter=spec clients/js/release/packages.test.js
+}
+
 # A draft of a release, with this lane's builds, and the quick start of each package.
 release_packages() {
     local helm dotnet
@@ -290,6 +296,7 @@ release_lane() {
     stage tutorial tutorial
     stage server ready_server
     stage scripts typescript_seeds
+    stage npm npm_packages
     stage site docs/site/build.sh
     stage platforms platforms
     stage dist release_packages

@@ -7,7 +7,7 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use rquickjs::{Function, Object, Value};
 
 use crate::fault::{Result, misuse};
-use crate::values::{boolean, bytes, elements, expected, integer, is_absent, number, object, text};
+use crate::values::{boolean, bytes, elements, expected, integer, is_absent, kind_of, number, object, text};
 
 /// Ends an object that contains itself. prost decodes up to 100 levels, of which a map takes two.
 const DEPTH_MAX: usize = 48;
@@ -29,8 +29,7 @@ pub(super) fn message(
     for field in descriptor.fields() {
         let name = field.json_name();
         let value: Value<'_> = object.get(name)?;
-        // A field such as `constructor` may be inherited from `Object`.
-        if is_absent(&value) || value.is_function() {
+        if is_absent(&value) || value.is_function() && is_ignored_function(name, &value)? {
             continue;
         }
 
@@ -46,6 +45,18 @@ pub(super) fn message(
         any(&field, &value, depth, out).map_err(|fault| fault.within(name))?;
     }
     Ok(())
+}
+
+/// A field such as `constructor` may be inherited from `Object`. The first edition ignores every function.
+fn is_ignored_function(name: &str, function: &Value<'_>) -> Result<bool> {
+    let inherited: Value<'_> = Object::new(function.ctx().clone())?.get(name)?;
+    Ok(inherited.is_function() || kind_of(function)?.is_none())
+}
+
+/// Gives NaN the same bits on every processor, except in the first edition.
+fn float(value: &Value<'_>) -> Result<f64> {
+    let number = number(value)?;
+    Ok(if number.is_nan() && kind_of(value)?.is_some() { f64::NAN } else { number })
 }
 
 fn any(field: &FieldDescriptor, value: &Value<'_>, depth: usize, out: &mut Vec<u8>) -> Result<()> {
@@ -70,7 +81,8 @@ fn any(field: &FieldDescriptor, value: &Value<'_>, depth: usize, out: &mut Vec<u
 fn map(field: &FieldDescriptor, value: &Value<'_>, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     let Kind::Message(entry) = field.kind() else { return Ok(()) };
     let globals = value.ctx().globals();
-    if !object(value)?.is_instance_of(globals.get::<_, Value<'_>>("Map")?) {
+    let class: Value<'_> = globals.get("Map")?;
+    if !value.as_object().is_some_and(|object| object.is_instance_of(class)) {
         return Err(expected("a Map", value));
     }
 
@@ -121,8 +133,8 @@ fn single(
 fn body(kind: &Kind, value: &Value<'_>, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     let zigzag = |number: i64| ((number << 1) ^ (number >> 63)) as u64;
     match kind {
-        Kind::Double => out.extend(number(value)?.to_le_bytes()),
-        Kind::Float => out.extend((number(value)? as f32).to_le_bytes()),
+        Kind::Double => out.extend(float(value)?.to_le_bytes()),
+        Kind::Float => out.extend((float(value)? as f32).to_le_bytes()),
         Kind::Int32 | Kind::Enum(_) => encode_varint(integer::<i32>(value)? as u64, out),
         Kind::Int64 => encode_varint(integer::<i64>(value)? as u64, out),
         Kind::Uint32 => encode_varint(integer::<u32>(value)?.into(), out),

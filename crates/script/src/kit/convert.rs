@@ -14,7 +14,8 @@ use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use crate::codec::Codec;
 use crate::fault::{Result, misuse};
-use crate::values::{self, array, elements, integer, is_absent, object, optional, text};
+use crate::values::{self, array, elements, integer, is_absent, object, optional, pairs, text};
+use crate::vm::entry;
 
 static MESSAGES: LazyLock<DescriptorPool> =
     LazyLock::new(|| DescriptorPool::decode(Kit::DESCRIPTORS).unwrap_or_default());
@@ -30,6 +31,7 @@ pub(super) trait Returned {
 }
 
 /// Assets with their amounts, in the order of their names.
+#[derive(Debug)]
 pub(super) struct Amounts(pub Vec<Goods>);
 
 macro_rules! arguments {
@@ -174,8 +176,7 @@ fn descriptor(name: &str) -> Option<MessageDescriptor> {
 
 fn amounts(value: &Value<'_>) -> Result<Amounts> {
     let mut sorted = BTreeMap::new();
-    for entry in object(value)?.props::<String, Value<'_>>() {
-        let (asset, amount) = entry?;
+    for (asset, amount) in pairs(&entry(value.ctx(), "pairsOf", (value.clone(),))?)? {
         let amount = integer::<u64>(&amount).map_err(|fault| fault.within(&asset))?;
         sorted.insert(asset, amount);
     }
@@ -213,5 +214,5 @@ fn json(value: &Value<'_>) -> Result<serde_json::Value> {
     if is_absent(value) {
         return Ok(serde_json::Value::Null);
     }
-    serde_json::from_str(&text(&crate::vm::entry(value.ctx(), "toJson", (value.clone(),))?)?).map_err(misuse)
+    serde_json::from_str(&text(&entry(value.ctx(), "toJson", (value.clone(),))?)?).map_err(misuse)
 }

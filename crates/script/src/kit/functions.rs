@@ -32,6 +32,14 @@ macro_rules! functions {
             },
         }),*];
 
+        /// Each parameter's function, its type in TypeScript, and its conversion.
+        #[cfg(test)]
+        pub(super) const PARAMETERS: &[(&str, fn() -> String, fn(&Value<'_>) -> Result<String>)] = &[$($((
+            $name,
+            <$type as Argument>::type_name,
+            |value| <$type as Argument>::read(value).map(|read| format!("{read:?}")),
+        ),)*)*];
+
         /// The first argument is the function's name. A refusal undoes the call, so the script may catch it.
         pub(super) fn call<'js>($kit: &Parts, tx: &mut DbTx, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
             let mut values = (1..).map(|index| arguments.at(index));

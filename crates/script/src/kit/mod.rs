@@ -4,6 +4,8 @@ mod actions;
 mod convert;
 mod functions;
 mod hooks;
+#[cfg(test)]
+mod tests;
 
 use linkstead::Error;
 use linkstead::prelude::DbTx;

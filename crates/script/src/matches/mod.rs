@@ -3,11 +3,13 @@
 //! | module | purpose |
 //! |---|---|
 //! | `rules` | the functions that a match runs, in the code of its start |
+//! | `play` | the random numbers and the outputs of one such call |
 //! | `hooks` | the transactions of its entries, events and result |
 //! | `calls` | the calls with which a transaction finds and starts matches |
 
 mod calls;
 mod hooks;
+mod play;
 mod rules;
 
 use linkstead::raw::RawMatchType;

@@ -1,32 +1,36 @@
-//! Runs the rules of a script's match. Each call gets a new VM and a copy of the state, so a replay gives the same
-//! result, and a call that throws changes nothing.
+//! Runs the rules of a script's match. Each call gets a copy of the state, so a call that throws changes nothing.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use linkstead::Error;
 use linkstead::arena::{Context, Match, Refusal, Rejection, Seat, SeatChange, View, Viewer};
-use linkstead::crates::base::hash::mix;
-use linkstead::data::{ContextExt, Data};
+use linkstead::data::ContextExt;
 use linkstead::raw::RawMessage;
 use prost::Message;
-use prost::encoding::uint32;
 use rquickjs::{Ctx, IntoJs, Object, Value};
 
-use super::{Messages, WINNERS_TAG};
-use crate::budget::Limits;
+use super::Messages;
+use super::play::{Dice, Entity, Outputs, Play};
+use crate::budget::{Exceeded, Limits};
+use crate::edition::Edition;
 use crate::fault::{Result, exception, misuse};
-use crate::log::Lines;
 use crate::program::{Program, cause_of};
-use crate::values::{Arguments, array, elements, integer, is_absent, millis};
-use crate::vm::{Host, entry};
+use crate::values::array;
+use crate::vm::{Purpose, Vm, entry};
 
 /// They are no settings, because every host and every replay must have the same.
-const LIMITS: Limits =
-    Limits { time: Duration::from_millis(500), heap_bytes: 64 * 1024 * 1024, is_replayed: true };
-/// The effects and entities of one call, which are outside the VM's heap.
-const OUTPUT_BYTES_MAX: usize = 4 * 1024 * 1024;
-const OUTPUTS_MAX: usize = 4_096;
+const LIMITS: Limits = Limits {
+    time: Duration::from_millis(500),
+    heap_bytes: 64 * 1024 * 1024,
+    is_replayed: true,
+    // A step that is a built-in function may take a hundred times as long as it counts.
+    last_resort: Some(Duration::from_secs(3)),
+};
+
+/// Builds the arguments of a rule.
+type Inputs<'a> = &'a dyn for<'js> Fn(&Ctx<'js>, &Messages) -> Result<[Value<'js>; 2]>;
 
 /// A match of any script's type. This is also its snapshot.
 #[derive(Clone, PartialEq, Message)]
@@ -40,19 +44,11 @@ pub(crate) struct Script {
     /// `view` gets no code, so each call leaves its result here.
     #[prost(message, repeated, tag = "4")]
     entities: Vec<Entity>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Entity {
-    #[prost(uint32, tag = "1")]
-    id: u32,
-    #[prost(bytes = "vec", tag = "2")]
-    bytes: Vec<u8>,
-    #[prost(bool, tag = "3")]
-    is_private: bool,
-    /// The viewers of a private entity.
-    #[prost(uint32, repeated, tag = "4")]
-    seats: Vec<u32>,
+    /// The other fields of [`Dice`]. The first edition leaves them at 0.
+    #[prost(uint64, tag = "5")]
+    rolls: u64,
+    #[prost(uint64, tag = "6")]
+    crypto_draws: u64,
 }
 
 /// Selects the match type, and has the script's own setup.
@@ -68,28 +64,6 @@ pub(crate) struct Setup {
 struct Winners {
     #[prost(uint32, repeated, tag = "4095")]
     seats: Vec<u32>,
-}
-
-/// It reaches the match after its call has succeeded.
-enum Effect {
-    SetDeadline(u32, Duration),
-    CancelDeadline(u32),
-    StartTurn(Vec<u32>),
-    Emit(RawMessage),
-    Finish(RawMessage),
-}
-
-/// The host of one call.
-struct Play<'a> {
-    program: &'a Program,
-    messages: &'a Messages,
-    data: &'a Data,
-    elapsed: Duration,
-    random: u64,
-    effects: Vec<Effect>,
-    entities: Vec<Entity>,
-    output_bytes: usize,
-    lines: Lines,
 }
 
 impl Match for Script {
@@ -111,7 +85,7 @@ impl Match for Script {
 
     fn init(cx: &mut Context<Self>, setup: Setup, seats: &[Seat]) -> Result<Self, String> {
         let mut script = Self { name: setup.name, random: cx.random(), ..Self::default() };
-        let created = script.run(cx, "init", |ctx, messages| {
+        let created = script.run(cx, "init", &|ctx, messages| {
             let seats = array(ctx, seats.iter().map(|seat| describe_seat(ctx, seat, messages)))?;
             Ok([messages.setup.decode(ctx, &setup.bytes)?, seats])
         });
@@ -124,7 +98,7 @@ impl Match for Script {
         seat: u32,
         input: RawMessage,
     ) -> Result<RawMessage, Rejection> {
-        match self.run(cx, "apply", |ctx, messages| {
+        match self.run(cx, "apply", &|ctx, messages| {
             Ok([seat.into_js(ctx)?, messages.input.decode(ctx, &input.bytes)?])
         }) {
             Ok(reply) => Ok(RawMessage::new(reply)),
@@ -179,20 +153,19 @@ impl Script {
     /// No player could get the error, and the match could not go on without this call.
     fn run_or_abort(&mut self, cx: &mut Context<Self>, rule: &str, number: u32, word: &str) {
         if let Err(error) =
-            self.run(cx, rule, |ctx, _| Ok([f64::from(number).into_js(ctx)?, word.into_js(ctx)?]))
+            self.run(cx, rule, &|ctx, _| Ok([f64::from(number).into_js(ctx)?, word.into_js(ctx)?]))
         {
-            // The framework aborts a match that panics, and logs this text.
-            std::panic::resume_unwind(Box::new(format!("{}.{rule}: {}", self.name, cause_of(error))));
+            self.abort(rule, &cause_of(error));
         }
     }
 
+    fn abort(&self, rule: &str, cause: &str) -> ! {
+        // The framework aborts a match that panics, and logs this text.
+        std::panic::resume_unwind(Box::new(format!("{}.{rule}: {cause}", self.name)))
+    }
+
     /// Runs a rule if the script has it, and then `view`. Returns the encoded reply.
-    fn run(
-        &mut self,
-        cx: &mut Context<Self>,
-        rule: &str,
-        arguments: impl for<'js> FnOnce(&Ctx<'js>, &Messages) -> Result<[Value<'js>; 2]>,
-    ) -> Result<Vec<u8>, Error> {
+    fn run(&mut self, cx: &mut Context<Self>, rule: &str, inputs: Inputs<'_>) -> Result<Vec<u8>, Error> {
         let data = cx.data();
         let missing = || exception(format_args!("the published code lacks the match {}", self.name));
         let program: Arc<Program> = data.code().ok_or_else(missing)?;
@@ -201,19 +174,48 @@ impl Script {
             return Ok(Vec::new());
         }
 
-        let mut play = Play {
-            program: &program,
-            messages,
-            data: &data,
-            elapsed: cx.elapsed(),
-            random: self.random,
-            effects: Vec::new(),
-            entities: Vec::new(),
-            output_bytes: 0,
-            lines: Lines::default(),
-        };
-        let result = program.take_vm(true)?.enter(&mut play, LIMITS, |ctx| {
-            let [first, second] = arguments(ctx, messages)?;
+        let dice = Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws };
+        let begin = || Play::new(&program, messages, &data, cx.elapsed(), dice);
+        let reuses_vms = program.source.edition == Edition::Dated;
+        let is_development = program.process.is_some_and(|it| it.is_development.load(Ordering::Relaxed));
+
+        let mut play = begin();
+        let result = self.call(&mut play, rule, inputs, !reuses_vms || is_development);
+        play.lines.write(&format!("{}.{rule}", self.name));
+
+        if reuses_vms && is_development {
+            let reused = self.call(&mut begin(), rule, inputs, false);
+            if reused.as_ref().ok() != result.as_ref().ok() {
+                let why = "its result depends on a global variable, so the match would not survive a takeover; keep \
+                           that value in the state";
+                self.abort(rule, why);
+            }
+        }
+
+        let Outputs { state, reply, dice, effects, entities } = result?;
+        self.state = state;
+        self.entities = entities;
+        Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws } = dice;
+        effects.into_iter().for_each(|effect| effect.apply(cx));
+        Ok(reply)
+    }
+
+    /// Calls a rule in one VM, and changes nothing.
+    fn call(
+        &self,
+        play: &mut Play<'_>,
+        rule: &str,
+        inputs: Inputs<'_>,
+        is_fresh: bool,
+    ) -> Result<Outputs, Error> {
+        let Play { program, messages, .. } = *play;
+        let edition = program.source.edition;
+        let limits =
+            Limits { last_resort: LIMITS.last_resort.filter(|_| edition > Edition::First), ..LIMITS };
+
+        let vm = program.take_vm(Purpose::Rules, is_fresh)?;
+        let result = vm.enter_once(&format!("{}.{rule}", self.name), play, limits, |ctx| {
+            let [first, second] = inputs(ctx, messages)?;
             let state = messages.state.decode(ctx, &self.state)?;
             let returned = entry(ctx, "play", (&self.name, rule, state.clone(), first, second))?;
 
@@ -222,96 +224,27 @@ impl Script {
             entry(ctx, "show", (&self.name, messages.state.decode(ctx, &state)?))?;
             Ok((state, reply))
         });
-        play.lines.write(&format!("{}.{rule}", self.name));
 
-        let (state, reply) = result?;
-        self.state = state;
-        self.random = play.random;
-        self.entities = play.entities;
-        play.effects.into_iter().for_each(|effect| effect.apply(cx));
-        Ok(reply)
-    }
-}
-
-impl Effect {
-    fn apply(self, cx: &mut Context<Script>) {
-        match self {
-            Self::SetDeadline(key, delay) => cx.set_deadline(key, delay),
-            Self::CancelDeadline(key) => _ = cx.cancel_deadline(key),
-            Self::StartTurn(seats) => cx.start_turn(seats),
-            Self::Emit(event) => cx.emit(event),
-            Self::Finish(summary) => cx.finish(summary),
+        let may_differ = may_differ_in_a_replay(&vm, edition);
+        if !is_fresh {
+            program.return_vm(vm);
+        }
+        match result {
+            Ok((state, reply)) => Ok(play.finish(state, reply)),
+            // A failed `init` ends the match anyway.
+            Err(error) if may_differ && rule != "init" => self.abort(rule, &cause_of(error)),
+            Err(error) => Err(error),
         }
     }
 }
 
-impl Host for Play<'_> {
-    fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let first = arguments.at(0);
-        let second = arguments.at(1);
-
-        let effect = match name {
-            "now" => return arguments.result(self.elapsed.as_millis() as f64),
-            "below" => return arguments.result(self.below(integer(&first)?) as f64),
-            "log" => return arguments.result(self.lines.add(arguments)?),
-            "show" => return arguments.result(self.show(arguments)?),
-            "row" | "rows" => {
-                let declarations =
-                    self.program.process.ok_or_else(|| misuse("the code has no data tables"))?;
-                return crate::data_tables::call(declarations, self.data, name, arguments);
-            }
-            "setDeadline" => Effect::SetDeadline(integer(&first)?, millis(&second)?),
-            "cancelDeadline" => Effect::CancelDeadline(integer(&first)?),
-            "startTurn" => Effect::StartTurn(self.seats(&first)?),
-            "emit" => Effect::Emit(RawMessage::new(self.count(self.messages.event.encode(&first)?)?)),
-            "finish" => {
-                let mut summary = self.count(self.messages.summary.encode(&first)?)?;
-                uint32::encode_packed(WINNERS_TAG, &self.seats(&second)?, &mut summary);
-                Effect::Finish(RawMessage::new(summary))
-            }
-            _ => {
-                return Err(misuse(format_args!("the rules of a match cannot call `{name}`; use `onEvent`")));
-            }
-        };
-
-        self.count(Vec::new())?;
-        self.effects.push(effect);
-        Ok(arguments.undefined())
-    }
-}
-
-impl Play<'_> {
-    /// SplitMix64.
-    fn below(&mut self, bound: u64) -> u64 {
-        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        ((u128::from(mix(self.random)) * u128::from(bound)) >> 64) as u64
-    }
-
-    fn show(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
-        let id = integer(&arguments.at(0))?;
-        let bytes = self.count(self.messages.entity.encode(&arguments.at(1))?)?;
-        let viewers = arguments.at(2);
-        let is_private = !is_absent(&viewers);
-        let seats = if is_private { self.seats(&viewers)? } else { Vec::new() };
-
-        self.entities.push(Entity { id, bytes, is_private, seats });
-        Ok(())
-    }
-
-    fn seats(&self, list: &Value<'_>) -> Result<Vec<u32>> {
-        let seats: Vec<u32> = elements(list)?.take(101).map(|seat| integer(&seat?)).collect::<Result<_>>()?;
-        if seats.len() > 100 { Err(misuse("a match has at most 100 seats")) } else { Ok(seats) }
-    }
-
-    /// Returns an output if it is within the limits.
-    fn count(&mut self, output: Vec<u8>) -> Result<Vec<u8>> {
-        self.output_bytes += output.len();
-        if self.output_bytes > OUTPUT_BYTES_MAX || self.effects.len() + self.entities.len() >= OUTPUTS_MAX {
-            return Err(misuse(format_args!(
-                "one call has at most {OUTPUTS_MAX} effects and entities, of 4 MiB"
-            )));
-        }
-        Ok(output)
+/// Returns whether the call has exceeded a limit that another host might not reach. Its input cannot just be rejected.
+fn may_differ_in_a_replay(vm: &Vm, edition: Edition) -> bool {
+    match vm.exceeded() {
+        Some(Exceeded::ProcessorTime) => true,
+        // The count of steps and the heap of a reused VM depend on its earlier calls.
+        Some(Exceeded::Steps | Exceeded::Memory) => edition == Edition::Dated,
+        None => false,
     }
 }
 
@@ -334,8 +267,13 @@ mod tests {
     fn match_of_format_1_opens_whole() {
         let snapshot = b"\x0a\x04Bids\x12\x02\x10\x07\x19\x09\0\0\0\0\0\0\0\x22\x0a\x08\x03\x12\x01s\x18\x01\x22\x01\x01";
         let entity = Entity { id: 3, bytes: b"s".to_vec(), is_private: true, seats: vec![1] };
-        let script =
-            Script { name: "Bids".to_owned(), state: vec![0x10, 7], random: 9, entities: vec![entity] };
+        let script = Script {
+            name: "Bids".to_owned(),
+            state: vec![0x10, 7],
+            random: 9,
+            entities: vec![entity],
+            ..Script::default()
+        };
         assert_eq!(script.snapshot(), snapshot);
         assert_eq!(Script::restore(snapshot), Ok(script));
 

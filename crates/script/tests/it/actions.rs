@@ -6,7 +6,7 @@ use linkstead::crates::net::Tcp;
 use linkstead::named_services::{Failure, Service};
 use linkstead::testing::{Cluster, Result};
 
-use crate::{Game, call, power};
+use crate::{DATED, Game, call, eval, power};
 
 /// Returns the origin of a service that repeats the header `key` and the body.
 fn service() -> String {
@@ -63,5 +63,59 @@ async fn action_catches_a_failed_transaction() -> Result {
     let cluster = Game::new().cluster().start().await?;
     let caught = call(&*cluster.player("ann").await?, "recover", "", 0).await?.name;
     assert!(caught.contains("Error: \u{fffd}"), "{caught}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn fetch_follows_the_standard() -> Result {
+    let describe = async |uri: axum::http::Uri, headers: HeaderMap, body: String| {
+        let header = |name| headers.get(name).map_or("none", |value| value.to_str().unwrap());
+        format!(
+            "\u{feff}{uri} {} {} {} {body}",
+            header("content-length"),
+            header("content-type"),
+            header("user-agent")
+        )
+    };
+    let listener = Tcp::listen(([127, 0, 0, 1], 0).into())?;
+    let origin = format!("http://{}", listener.local_addr()?);
+    tokio::spawn(axum::serve(listener, axum::Router::new().fallback(describe)).into_future());
+    let cluster =
+        Game::with_eval(DATED).cluster().set("game.scripts.hosts", format!("[{origin:?}]")).start().await?;
+    let ann = cluster.player("ann").await?;
+
+    for (path, request, sent) in [
+        ("/a b?q=\"é\"%20{}#top", "{}", "/a%20b?q=%22%C3%A9%22%20{} none none linkstead "),
+        ("/", "{ method: 'POST', headers: new Map([['User-Agent', 'mine']]) }", "/ 0 none mine "),
+        ("/", "{ method: 'PUT', body: 'é' }", "/ 2 text/plain;charset=UTF-8 linkstead é"),
+        (
+            "/",
+            "{ method: 'POST', body: new URLSearchParams({ a: '&' }) }",
+            "/ 5 application/x-www-form-urlencoded;charset=UTF-8 linkstead a=%26",
+        ),
+    ] {
+        let code = format!("cx.fetch('{origin}{path}', {request}).then((it) => it.body)");
+        assert_eq!(call(&ann, "eval", &code, 0).await?.name, sent);
+    }
+    for wrong in ["{ body: { a: 1 } }", "{ json: {} }", "{ headers: new Set(['a']) }"] {
+        assert!(call(&ann, "eval", &format!("cx.fetch('{origin}', {wrong})"), 0).await.is_err(), "{wrong}");
+    }
+    Ok(())
+}
+
+/// The vectors are those of FIPS 180-2 and RFC 4231.
+#[tokio::test]
+async fn script_can_sign_a_request() -> Result {
+    let cluster = Game::with_eval("").cluster().start().await?;
+    for (code, result) in [
+        ("api.sha256('abc')", "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"),
+        (
+            "api.hmacSha256('Jefe', 'what do ya want for nothing?', 'base64url')",
+            "W9zBRr9gdU5qBCQmCJV1x1oAPwidJzmDnexYuWTsOEM",
+        ),
+        ("['a', 'b', 'aa'].map((it) => api.timingSafeEqual(new Uint8Array([97]), it))", "true,false,false"),
+    ] {
+        assert_eq!(eval(&cluster, code).await.unwrap(), result);
+    }
     Ok(())
 }

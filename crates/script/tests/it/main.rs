@@ -3,12 +3,15 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod actions;
+mod editions;
+mod like_node;
 mod matches;
 mod mistakes;
 mod operators;
 mod protos;
 mod publishing;
 mod rust_modules;
+mod silent_mistakes;
 mod transactions;
 
 use std::fs;
@@ -24,6 +27,9 @@ use prost::Message;
 use tempfile::TempDir;
 
 const CODE: &str = include_str!("game.cjs");
+/// The first lines of the bundles that this release builds, without and with the defaults 2027-02.
+const CORRECTED: &str = "require(\"linkstead/runtime-2\");\n";
+const DATED: &str = "require(\"linkstead/runtime-2/2027-02\");\n";
 
 #[derive(Clone, PartialEq, Message)]
 pub struct Order {
@@ -57,6 +63,19 @@ struct Game {
 impl Game {
     fn new() -> Self {
         Self::with_code(CODE)
+    }
+
+    /// Adds the function `camp.eval`, which runs code in a transaction, and the action `eval`. A rule runs the code
+    /// in an input that begins with `=`.
+    fn with_eval(first_line: &str) -> Self {
+        let members = r#"
+            evaluate: api.gmFunction(Order, Hero, { id: "camp.eval", risk: "write" }, (tx, { name }) => ({ name: `${eval(name)}` })),
+            eval: action(Order, Hero, async (cx, { name }) => ({ name: `${await eval(name)}` })),
+            count:"#;
+        let rule = "if (name[0] === '=') state.name = `${eval(name.slice(1))}`; mistakes[name]?.();";
+        let code =
+            CODE.replace("  count:", members).replace("mistakes[name]?.();", rule).replace(" + calls++", "");
+        Self::with_code(&format!("{first_line}{code}"))
     }
 
     fn with_code(code: &str) -> Self {
@@ -116,4 +135,12 @@ async fn train(client: &Client, amount: i64) -> Result<Hero, Error> {
 
 async fn power(client: &Client, account: &str) -> Result<i64, Error> {
     Ok(call(client, "hero", account, 0).await?.power)
+}
+
+/// Runs code in a transaction of [`Game::with_eval`], and returns its value or its error.
+async fn eval(cluster: &Cluster, code: &str) -> Result<String, String> {
+    let called = cluster.call_function("camp.eval", serde_json::json!({ "name": code })).unwrap().await;
+    called
+        .map(|hero| hero["name"].as_str().unwrap_or_default().to_owned())
+        .map_err(|failure| failure.to_string())
 }

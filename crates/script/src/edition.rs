@@ -1,0 +1,35 @@
+//! The runtime that a bundle was built for. An open match keeps its bundle, and so replays under the same rules.
+
+use linkstead::Defaults;
+
+/// A bundle names it in its first line. That line is a `require`, so a release that lacks the edition refuses the code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Edition {
+    /// It has no such line. Its rules keep all their results, also the wrong ones.
+    First,
+    /// Its rules get the corrections too. A stand-in keeps its value, and causes a warning.
+    Corrected,
+    /// That of the defaults 2027-02: a stand-in is an error, and rules reuse their VMs.
+    Dated,
+}
+
+impl Edition {
+    /// Returns the edition of a new build.
+    pub fn for_build(defaults: Option<Defaults>) -> Self {
+        if defaults >= Some(Defaults::V2027_02) { Self::Dated } else { Self::Corrected }
+    }
+
+    pub fn first_line(self) -> &'static str {
+        match self {
+            Self::First => "",
+            Self::Corrected => r#"require("linkstead/runtime-2");"#,
+            Self::Dated => r#"require("linkstead/runtime-2/2027-02");"#,
+        }
+    }
+
+    /// Returns the edition of a bundle, and its code without that of the first line.
+    pub fn split(bundle: &str) -> (Self, &str) {
+        let strip = |edition: Self| Some((edition, bundle.strip_prefix(edition.first_line())?));
+        strip(Self::Dated).or_else(|| strip(Self::Corrected)).unwrap_or((Self::First, bundle))
+    }
+}

@@ -1,0 +1,92 @@
+//! Passes values of every class to each parameter of the kit's functions.
+
+use std::sync::Arc;
+
+use proptest::prelude::*;
+use rquickjs::Value;
+
+use super::functions::PARAMETERS;
+use crate::edition::Edition;
+use crate::fault::{Fault, Result};
+use crate::program::LOAD;
+use crate::source_map::SourceMap;
+use crate::values::Arguments;
+use crate::vm::{Host, Purpose, Source, Vm};
+
+/// Each value has the number `#`, which a conversion must keep.
+const VALUES: &[&str] = &[
+    "#",
+    "#n",
+    "'#'",
+    "[#]",
+    "['#']",
+    "new Set(['#'])",
+    "new Map([['coins', #]])",
+    "new Map([['coins', '#']])",
+    "new Map([[#, 1]])",
+    "new WeakMap([[{}, #]])",
+    "new Date(#)",
+    "new Number(#)",
+    "new String('#')",
+    "new Uint32Array([#])",
+    "new Uint32Array([#]).buffer",
+    "new Error('#')",
+    "/#/",
+    "Symbol('#')",
+    "Promise.resolve({ coins: # })",
+    "() => ({ coins: # })",
+    "[['coins', #]].values()",
+    "(function* () { yield #; })()",
+    "new Proxy(new Set([#]), {})",
+];
+/// Objects whose properties only the type `Amounts` reads.
+const AMOUNTS: &[&str] = &[
+    "{ coins: # }",
+    "{ coins: '#' }",
+    "{ coins: [#] }",
+    "{ coins: () => # }",
+    "{ coins: NaN }",
+    "Object.create({ coins: # })",
+    "new (class { get coins() { return #; } })()",
+    "new (class { coins = #; total() {} })()",
+];
+
+struct NoCalls;
+
+impl Host for NoCalls {
+    fn call<'js>(&mut self, name: &str, _: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        panic!("a conversion has called {name}")
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(4))]
+
+    #[test]
+    fn wrong_value_is_converted_or_refused(number in 1_001_u32..10_000) {
+        let source = Source { edition: Edition::First, code: String::new(), map: Arc::new(SourceMap::new(String::new())) };
+        let vm = Vm::new(&source, Purpose::Calls, false, LOAD, &mut NoCalls).unwrap();
+
+        let lost = vm.enter(&mut NoCalls, LOAD, |ctx| {
+            let mut lost = Vec::new();
+            for (function, type_name, read) in PARAMETERS {
+                let kind = type_name();
+                for code in VALUES.iter().chain(AMOUNTS.iter().filter(|_| kind == "Amounts")) {
+                    let code = code.replace('#', &number.to_string());
+                    let value: Value<'_> = ctx.eval(format!("({code})"))?;
+
+                    // A time is shown in seconds and nanoseconds, and a date as a text.
+                    let has_number = |shown: &str| shown.contains(&(number % 1_000).to_string());
+                    match read(&value) {
+                        Ok(shown) if has_number(&shown) => {}
+                        Err(Fault::Misuse(_)) => {}
+                        Err(Fault::Engine(_)) if ctx.catch().get::<rquickjs::Coerced<String>>()?.starts_with("TypeError") => {}
+                        other => lost.push(format!("{function}: {code} as {kind} is {other:?}")),
+                    }
+                }
+            }
+            Ok(lost)
+        });
+        prop_assert_eq!(lost.unwrap(), Vec::<String>::new());
+    }
+}

@@ -1,0 +1,201 @@
+//! The parts of the standard library that Rust computes. None depends on the host, and none has a state.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZoneDatabase;
+use parking_lot::Mutex;
+use ring::{digest, hmac};
+use rquickjs::function::Rest;
+use rquickjs::object::Property;
+use rquickjs::{Coerced, Ctx, Function, Object, TypedArray, Value};
+use url::{Url, form_urlencoded, quirks};
+
+use crate::budget::add_work;
+use crate::fault::{Result, misuse};
+use crate::values::{Arguments, array, boolean, bytes, is_absent, number, pairs, text};
+
+/// Further warnings are not logged.
+const WARNINGS_MAX: usize = 100;
+
+type Unary = fn(f64) -> f64;
+type Compute = Box<dyn Fn(&[Coerced<f64>]) -> f64 + Send>;
+
+/// The engine takes these from the system's library, whose last bit depends on the processor.
+const UNARY: [(&str, Unary); 19] = {
+    use libm::*;
+    [
+        ("acos", acos),
+        ("acosh", acosh),
+        ("asin", asin),
+        ("asinh", asinh),
+        ("atan", atan),
+        ("atanh", atanh),
+        ("cbrt", cbrt),
+        ("cos", cos),
+        ("cosh", cosh),
+        ("exp", exp),
+        ("expm1", expm1),
+        ("log", log),
+        ("log10", log10),
+        ("log1p", log1p),
+        ("log2", log2),
+        ("sin", sin),
+        ("sinh", sinh),
+        ("tan", tan),
+        ("tanh", tanh),
+    ]
+};
+
+/// Replaces the functions of `Math` whose results are not exact.
+pub(crate) fn replace_math(ctx: &Ctx<'_>) -> rquickjs::Result<()> {
+    let math: Object<'_> = ctx.globals().get("Math")?;
+    let replace = |name: &str, compute: Compute| {
+        let function = Function::new(ctx.clone(), move |values: Rest<Coerced<f64>>| compute(&values))?;
+        math.prop(name, Property::from(function).writable().configurable())
+    };
+    let at = |values: &[Coerced<f64>], index: usize| values.get(index).map_or(f64::NAN, |value| value.0);
+
+    for (name, compute) in UNARY {
+        replace(name, Box::new(move |values| compute(at(values, 0))))?;
+    }
+    replace("atan2", Box::new(move |values| libm::atan2(at(values, 0), at(values, 1))))?;
+    replace("hypot", Box::new(|values| values.iter().fold(0.0, |sum, value| libm::hypot(sum, value.0))))?;
+    replace("pow", Box::new(move |values| pow(at(values, 0), at(values, 1))))
+}
+
+/// JavaScript differs from C for a base of 1 or -1.
+fn pow(base: f64, power: f64) -> f64 {
+    if base.abs() == 1.0 && !power.is_finite() { f64::NAN } else { libm::pow(base, power) }
+}
+
+/// Logs a mistake that is an error under the dated defaults, once per process.
+pub(crate) fn warn(mistake: &str) {
+    static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+    let mut logged = LOGGED.lock();
+    if logged.len() < WARNINGS_MAX && logged.insert(mistake.to_owned()) {
+        tracing::warn!(
+            mistake,
+            "a script may get a wrong result; the defaults 2027-02 give the true one or an error"
+        );
+    }
+}
+
+pub(crate) fn call<'js>(name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+    let ctx = arguments.ctx;
+    let first = arguments.at(0);
+    let second = arguments.at(1);
+    let copy = |bytes: &[u8]| Ok(TypedArray::<u8>::new_copy(ctx.clone(), bytes)?.into_value());
+
+    match name {
+        "warn" => arguments.result(text(&first).map(|mistake| warn(&mistake))?),
+        "encode" => copy(text(&first)?.as_bytes()),
+        "decode" if boolean(&second)? => arguments.result(String::from_utf8(data(&first)?).map_err(misuse)?),
+        "decode" => arguments.result(&*String::from_utf8_lossy(&data(&first)?)),
+        "sha256" => copy(digest::digest(&digest::SHA256, &data(&first)?).as_ref()),
+        "hmacSha256" => {
+            copy(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &data(&first)?), &data(&second)?).as_ref())
+        }
+        "timingSafeEqual" => {
+            // ring compares only tags in constant time.
+            let key = hmac::Key::new(hmac::HMAC_SHA256, &[]);
+            arguments.result(
+                hmac::verify(&key, &data(&first)?, hmac::sign(&key, &data(&second)?).as_ref()).is_ok(),
+            )
+        }
+        "parseUrl" => {
+            let address = text(&first)?;
+            let url = match is_absent(&second) {
+                true => Url::parse(&address),
+                false => Url::parse(&text(&second)?).and_then(|base| base.join(&address)),
+            };
+            arguments.result(url.ok().map(|url| url_parts(ctx, &url)).transpose()?)
+        }
+        "changeUrl" => {
+            let mut url = Url::parse(&text(&first)?).map_err(misuse)?;
+            change_url(&mut url, &text(&second)?, &arguments.text(2)?);
+            url_parts(ctx, &url)
+        }
+        "parseQuery" => {
+            let query = text(&first)?;
+            let pairs = form_urlencoded::parse(query.as_bytes());
+            array(ctx, pairs.map(|(name, value)| arguments.result(vec![&*name, &*value])))
+        }
+        "formatQuery" => {
+            let mut query = form_urlencoded::Serializer::new(String::new());
+            for (name, value) in pairs(&first)? {
+                query.append_pair(&name, &text(&value)?);
+            }
+            arguments.result(query.finish())
+        }
+        _ => arguments.result(zoned(ctx, number(&first)?, &text(&second)?)?),
+    }
+}
+
+/// Reads bytes, or a text as UTF-8.
+fn data(value: &Value<'_>) -> Result<Vec<u8>> {
+    let data = if value.is_string() { text(value)?.into_bytes() } else { bytes(value)? };
+    add_work(data.len() / 32);
+    Ok(data)
+}
+
+fn url_parts<'js>(ctx: &Ctx<'js>, url: &Url) -> Result<Value<'js>> {
+    let parts = Object::new(ctx.clone())?;
+    for (name, part) in [
+        ("href", quirks::href(url)),
+        ("origin", &quirks::origin(url)),
+        ("protocol", quirks::protocol(url)),
+        ("username", quirks::username(url)),
+        ("password", quirks::password(url)),
+        ("host", quirks::host(url)),
+        ("hostname", quirks::hostname(url)),
+        ("port", quirks::port(url)),
+        ("pathname", quirks::pathname(url)),
+        ("search", quirks::search(url)),
+        ("hash", quirks::hash(url)),
+    ] {
+        parts.set(name, part)?;
+    }
+    Ok(parts.into_value())
+}
+
+/// The standard ignores a value that does not fit.
+fn change_url(url: &mut Url, part: &str, value: &str) {
+    match part {
+        "protocol" => _ = quirks::set_protocol(url, value),
+        "username" => _ = quirks::set_username(url, value),
+        "password" => _ = quirks::set_password(url, value),
+        "host" => _ = quirks::set_host(url, value),
+        "hostname" => _ = quirks::set_hostname(url, value),
+        "port" => _ = quirks::set_port(url, value),
+        "pathname" => quirks::set_pathname(url, value),
+        "search" => quirks::set_search(url, value),
+        _ => quirks::set_hash(url, value),
+    }
+}
+
+/// Returns the fields of a time in a zone, or `None` if either is invalid. The host's own zones may be of another year.
+fn zoned<'js>(ctx: &Ctx<'js>, millis: f64, zone: &str) -> Result<Option<Object<'js>>> {
+    let time = Timestamp::from_millisecond(millis as i64).ok().filter(|_| !millis.is_nan());
+    let (Some(time), Ok(zone)) = (time, TimeZoneDatabase::bundled().get(zone)) else { return Ok(None) };
+    let local = zone.to_datetime(time);
+    let info = zone.to_offset_info(time);
+
+    let fields = Object::new(ctx.clone())?;
+    fields.set("name", zone.iana_name())?;
+    fields.set("offset", info.offset().seconds())?;
+    fields.set("abbreviation", info.abbreviation())?;
+    fields.set("year", local.year())?;
+    for (name, value) in [
+        ("month", local.month()),
+        ("day", local.day()),
+        ("hour", local.hour()),
+        ("minute", local.minute()),
+        ("second", local.second()),
+        ("weekday", local.weekday().to_sunday_zero_offset()),
+    ] {
+        fields.set(name, value)?;
+    }
+    Ok(Some(fields))
+}

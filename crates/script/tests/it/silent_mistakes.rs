@@ -1,0 +1,150 @@
+//! Ordinary mistakes that would otherwise pass without an error, and work that a call has not asked for.
+
+use linkstead::code;
+use linkstead::testing::{Result, simulated};
+use linkstead_script::Scripts;
+
+use crate::{CODE, CORRECTED, DATED, Game, call, eval, files, power};
+
+const PAY: &str = "tx.kit.wallet.spend('ann', 'shop', { coins: 5 })";
+
+#[simulated]
+async fn lost_promise_fails_its_transaction() -> Result {
+    let cluster = Game::with_eval("").cluster().start().await?;
+    let ann = cluster.player("ann").await?;
+
+    for lost in [format!("(async () => {PAY})()"), format!("[1].forEach(async () => {{ await 0; {PAY} }})")] {
+        let buy = format!("train(tx, 'ann', 1n); {lost}; 0");
+        assert!(eval(&cluster, &buy).await.is_err(), "{lost}");
+        assert!(call(&ann, "eval", &format!("cx.transact((tx) => {{ {buy} }})"), 0).await.is_err(), "{lost}");
+    }
+    assert_eq!(power(&ann, "ann").await?, 0);
+    Ok(())
+}
+
+#[simulated]
+async fn lost_promise_fails_only_a_dated_action() -> Result {
+    for (first_line, fails) in [(CORRECTED, false), (DATED, true)] {
+        let cluster = Game::with_eval(first_line).cluster().start().await?;
+        let ann = cluster.player("ann").await?;
+
+        assert_eq!(call(&ann, "eval", &format!("void cx.transact((tx) => {PAY})"), 0).await.is_err(), fails);
+        let late =
+            "const late = Promise.reject(1); cx.transact(() => 0).then(() => late).catch(() => 'caught')";
+        assert_eq!(call(&ann, "eval", late, 0).await?.name, "caught");
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn wrong_class_is_a_type_error() -> Result {
+    let cluster = Game::with_eval("").cluster().start().await?;
+    let ann = cluster.player("ann").await?;
+
+    for wrong in [
+        "heroes.put(tx, 'ann', new Map([['power', 1]]))",
+        "heroes.put(tx, 'ann', { power: () => 1 })",
+        "heroes.put(tx, 'ann', { left: Promise.resolve({ coins: 1 }) })",
+        "heroes.getMany(tx, 'ann')",
+        "tx.broadcast(Hero, new Date(1))",
+        "rest.after(tx, '1h', new Set([1]))",
+        "bids.start(tx, 'id', new Map([['players', ['ann']]]))",
+        "tx.kit.mail.send(['ann'], new Map([['subject', 'gift']]))",
+    ] {
+        assert!(eval(&cluster, wrong).await.is_err_and(|error| error.contains("TypeError")), "{wrong}");
+    }
+    assert!(call(&ann, "eval", "heroes.scan(cx, new Map([['count', 1]]))", 0).await.is_err());
+
+    eval(&cluster, "tx.kit.wallet.grant('ann', 'gift', new Map([['coins', 7n]]))").await.unwrap();
+    assert_eq!(call(&ann, "coins", "", 0).await?.power, 7);
+    Ok(())
+}
+
+#[test]
+fn top_level_mistake_is_refused() {
+    for (code, cause) in [
+        ("Date.now();", "reads the Date at game.js"),
+        ("Math.random();", "reads a random number"),
+        ("crypto.randomUUID();", "reads a random number"),
+        ("(async () => null.x)();", "cannot read property"),
+        ("api.errors(new Map([['LATE', 2]]));", "errors: expected an object or an array, got Map"),
+        ("api.timer('slow', Order, function* () {});", "a generator is never run"),
+    ] {
+        let code = CODE.replace("let kept;", &format!("let kept; {code}"));
+        let error =
+            Scripts::from_files(files(&format!("{DATED}{code}"))).err().map(|error| error.to_string());
+        assert!(error.as_ref().is_some_and(|error| error.contains(cause)), "{cause}: {error:?}");
+    }
+
+    let stand_in = CODE.replace("let kept;", "let kept; Date.now();");
+    assert!(Scripts::from_files(files(&format!("{CORRECTED}{stand_in}"))).is_ok());
+}
+
+/// `join` never polls the limit.
+#[tokio::test]
+async fn call_past_its_time_commits_nothing() -> Result {
+    let cluster = Game::with_eval("").cluster().set("game.scripts.time_max", "10ms").start().await?;
+
+    let slow = "train(tx, 'ann', 1n); Object.assign([], { 9_000_000: 1 }).join('')";
+    let error = eval(&cluster, slow).await.unwrap_err();
+    assert!(error.contains("ran longer than game.scripts.time_max"), "{error}");
+    assert_eq!(eval(&cluster, "heroes.get(tx, 'ann')").await.unwrap(), "undefined");
+    Ok(())
+}
+
+#[simulated]
+async fn deep_recursion_runs_and_an_endless_one_throws() -> Result {
+    let code = Game::with_eval("");
+    let cluster = code.cluster().start().await?;
+    let ann = cluster.player("ann").await?;
+
+    let sum = "const sum = (n) => (n ? n + sum(n - 1) : 0); sum(5000)";
+    assert_eq!(eval(&cluster, sum).await.unwrap(), "12502500");
+
+    // The rename runs a hook at the deepest call.
+    let deepest = "const dive = () => { try { return dive(); } catch { return tx.kit.profiles.rename('ann', 'deep').name; } }; dive()";
+    assert_eq!(eval(&cluster, deepest).await.unwrap(), "deep");
+    assert_eq!(call(&ann, "fail", "recurse", 0).await.unwrap_err().code(), Some(&code::EXCEPTION));
+    Ok(())
+}
+
+/// A getter counts how often the edited record is encoded.
+#[simulated]
+async fn kit_call_without_a_hook_writes_no_edit() -> Result {
+    let cluster = Game::with_eval("").cluster().start().await?;
+    cluster.player("ann").await?;
+
+    for (kit_call, writes) in
+        [("wallet.balance('ann', 'coins')", "0"), ("profiles.rename('ann', 'anna')", "1")]
+    {
+        let code = format!(
+            "let writes = 0; Object.defineProperty(heroes.edit(tx, 'bob'), 'power', {{ get: () => ++writes }}); tx.kit.{kit_call}; writes"
+        );
+        assert_eq!(eval(&cluster, &code).await.unwrap(), writes, "{kit_call}");
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn late_error_names_its_record_and_line() -> Result {
+    for is_fresh in [false, true] {
+        let code = CODE.replace(
+            "  inexact:",
+            "  fraction: (tx) => void (heroes.edit(tx, 'ann').power = 0.5),\n  inexact:",
+        );
+        let line =
+            |text| format!("at game.js:{}:", code.lines().position(|line| line.contains(text)).unwrap() + 1);
+        let game = Game::with_code(&code);
+        let cluster = game.cluster().set("game.scripts.fresh_vms", is_fresh).start().await?;
+        let fail = async |name| {
+            let called = cluster.call_function("camp.err", serde_json::json!({ "name": name })).unwrap();
+            called.await.unwrap_err().to_string()
+        };
+
+        let error = fail("fraction").await;
+        assert!(error.contains("the record ann of the table hero: Hero: power"), "{error}");
+        assert!(error.contains(&line(if is_fresh { "fraction:" } else { "  err:" })), "{error}");
+        assert!(fail("inexact").await.contains(&line("  err:")));
+    }
+    Ok(())
+}
