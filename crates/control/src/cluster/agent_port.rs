@@ -163,6 +163,8 @@ impl AgentConnection<'_> {
                 if let Err(cause) = registered {
                     count_rejection("registration");
                     tracing::debug!(agent = %self.connection.peer().node, %cause, "rejected a registration");
+                    // The reply may not be sent before the connection closes.
+                    self.connection.close(&cause);
                     self.close.cancel();
                 }
             }

@@ -86,10 +86,15 @@ impl Cluster {
         let snapshot = registry.snapshot(&agent).await.map_err(|error| error.to_string())?;
         let known = snapshot.map(|snapshot| snapshot.storages).unwrap_or_default();
         let is_other = !known.is_empty() && !known.iter().any(|known| known == storage);
-        if is_other && registry.owner(&agent).await.map_err(|error| error.to_string())?.is_some() {
-            return Err(format!(
-                "a provider {id} with another storage is registered in {scope}; give each cluster its own node.cluster"
-            ));
+        if is_other && let Some(holder) = registry.owner(&agent).await.map_err(|error| error.to_string())? {
+            self.refresh_members().await.map_err(|error| error.to_string())?;
+            if self.is_live(&holder) {
+                return Err(format!(
+                    "a provider {id} with another storage is registered in {scope}; give each cluster its own node.cluster"
+                ));
+            }
+            // A restored backup has the claims of instances that are gone, and its storage has a new ID.
+            registry.release(&holder).await.map_err(|error| error.to_string())?;
         }
 
         // Once the previous storage is back, the other one is forgotten, so the two never take turns.
