@@ -159,7 +159,8 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
   /** @type {(target: object, name: string, value: unknown) => unknown} */
   const define = (target, name, value) => Object.defineProperty(target, name, { value, writable: true, configurable: true });
 
-  for (const name of ["Intl", "TextEncoder", "TextDecoder", "URL", "URLSearchParams", "atob", "btoa", "crypto", "structuredClone"]) {
+  // Earlier code may take an `Intl` for a complete one.
+  for (const name of [...(isDated ? ["Intl"] : []), "TextEncoder", "TextDecoder", "URL", "URLSearchParams", "atob", "btoa", "crypto", "structuredClone"]) {
     Object.defineProperty(globalThis, name, {
       get: () => library(name === "Intl" ? "intl.js" : "web.js")[name],
       set: (value) => void define(globalThis, name, value),
@@ -208,10 +209,16 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
   /** Code without the dated defaults keeps the former result. @type {(type: any, name: string, run: (self: any, ...values: any[]) => unknown) => void} */
   function localize({ prototype }, name, run) {
     const former = prototype[name];
+    let hasWarned = false;
     define(prototype, name, /** @this {any} @param {any[]} values */ function (...values) {
       if (isDated) return run(this, ...values);
 
-      host("standard.warn", `${name} ignores the locale and the options`);
+      try {
+        if (!hasWarned) host("standard.warn", `${name} ignores the locale and the options`);
+        hasWarned = true;
+      } catch {
+        // A getter of a message cannot call the host.
+      }
       return former.apply(this, values);
     });
   }

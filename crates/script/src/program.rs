@@ -222,8 +222,8 @@ impl<'a> Loading<'a> {
 
 impl Host for Loading<'_> {
     fn call<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        // The declarations and the rules must be the same on every host.
-        let is_fixed = self.purpose != Purpose::Calls;
+        // The declarations and the rules must be the same on every host, and earlier code may rely on that in all VMs.
+        let is_fixed = self.purpose != Purpose::Calls || self.source.edition != Edition::Dated;
         match name {
             "now" => {
                 self.check_caller(arguments, "the Date")?;

@@ -103,7 +103,8 @@ pub(crate) fn object<'a, 'js>(value: &'a Value<'js>) -> Result<&'a Object<'js>> 
     let object = object.ok_or_else(|| expected("an object", value))?;
 
     // A `Map`, a promise or a date has no properties, and so would count as empty. Most objects are plain.
-    if object.get_prototype().is_some_and(|prototype| prototype.get_prototype().is_some())
+    let has_class = |it: Object<'_>| it.is_proxy() || it.get_prototype().is_some();
+    if (object.is_proxy() || object.get_prototype().is_some_and(has_class))
         && let Some(kind) = kind_of(value)?.filter(|kind| kind != "Object")
     {
         return Err(misuse(format_args!("expected an object, got {kind}")));

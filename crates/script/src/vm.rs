@@ -7,6 +7,7 @@ use linkstead::Error;
 use parking_lot::Mutex;
 use rquickjs::context::{EvalOptions, intrinsic};
 use rquickjs::function::{IntoArgs, Rest};
+use rquickjs::runtime::RejectionTracker;
 use rquickjs::{Context, Ctx, Exception, FromJs, Function, Object, Runtime, Value};
 use scoped_tls_hkt::scoped_thread_local;
 
@@ -111,7 +112,7 @@ impl Vm {
         runtime.set_max_stack_size(FIRST_STACK_BYTES_MAX);
         runtime.set_interrupt_handler(Some(Box::new(move || polled.lock().spend(POLL_MICROS))));
         if is_checked {
-            runtime.set_host_promise_rejection_tracker(Some(Box::new(track_rejection)));
+            runtime.set_host_promise_rejection_tracker(Some(rejection_tracker(budget.clone())));
         }
 
         let context = Context::custom::<Intrinsics>(&runtime).map_err(failed)?;
@@ -170,7 +171,8 @@ impl Vm {
         *self.is_damaged.lock() |= exceeded.is_some() || !is_expected;
 
         // A script can catch the error of the call of the host that has exceeded the limit.
-        let result = if exceeded.is_some() { result.and_then(|_| Err(too_long(limits, ""))) } else { result };
+        let result =
+            result.and_then(|value| exceeded.map_or(Ok(value), |it| Err(over_limit(it, limits, ""))));
         frame.failure.map_or(result, Err)
     }
 
@@ -215,7 +217,7 @@ impl Vm {
         // Reading the error needs some heap and some steps.
         let exceeded = std::mem::replace(&mut *self.budget.lock(), Budget::new(limits)).exceeded;
         let error = match exceeded {
-            Some(_) => too_long(limits, &place_of(&thrown, &self.map)),
+            Some(exceeded) => over_limit(exceeded, limits, &place_of(&thrown, &self.map)),
             None => error_of_thrown(&thrown, &self.map),
         };
         let exceeded = exceeded.or_else(|| lacks_memory(&thrown).then_some(Exceeded::Memory));
@@ -245,12 +247,14 @@ fn load_library(ctx: Ctx<'_>, file: String) -> rquickjs::Result<Function<'_>> {
     eval(&ctx, &file, if file == "intl.js" { INTL } else { WEB })
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
-fn track_rejection<'js>(ctx: Ctx<'js>, promise: Value<'js>, reason: Value<'js>, is_handled: bool) {
-    // Only a limit can fail this call, and that fails the script's call too.
-    if entry(&ctx, "trackRejection", (promise, reason, is_handled)).is_err() {
-        ctx.catch();
-    }
+fn rejection_tracker(budget: Arc<Mutex<Budget>>) -> RejectionTracker {
+    Box::new(move |ctx, promise, reason, is_handled| {
+        // A full stack or heap has no room to note the rejection, so the script's call must fail.
+        if entry(&ctx, "trackRejection", (promise, reason, is_handled)).is_err() {
+            ctx.catch();
+            budget.lock().exceeded.get_or_insert(Exceeded::Memory);
+        }
+    })
 }
 
 /// Returns the reasons of the promises that were rejected without a handler, and forgets them.
@@ -276,7 +280,11 @@ pub(crate) fn is_refusal(error: &Error) -> bool {
     }
 }
 
-fn too_long(limits: Limits, place: &str) -> Error {
+fn over_limit(exceeded: Exceeded, limits: Limits, place: &str) -> Error {
+    if exceeded == Exceeded::Memory {
+        return exception(format_args!("an async function has exhausted the stack or the heap{place}"));
+    }
+
     let limit = if limits.is_replayed { "its limit" } else { "game.scripts.time_max" };
     exception(format_args!("the script ran longer than {limit}, {:?}{place}", limits.time))
 }

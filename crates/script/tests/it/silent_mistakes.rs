@@ -13,7 +13,11 @@ async fn lost_promise_fails_its_transaction() -> Result {
     let cluster = Game::with_eval("").cluster().start().await?;
     let ann = cluster.player("ann").await?;
 
-    for lost in [format!("(async () => {PAY})()"), format!("[1].forEach(async () => {{ await 0; {PAY} }})")] {
+    for lost in [
+        format!("(async () => {PAY})()"),
+        format!("[1].forEach(async () => {{ await 0; {PAY} }})"),
+        "const fill = async () => void fill(); fill()".to_owned(),
+    ] {
         let buy = format!("train(tx, 'ann', 1n); {lost}; 0");
         assert!(eval(&cluster, &buy).await.is_err(), "{lost}");
         assert!(call(&ann, "eval", &format!("cx.transact((tx) => {{ {buy} }})"), 0).await.is_err(), "{lost}");
@@ -46,6 +50,7 @@ async fn wrong_class_is_a_type_error() -> Result {
         "heroes.put(tx, 'ann', { power: () => 1 })",
         "heroes.put(tx, 'ann', { left: Promise.resolve({ coins: 1 }) })",
         "heroes.getMany(tx, 'ann')",
+        "const draft = Proxy.revocable({}, {}); draft.revoke(); heroes.put(tx, 'ann', draft.proxy)",
         "tx.broadcast(Hero, new Date(1))",
         "rest.after(tx, '1h', new Set([1]))",
         "bids.start(tx, 'id', new Map([['players', ['ann']]]))",
@@ -78,6 +83,23 @@ fn top_level_mistake_is_refused() {
 
     let stand_in = CODE.replace("let kept;", "let kept; Date.now();");
     assert!(Scripts::from_files(files(&format!("{CORRECTED}{stand_in}"))).is_ok());
+}
+
+#[simulated]
+async fn code_without_the_defaults_keeps_its_stand_ins() -> Result {
+    let mut results = Vec::new();
+    for first_line in ["", CORRECTED] {
+        let cluster =
+            Game::with_eval(&format!("{first_line}const start = [Date.now(), Math.random()];")).cluster();
+        let cluster = cluster.set("game.scripts.fresh_vms", true).start().await?;
+        for _ in 0..2 {
+            results.push(eval(&cluster, "[typeof Intl, ...start]").await.unwrap());
+        }
+    }
+
+    results.dedup();
+    assert!(results.len() == 1 && results[0].starts_with("undefined,0,0."), "{results:?}");
+    Ok(())
 }
 
 /// `join` never polls the limit.
