@@ -6,15 +6,21 @@ use rquickjs::object::Property;
 use rquickjs::{BigInt, Ctx, IntoJs, Object, TypedArray, Value};
 
 use crate::fault::Result;
-use crate::values::array;
+use crate::values::{array, kind_of};
 
 pub(super) fn message<'js>(ctx: &Ctx<'js>, message: &DynamicMessage) -> Result<Value<'js>> {
     let object = Object::new(ctx.clone())?;
     for field in message.descriptor().fields() {
-        if !field.supports_presence() || message.has_field(&field) {
-            let value = Property::from(value(ctx, &message.get_field(&field))?);
-            object.prop(field.json_name(), value.writable().enumerable().configurable())?;
-        }
+        let name = field.json_name();
+        let value = if !field.supports_presence() || message.has_field(&field) {
+            value(ctx, &message.get_field(&field))?
+        } else if object.contains_key(name)? && kind_of(&object)?.is_some() {
+            // An absent `constructor` must not be that of `Object`, except in the first edition.
+            Value::new_undefined(ctx.clone())
+        } else {
+            continue;
+        };
+        object.prop(name, Property::from(value).writable().enumerable().configurable())?;
     }
     Ok(object.into_value())
 }

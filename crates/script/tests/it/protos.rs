@@ -1,11 +1,15 @@
 //! Declarations with the messages of several packages, and of proto2.
 
 use linkstead::data::Schema;
+use linkstead::testing::{Cluster, simulated};
 use linkstead_script::{LoadError, Scripts};
 use prost::Message;
 
 const PROTOS: [(&str, &str); 2] = [
-    ("bag.proto", "syntax = 'proto3'; package bag; message Item { uint32 count = 1; }"),
+    (
+        "bag.proto",
+        "syntax = 'proto3'; package bag; message Item { uint32 count = 1; optional string constructor = 2; }",
+    ),
     ("shop.proto", "package shop; message Item {} message Old { optional group Part = 1 {} }"),
 ];
 
@@ -56,4 +60,20 @@ fn unusable_messages_are_refused_with_their_cause() {
         refusal("api.module('Shop', { id: 1, pushes: [type('bag.Item'), type('shop.Item')] }, {})"),
         "module Shop: the push Shop.Item is used twice"
     );
+}
+
+#[simulated]
+async fn absent_field_inherits_nothing() -> linkstead::testing::Result {
+    let scripts = load(
+        "const Item = type('bag.Item');
+         const run = (_, item) => ({ constructor: typeof item.constructor });
+         api.module('Shop', { id: 1 }, { look: api.gmFunction(Item, Item, { id: 'shop.look', risk: 'read' }, run) });",
+    )?;
+    let design = std::sync::Arc::new(tempfile::tempdir()?);
+    let game = move || scripts.add_to(linkstead::provider("game").data(design.path(), Schema::new()));
+
+    let cluster = Cluster::builder(game).start().await?;
+    let item = cluster.call_function("shop.look", serde_json::json!({ "count": 1 })).unwrap().await.unwrap();
+    assert_eq!(item["constructor"], "undefined");
+    Ok(())
 }
