@@ -73,12 +73,15 @@ declare module "linkstead" {
 
   export interface FetchRequest {
     method?: string;
-    headers?: Record<string, string>;
-    body?: string;
+    headers?: Record<string, string> | ReadonlyMap<string, string> | readonly [string, string][];
+    /** Unless a header names another type, a text is sent as `text/plain`, and parameters as a form. */
+    body?: string | URLSearchParams;
   }
 
   export interface FetchResponse {
     status: number;
+    /** Whether the status is 200 to 299. */
+    ok: boolean;
     /** By their names in lower case. */
     headers: Record<string, string>;
     body: string;
@@ -91,7 +94,7 @@ declare module "linkstead" {
     /** Runs a transaction, and returns the result of the attempt that has committed. */
     transact<R>(run: (tx: Tx) => R): Promise<R>;
     /** Requests a URL at one of `game.scripts.hosts`. It follows no redirect. */
-    fetch(url: string, request?: FetchRequest): Promise<FetchResponse>;
+    fetch(url: string | URL, request?: FetchRequest): Promise<FetchResponse>;
     /** Calls a named service, such as `room` or `game-2:room`, with JSON values. An integer beyond 2^53 is a `bigint`. */
     call(service: string, method: string, values?: unknown): Promise<unknown>;
     /** Returns a value of `[game.scripts.secrets]`. */
@@ -269,7 +272,7 @@ declare module "linkstead" {
 
   /** The context of a match's rules. Its effects take place only if the function returns. */
   export interface Play<Event, Summary> {
-    /** The milliseconds since the start, without downtime. `Date` has the same time. */
+    /** The milliseconds since the start, without downtime. The rules have no `Date`. */
     readonly elapsed: number;
     readonly random: Random;
     /** Calls `deadline` after milliseconds, or a time such as "30s". It replaces the one with the same key. */
@@ -401,7 +404,7 @@ declare module "linkstead" {
   ): MatchType<Setup, Payload, In, Out, Entity>;
 
   /** Assets with their amounts, such as `{ coins: 100 }`. */
-  export type Amounts = Readonly<Record<string, bigint | number>>;
+  export type Amounts = Readonly<Record<string, bigint | number>> | ReadonlyMap<string, bigint | number>;
 
   export interface Letter {
     subject: string;
@@ -465,10 +468,95 @@ declare module "linkstead" {
 
   /** Declares a rule that `simulate` checks at its end. Throw an error if it is broken. */
   export function invariant(name: string, check: (cx: Context) => Promise<void>): void;
+
+  /** Bytes, or a text as UTF-8. */
+  type Data = Uint8Array | string;
+  type Encoding = "hex" | "base64" | "base64url";
+
+  /** Returns the hash, by default in hexadecimal. */
+  export function sha256(data: Data, encoding?: Encoding): string;
+  export function sha256(data: Data, encoding: "bytes"): Uint8Array;
+  /** Returns the signature, by default in hexadecimal. */
+  export function hmacSha256(key: Data, data: Data, encoding?: Encoding): string;
+  export function hmacSha256(key: Data, data: Data, encoding: "bytes"): Uint8Array;
+  /** Compares two signatures in a time that does not depend on where they differ. */
+  export function timingSafeEqual(one: Data, other: Data): boolean;
 }
 
 /** Its lines go to the server's log; in a transaction, only those of the last attempt. */
 declare const console: Record<"debug" | "log" | "info" | "warn" | "error", (...values: unknown[]) => void>;
+
+// The globals of the web that scripts have.
+
+declare function structuredClone<T>(value: T): T;
+declare function atob(base64: string): string;
+declare function btoa(latin1: string): string;
+
+/** In a transaction and in the rules of a match, a rerun gets the same values. */
+declare const crypto: {
+  getRandomValues<T extends ArrayBufferView>(array: T): T;
+  randomUUID(): `${string}-${string}-${string}-${string}-${string}`;
+};
+
+declare class TextEncoder {
+  readonly encoding: "utf-8";
+  encode(text?: string): Uint8Array<ArrayBuffer>;
+}
+
+declare class TextDecoder {
+  constructor(label?: "utf-8" | "utf8", options?: { fatal?: boolean; ignoreBOM?: boolean });
+  readonly encoding: "utf-8";
+  decode(bytes?: ArrayBufferView | ArrayBuffer): string;
+}
+
+declare class URLSearchParams {
+  constructor(parameters?: string | Record<string, string> | Iterable<readonly [string, string]>);
+  readonly size: number;
+  append(name: string, value: string): void;
+  delete(name: string, value?: string): void;
+  get(name: string): string | null;
+  getAll(name: string): string[];
+  has(name: string, value?: string): boolean;
+  set(name: string, value: string): void;
+  sort(): void;
+  forEach(visit: (value: string, name: string) => void): void;
+  entries(): IterableIterator<[string, string]>;
+  keys(): IterableIterator<string>;
+  values(): IterableIterator<string>;
+  [Symbol.iterator](): IterableIterator<[string, string]>;
+}
+
+declare class URL {
+  static canParse(url: string | URL, base?: string | URL): boolean;
+  constructor(url: string | URL, base?: string | URL);
+  href: string;
+  readonly origin: string;
+  protocol: string;
+  username: string;
+  password: string;
+  host: string;
+  hostname: string;
+  port: string;
+  pathname: string;
+  search: string;
+  readonly searchParams: URLSearchParams;
+  hash: string;
+  toJSON(): string;
+}
+
+// TypeScript's basic library declares these, and a project cannot leave them out.
+
+interface String {
+  /** @deprecated Scripts cannot sort by a locale, so this throws. Compare with `<` and `>`. */
+  localeCompare(other: string, locales?: unknown, options?: unknown): { "scripts have no localeCompare": never };
+}
+
+declare namespace Intl {
+  interface Collator {
+    /** @deprecated Scripts cannot sort by a locale. Compare with `<` and `>`. */
+    compare(one: string, other: string): { "scripts have no Intl.Collator": never };
+  }
+}
 
 declare module "linkstead" {
 export interface Kit {
