@@ -132,7 +132,7 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
 
       const members = [];
       const inner = [...outer, value];
-      for (const member of isList || value instanceof Map ? value : Object.entries(value)) {
+      for (const member of isList || value instanceof Map ? /** @type {any} */ (value) : Object.entries(value)) {
         if (room-- <= 0) break;
         members.push(isList ? show(member, inner) : `${show(member[0], inner)}:${show(member[1], inner)}`);
       }
@@ -163,7 +163,9 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
   for (const name of [...(isDated ? ["Intl"] : []), "TextEncoder", "TextDecoder", "URL", "URLSearchParams", "atob", "btoa", "crypto", "structuredClone"]) {
     Object.defineProperty(globalThis, name, {
       get: () => library(name === "Intl" ? "intl.js" : "web.js")[name],
-      set: (value) => void define(globalThis, name, value),
+      set(value) {
+        define(globalThis, name, value);
+      },
       configurable: true,
     });
   }
