@@ -17,6 +17,20 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
   let rejected = new Map();
   /** The key of the game's function that ran last. */
   let running = "";
+  /** The first promise of a function that cannot wait. It is `undefined` outside such a function. @type {Error | null | undefined} */
+  let promised;
+
+  /** Code without the dated defaults gets a warning. @param {string} mistake */
+  function refuse(mistake, error = new TypeError(mistake)) {
+    if (isDated) throw error;
+    host("standard.warn", mistake);
+  }
+
+  /** @param {unknown} result */
+  function checkResult(result) {
+    if (result instanceof Error) refuse(`${running} has returned an error; throw it`);
+    return result;
+  }
 
   /** @type {(name: string, keyOf: (first: string, second: string) => string) => void} */
   function checkEntry(name, keyOf) {
@@ -26,12 +40,16 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
       const outer = rejected;
       rejected = new Map();
       running = keyOf(values[0], values[1]);
+      promised = /** @type {Error | null} */ (null);
       try {
         const result = run(...values);
         for (const reason of rejected.values()) throw reason;
-        return result;
+        // An async check that is not awaited counts as true.
+        if (promised) refuse(promised.message, promised);
+        return checkResult(result);
       } finally {
         rejected = outer;
+        promised = undefined;
       }
     };
   }
@@ -44,11 +62,18 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
   Object.assign(entries, {
     kindOf,
     tracesEdits: isFresh,
-    /** Code without the dated defaults gets a warning. @param {string} mistake */
-    refuse(mistake) {
-      if (isDated) throw new TypeError(mistake);
-      host("standard.warn", mistake);
+    freezesEdits: isDated,
+    refuse,
+    checkResult,
+    /** @type {(options: object, names: string[]) => void} */
+    checkOptions(options, names) {
+      for (const name of Object.keys(options)) if (!names.includes(name)) refuse(`${name} is none of ${names.join(", ")}`);
     },
+    notePromise() {
+      if (promised === null) promised = new TypeError(`${running} cannot wait, but has called async code; remove \`async\`, or await it in an action`);
+    },
+    /** Describes a thrown value. @param {unknown} thrown */
+    describeThrown: (thrown) => (thrown instanceof Error || typeof thrown === "string" ? `${thrown}` : `the script has thrown ${inspect(thrown)}, which is no error`).toWellFormed(),
     /** @type {(key: string, value: any) => void} */
     begin: (key, value) => begin((running = key), value),
     /** @type {(promise: unknown, reason: unknown, isHandled: boolean) => unknown} */
@@ -67,12 +92,18 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
 
   // Values of other classes. JSON would make most of them an empty object or null.
 
+  /** @param {Map<unknown, unknown>} map */
+  entries.checkMap = (map) => {
+    for (const name of Object.keys(map)) throw new TypeError(`the Map has the property ${name}, which is no entry; use \`set\``);
+    return map;
+  };
+
   /** @param {any} value @param {(digits: string) => unknown} large converts an integer that a number cannot hold */
   entries.toJson = (value, large = String) => {
     const plain = (/** @type {string} */ key, /** @type {any} */ it) => {
       const kind = kindOf(it);
       if (kind === "BigInt") return Number.isSafeInteger(Number(it)) ? Number(it) : large(`${it}`);
-      if (kind === "Map") return Object.fromEntries(it);
+      if (kind === "Map") return Object.fromEntries(entries.checkMap(it));
       if (kind === "Set" || (ArrayBuffer.isView(it) && kind !== "DataView")) return [...it];
       if (["Object", "Array", "String", "Boolean", "Null", "Undefined"].includes(kind) || (kind === "Number" && Number.isFinite(Number(it)))) return it;
       // A method of a plain object is no data.
@@ -84,7 +115,7 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
 
   /** Returns the names and values of a `Map` or an object. @param {any} value */
   entries.pairsOf = (value) => {
-    if (value instanceof Map) return [...value];
+    if (value instanceof Map) return [...entries.checkMap(value)];
     if (kindOf(value) !== "Object") throw new TypeError(`expected an object or a Map, got ${kindOf(value)}`);
 
     for (let type = Object.getPrototypeOf(value); type && type !== Object.prototype; type = Object.getPrototypeOf(type)) {
@@ -149,6 +180,10 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
   /** @type {(level: string) => (...values: unknown[]) => void} */
   const logger = (level) => (...values) => host("log", level, values.map(inspect).join(" "));
   Object.assign(console, { debug: logger("debug"), log: logger("info"), info: logger("info"), warn: logger("warn"), error: logger("error") });
+  // Packages and habits from a browser use these too.
+  Object.assign(console, { table: logger("info"), dir: logger("info"), trace: logger("info"), group: logger("info") });
+  for (const name of ["groupEnd", "time", "timeEnd", "count"]) Object.assign(console, { [name]() {} });
+  console.assert = (isTrue, ...values) => void (isTrue || console.error("Assertion failed", ...values));
 
   // The standard library.
 
@@ -215,12 +250,8 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
     define(prototype, name, /** @this {any} @param {any[]} values */ function (...values) {
       if (isDated) return run(this, ...values);
 
-      try {
-        if (!hasWarned) host("standard.warn", `${name} ignores the locale and the options`);
-        hasWarned = true;
-      } catch {
-        // A getter of a message cannot call the host.
-      }
+      if (!hasWarned) refuse(`${name} ignores the locale and the options`);
+      hasWarned = true;
       return former.apply(this, values);
     });
   }

@@ -266,12 +266,14 @@ function createRuntime(host, kitNames) {
     return current.withHooks("kit", name, ...values);
   }
 
-  /** @type {(run: Function, values: any[]) => any} */
-  function transact(run, values) {
+  /** @type {(run: Function, values: any[], freezesEdits?: boolean) => any} */
+  function transact(run, values, freezesEdits) {
     const tx = (current = new Tx());
     try {
       const result = synchronous(run(tx, ...values), "a transaction");
       tx.flush();
+      // A later change would not be stored.
+      if (freezesEdits) for (const { value } of tx.edits.values()) Object.freeze(value);
       return result;
     } finally {
       current = undefined;
@@ -372,6 +374,7 @@ function createRuntime(host, kitNames) {
       const { method = "GET", headers = {}, body, ...others } = Object.fromEntries(entries.pairsOf(request));
       const pairs = Array.isArray(headers) ? headers : entries.pairsOf(headers);
       for (const name of Object.keys(others)) entries.refuse(`fetch has no option ${name}`);
+      if (body && /^(GET|HEAD)$/i.test(method)) entries.refuse(`a ${method} request has no body; set the method`);
 
       const isForm = entries.kindOf(body) === "URLSearchParams";
       return wait("fetch", entries.kindOf(url) === "URL" ? url.href : url, method, pairs, isForm ? `${body}` : body, isForm);
@@ -525,7 +528,10 @@ function createRuntime(host, kitNames) {
       declare("timers", { name, message: message.name }, { [`timer ${name}`]: run });
       return {
         after: (/** @type {Tx} */ tx, /** @type {any} */ delay, value = {}) => tx.call("schedule", name, tx.now + tx.call("millis", delay), value),
-        at: (/** @type {Tx} */ tx, /** @type {number} */ time, value = {}) => tx.call("schedule", name, time, value),
+        at(/** @type {Tx} */ tx, /** @type {number} */ time, value = {}) {
+          if (time > 1e9 && time < 1e10) entries.refuse("a timer's time is in milliseconds, and not in seconds");
+          return tx.call("schedule", name, time, value);
+        },
         cancel: (/** @type {Tx} */ tx, /** @type {string} */ id) => tx.call("cancel", name, id),
       };
     },
@@ -590,12 +596,12 @@ function createRuntime(host, kitNames) {
     /** Starts a declared async function, which ends with the host's `resolve` or `reject`. @type {(key: string, value: any) => void} */
     begin(key, value) {
       const run = async () => functions.get(key)?.(key === "bot" ? new Bot() : new Context(), value);
-      run().then((result) => host("resolve", result)).catch((error) => host("reject", error));
+      run().then((result) => host("resolve", entries.checkResult(result))).catch((error) => host("reject", error));
     },
     /** Runs one attempt of a `transact`. @param {number} id */
     attempt(id) {
       const entry = waiting.get(id);
-      if (entry?.run) entry.result = transact(entry.run, []);
+      if (entry?.run) entry.result = transact(entry.run, [], entries.freezesEdits);
     },
     /** @type {(id: number, isResolved: boolean, value: any) => void} */
     settle(id, isResolved, value) {

@@ -18,7 +18,7 @@ use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::{Call, Sender, declared};
-use crate::values::{Arguments, integer, object, optional, random_below, unix_millis};
+use crate::values::{Arguments, integer, optional, options, random_below, unix_millis};
 use crate::vm::{Purpose, Vm, entry};
 
 enum Operation {
@@ -141,7 +141,7 @@ impl Service for Action<'_> {
 }
 
 fn scan(table: Table, range: &Value<'_>) -> Result<Operation> {
-    let range = object(range)?;
+    let range = options(range, &["prefix", "after", "count"])?;
     let key = &table.kind.key;
     Ok(Operation::Scan {
         prefix: optional(range, "prefix", |it| key.encode_prefix(it))?.unwrap_or_default(),

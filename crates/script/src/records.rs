@@ -15,7 +15,7 @@ use crate::codec::Codec;
 use crate::fault::{Result, misuse};
 use crate::keys::KeyType;
 use crate::manifest::{self, KeyPart};
-use crate::values::{Arguments, array, boolean, integer, object, optional, text};
+use crate::values::{Arguments, array, boolean, integer, object, optional, options, text};
 
 const PARTS_MAX: usize = 4;
 pub(crate) const PAGE_ROWS: usize = 100;
@@ -92,7 +92,7 @@ impl TableType {
     pub fn query(&self, arguments: &Arguments<'_, '_>) -> Result<RawQuery> {
         let (position, fields, _) = self.index(&arguments.at(1))?;
         let range = arguments.at(2);
-        let range = object(&range)?;
+        let range = options(&range, &["equal", "from", "to", "reverse", "after", "count"])?;
         let value = |name| optional(range, name, |it| fields.encode_prefix(it));
         let equal = value("equal")?;
 

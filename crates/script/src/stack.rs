@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use corosensei::stack::DefaultStack;
 use linkstead::Error;
 use rquickjs::{Ctx, qjs};
+use scoped_tls_hkt::scoped_thread_local;
 
 use crate::fault::exception;
 
@@ -17,14 +18,27 @@ const HOST_BYTES: usize = 2 * 1024 * 1024;
 // One for each level of hooks that this thread has reached.
 thread_local!(static IDLE: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) });
 
+/// That of the rules in the first edition, from the last call that Rust has made into the VM.
+const FIRST_BYTES_MAX: usize = 256 * 1024;
+
+struct Limit {
+    /// The lowest address that a script may use.
+    floor: usize,
+    bytes_max: usize,
+}
+
+scoped_thread_local!(static LIMIT: Limit);
+
 /// Runs `work` on a stack of its own.
-pub(crate) fn run<T>(work: impl FnOnce() -> T) -> Result<T, Error> {
+pub(crate) fn run<T>(is_first_edition: bool, work: impl FnOnce() -> T) -> Result<T, Error> {
     let stack =
         IDLE.with_borrow_mut(Vec::pop).map_or_else(|| DefaultStack::new(SCRIPT_BYTES_MAX + HOST_BYTES), Ok);
     let mut stack =
         stack.map_err(|error| exception(format_args!("failed to reserve a script's stack: {error}")))?;
 
-    let result = corosensei::on_stack(&mut stack, work);
+    let bytes_max = if is_first_edition { FIRST_BYTES_MAX } else { SCRIPT_BYTES_MAX };
+    let limited = || LIMIT.set(&Limit { floor: position() - SCRIPT_BYTES_MAX, bytes_max }, work);
+    let result = corosensei::on_stack(&mut stack, limited);
     IDLE.with_borrow_mut(|idle| idle.push(stack));
     Ok(result)
 }
@@ -34,9 +48,23 @@ pub(crate) fn free_idle() {
     IDLE.take();
 }
 
-/// Lets a VM use the whole stack. The engine's safe setter turns the check off above 16 MiB.
+/// Keeps a VM within the current stack. The binding counts the limit anew from each call into the VM, so a recursion that
+/// reaches Rust would never end. Its safe setter also turns the check off above 16 MiB.
 #[allow(unsafe_code, reason = "no safe call sets this limit")]
-pub(crate) fn raise_limit(ctx: &Ctx<'_>) {
-    // SAFETY: `ctx` is alive and holds its runtime's lock. The VM only runs inside `run`, whose stack is larger.
-    unsafe { qjs::JS_SetMaxStackSize(qjs::JS_GetRuntime(ctx.as_raw().as_ptr()), SCRIPT_BYTES_MAX as _) }
+pub(crate) fn fit_limit(ctx: &Ctx<'_>) {
+    let (room, bytes_max) = LIMIT.with(|it| (position().saturating_sub(it.floor).max(1), it.bytes_max));
+
+    // SAFETY: `ctx` is alive and holds its runtime's lock, and both calls only set the runtime's limit.
+    unsafe {
+        let runtime = qjs::JS_GetRuntime(ctx.as_raw().as_ptr());
+        if room <= bytes_max {
+            qjs::JS_UpdateStackTop(runtime);
+        }
+        qjs::JS_SetMaxStackSize(runtime, room.min(bytes_max) as _);
+    }
+}
+
+fn position() -> usize {
+    let local = 0_u8;
+    std::ptr::from_ref(std::hint::black_box(&local)).addr()
 }

@@ -89,7 +89,6 @@ pub(crate) fn call<'js>(name: &str, arguments: &Arguments<'_, 'js>) -> Result<Va
     let copy = |bytes: &[u8]| Ok(TypedArray::<u8>::new_copy(ctx.clone(), bytes)?.into_value());
 
     match name {
-        "warn" => arguments.result(text(&first).map(|mistake| warn(&mistake))?),
         "encode" => copy(text(&first)?.as_bytes()),
         "decode" if boolean(&second)? => arguments.result(String::from_utf8(data(&first)?).map_err(misuse)?),
         "decode" => arguments.result(&*String::from_utf8_lossy(&data(&first)?)),

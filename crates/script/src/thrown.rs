@@ -31,7 +31,9 @@ pub(crate) fn error_of_thrown(thrown: &Value<'_>, map: &SourceMap) -> Error {
     }
 
     // The engine throws null if it has no room for an error.
-    let text = entry(thrown.ctx(), "wellFormed", (thrown.clone(),)).and_then(|text| text.get::<String>());
+    let ctx = thrown.ctx();
+    let text = checked_entry(ctx, "describeThrown", (thrown.clone(),)).transpose();
+    let text = text.unwrap_or_else(|| entry(ctx, "wellFormed", (thrown.clone(),))?.get::<String>());
     let text = text.ok().filter(|_| !thrown.is_null());
     let text = text.unwrap_or_else(|| "InternalError: out of memory".to_owned());
     let remedy = if text.ends_with("out of memory") { "; the limit is game.scripts.heap_max" } else { "" };

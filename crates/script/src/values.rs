@@ -112,6 +112,13 @@ pub(crate) fn object<'a, 'js>(value: &'a Value<'js>) -> Result<&'a Object<'js>> 
     Ok(object)
 }
 
+/// Reads an object that should have no other properties than `names`.
+pub(crate) fn options<'a, 'js>(value: &'a Value<'js>, names: &[&str]) -> Result<&'a Object<'js>> {
+    let object = object(value)?;
+    entry(value.ctx(), "checkOptions", (value.clone(), names.to_vec()))?;
+    Ok(object)
+}
+
 /// Returns the name of a value's built-in class, or `None` in rules of the first edition.
 pub(crate) fn kind_of(value: &Value<'_>) -> Result<Option<String>> {
     Ok(checked_entry(value.ctx(), "kindOf", (value.clone(),))?)
@@ -184,7 +191,7 @@ pub(crate) fn unix_millis(time: SystemTime) -> f64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as f64
 }
 
-/// Returns the date where no game clock is at hand.
+/// Returns the date for code that has no game clock.
 pub(crate) fn wall_clock_millis() -> f64 {
     (linkstead::crates::node::clock::unix_micros() / 1_000) as f64
 }

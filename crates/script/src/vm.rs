@@ -7,6 +7,7 @@ use linkstead::Error;
 use parking_lot::Mutex;
 use rquickjs::context::{EvalOptions, intrinsic};
 use rquickjs::function::{IntoArgs, Rest};
+use rquickjs::promise::PromiseHookType;
 use rquickjs::runtime::RejectionTracker;
 use rquickjs::{Context, Ctx, Exception, FromJs, Function, Object, Runtime, Value};
 use scoped_tls_hkt::scoped_thread_local;
@@ -16,7 +17,7 @@ use crate::edition::Edition;
 use crate::fault::{Fault, Result, exception, misuse};
 use crate::source_map::SourceMap;
 use crate::thrown::{error_of_thrown, lacks_memory, last_place, place_of, thrown_of};
-use crate::values::Arguments;
+use crate::values::{Arguments, text};
 use crate::{stack, standard};
 
 /// The name of the game's code in the engine's stack traces.
@@ -28,8 +29,6 @@ const WEB: &str = concat!(include_str!("../js/web.js"), "\ncreate");
 /// The global variable with the runtime's entries.
 const ENTRIES: &str = "__linkstead";
 
-/// That of the rules in the first edition.
-const FIRST_STACK_BYTES_MAX: usize = 256 * 1024;
 /// Hooks that call the kit, which runs hooks. Each level has a stack of its own.
 const DEPTH_MAX: u32 = 4;
 /// The cost of any call of the host.
@@ -109,10 +108,10 @@ impl Vm {
         let runtime = Runtime::new().map_err(failed)?;
         let budget = Arc::new(Mutex::new(Budget::default()));
         let polled = budget.clone();
-        runtime.set_max_stack_size(FIRST_STACK_BYTES_MAX);
         runtime.set_interrupt_handler(Some(Box::new(move || polled.lock().spend(POLL_MICROS))));
         if is_checked {
             runtime.set_host_promise_rejection_tracker(Some(rejection_tracker(budget.clone())));
+            runtime.set_promise_hook(Some(Box::new(note_promise)));
         }
 
         let context = Context::custom::<Intrinsics>(&runtime).map_err(failed)?;
@@ -158,8 +157,13 @@ impl Vm {
         self.context.runtime().set_memory_limit(limits.heap_bytes);
 
         let mut frame = Frame { host, budget: &self.budget, failure: None };
-        let run = || self.context.with(|ctx| work(&ctx).map_err(|fault| self.error_of(&ctx, fault, limits)));
-        let result = FRAME.set(&mut frame, || stack::run(run))?;
+        let run = || {
+            self.context.with(|ctx| {
+                stack::fit_limit(&ctx);
+                work(&ctx).map_err(|fault| self.error_of(&ctx, fault, limits))
+            })
+        };
+        let result = FRAME.set(&mut frame, || stack::run(!self.is_checked, run))?;
 
         // One call of a built-in function may have taken all the time, without a poll.
         self.budget.lock().spend(0);
@@ -235,7 +239,6 @@ fn add_runtime<'js>(ctx: &Ctx<'js>, options: Option<Object<'js>>) -> Result<()> 
     ctx.globals().prop(ENTRIES, entries.clone())?;
 
     let Some(options) = options else { return Ok(()) };
-    stack::raise_limit(ctx);
     standard::replace_math(ctx)?;
     options.set("parseDate", parse_date)?;
     options.set("load", Function::new(ctx.clone(), load_library)?)?;
@@ -244,7 +247,15 @@ fn add_runtime<'js>(ctx: &Ctx<'js>, options: Option<Object<'js>>) -> Result<()> 
 
 #[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
 fn load_library(ctx: Ctx<'_>, file: String) -> rquickjs::Result<Function<'_>> {
+    stack::fit_limit(&ctx);
     eval(&ctx, &file, if file == "intl.js" { INTL } else { WEB })
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
+fn note_promise(ctx: Ctx<'_>, event: PromiseHookType, _promise: Value<'_>, _parent: Value<'_>) {
+    if event == PromiseHookType::Init && entry(&ctx, "notePromise", ()).is_err() {
+        ctx.catch();
+    }
 }
 
 fn rejection_tracker(budget: Arc<Mutex<Budget>>) -> RejectionTracker {
@@ -269,7 +280,7 @@ pub(crate) fn checked_entry<'js, T: FromJs<'js>>(
     arguments: impl IntoArgs<'js>,
 ) -> rquickjs::Result<Option<T>> {
     let Some(entries) = ctx.globals().get::<_, Option<Object<'js>>>(ENTRIES)? else { return Ok(None) };
-    entries.get::<_, Option<Function<'js>>>(name)?.map(|function| function.call(arguments)).transpose()
+    entries.get::<_, Option<Function<'js>>>(name)?.map(|function| call(&function, arguments)).transpose()
 }
 
 /// Returns whether a client can cause this error at will. It leaves the VM intact.
@@ -295,7 +306,14 @@ pub(crate) fn entry<'js>(
     name: &str,
     arguments: impl IntoArgs<'js>,
 ) -> rquickjs::Result<Value<'js>> {
-    ctx.globals().get::<_, Object<'js>>(ENTRIES)?.get::<_, Function<'js>>(name)?.call(arguments)
+    call(&ctx.globals().get::<_, Object<'js>>(ENTRIES)?.get(name)?, arguments)
+}
+
+fn call<'js, T: FromJs<'js>>(function: &Function<'js>, arguments: impl IntoArgs<'js>) -> rquickjs::Result<T> {
+    stack::fit_limit(function.ctx());
+    let result = function.call(arguments);
+    stack::fit_limit(function.ctx());
+    result
 }
 
 fn eval<'js>(ctx: &Ctx<'js>, file: &str, code: &str) -> rquickjs::Result<Function<'js>> {
@@ -306,6 +324,13 @@ fn eval<'js>(ctx: &Ctx<'js>, file: &str, code: &str) -> rquickjs::Result<Functio
 
 #[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
 fn call_host<'js>(ctx: Ctx<'js>, name: String, values: Rest<Value<'js>>) -> rquickjs::Result<Value<'js>> {
+    stack::fit_limit(&ctx);
+
+    // A check may warn while Rust reads a value.
+    if name == "standard.warn" {
+        values.iter().filter_map(|mistake| text(mistake).ok()).for_each(|mistake| standard::warn(&mistake));
+        return Ok(Value::new_undefined(ctx));
+    }
     if !FRAME.is_set() {
         return Err(Exception::throw_type(&ctx, "a getter of a message cannot use the transaction"));
     }

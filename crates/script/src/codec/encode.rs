@@ -8,6 +8,7 @@ use rquickjs::{Function, Object, Value};
 
 use crate::fault::{Result, misuse};
 use crate::values::{boolean, bytes, elements, expected, integer, is_absent, kind_of, number, object, text};
+use crate::vm::checked_entry;
 
 /// Ends an object that contains itself. prost decodes up to 100 levels, of which a map takes two.
 const DEPTH_MAX: usize = 48;
@@ -84,6 +85,10 @@ fn map(field: &FieldDescriptor, value: &Value<'_>, depth: usize, out: &mut Vec<u
     let class: Value<'_> = globals.get("Map")?;
     if !value.as_object().is_some_and(|object| object.is_instance_of(class)) {
         return Err(expected("a Map", value));
+    }
+
+    if value.as_object().is_some_and(|map| !map.is_proxy() && !map.is_empty()) {
+        checked_entry::<()>(value.ctx(), "checkMap", (value.clone(),))?;
     }
 
     let from: Function<'_> = globals.get::<_, Object<'_>>("Array")?.get("from")?;

@@ -14,7 +14,7 @@ use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use crate::codec::Codec;
 use crate::fault::{Result, misuse};
-use crate::values::{self, array, elements, integer, is_absent, object, optional, pairs, text};
+use crate::values::{self, array, elements, integer, is_absent, optional, options, pairs, text};
 use crate::vm::entry;
 
 static MESSAGES: LazyLock<DescriptorPool> =
@@ -188,7 +188,7 @@ fn amounts(value: &Value<'_>) -> Result<Amounts> {
 }
 
 fn draft(value: &Value<'_>) -> Result<Draft> {
-    let letter = object(value)?;
+    let letter = options(value, &["subject", "sender", "body", "goods", "lifeMs"])?;
     let field = |name| optional(letter, name, text).map(Option::unwrap_or_default);
     let goods = optional(letter, "goods", amounts)?.into_iter().flat_map(|it| it.0);
 
@@ -201,7 +201,7 @@ fn draft(value: &Value<'_>) -> Result<Draft> {
 }
 
 fn notification(value: &Value<'_>) -> Result<Notification> {
-    let fields = object(value)?;
+    let fields = options(value, &["title", "body", "data", "sound", "link", "channel", "badge"])?;
     let field = |name| optional(fields, name, text).map(Option::unwrap_or_default);
 
     let texts = Notification::new(field("title")?).body(field("body")?).data(field("data")?);

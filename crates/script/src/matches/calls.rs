@@ -10,7 +10,7 @@ use super::rules::Setup;
 use super::{Messages, Script};
 use crate::fault::{Result, misuse};
 use crate::transaction::{Call, Sender};
-use crate::values::{Arguments, account, elements, integer, object, optional};
+use crate::values::{self, Arguments, account, elements, integer, optional};
 
 /// The most seats of a match, and one more for the framework to refuse.
 const LISTED_MAX: usize = 101;
@@ -28,7 +28,8 @@ pub(crate) fn call<'js>(
 
     let text = arguments.text(2)?;
     let options = arguments.at(3);
-    let party = || party(object(&options)?, call.sender, messages);
+    let party =
+        || party(values::options(&options, &["players", "payloads", "rating"])?, call.sender, messages);
     let id = |id: Option<u64>| {
         arguments.result(id.map(|id| BigInt::from_u64(arguments.ctx.clone(), id)).transpose()?)
     };
@@ -49,7 +50,10 @@ pub(crate) fn call<'js>(
         "startLobby" => id(Some(arena.start_lobby(tx, &text).map_err(Error::from)?.id)),
         "dequeue" => arguments.result(arena.dequeue(tx, &text).map_err(Error::from)? == Dequeued::Cancelled),
         "current" => id(arena.current(tx, &text).map_err(Error::from)?),
-        _ => id(Some(start(arena, tx, name, &text, object(&options)?, messages)?)),
+        _ => {
+            let options = values::options(&options, &["players", "payloads", "bots", "setup"])?;
+            id(Some(start(arena, tx, name, &text, options, messages)?))
+        }
     }
 }
 

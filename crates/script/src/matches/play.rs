@@ -29,6 +29,8 @@ pub(super) struct Play<'a> {
     pub lines: Lines,
     data: &'a Data,
     elapsed: Duration,
+    /// It is 0 if it is unknown.
+    seat_count: u32,
     outputs: Outputs,
     output_bytes: usize,
 }
@@ -122,7 +124,12 @@ impl Host for Play<'_> {
                     self.program.process.ok_or_else(|| misuse("the code has no data tables"))?;
                 return crate::data_tables::call(declarations, self.data, name, arguments);
             }
-            "setDeadline" => Effect::SetDeadline(integer(&first)?, millis(&second)?),
+            "setDeadline" => {
+                if !self.messages.has("deadline") {
+                    self.refuse("the match sets a deadline, but has no rule `deadline`")?;
+                }
+                Effect::SetDeadline(integer(&first)?, millis(&second)?)
+            }
             "cancelDeadline" => Effect::CancelDeadline(integer(&first)?),
             "startTurn" => Effect::StartTurn(self.seats(&first)?),
             "emit" => Effect::Emit(RawMessage::new(self.count(self.messages.event.encode(&first)?)?)),
@@ -148,10 +155,20 @@ impl<'a> Play<'a> {
         messages: &'a Messages,
         data: &'a Data,
         elapsed: Duration,
+        seat_count: u32,
         dice: Dice,
     ) -> Self {
         let outputs = Outputs { dice, ..Outputs::default() };
-        Self { program, messages, data, elapsed, outputs, output_bytes: 0, lines: Lines::default() }
+        Self {
+            program,
+            messages,
+            data,
+            elapsed,
+            seat_count,
+            outputs,
+            output_bytes: 0,
+            lines: Lines::default(),
+        }
     }
 
     pub fn finish(&mut self, state: Vec<u8>, reply: Vec<u8>) -> Outputs {
@@ -160,14 +177,17 @@ impl<'a> Play<'a> {
 
     /// A match's log has no date, so a replay could not repeat it.
     fn date(&self) -> Result<f64> {
-        const MISTAKE: &str =
-            "the rules of a match have no Date; use `play.elapsed`, or pass `tx.now` in the setup";
-        if self.program.source.edition == Edition::Dated {
-            return Err(misuse(MISTAKE));
-        }
-
-        crate::standard::warn(MISTAKE);
+        self.refuse("the rules of a match have no Date; use `play.elapsed`, or pass `tx.now` in the setup")?;
         Ok(self.elapsed.as_millis() as f64)
+    }
+
+    /// Code without the dated defaults gets a warning.
+    fn refuse(&self, mistake: &str) -> Result<()> {
+        if self.program.source.edition == Edition::Dated {
+            return Err(misuse(mistake));
+        }
+        crate::standard::warn(mistake);
+        Ok(())
     }
 
     fn show(&mut self, arguments: &Arguments<'_, '_>) -> Result<()> {
@@ -183,6 +203,9 @@ impl<'a> Play<'a> {
 
     fn seats(&self, list: &Value<'_>) -> Result<Vec<u32>> {
         let seats: Vec<u32> = elements(list)?.take(101).map(|seat| integer(&seat?)).collect::<Result<_>>()?;
+        if self.seat_count > 0 && seats.iter().any(|seat| *seat >= self.seat_count) {
+            self.refuse("the list has a seat that the match lacks; seats count from 0")?;
+        }
         if seats.len() > 100 { Err(misuse("a match has at most 100 seats")) } else { Ok(seats) }
     }
 

@@ -49,6 +49,9 @@ pub(crate) struct Script {
     rolls: u64,
     #[prost(uint64, tag = "6")]
     crypto_draws: u64,
+    /// The first edition leaves it at 0.
+    #[prost(uint32, tag = "7")]
+    seat_count: u32,
 }
 
 /// Selects the match type, and has the script's own setup.
@@ -84,7 +87,9 @@ impl Match for Script {
     type Summary = RawMessage;
 
     fn init(cx: &mut Context<Self>, setup: Setup, seats: &[Seat]) -> Result<Self, String> {
-        let mut script = Self { name: setup.name, random: cx.random(), ..Self::default() };
+        let is_first = cx.data().code::<Program>().is_none_or(|it| it.source.edition == Edition::First);
+        let seat_count = if is_first { 0 } else { seats.len() as u32 };
+        let mut script = Self { name: setup.name, random: cx.random(), seat_count, ..Self::default() };
         let created = script.run(cx, "init", &|ctx, messages| {
             let seats = array(ctx, seats.iter().map(|seat| describe_seat(ctx, seat, messages)))?;
             Ok([messages.setup.decode(ctx, &setup.bytes)?, seats])
@@ -175,7 +180,7 @@ impl Script {
         }
 
         let dice = Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws };
-        let begin = || Play::new(&program, messages, &data, cx.elapsed(), dice);
+        let begin = || Play::new(&program, messages, &data, cx.elapsed(), self.seat_count, dice);
         let reuses_vms = program.source.edition == Edition::Dated;
         let is_development = program.process.is_some_and(|it| it.is_development.load(Ordering::Relaxed));
 

@@ -69,7 +69,9 @@ async fn dated_rules_replay_at_another_host() -> Result {
     let seat = &seats[0].1;
     let draw = "[crypto.randomUUID(), Math.random(), Math.sin(1e22), new URL('http://a/b/..')]";
 
-    assert_eq!(play(seat, "Date.now()").await?, Err(INVALID));
+    for mistake in ["Date.now()", "play.finish({}, [2])"] {
+        assert_eq!(play(seat, mistake).await?, Err(INVALID));
+    }
     let first = play(seat, draw).await?.unwrap();
     assert!(first.ends_with(",-0.8522008497671888,http://a/"), "{first}");
 

@@ -50,6 +50,7 @@ async fn wrong_class_is_a_type_error() -> Result {
         "heroes.put(tx, 'ann', { power: () => 1 })",
         "heroes.put(tx, 'ann', { left: Promise.resolve({ coins: 1 }) })",
         "heroes.getMany(tx, 'ann')",
+        "tx.kit.wallet.spend('ann', 'shop', Object.assign(new Map(), { coins: 5 }))",
         "const draft = Proxy.revocable({}, {}); draft.revoke(); heroes.put(tx, 'ann', draft.proxy)",
         "tx.broadcast(Hero, new Date(1))",
         "rest.after(tx, '1h', new Set([1]))",
@@ -62,6 +63,49 @@ async fn wrong_class_is_a_type_error() -> Result {
 
     eval(&cluster, "tx.kit.wallet.grant('ann', 'gift', new Map([['coins', 7n]]))").await.unwrap();
     assert_eq!(call(&ann, "coins", "", 0).await?.power, 7);
+    Ok(())
+}
+
+#[simulated]
+async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
+    for first_line in [CORRECTED, DATED] {
+        let cluster = Game::with_eval(first_line).cluster().start().await?;
+        let ann = cluster.player("ann").await?;
+
+        for (code, cause) in [
+            ("const may = async () => false; may() ? 'granted' : 'denied'", "has called async code"),
+            ("bids.start(tx, 'id', { players: ['ann', 'bob'], setups: {} })", "setups is none of"),
+            ("rest.at(tx, 1_800_000_000)", "not in seconds"),
+        ] {
+            let error = eval(&cluster, code).await.err();
+            assert_eq!(
+                error.as_ref().map(|it| it.contains(cause)),
+                (first_line == DATED).then_some(true),
+                "{error:?}"
+            );
+        }
+
+        let late =
+            "cx.transact((tx) => heroes.edit(tx, 'ann')).then((hero) => { 'use strict'; hero.power = 5n })";
+        assert_eq!(call(&ann, "eval", late, 0).await.is_err(), first_line == DATED);
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn returned_error_is_no_success() -> Result {
+    let code = CODE.replace(
+        "  inexact:",
+        "  returned: () => new Error(),\n  odd: () => { throw { code: 3 }; },\n  inexact:",
+    );
+    let cluster = Game::with_code(&format!("{DATED}{code}")).cluster().start().await?;
+
+    for (name, cause) in [("returned", "has returned an error; throw it"), ("odd", "has thrown {\"code\":3}")]
+    {
+        let called = cluster.call_function("camp.err", serde_json::json!({ "name": name })).unwrap();
+        let error = called.await.unwrap_err().to_string();
+        assert!(error.contains(cause), "{error}");
+    }
     Ok(())
 }
 
@@ -116,8 +160,7 @@ async fn call_past_its_time_commits_nothing() -> Result {
 
 #[simulated]
 async fn deep_recursion_runs_and_an_endless_one_throws() -> Result {
-    let code = Game::with_eval("");
-    let cluster = code.cluster().start().await?;
+    let cluster = Game::with_eval("").cluster().set("game.scripts.time_max", "10s").start().await?;
     let ann = cluster.player("ann").await?;
 
     let sum = "const sum = (n) => (n ? n + sum(n - 1) : 0); sum(5000)";
@@ -127,6 +170,10 @@ async fn deep_recursion_runs_and_an_endless_one_throws() -> Result {
     let deepest = "const dive = () => { try { return dive(); } catch { return tx.kit.profiles.rename('ann', 'deep').name; } }; dive()";
     assert_eq!(eval(&cluster, deepest).await.unwrap(), "deep");
     assert_eq!(call(&ann, "fail", "recurse", 0).await.unwrap_err().code(), Some(&code::EXCEPTION));
+
+    // Rust creates this error in the VM, and so moves the start of the engine's limit.
+    let through_rust = "const dive = () => { try { tx.random.below('a') } catch {} dive() }; dive()";
+    assert!(eval(&cluster, through_rust).await.unwrap_err().contains("Maximum call stack size"));
     Ok(())
 }
 
