@@ -5,7 +5,7 @@ use std::cell::RefCell;
 
 use corosensei::stack::DefaultStack;
 use linkstead::Error;
-use rquickjs::{Ctx, qjs};
+use rquickjs::{Ctx, Exception, qjs};
 use scoped_tls_hkt::scoped_thread_local;
 
 use crate::fault::exception;
@@ -51,8 +51,11 @@ pub(crate) fn free_idle() {
 /// Keeps a VM within the current stack. The binding counts the limit anew from each call into the VM, so a recursion that
 /// reaches Rust would never end. Its safe setter also turns the check off above 16 MiB.
 #[allow(unsafe_code, reason = "no safe call sets this limit")]
-pub(crate) fn fit_limit(ctx: &Ctx<'_>) {
-    let (room, bytes_max) = LIMIT.with(|it| (position().saturating_sub(it.floor).max(1), it.bytes_max));
+pub(crate) fn fit_limit(ctx: &Ctx<'_>) -> rquickjs::Result<()> {
+    let (room, bytes_max) = LIMIT.with(|it| (position().saturating_sub(it.floor), it.bytes_max));
+    if room == 0 {
+        return Err(Exception::throw_range(ctx, "Maximum call stack size exceeded"));
+    }
 
     // SAFETY: `ctx` is alive and holds its runtime's lock, and both calls only set the runtime's limit.
     unsafe {
@@ -62,6 +65,7 @@ pub(crate) fn fit_limit(ctx: &Ctx<'_>) {
         }
         qjs::JS_SetMaxStackSize(runtime, room.min(bytes_max) as _);
     }
+    Ok(())
 }
 
 fn position() -> usize {

@@ -159,8 +159,8 @@ impl Vm {
         let mut frame = Frame { host, budget: &self.budget, failure: None };
         let run = || {
             self.context.with(|ctx| {
-                stack::fit_limit(&ctx);
-                work(&ctx).map_err(|fault| self.error_of(&ctx, fault, limits))
+                let result = stack::fit_limit(&ctx).map_err(Fault::from).and_then(|()| work(&ctx));
+                result.map_err(|fault| self.error_of(&ctx, fault, limits))
             })
         };
         let result = FRAME.set(&mut frame, || stack::run(!self.is_checked, run))?;
@@ -247,7 +247,7 @@ fn add_runtime<'js>(ctx: &Ctx<'js>, options: Option<Object<'js>>) -> Result<()> 
 
 #[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
 fn load_library(ctx: Ctx<'_>, file: String) -> rquickjs::Result<Function<'_>> {
-    stack::fit_limit(&ctx);
+    stack::fit_limit(&ctx)?;
     eval(&ctx, &file, if file == "intl.js" { INTL } else { WEB })
 }
 
@@ -310,9 +310,9 @@ pub(crate) fn entry<'js>(
 }
 
 fn call<'js, T: FromJs<'js>>(function: &Function<'js>, arguments: impl IntoArgs<'js>) -> rquickjs::Result<T> {
-    stack::fit_limit(function.ctx());
+    stack::fit_limit(function.ctx())?;
     let result = function.call(arguments);
-    stack::fit_limit(function.ctx());
+    stack::fit_limit(function.ctx())?;
     result
 }
 
@@ -324,7 +324,7 @@ fn eval<'js>(ctx: &Ctx<'js>, file: &str, code: &str) -> rquickjs::Result<Functio
 
 #[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
 fn call_host<'js>(ctx: Ctx<'js>, name: String, values: Rest<Value<'js>>) -> rquickjs::Result<Value<'js>> {
-    stack::fit_limit(&ctx);
+    stack::fit_limit(&ctx)?;
 
     // A check may warn while Rust reads a value.
     if name == "standard.warn" {
