@@ -39,7 +39,9 @@ async fn unwritten_commits_exit_with_74() {
 
     let (code, log) = stop(provider);
     assert_eq!(code, Some(74), "{log}");
-    assert!(log.contains("commits that the storage has not confirmed (commits: 1)"), "{log}");
+    // The provider's own work after its start may add further commits.
+    let count = log.split("commits that the storage has not confirmed (commits: ").nth(1);
+    assert!(count.is_some_and(|count| !count.starts_with('0')), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
