@@ -83,7 +83,10 @@ def is_newer(program: Path, sources: list[Path]) -> bool:
 
 def build_kit(libraries: dict[str, list[Path]], features: list[str]) -> Path:
     """Compiles the kit with only these features, because `Kit::all` enables every compiled part."""
-    library = KIT_BUILDS / f"liblinkstead_kit-{'-'.join(features)}.rlib"
+    # This name has a hash of the build's settings, so that a build with others gets its own copy.
+    files = (Path(file) for message in build_messages() for file in message.get("filenames", []))
+    hashed = next(file.stem for file in files if file.name.startswith("liblinkstead_kit-"))
+    library = KIT_BUILDS / f"{hashed}-{'-'.join(features)}.rlib"
     if is_newer(library, libraries["linkstead_kit"]):
         return library
 
