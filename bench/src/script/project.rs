@@ -79,6 +79,9 @@ pub async fn moves(options: &Options) -> Result<()> {
 pub async fn payout(options: &Options) -> Result<()> {
     let dir = install()?;
     let cluster = start(dir.path(), "").await?;
+    for number in 0..1_000 {
+        log_in(&cluster, &format!("winner{number}")).await?;
+    }
     let operator = log_in(&cluster, "operator").await?;
     // It fills the cache.
     request(&operator, "apart").await?;
