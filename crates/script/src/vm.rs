@@ -292,12 +292,16 @@ pub(crate) fn is_refusal(error: &Error) -> bool {
 }
 
 fn over_limit(exceeded: Exceeded, limits: Limits, place: &str) -> Error {
-    if exceeded == Exceeded::Memory {
-        return exception(format_args!("an async function has exhausted the stack or the heap{place}"));
-    }
+    let time = match exceeded {
+        Exceeded::Steps => limits.time,
+        Exceeded::ProcessorTime => limits.last_resort.unwrap_or(limits.time),
+        Exceeded::Memory => {
+            return exception(format_args!("an async function has exhausted the stack or the heap{place}"));
+        }
+    };
 
     let limit = if limits.is_replayed { "its limit" } else { "game.scripts.time_max" };
-    exception(format_args!("the script ran longer than {limit}, {:?}{place}", limits.time))
+    exception(format_args!("the script ran longer than {limit}, {time:?}{place}"))
 }
 
 /// Calls an entry of the runtime.

@@ -88,6 +88,9 @@ async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
         let late =
             "cx.transact((tx) => heroes.edit(tx, 'ann')).then((hero) => { 'use strict'; hero.power = 5n })";
         assert_eq!(call(&ann, "eval", late, 0).await.is_err(), first_line == DATED);
+
+        let misspelt = "heroes.query(cx, 'by_power', { limit: 1 })";
+        assert_eq!(call(&ann, "eval", misspelt, 0).await.is_err(), first_line == DATED);
     }
     Ok(())
 }
