@@ -371,9 +371,10 @@ function createRuntime(host, kitNames) {
     }
     /** @type {(url: any, request?: any) => Promise<any>} */
     fetch(url, request = {}) {
-      const { method = "GET", headers = {}, body, ...others } = Object.fromEntries(entries.pairsOf(request));
+      const options = Object.fromEntries(entries.pairsOf(request));
+      entries.checkOptions(options, ["method", "headers", "body"]);
+      const { method = "GET", headers = {}, body } = options;
       const pairs = Array.isArray(headers) ? headers : entries.pairsOf(headers);
-      for (const name of Object.keys(others)) entries.refuse(`fetch has no option ${name}`);
       if (body && /^(GET|HEAD)$/i.test(method)) entries.refuse(`a ${method} request has no body; set the method`);
 
       const isForm = entries.kindOf(body) === "URLSearchParams";

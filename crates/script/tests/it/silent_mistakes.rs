@@ -91,6 +91,15 @@ async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
 
         let misspelt = "heroes.query(cx, 'by_power', { limit: 1 })";
         assert_eq!(call(&ann, "eval", misspelt, 0).await.is_err(), first_line == DATED);
+
+        // The host is not listed, so no request is sent.
+        for (options, cause) in [("timeout: 1", "timeout is none of"), ("body: 'a'", "has no body")] {
+            let code = format!(
+                "try {{ cx.fetch('https://a.example', {{ {options} }}) }} catch (error) {{ error.message }}"
+            );
+            let message = call(&ann, "eval", &code, 0).await?.name;
+            assert_eq!(message.contains(cause), first_line == DATED, "{message}");
+        }
     }
     Ok(())
 }
