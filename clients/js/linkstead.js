@@ -25,7 +25,7 @@ const performance = globalThis.performance ?? forwardClock();
 const queueMicrotask = globalThis.queueMicrotask?.bind(globalThis) ?? ((work) => void Promise.resolve().then(work));
 
 /** The globals or their substitutes, for match.js and view.js. A game has no use for it. */
-export const runtime = Object.freeze({ performance, queueMicrotask });
+export const runtime = Object.freeze({ performance, queueMicrotask, decodeText: (/** @type {Uint8Array} */ bytes) => utf8Lossy.decode(bytes) });
 
 /** Returns a clock that ignores the backward steps of the system's time. @returns {{ now(): number }} */
 function forwardClock() {

@@ -397,6 +397,7 @@ const retryDelayMs = () => 70 + Math.random() * 60;
  * @property {boolean} predicted the input is not durable, because the match commits only its result
  * @property {number} code 0, or the code with which the game's rules rejected the input
  * @property {R | null} reply null if the input was rejected
+ * @property {string} [mistake] under `dev`, the message and the line of a script's mistake that has rejected it
  */
 
 /**
@@ -919,8 +920,9 @@ export class Match {
     } else {
       const { tick, code, predicted } = applied;
       const reply = code === 0 ? attempt(() => decodeMessage(orEmpty(this.#type.reply), applied.reply)) : null;
+      const explained = code !== 0 && applied.reply.length > 0 ? { mistake: runtime.decodeText(applied.reply) } : {};
       if (reply instanceof Error) input.reject(reply);
-      else input.resolve({ sequence: input.sequence, tick, epoch, predicted, code, reply });
+      else input.resolve({ sequence: input.sequence, tick, epoch, predicted, code, reply, ...explained });
     }
     input.sent.abandon();
     this.#pending.splice(this.#pending.indexOf(input), 1);

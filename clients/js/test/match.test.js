@@ -351,6 +351,13 @@ describe("a match client", () => {
     assert.equal((await owner.expect("ack")).message.tick, 118n);
   });
 
+  it("passes on the text of a script's mistake", async () => {
+    const { owner, fire } = await playing();
+    const reply = fire("a");
+    owner.reply(await owner.expect("input"), { tick: 100n, code: 4, reply: new TextEncoder().encode("at src/duel.ts:3") });
+    assert.equal((await reply).mistake, "at src/duel.ts:3");
+  });
+
   it("uses up a number for a rejected input, and none for a local refusal", async () => {
     const { owner, match, fire } = await playing();
     assert.equal((await fire("x".repeat(1022))).kind, "too_large");

@@ -4,10 +4,10 @@
 /**
  * @param {(name: string, ...values: any[]) => any} host
  * @param {any} entries those of runtime.js, which it changes
- * @param {{ isDated: boolean, isFresh: boolean, isDeclaring: boolean, parseDate: (text: string) => number, load: (file: string) => Function }} options
+ * @param {{ isDated: boolean, isFresh: boolean, isDeclaring: boolean, parseDate: (text: string) => number, load: (file: string) => Function, shallow: (work: Function) => any }} options
  */
 // eslint-disable-next-line @typescript-eslint/no-unused-vars -- Rust calls it.
-function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load }) {
+function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load, shallow }) {
   /** @param {unknown} value */
   const kindOf = (value) => Object.prototype.toString.call(value).slice(8, -1);
 
@@ -65,6 +65,8 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
     freezesEdits: isDated,
     refuse,
     checkResult,
+    /** @param {string} mistake */
+    warnUnlessDated: (mistake) => isDated || (refuse(mistake), false),
     /** @type {(options: object, names: string[]) => void} */
     checkOptions(options, names) {
       for (const name of Object.keys(options)) if (!names.includes(name)) refuse(`${name} is none of ${names.join(", ")}`);
@@ -73,7 +75,14 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
       if (promised === null) promised = new TypeError(`${running} cannot wait, but has called async code; remove \`async\`, or await it in an action`);
     },
     /** Describes a thrown value. @param {unknown} thrown */
-    describeThrown: (thrown) => (thrown instanceof Error || typeof thrown === "string" ? `${thrown}` : `the script has thrown ${inspect(thrown)}, which is no error`).toWellFormed(),
+    describeThrown(thrown) {
+      // A check in each method would slow every call.
+      const isInRuntime = thrown instanceof TypeError && /^[^\n]*linkstead\.js/.test(thrown.stack ?? "");
+      if (isInRuntime && /^not a function|^cannot read property '(size|has|call|edits|now)' of/.test(thrown.message)) {
+        return "TypeError: pass the transaction `tx` as the first argument";
+      }
+      return (thrown instanceof Error || typeof thrown === "string" ? `${thrown}` : `the script has thrown ${inspect(thrown)}, which is no error`).toWellFormed();
+    },
     /** @type {(key: string, value: any) => void} */
     begin: (key, value) => begin((running = key), value),
     /** @type {(promise: unknown, reason: unknown, isHandled: boolean) => unknown} */
@@ -83,9 +92,9 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
       rejected.clear();
       return reasons;
     },
-    /** Returns the start of the function that ran last, as a frame of a stack trace. */
-    lastFrame() {
-      const { fileName, lineNumber, columnNumber } = entries.functions.get(running) ?? {};
+    /** Returns the start of a function, by default of the one that ran last, as a frame of a stack trace. */
+    lastFrame(key = running) {
+      const { fileName, lineNumber, columnNumber } = entries.functions.get(key) ?? {};
       return `${fileName}:${lineNumber}:${columnNumber}`;
     },
   });
@@ -177,8 +186,14 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
       return `[failed to show a value: ${error instanceof Error ? error.message : kindOf(error)}]`;
     }
   }
+  /** Fills the placeholders of a first text, such as `%s`, and appends the other values. @param {unknown[]} values */
+  function format([first, ...rest]) {
+    const fill = (/** @type {string} */ mark) => (mark === "%%" ? "%" : rest.length ? inspect(rest.shift()) : mark);
+    const start = typeof first === "string" && rest.length ? first.replace(/%[sdifoOj%]/g, fill) : inspect(first);
+    return [start, ...rest.map(inspect)].join(" ");
+  }
   /** @type {(level: string) => (...values: unknown[]) => void} */
-  const logger = (level) => (...values) => host("log", level, values.map(inspect).join(" "));
+  const logger = (level) => (...values) => host("log", level, values.length ? format(values) : "");
   Object.assign(console, { debug: logger("debug"), log: logger("info"), info: logger("info"), warn: logger("warn"), error: logger("error") });
   // Packages and habits from a browser use these too.
   Object.assign(console, { table: logger("info"), dir: logger("info"), trace: logger("info"), group: logger("info") });
@@ -217,6 +232,10 @@ function create(host, entries, { isDated, isFresh, isDeclaring, parseDate, load 
     hmacSha256: (/** @type {unknown} */ key, /** @type {unknown} */ data, encoding = "hex") => encoded(host("standard.hmacSha256", key, data), encoding),
     timingSafeEqual: (/** @type {unknown} */ one, /** @type {unknown} */ other) => host("standard.timingSafeEqual", one, other),
   });
+
+  // Its search for cycles takes the square of the depth, and the engine cannot interrupt it.
+  const { stringify } = JSON;
+  define(JSON, "stringify", (/** @type {any} */ value, /** @type {any} */ replacer, /** @type {any} */ space) => shallow(() => stringify(value, replacer, space)));
 
   // The bundler turns `**` into this call, also for a bigint.
   const { pow } = Math;

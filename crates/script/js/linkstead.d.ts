@@ -85,6 +85,8 @@ declare module "linkstead" {
     /** By their names in lower case. */
     headers: Record<string, string>;
     body: string;
+    text(): Promise<string>;
+    json(): Promise<unknown>;
   }
 
   /** The context of an action or an invariant. It is no transaction, and runs once. */
@@ -309,7 +311,7 @@ declare module "linkstead" {
     /** The accounts in the winning seats. */
     winners: string[];
     summary?: Summary;
-    /** The cause, in place of a summary. */
+    /** The cause, in place of a summary, such as `timeout`. It is `panic` if a rule has failed. */
     aborted?: string;
   }
 

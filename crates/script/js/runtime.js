@@ -83,7 +83,7 @@ function createRuntime(host, kitNames) {
     /** @param {number} bound */
     below: (bound) => host("below", bound),
     /** @param {any[]} items */
-    pick: (items) => items[host("below", items.length)],
+    pick: (items) => items[host("below", items.length, undefined, true)],
   });
 
   /** @param {any} value */
@@ -113,8 +113,6 @@ function createRuntime(host, kitNames) {
   class Tx {
     /** The records that `edit` has returned. They are written when the function returns. @type {Map<string, Edit>} */
     edits = new Map();
-    /** The functions that have reached a hook. @type {Set<string>} */
-    hooked = new Set();
     random = random;
 
     get account() {
@@ -132,39 +130,46 @@ function createRuntime(host, kitNames) {
       if (this !== current) throw new Error("this transaction has ended; do not keep `tx` in a variable");
       return host(name, ...values);
     }
-    /** @param {string} [only] a table */
-    flush(only) {
-      for (const { table, key, value, place } of this.edits.values()) {
-        try {
-          if (!only || table === only) this.call("put", table, key, value);
-        } catch (error) {
-          if (!(error instanceof TypeError)) throw error;
-          error.message = `the record ${[key].flat().join(", ")} of the table ${table}: ${error.message}`;
-          throw Object.assign(error, place && { stack: place.stack });
-        }
+    /** @param {Edit} edit */
+    write({ table, key, value, place }) {
+      try {
+        this.call("put", table, key, value);
+      } catch (error) {
+        if (!(error instanceof TypeError)) throw error;
+        error.message = `the record ${[key].flat().join(", ")} of the table ${table}: ${error.message}`;
+        throw Object.assign(error, place && { stack: place.stack });
       }
     }
-    /** A hook runs in another VM, and may read and write the edited records. @type {(name: string, ...values: any[]) => any} */
+    /** @param {string} [only] a table */
+    flush(only) {
+      for (const edit of this.edits.values()) if (!only || edit.table === only) this.write(edit);
+    }
+    /**
+     * A hook runs in another VM. If it needs an edited record, the call is undone, and repeated with that record written.
+     * @type {(name: string, ...values: any[]) => any}
+     */
     withHooks(name, ...values) {
       if (!this.edits.size) return this.call(name, ...values);
 
-      // Most calls reach no hook, and so need not write the edits.
-      const method = `${values[0]} ${name === "match" && values[1]}`;
-      const tried = this.hooked.has(method) ? undefined : this.call("withoutHooks", name, ...values);
-      if (tried) return tried[0];
+      /** The hash of each written record, by its ID. @type {Map<string, string | undefined>} */
+      const written = new Map();
+      let tried;
+      while ((tried = this.call("besideEdits", [...written.keys()], name, ...values)).needed) {
+        for (const id of tried.needed) {
+          const edit = this.edits.get(id);
+          if (edit) this.write(edit);
+          written.set(id, edit && this.call("hash", edit.table, edit.key));
+        }
+      }
 
-      this.hooked.add(method);
-      this.flush();
-      const before = [...this.edits].map(([id, edit]) => ({ ...edit, id, hash: this.call("hash", edit.table, edit.key) }));
-      const result = this.call(name, ...values);
-
-      for (const { id, table, key, value, hash } of before) {
-        if (this.call("hash", table, key) === hash) continue;
-        const stored = this.call("get", table, key);
-        if (stored) mergeInto(value, stored, new Set());
+      for (const [id, hash] of written) {
+        const edit = this.edits.get(id);
+        if (!edit || this.call("hash", edit.table, edit.key) === hash) continue;
+        const stored = this.call("get", edit.table, edit.key);
+        if (stored) mergeInto(edit.value, stored, new Set());
         else this.edits.delete(id);
       }
-      return result;
+      return tried.result;
     }
 
     /** @type {(type: any, message: any) => void} */
@@ -305,7 +310,7 @@ function createRuntime(host, kitNames) {
     edit(tx, key) {
       const id = this.id(key);
       if (tx !== current || !tx.edits.has(id)) {
-        const value = tx.call("edit", this.name, key);
+        const value = tx.call("edit", this.name, key, id);
         const place = entries.tracesEdits ? new Error() : undefined;
         tx.edits.set(id, { table: this.name, key: Array.isArray(key) ? [...key] : key, value, place });
       }
@@ -378,7 +383,8 @@ function createRuntime(host, kitNames) {
       if (body && /^(GET|HEAD)$/i.test(method)) entries.refuse(`a ${method} request has no body; set the method`);
 
       const isForm = entries.kindOf(body) === "URLSearchParams";
-      return wait("fetch", entries.kindOf(url) === "URL" ? url.href : url, method, pairs, isForm ? `${body}` : body, isForm);
+      const sent = wait("fetch", entries.kindOf(url) === "URL" ? url.href : url, method, pairs, isForm ? `${body}` : body, isForm);
+      return sent.then((it) => Object.defineProperties(it, { text: { value: async () => it.body }, json: { value: async () => JSON.parse(it.body) } }));
     }
     /** @type {(service: string, method: string, values: any) => Promise<any>} */
     async call(service, method, values) {

@@ -18,7 +18,7 @@ use crate::provider::{Provider, Version};
 use crate::records::{PAGE_ROWS, Table};
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::{Call, Sender, declared};
-use crate::values::{Arguments, integer, optional, options, random_below, unix_millis};
+use crate::values::{Arguments, bound, integer, optional, options, random_below, unix_millis};
 use crate::vm::{Purpose, Vm, entry};
 
 enum Operation {
@@ -85,7 +85,10 @@ impl Provider {
         if matches!(result, Some(Ok(_) | Err(Error::Game { .. }))) && !self.is_fresh {
             version.program.return_vm(vm);
         }
-        result.unwrap_or_else(|| Err(exception(format_args!("{key} awaits a promise that nothing resolves"))))
+        result.unwrap_or_else(|| {
+            let place = version.program.place_of(key);
+            Err(exception(format_args!("{key} awaits a promise that nothing resolves{place}")))
+        })
     }
 }
 
@@ -114,7 +117,7 @@ impl Service for Action<'_> {
         Ok(match name {
             "account" => Served::Now(arguments.result(sender.account()?.as_str())?),
             "now" => Served::Now(arguments.result(self.began_ms + self.began.elapsed().as_millis() as f64)?),
-            "below" => Served::Now(arguments.result(random_below(integer(&arguments.at(0))?) as f64)?),
+            "below" => Served::Now(arguments.result(random_below(bound(arguments)?) as f64)?),
             "secret" => {
                 let name = arguments.text(0)?;
                 let unset = || misuse(format_args!("set game.scripts.secrets.{name}"));

@@ -19,7 +19,7 @@ use crate::matches::Messages;
 use crate::program::cause_of;
 use crate::task::{Outcome, Served, Service, Task, outcome};
 use crate::transaction::declared;
-use crate::values::{Arguments, array, integer, wall_clock_millis};
+use crate::values::{Arguments, array, bound, wall_clock_millis};
 use crate::vm::Purpose;
 
 const LIMITS: Limits = Limits {
@@ -87,7 +87,7 @@ impl Service for Round<'_> {
             "account" => arguments.result(bot.account())?,
             "index" => arguments.result(bot.index)?,
             "now" => arguments.result(wall_clock_millis())?,
-            "below" => arguments.result(bot.random.below(integer(&arguments.at(0))?) as f64)?,
+            "below" => arguments.result(bot.random.below(bound(arguments)?) as f64)?,
             "otherAccount" => {
                 let other = bot.random.below(bot.bots().into()) as u32;
                 arguments.result(bot.account_of(other))?

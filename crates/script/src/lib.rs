@@ -21,7 +21,7 @@
 //! | `vm`, `edition`, `standard`, `stack`, `budget`, `source_map`, `log` | the engine and its limits |
 //! | `manifest`, `program` | one version of the code |
 //! | `declarations`, `messages`, `records`, `data_tables` | the declarations of a process |
-//! | `provider`, `modules`, `transaction`, `functions`, `kit` | calls in a transaction |
+//! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
 //! | `matches` | turn-based matches |
 //! | `task`, `actions`, `fetch`, `bots` | async functions |
 //! | `project`, `inputs`, `typings` | the sources, and their build |
@@ -35,6 +35,7 @@ mod codec;
 mod data_tables;
 mod declarations;
 mod edition;
+mod edits;
 mod fault;
 mod fetch;
 mod functions;
@@ -163,8 +164,17 @@ impl Scripts {
 
         let modules = declarations.modules.iter().map(|module| module.raw.descriptor.name);
         let names = modules.chain(declarations.matches.iter().map(|raw| raw.name)).collect();
+        let lacks_defaults = self.project.as_ref().is_some_and(|it| it.edition != Edition::Dated);
+        let open = move |setup: &linkstead::Setup| {
+            if lacks_defaults && setup.has_defaults(Defaults::V2027_02) {
+                return Err(fault::exception(
+                    "the game has the defaults 2027-02; pass them to `Scripts::load_with_defaults`",
+                ));
+            }
+            Provider::open(setup, declarations).map(drop)
+        };
         builder
-            .raw_setup("scripts", move |setup| Provider::open(setup, declarations).map(drop))
+            .raw_setup("scripts", open)
             .dated_switch(
                 Defaults::V2027_02,
                 "scripts get true dates and locales or an error, and rules reuse their VMs",

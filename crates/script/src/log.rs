@@ -3,6 +3,7 @@
 use linkstead::Error;
 
 use crate::fault::Result;
+use crate::program::cause_of;
 use crate::values::Arguments;
 use crate::vm::is_refusal;
 
@@ -14,7 +15,8 @@ const LINE_CHARS_MAX: usize = 4_000;
 pub(crate) fn rejected_input(game: &str, error: &Error) {
     metrics::counter!("linkstead_script_failed_inputs_total").increment(1);
     if !is_refusal(error) {
-        tracing::error!(game, %error, "failed to apply an input; rejecting it with INPUT_INVALID");
+        let error = cause_of(error.clone());
+        tracing::error!(game, error, "failed to apply an input; rejecting it with INPUT_INVALID");
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use linkstead::Error;
@@ -172,6 +173,19 @@ impl Program {
                 idle.push(vm);
             }
         }
+    }
+
+    /// Returns the line at which a declared function begins, as [`SourceMap::describe`] does.
+    pub fn place_of(&self, key: &str) -> String {
+        let read = |vm: Vm| {
+            let mut host = Loading::new(&self.source, Purpose::Calls);
+            vm.enter(&mut host, LOAD, |ctx| text(&entry(ctx, "lastFrame", (key,))?))
+        };
+        self.source.map.describe(&self.take_vm(Purpose::Calls, false).and_then(read).unwrap_or_default())
+    }
+
+    pub fn is_development(&self) -> bool {
+        self.process.is_some_and(|it| it.is_development.load(Ordering::Relaxed))
     }
 
     fn idle(&self, purpose: Purpose) -> &Mutex<Vec<Vm>> {

@@ -42,7 +42,7 @@ const FLAGS: &[&str] = &[
 #[derive(Clone)]
 pub(crate) struct Project {
     directory: PathBuf,
-    edition: Edition,
+    pub edition: Edition,
     latest: Arc<Mutex<Build>>,
 }
 

@@ -130,43 +130,55 @@ impl TableType {
 }
 
 impl Table {
-    /// Serves a call whose first argument has named this table.
-    pub fn call<'js>(&self, tx: &mut DbTx, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        let Self { raw, kind, layout } = self;
+    /// Serves a call on one record. Its first arguments have named this table and the key.
+    pub fn call<'js>(
+        &self,
+        tx: &mut DbTx,
+        name: &str,
+        key: &[u8],
+        arguments: &Arguments<'_, 'js>,
+    ) -> Result<Value<'js>> {
+        let Self { raw, layout, .. } = self;
         let ctx = arguments.ctx;
-        let key = || kind.key.encode(&arguments.at(1));
 
         match name {
             "get" => arguments
-                .result(raw.get(tx, &key()?)?.map(|it| layout.codec.decode(ctx, it.record())).transpose()?),
+                .result(raw.get(tx, key)?.map(|it| layout.codec.decode(ctx, it.record())).transpose()?),
             "edit" => {
-                layout.codec.decode(ctx, raw.get_to_write(tx, &key()?)?.as_ref().map_or(&[], RawRow::record))
+                layout.codec.decode(ctx, raw.get_to_write(tx, key)?.as_ref().map_or(&[], RawRow::record))
             }
-            "put" => arguments.result(self.put(tx, &key()?, &arguments.at(2))?),
-            "hash" => arguments.result(raw.get(tx, &key()?)?.map(|it| hash::bytes(it.record()).to_string())),
-            "remove" => arguments.result(raw.remove(tx, &key()?)?),
-            "find" => {
-                let (position, fields, true) = kind.index(&arguments.at(1))? else {
-                    return Err(misuse("`find` needs a unique index; use `query`"));
-                };
-                let found = raw.find(tx, *position, &fields.encode(&arguments.at(2))?)?;
-                arguments.result(found.map(|row| self.row(ctx, &row)).transpose()?)
-            }
-            _ => {
-                let query = kind.query(arguments)?;
-                if !tx.is_watched() {
-                    return Err(misuse(
-                        "`query` works only in a view or an action; a handler can use `find`",
-                    ));
-                }
-                self.page(ctx, &raw.live_page(tx, &query)?)
-            }
+            "put" => arguments.result(self.put(tx, key, &arguments.at(2))?),
+            "hash" => arguments.result(raw.get(tx, key)?.map(|it| hash::bytes(it.record()).to_string())),
+            _ => arguments.result(raw.remove(tx, key)?),
         }
+    }
+
+    /// Serves `find` and `query`.
+    pub fn search<'js>(
+        &self,
+        tx: &mut DbTx,
+        name: &str,
+        arguments: &Arguments<'_, 'js>,
+    ) -> Result<Value<'js>> {
+        let Self { raw, kind, .. } = self;
+        if name == "find" {
+            let (position, fields, true) = kind.index(&arguments.at(1))? else {
+                return Err(misuse("`find` needs a unique index; use `query`"));
+            };
+            let found = raw.find(tx, *position, &fields.encode(&arguments.at(2))?)?;
+            return arguments.result(found.map(|row| self.row(arguments.ctx, &row)).transpose()?);
+        }
+
+        let query = kind.query(arguments)?;
+        if !tx.is_watched() {
+            return Err(misuse("`query` works only in a view or an action; a handler can use `find`"));
+        }
+        self.page(arguments.ctx, &raw.live_page(tx, &query)?)
     }
 
     fn put(&self, tx: &mut DbTx, key: &[u8], record: &Value<'_>) -> Result<()> {
         object(record)?;
-        let mut bytes = self.layout.codec.encode(record)?;
+        let mut bytes = self.layout.codec.encode_stored(record)?;
 
         if let Some(older) = &self.layout.older
             && let Some(stored) = self.raw.get_to_write(tx, key)?

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 
 use corosensei::stack::DefaultStack;
 use linkstead::Error;
-use rquickjs::{Ctx, Exception, qjs};
+use rquickjs::{Ctx, Exception, Function, Value, qjs};
 use scoped_tls_hkt::scoped_thread_local;
 
 use crate::fault::exception;
@@ -41,6 +41,15 @@ pub(crate) fn run<T>(is_first_edition: bool, work: impl FnOnce() -> T) -> Result
     let result = corosensei::on_stack(&mut stack, limited);
     IDLE.with_borrow_mut(|idle| idle.push(stack));
     Ok(result)
+}
+
+/// Calls a function with 1 MiB of the stack, which holds over a thousand levels of JSON.
+#[expect(clippy::needless_pass_by_value, reason = "the engine passes its arguments by value")]
+pub(crate) fn call_shallow(work: Function<'_>) -> rquickjs::Result<Value<'_>> {
+    let narrow = LIMIT.with(|it| Limit { floor: it.floor.max(position() - 1024 * 1024), ..*it });
+    let result = LIMIT.set(&narrow, || fit_limit(work.ctx()).and_then(|()| work.call(())));
+    fit_limit(work.ctx())?;
+    result
 }
 
 /// Returns the memory that an overflow has used.

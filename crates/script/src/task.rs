@@ -9,7 +9,7 @@ use crate::codec::Codec;
 use crate::fault::{Fault, Result, exception, misuse};
 use crate::log::Lines;
 use crate::program::{Program, cause_of};
-use crate::thrown::{error_of_thrown, thrown_of};
+use crate::thrown::{error_of_thrown, place_of, thrown_of};
 use crate::values::Arguments;
 use crate::vm::{Host, Vm, entry, take_rejections};
 
@@ -112,7 +112,10 @@ impl<'a, S: Service> Task<'a, S> {
     pub fn finish(&mut self, is_strict: bool) -> Option<Result<Vec<u8>, Error>> {
         let Self { vm, limits, program, .. } = *self;
         let lost = vm.enter(self, limits, |ctx| {
-            let describe = |reason| cause_of(error_of_thrown(reason, &program.source.map));
+            let describe = |reason| match error_of_thrown(reason, &program.source.map) {
+                Error::Game { text, .. } => text + &place_of(reason, &program.source.map),
+                mistake => cause_of(mistake),
+            };
             Ok(take_rejections(ctx)?.iter().take(WAITING_MAX).map(describe).collect())
         });
         let lost: Vec<String> = lost.unwrap_or_else(|error| vec![cause_of(error)]);

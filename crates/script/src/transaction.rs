@@ -1,25 +1,21 @@
 //! Runs a function of a script in one attempt of a transaction, and serves its calls. A cache miss is thrown through
 //! the script, and the framework then runs the attempt again.
 
-use std::cell::Cell;
-
 use linkstead::players::LinkRef;
 use linkstead::prelude::{Account, DbTx};
 use linkstead::raw::{RawMessage, Receivers};
 use linkstead::scheduling::TimerId;
 use linkstead::{Error, code};
 use prost::Message;
-use rquickjs::{BigInt, Ctx, Value};
+use rquickjs::{BigInt, Ctx, Object, Value};
 
-use crate::fault::{Result, exception, misuse};
+use crate::edits::{self, Edits};
+use crate::fault::{Result, misuse};
 use crate::log::Lines;
 use crate::program::{Program, Signature};
 use crate::provider::{Provider, Version};
-use crate::values::{Arguments, account, array, elements, integer, millis, time, unix_millis};
+use crate::values::{Arguments, account, bound, elements, millis, text, time, unix_millis};
 use crate::vm::{Host, Purpose, Vm, entry};
-
-// While a call is tried without its script's edits: whether it has reached a hook, which must see them.
-thread_local!(static HAS_REACHED_HOOK: Cell<Option<bool>> = const { Cell::new(None) });
 
 /// The client of a request. A view has no connection, and a timer neither.
 #[derive(Clone, Default)]
@@ -43,6 +39,7 @@ struct Attempt<'a> {
     lines: Lines,
     /// The size of its pushes and timers, which are outside the VM's heap.
     sent_bytes: usize,
+    edits: Edits,
 }
 
 impl Provider {
@@ -77,11 +74,6 @@ impl Call<'_> {
         tx: &mut DbTx,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        if HAS_REACHED_HOOK.get().is_some() {
-            HAS_REACHED_HOOK.set(Some(true));
-            return Err(exception("the hook runs after the caller's edits are written"));
-        }
-
         let program = &self.version.program;
         let vm = program.take_vm(Purpose::Calls, self.provider.is_fresh)?;
         let result = self.run_in(&vm, tx, work);
@@ -97,7 +89,7 @@ impl Call<'_> {
         tx: &mut DbTx,
         work: impl for<'js> FnOnce(&Ctx<'js>) -> Result<T>,
     ) -> Result<T, Error> {
-        let mut attempt = Attempt { call: self, tx, lines: Lines::default(), sent_bytes: 0 };
+        let mut attempt = Attempt::new(self, tx);
         let result = vm.enter_once(self.key, &mut attempt, self.provider.settings.limits(), work);
 
         let Attempt { tx, mut lines, .. } = attempt;
@@ -126,16 +118,14 @@ impl Host for Attempt<'_> {
         let first = arguments.at(0);
 
         match name {
-            "get" | "edit" | "put" | "remove" | "hash" | "find" | "query" => {
-                provider.table(&version.program, &arguments.text(0)?)?.call(tx, name, arguments)
-            }
-            "withoutHooks" => self.try_without_hooks(arguments),
+            "get" | "edit" | "put" | "remove" | "hash" | "find" | "query" => self.call_table(name, arguments),
+            "besideEdits" => self.try_beside_edits(arguments),
             "kit" => crate::kit::call(provider, tx, arguments),
             "match" => crate::matches::call(self.call, tx, arguments),
             "row" | "rows" => crate::data_tables::call(provider.declarations, &version.data, name, arguments),
             "account" => arguments.result(sender.account()?.as_str()),
             "now" => arguments.result(unix_millis(tx.now())),
-            "below" => arguments.result(tx.random().below(integer(&first)?) as f64),
+            "below" => arguments.result(tx.random().below(bound(arguments)?) as f64),
             "nextId" => arguments.result(BigInt::from_u64(arguments.ctx.clone(), provider.ids.next(tx)?)?),
             "refreshAt" => arguments.result(time(&first).map(|at| tx.refresh_at(at))?),
             "millis" => arguments.result(millis(&first)?.as_millis() as f64),
@@ -151,32 +141,48 @@ impl Host for Attempt<'_> {
     }
 }
 
-impl Attempt<'_> {
-    /// Runs the call in the arguments, and returns its result in an array. If it reaches a hook, it is undone.
-    fn try_without_hooks<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
-        /// Ends the trial, also after a panic.
-        struct Trial;
-        impl Drop for Trial {
-            fn drop(&mut self) {
-                HAS_REACHED_HOOK.set(None);
-            }
+impl<'a> Attempt<'a> {
+    fn new(call: &'a Call<'a>, tx: &'a mut DbTx) -> Self {
+        Self { call, tx, lines: Lines::default(), sent_bytes: 0, edits: Edits::new() }
+    }
+
+    fn call_table<'js>(&mut self, name: &str, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let table_name = arguments.text(0)?;
+        let table = self.call.provider.table(&self.call.version.program, &table_name)?;
+        if matches!(name, "find" | "query") {
+            edits::require_written(&table_name, None)?;
+            return table.search(self.tx, name, arguments);
         }
 
-        let inner = Arguments { ctx: arguments.ctx, values: &arguments.values[1..] };
-        let name = arguments.text(0)?;
-        let _trial = Trial;
-        HAS_REACHED_HOOK.set(Some(false));
-        let tried = self.tx.nested(|tx| {
-            let result =
-                Attempt { call: self.call, tx, lines: Lines::default(), sent_bytes: 0 }.call(&name, &inner);
-            if HAS_REACHED_HOOK.get() == Some(true) { Err(None) } else { result.map_err(Some) }
+        let key = table.kind.key.encode(&arguments.at(1))?;
+        edits::require_written(&table_name, Some(&key))?;
+        let result = table.call(self.tx, name, &key, arguments)?;
+        if name == "edit" {
+            self.edits.entry(table_name).or_default().insert(key, arguments.text(2)?);
+        }
+        Ok(result)
+    }
+
+    /// Runs the call that follows the IDs of the written edits. Returns its `result`, or the edits that it has `needed`.
+    fn try_beside_edits<'js>(&mut self, arguments: &Arguments<'_, 'js>) -> Result<Value<'js>> {
+        let written = elements(&arguments.at(0))?.map(|id| text(&id?)).collect::<Result<_>>()?;
+        let name = arguments.text(1)?;
+        let inner = Arguments { ctx: arguments.ctx, values: &arguments.values[2..] };
+
+        let tried = Object::new(arguments.ctx.clone())?;
+        let ran = self.tx.nested(|tx| {
+            let run = || Attempt::new(self.call, tx).call(&name, &inner);
+            match edits::try_beside(&mut self.edits, written, run) {
+                (result, needed) if needed.is_empty() => result.map_err(Err),
+                (_, needed) => Err(Ok(needed)),
+            }
         });
 
-        match tried {
-            Ok(result) => array(arguments.ctx, [Ok(result)]),
-            Err(None) => Ok(arguments.undefined()),
-            Err(Some(fault)) => Err(fault),
+        match ran {
+            Ok(result) => tried.set("result", result)?,
+            Err(needed) => tried.set("needed", needed?)?,
         }
+        Ok(tried.into_value())
     }
 
     /// A timer's ID is text, so that a record can have it as a `string`.

@@ -91,6 +91,26 @@ pub(crate) fn integer<T: TryFrom<i128>>(value: &Value<'_>) -> Result<T> {
     T::try_from(number as i128).ok().filter(|_| number.fract() == 0.0).ok_or_else(|| outside(&number))
 }
 
+/// Reads the bound of a random number. The third argument is set for a list, which may be empty.
+pub(crate) fn bound(arguments: &Arguments<'_, '_>) -> Result<u64> {
+    let value = &arguments.at(0);
+    if value.is_undefined() && kind_of(value)?.is_some() {
+        return Err(misuse("`random.below` needs a number, and `random.pick` an array"));
+    }
+
+    let bound = integer(value)?;
+    if bound == 0 && is_absent(&arguments.at(2)) {
+        refuse(value, "no random number is below 0")?;
+    }
+    Ok(bound)
+}
+
+/// Reports a likely mistake about a value. Code without the dated defaults gets a warning.
+pub(crate) fn refuse(value: &Value<'_>, mistake: impl std::fmt::Display) -> Result<()> {
+    let is_dated = checked_entry(value.ctx(), "warnUnlessDated", (mistake.to_string(),))?;
+    if is_dated == Some(true) { Err(misuse(mistake)) } else { Ok(()) }
+}
+
 pub(crate) fn bytes(value: &Value<'_>) -> Result<Vec<u8>> {
     let array = value.as_object().and_then(Object::as_typed_array::<u8>);
     let array = array.ok_or_else(|| expected("a Uint8Array", value))?;

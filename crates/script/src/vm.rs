@@ -241,6 +241,7 @@ fn add_runtime<'js>(ctx: &Ctx<'js>, options: Option<Object<'js>>) -> Result<()> 
     let Some(options) = options else { return Ok(()) };
     standard::replace_math(ctx)?;
     options.set("parseDate", parse_date)?;
+    options.set("shallow", Function::new(ctx.clone(), stack::call_shallow)?)?;
     options.set("load", Function::new(ctx.clone(), load_library)?)?;
     Ok(eval(ctx, "linkstead.js", CHECKS)?.call((host, entries, options))?)
 }

@@ -72,6 +72,8 @@ pub struct Context<M: Match> {
     has_used_date: AtomicBool,
     pub(crate) summary: Option<M::Summary>,
     pub(crate) data: Option<LoadedData>,
+    /// The texts of [`explain_rejection`](Self::explain_rejection) in this tick, by seat.
+    pub(crate) explanations: BTreeMap<u32, String>,
 }
 
 impl<M: Match> Context<M> {
@@ -92,6 +94,7 @@ impl<M: Match> Context<M> {
             has_used_date: AtomicBool::new(false),
             summary: None,
             data,
+            explanations: BTreeMap::new(),
         }
     }
 
@@ -111,6 +114,12 @@ impl<M: Match> Context<M> {
     #[doc(hidden)]
     pub fn loaded_data(&self) -> Option<&LoadedData> {
         self.data.as_ref()
+    }
+
+    /// Sends a text in place of the reply to a seat's rejected input. It is not logged, so a replay need not repeat it.
+    #[doc(hidden)]
+    pub fn explain_rejection(&mut self, seat: u32, text: &str) {
+        self.explanations.insert(seat, text[..text.floor_char_boundary(1_024)].to_owned());
     }
 
     /// Returns the current tick: 0 in [`Match::init`], and then from 1.

@@ -263,7 +263,9 @@ impl Runner {
         let call = Call { entries, view, hash, date_ms: self.shared.now_ms(), ..Call::default() };
         let mut output = self.state.step(call, recorded).await?;
         for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {
-            let applied = Applied { tick, code: entry.code, reply: entry.reply.clone(), predicted: false };
+            let explanation = output.explanations.get(&entry.seat).filter(|_| entry.code != 0);
+            let body = explanation.map_or_else(|| entry.reply.clone(), |text| text.clone().into());
+            let applied = Applied { tick, code: entry.code, reply: body, predicted: false };
             self.selector.held.push(Held::Input(reply, applied));
         }
         self.finish_zone_tick(&output);

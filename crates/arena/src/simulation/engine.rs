@@ -229,6 +229,7 @@ pub(super) fn collect<M: Match>(cx: &mut Context<M>, output: &mut Output) -> Res
     output.events = cx.events.drain(..).map(|event| event.encode_to_vec()).collect();
     cx.event_actors.clear();
     cx.event_players.clear();
+    output.explanations = std::mem::take(&mut cx.explanations);
     output.summary = cx.summary.take().map(|summary| summary.encode_to_vec());
     within("the number of events of a tick", output.events.len(), EVENTS_MAX)?;
     output

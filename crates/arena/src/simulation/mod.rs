@@ -226,6 +226,9 @@ pub(crate) struct Output {
     /// The players that the rules have named, by the index of the event.
     #[prost(btree_map = "uint32, string", tag = "17")]
     pub event_players: std::collections::BTreeMap<u32, String>,
+    /// The texts about rejected inputs, by seat.
+    #[prost(btree_map = "uint32, string", tag = "18")]
+    pub explanations: std::collections::BTreeMap<u32, String>,
 }
 
 /// A type-erased [`Engine`].

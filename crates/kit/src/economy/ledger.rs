@@ -100,6 +100,11 @@ impl Ledger {
         self.balance(tx, &Holder::player(player), asset)
     }
 
+    /// Returns whether the catalog has an asset. The balance of any other is 0.
+    pub fn has_asset(&self, tx: &mut DbTx, asset: &str) -> Result<bool> {
+        Ok(self.kind_of(tx, asset)?.is_some())
+    }
+
     /// Returns a page of the balances other than 0, ordered by asset. That of a unique asset counts its items.
     pub fn balances(&self, tx: &mut DbTx, holder: &Holder, page: &Paging) -> Result<GoodsPage> {
         ensure(page.after.len() <= ASSET_BYTES_MAX, KitError::InvalidCursor)?;

@@ -1,4 +1,4 @@
-//! Encodes the object of a script. Properties that are no fields are ignored, as TypeScript ignores them.
+//! Encodes the object of a script. TypeScript lets a message have further properties, so most of those are ignored.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,9 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 use rquickjs::{Function, Object, Value};
 
 use crate::fault::{Result, misuse};
-use crate::values::{boolean, bytes, elements, expected, integer, is_absent, kind_of, number, object, text};
+use crate::values::{
+    boolean, bytes, elements, expected, integer, is_absent, kind_of, number, object, refuse, text,
+};
 use crate::vm::checked_entry;
 
 /// Ends an object that contains itself. prost decodes up to 100 levels, of which a map takes two.
@@ -15,18 +17,27 @@ const DEPTH_MAX: usize = 48;
 /// One object may occur many times in a message, so the heap's limit does not bound this.
 const BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// The place of a value in its outermost message.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Depth {
+    pub levels: usize,
+    /// That message is a record or a match's state, which must lose nothing.
+    pub is_stored: bool,
+}
+
 pub(super) fn message(
     descriptor: &MessageDescriptor,
     value: &Value<'_>,
-    depth: usize,
+    depth: Depth,
     out: &mut Vec<u8>,
 ) -> Result<()> {
-    if depth > DEPTH_MAX {
+    if depth.levels > DEPTH_MAX {
         return Err(misuse(format_args!("it has more than {DEPTH_MAX} levels, or contains itself")));
     }
     let object = object(value)?;
 
     let mut chosen = Vec::new();
+    let mut written = 0;
     for field in descriptor.fields() {
         let name = field.json_name();
         let value: Value<'_> = object.get(name)?;
@@ -44,8 +55,48 @@ pub(super) fn message(
             chosen.push(oneof);
         }
         any(&field, &value, depth, out).map_err(|fault| fault.within(name))?;
+        written += 1;
     }
-    Ok(())
+
+    // The keys of a proxy would run its code.
+    if object.is_proxy() || object.len() <= written {
+        return Ok(());
+    }
+    object.keys::<String>().try_for_each(|name| check_property(descriptor, object, &name?, depth))
+}
+
+/// Refuses a property whose value would be lost by mistake.
+fn check_property(
+    descriptor: &MessageDescriptor,
+    object: &Object<'_>,
+    name: &str,
+    depth: Depth,
+) -> Result<()> {
+    if kind_of(object)?.is_none() {
+        return Ok(());
+    }
+    let is_unset = |name: &str| object.get::<_, Value<'_>>(name).map(|it| it.is_undefined());
+
+    if let Some(field) = descriptor.get_field_by_json_name(name) {
+        if depth.is_stored && !field.supports_presence() && is_unset(name)? {
+            refuse(object, format_args!("{name} is undefined; give it a value"))?;
+        }
+        return Ok(());
+    }
+
+    let plain = |name: &str| name.replace('_', "").to_lowercase();
+    let typos_max = usize::from(name.len() > 3);
+    let is_near =
+        |it: &FieldDescriptor| strsim::damerau_levenshtein(&plain(it.name()), &plain(name)) <= typos_max;
+    match descriptor.fields().find(is_near) {
+        Some(near) if depth.is_stored || is_unset(near.json_name())? => {
+            refuse(object, format_args!("{name:.64} is no field; use {}", near.json_name()))
+        }
+        None if depth.is_stored => {
+            refuse(object, format_args!("{name:.64} is no field, and would not be stored"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// A field such as `constructor` may be inherited from `Object`. The first edition ignores every function.
@@ -60,7 +111,16 @@ fn float(value: &Value<'_>) -> Result<f64> {
     Ok(if number.is_nan() && kind_of(value)?.is_some() { f64::NAN } else { number })
 }
 
-fn any(field: &FieldDescriptor, value: &Value<'_>, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+fn short_float(value: &Value<'_>) -> Result<f32> {
+    let number = float(value)?;
+    let short = number as f32;
+    if short.is_infinite() && number.is_finite() {
+        refuse(value, "the number is too large for a float; use a double")?;
+    }
+    Ok(short)
+}
+
+fn any(field: &FieldDescriptor, value: &Value<'_>, depth: Depth, out: &mut Vec<u8>) -> Result<()> {
     if field.is_map() {
         return map(field, value, depth, out);
     }
@@ -79,7 +139,7 @@ fn any(field: &FieldDescriptor, value: &Value<'_>, depth: usize, out: &mut Vec<u
     if packed.is_empty() { Ok(()) } else { delimited(field.number(), &packed, out) }
 }
 
-fn map(field: &FieldDescriptor, value: &Value<'_>, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+fn map(field: &FieldDescriptor, value: &Value<'_>, depth: Depth, out: &mut Vec<u8>) -> Result<()> {
     let Kind::Message(entry) = field.kind() else { return Ok(()) };
     let globals = value.ctx().globals();
     let class: Value<'_> = globals.get("Map")?;
@@ -113,7 +173,7 @@ fn single(
     field: &FieldDescriptor,
     value: &Value<'_>,
     keeps_default: bool,
-    depth: usize,
+    depth: Depth,
     out: &mut Vec<u8>,
 ) -> Result<()> {
     let kind = field.kind();
@@ -135,11 +195,11 @@ fn single(
     Ok(())
 }
 
-fn body(kind: &Kind, value: &Value<'_>, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+fn body(kind: &Kind, value: &Value<'_>, depth: Depth, out: &mut Vec<u8>) -> Result<()> {
     let zigzag = |number: i64| ((number << 1) ^ (number >> 63)) as u64;
     match kind {
         Kind::Double => out.extend(float(value)?.to_le_bytes()),
-        Kind::Float => out.extend((float(value)? as f32).to_le_bytes()),
+        Kind::Float => out.extend(short_float(value)?.to_le_bytes()),
         Kind::Int32 | Kind::Enum(_) => encode_varint(integer::<i32>(value)? as u64, out),
         Kind::Int64 => encode_varint(integer::<i64>(value)? as u64, out),
         Kind::Uint32 => encode_varint(integer::<u32>(value)?.into(), out),
@@ -153,7 +213,9 @@ fn body(kind: &Kind, value: &Value<'_>, depth: usize, out: &mut Vec<u8>) -> Resu
         Kind::Bool => out.push(boolean(value)?.into()),
         Kind::String => out.extend(text(value)?.into_bytes()),
         Kind::Bytes => out.extend(bytes(value)?),
-        Kind::Message(descriptor) => message(descriptor, value, depth + 1, out)?,
+        Kind::Message(descriptor) => {
+            message(descriptor, value, Depth { levels: depth.levels + 1, ..depth }, out)?
+        }
     }
     Ok(())
 }

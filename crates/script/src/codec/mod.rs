@@ -8,6 +8,7 @@ use linkstead::{Error, code};
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
 
+use self::encode::Depth;
 use crate::budget::add_work;
 use crate::fault::Result;
 use crate::values::is_absent;
@@ -49,10 +50,19 @@ impl Codec {
 
     /// Equal values get equal bytes, also if they have maps.
     pub fn encode(&self, value: &Value<'_>) -> Result<Vec<u8>> {
+        self.encode_at(value, Depth::default())
+    }
+
+    /// Like [`encode`](Self::encode), for a record or a match's state. It refuses every property that would be lost.
+    pub fn encode_stored(&self, value: &Value<'_>) -> Result<Vec<u8>> {
+        self.encode_at(value, Depth { levels: 0, is_stored: true })
+    }
+
+    fn encode_at(&self, value: &Value<'_>, depth: Depth) -> Result<Vec<u8>> {
         let mut bytes = Vec::new();
         match &self.0 {
             Some(descriptor) if !is_absent(value) => {
-                encode::message(descriptor, value, 0, &mut bytes)
+                encode::message(descriptor, value, depth, &mut bytes)
                     .map_err(|fault| fault.within(self.name()))?;
             }
             _ => {}

@@ -10,6 +10,7 @@ mod tests;
 use linkstead::Error;
 use linkstead::prelude::DbTx;
 use linkstead::private::Cause;
+use linkstead_kit::Parts;
 use rquickjs::Value;
 
 use self::functions::{FUNCTIONS, Function};
@@ -18,7 +19,7 @@ use crate::budget::add_work;
 use crate::fault::{Fault, Result, misuse};
 use crate::provider::Provider;
 use crate::typings::interfaces;
-use crate::values::Arguments;
+use crate::values::{Arguments, refuse, text};
 
 const CALL_MICROS: usize = 20;
 
@@ -33,13 +34,29 @@ pub(crate) fn call<'js>(
 ) -> Result<Value<'js>> {
     add_work(CALL_MICROS);
     let kit = provider.kit.as_ref().ok_or_else(|| misuse("this game has no kit"))?;
-    functions::call(kit, tx, arguments).map_err(|fault| match &fault {
-        Fault::Host(error @ Error::Framework { text, .. }) if Cause::PartNotEnabled.explains(error) => {
-            // The remedy after the semicolon is for a game in Rust.
-            misuse(format_args!("{}; enable it in game.toml", text.split(';').next().unwrap_or_default()))
+    check_asset(kit, tx, arguments).and_then(|()| functions::call(kit, tx, arguments)).map_err(|fault| {
+        match &fault {
+            Fault::Host(error @ Error::Framework { text, .. }) if Cause::PartNotEnabled.explains(error) => {
+                // The remedy after the semicolon is for a game in Rust.
+                misuse(format_args!("{}; enable it in game.toml", text.split(';').next().unwrap_or_default()))
+            }
+            _ => fault,
         }
-        _ => fault,
     })
+}
+
+/// The balance of a misspelt asset would be 0.
+fn check_asset(kit: &Parts, tx: &mut DbTx, arguments: &Arguments<'_, '_>) -> Result<()> {
+    let asset = arguments.at(2);
+    if !asset.is_string() || arguments.text(0)? != "wallet.balance" {
+        return Ok(());
+    }
+
+    let name = text(&asset)?;
+    if kit.ledger()?.has_asset(tx, &name)? {
+        return Ok(());
+    }
+    refuse(&asset, format_args!("wallet.balance: the game has no asset {name:.64?}"))
 }
 
 /// Returns the generated part of `linkstead.d.ts`.

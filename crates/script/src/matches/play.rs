@@ -16,7 +16,7 @@ use crate::edition::Edition;
 use crate::fault::{Result, misuse};
 use crate::log::Lines;
 use crate::program::Program;
-use crate::values::{Arguments, elements, integer, is_absent, millis, scale};
+use crate::values::{Arguments, bound, elements, integer, is_absent, millis, scale};
 use crate::vm::Host;
 
 /// The effects and entities of one call, which are outside the VM's heap.
@@ -113,7 +113,7 @@ impl Host for Play<'_> {
             "elapsed" => return arguments.result(self.elapsed.as_millis() as f64),
             "now" => return arguments.result(self.date()?),
             "below" => {
-                let bound = integer(&first)?;
+                let bound = bound(arguments)?;
                 let number = self.outputs.dice.next(self.program.source.edition, !is_absent(&second));
                 return arguments.result(scale(number, bound) as f64);
             }

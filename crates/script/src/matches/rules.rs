@@ -1,7 +1,6 @@
 //! Runs the rules of a script's match. Each call gets a copy of the state, so a call that throws changes nothing.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use linkstead::Error;
@@ -16,6 +15,7 @@ use super::play::{Dice, Entity, Outputs, Play};
 use crate::budget::{Exceeded, Limits};
 use crate::edition::Edition;
 use crate::fault::{Result, exception, misuse};
+use crate::log::Lines;
 use crate::program::{Program, cause_of};
 use crate::values::array;
 use crate::vm::{Purpose, Vm, entry};
@@ -31,6 +31,9 @@ const LIMITS: Limits = Limits {
 
 /// Builds the arguments of a rule.
 type Inputs<'a> = &'a dyn for<'js> Fn(&Ctx<'js>, &Messages) -> Result<[Value<'js>; 2]>;
+
+/// The result of a rule, and its lines for the log.
+type Called = (Result<Outputs, Error>, Lines);
 
 /// A match of any script's type. This is also its snapshot.
 #[derive(Clone, PartialEq, Message)]
@@ -110,6 +113,9 @@ impl Match for Script {
             Err(Error::Game { code, .. }) => Err(Rejection::new(code)),
             Err(error) => {
                 crate::log::rejected_input(&self.name, &error);
+                if cx.data().code::<Program>().is_some_and(|program| program.is_development()) {
+                    cx.explain_rejection(seat, &cause_of(error));
+                }
                 Err(Refusal::InputInvalid.into())
             }
         }
@@ -181,21 +187,23 @@ impl Script {
 
         let dice = Dice { seed: self.random, rolls: self.rolls, crypto_draws: self.crypto_draws };
         let begin = || Play::new(&program, messages, &data, cx.elapsed(), self.seat_count, dice);
+        let key = format!("{}.{rule}", self.name);
         let reuses_vms = program.source.edition == Edition::Dated;
-        let is_development = program.process.is_some_and(|it| it.is_development.load(Ordering::Relaxed));
+        let in_used_vm = reuses_vms.then(|| self.call_in_used_vm(begin(), rule, inputs)).flatten();
 
-        let mut play = begin();
-        let result = self.call(&mut play, rule, inputs, !reuses_vms || is_development);
-        play.lines.write(&format!("{}.{rule}", self.name));
-
-        if reuses_vms && is_development {
-            let reused = self.call(&mut begin(), rule, inputs, false);
-            if reused.as_ref().ok() != result.as_ref().ok() {
-                let why = "its result depends on a global variable, so the match would not survive a takeover; keep \
-                           that value in the state";
-                self.abort(rule, why);
+        let (result, mut lines) = match in_used_vm {
+            Some(used) if !program.is_development() => used,
+            used => {
+                let fresh = self.call_in_new_vm(begin(), rule, inputs);
+                if used.is_some_and(|(used, _)| used.as_ref().ok() != fresh.0.as_ref().ok()) {
+                    let why = "its result depends on a global variable, so the match would not survive a takeover; \
+                               keep that value in the state";
+                    self.abort(rule, &format!("{why}{}", program.place_of(&key)));
+                }
+                fresh
             }
-        }
+        };
+        lines.write(&key);
 
         let Outputs { state, reply, dice, effects, entities } = result?;
         self.state = state;
@@ -205,51 +213,56 @@ impl Script {
         Ok(reply)
     }
 
-    /// Calls a rule in one VM, and changes nothing.
+    /// The steps and the heap of a used VM depend on its earlier calls, so it gets half of each limit. If that is too
+    /// little, it returns `None`, and a new VM decides as it would on every host.
+    fn call_in_used_vm(&self, mut play: Play<'_>, rule: &str, inputs: Inputs<'_>) -> Option<Called> {
+        let limits = Limits { time: LIMITS.time / 2, heap_bytes: LIMITS.heap_bytes / 2, ..LIMITS };
+        let vm = play.program.take_vm(Purpose::Rules, false).ok()?;
+        let result = self.call(&vm, &mut play, rule, inputs, limits);
+
+        let is_within_limits = vm.exceeded().is_none();
+        play.program.return_vm(vm);
+        is_within_limits.then_some((result, play.lines))
+    }
+
+    fn call_in_new_vm(&self, mut play: Play<'_>, rule: &str, inputs: Inputs<'_>) -> Called {
+        let last_resort = LIMITS.last_resort.filter(|_| play.program.source.edition > Edition::First);
+        let vm = play.program.take_vm(Purpose::Rules, true);
+        let result =
+            vm.and_then(|vm| self.call(&vm, &mut play, rule, inputs, Limits { last_resort, ..LIMITS }));
+        (result, play.lines)
+    }
+
+    /// Calls a rule, and changes nothing.
     fn call(
         &self,
+        vm: &Vm,
         play: &mut Play<'_>,
         rule: &str,
         inputs: Inputs<'_>,
-        is_fresh: bool,
+        limits: Limits,
     ) -> Result<Outputs, Error> {
-        let Play { program, messages, .. } = *play;
-        let edition = program.source.edition;
-        let limits =
-            Limits { last_resort: LIMITS.last_resort.filter(|_| edition > Edition::First), ..LIMITS };
-
-        let vm = program.take_vm(Purpose::Rules, is_fresh)?;
+        let messages = play.messages;
         let result = vm.enter_once(&format!("{}.{rule}", self.name), play, limits, |ctx| {
             let [first, second] = inputs(ctx, messages)?;
             let state = messages.state.decode(ctx, &self.state)?;
             let returned = entry(ctx, "play", (&self.name, rule, state.clone(), first, second))?;
 
-            let state = messages.state.encode(if rule == "init" { &returned } else { &state })?;
+            let state = messages.state.encode_stored(if rule == "init" { &returned } else { &state })?;
             let reply = if rule == "apply" { messages.reply.encode(&returned)? } else { Vec::new() };
             entry(ctx, "show", (&self.name, messages.state.decode(ctx, &state)?))?;
             Ok((state, reply))
         });
 
-        let may_differ = may_differ_in_a_replay(&vm, edition);
-        if !is_fresh {
-            program.return_vm(vm);
-        }
         match result {
             Ok((state, reply)) => Ok(play.finish(state, reply)),
-            // A failed `init` ends the match anyway.
-            Err(error) if may_differ && rule != "init" => self.abort(rule, &cause_of(error)),
+            // Another host might not reach this limit, so the input cannot just be rejected. A failed `init` ends the
+            // match anyway.
+            Err(error) if vm.exceeded() == Some(Exceeded::ProcessorTime) && rule != "init" => {
+                self.abort(rule, &cause_of(error))
+            }
             Err(error) => Err(error),
         }
-    }
-}
-
-/// Returns whether the call has exceeded a limit that another host might not reach. Its input cannot just be rejected.
-fn may_differ_in_a_replay(vm: &Vm, edition: Edition) -> bool {
-    match vm.exceeded() {
-        Some(Exceeded::ProcessorTime) => true,
-        // The count of steps and the heap of a reused VM depend on its earlier calls.
-        Some(Exceeded::Steps | Exceeded::Memory) => edition == Edition::Dated,
-        None => false,
     }
 }
 

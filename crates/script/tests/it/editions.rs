@@ -69,7 +69,7 @@ async fn dated_rules_replay_at_another_host() -> Result {
     let seat = &seats[0].1;
     let draw = "[crypto.randomUUID(), Math.random(), Math.sin(1e22), new URL('http://a/b/..')]";
 
-    for mistake in ["Date.now()", "play.finish({}, [2])"] {
+    for mistake in ["Date.now()", "play.finish({}, [2])", "play.setDeadline(0, 'soon')", "state.powr = 1n"] {
         assert_eq!(play(seat, mistake).await?, Err(INVALID));
     }
     let first = play(seat, draw).await?.unwrap();
@@ -102,8 +102,24 @@ async fn global_variable_is_found_in_development() -> Result {
 }
 
 #[tokio::test]
+async fn input_beyond_a_limit_is_only_rejected() -> Result {
+    let mut cluster = Game::with_eval(DATED).cluster().providers(2).start().await?;
+    let seats = start(&cluster, ["ann", "bob"]).await?;
+    let seat = &seats[0].1;
+
+    for code in ["mistakes.recurse()", "new Uint8Array(70e6).length"] {
+        assert_eq!(play(seat, code).await?, Err(INVALID), "{code}");
+    }
+    // Too much for a used VM.
+    assert_eq!(play(seat, "new Uint8Array(40e6).length").await?, Ok("40000000".to_owned()));
+
+    cluster.crash_match_host(seat.match_id()).await?;
+    assert_eq!(play(seat, "1").await?, Ok("1".to_owned()));
+    Ok(())
+}
+
+#[tokio::test]
 async fn limit_that_a_replay_could_miss_aborts() -> Result {
-    assert!(!survives(DATED, false, &["mistakes.recurse()"]).await?);
     assert!(
         !survives(CORRECTED, false, &["const cells = new Array(9000).fill(1); while (!cells.includes(0));"])
             .await?

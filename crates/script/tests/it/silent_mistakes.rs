@@ -76,6 +76,14 @@ async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
             ("const may = async () => false; may() ? 'granted' : 'denied'", "has called async code"),
             ("bids.start(tx, 'id', { players: ['ann', 'bob'], setups: {} })", "setups is none of"),
             ("rest.at(tx, 1_800_000_000)", "not in seconds"),
+            ("heroes.edit(tx, 'ann').pwoer = 1n", "pwoer is no field; use power"),
+            ("heroes.edit(tx, 'ann').left = { gems: 1 }", "gems is no field, and would not be stored"),
+            ("heroes.edit(tx, 'ann').name = undefined", "name is undefined"),
+            ("rest.after(tx, '1h', { request_id: 1 })", "request_id is no field; use requestId"),
+            ("tx.random.below(0)", "no random number is below 0"),
+            ("tx.kit.wallet.balance('ann', 'coin')", "no asset \"coin\""),
+            ("tx.kit.mail.send(['ann'], { subject: 'gift', attachment: [] })", "attachment is none of"),
+            ("bids.enqueue(tx, 'pair', { players: [`p${tx.nextId()}`], ratings: 1 })", "ratings is none of"),
         ] {
             let error = eval(&cluster, code).await.err();
             assert_eq!(
@@ -89,8 +97,12 @@ async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
             "cx.transact((tx) => heroes.edit(tx, 'ann')).then((hero) => { 'use strict'; hero.power = 5n })";
         assert_eq!(call(&ann, "eval", late, 0).await.is_err(), first_line == DATED);
 
-        let misspelt = "heroes.query(cx, 'by_power', { limit: 1 })";
-        assert_eq!(call(&ann, "eval", misspelt, 0).await.is_err(), first_line == DATED);
+        for misspelt in ["heroes.query(cx, 'by_power', { limit: 1 })", "heroes.scan(cx, { limit: 1 })"] {
+            assert_eq!(call(&ann, "eval", misspelt, 0).await.is_err(), first_line == DATED);
+        }
+
+        let ordinary = "rest.after(tx, '1h', { name: 'a', names: [], level: 1 }); tx.random.pick([])";
+        assert_eq!(eval(&cluster, ordinary).await.unwrap(), "undefined");
 
         // The host is not listed, so no request is sent.
         for (options, cause) in [("timeout: 1", "timeout is none of"), ("body: 'a'", "has no body")] {
@@ -189,20 +201,44 @@ async fn deep_recursion_runs_and_an_endless_one_throws() -> Result {
     Ok(())
 }
 
-/// A getter counts how often the edited record is encoded.
+/// A getter counts how often the edited record is encoded or merged. The hook of a rename trains its player.
 #[simulated]
-async fn kit_call_without_a_hook_writes_no_edit() -> Result {
+async fn kit_call_writes_only_the_edits_that_a_hook_needs() -> Result {
     let cluster = Game::with_eval("").cluster().start().await?;
     cluster.player("ann").await?;
 
-    for (kit_call, writes) in
-        [("wallet.balance('ann', 'coins')", "0"), ("profiles.rename('ann', 'anna')", "1")]
-    {
+    for (edited, kit_call, writes) in [
+        ("ann", "wallet.balance('ann', 'coins')", "0"),
+        ("bob", "profiles.rename('ann', 'anna')", "0"),
+        ("ann", "profiles.rename('ann', 'annie')", "2"),
+    ] {
+        let getter = "{ get: () => (++writes, 'Ann'), set() {} }";
         let code = format!(
-            "let writes = 0; Object.defineProperty(heroes.edit(tx, 'bob'), 'power', {{ get: () => ++writes }}); tx.kit.{kit_call}; writes"
+            "let writes = 0; Object.defineProperty(heroes.edit(tx, '{edited}'), 'name', {getter}); tx.kit.{kit_call}; \
+             const seen = writes; heroes.remove(tx, '{edited}'); seen"
         );
         assert_eq!(eval(&cluster, &code).await.unwrap(), writes, "{kit_call}");
     }
+    Ok(())
+}
+
+#[simulated]
+async fn everyday_mistake_names_its_cause() -> Result {
+    let cluster = Game::with_eval(DATED).cluster().start().await?;
+
+    for (code, cause) in [
+        ("heroes.get('ann')", "pass the transaction `tx`"),
+        ("heroes.edit('ann')", "pass the transaction `tx`"),
+        ("prices.get('sword')", "pass the transaction `tx`"),
+        ("tx.random.pick(new Set([1]))", "`random.pick` an array"),
+        ("JSON.stringify(JSON.parse('['.repeat(3e4) + ']'.repeat(3e4)))", "Maximum call stack size"),
+    ] {
+        let error = eval(&cluster, code).await.unwrap_err();
+        assert!(error.contains(cause), "{code}: {error}");
+    }
+
+    let deep = "JSON.stringify(JSON.parse('['.repeat(1e3) + ']'.repeat(1e3))).length";
+    assert_eq!(eval(&cluster, deep).await.unwrap(), "2000");
     Ok(())
 }
 

@@ -143,7 +143,7 @@ pub struct Applied {
     /// 0, or the game's error code if its rules rejected the input, or `INPUT_INVALID`.
     #[prost(sint32, tag = "2")]
     pub code: i32,
-    /// The game's reply message.
+    /// The game's reply message. For a rejected input it is empty, or in development the text of a script's mistake.
     #[prost(bytes = "bytes", tag = "3")]
     pub reply: Bytes,
     /// The input is not durable, because the match commits only its result.
