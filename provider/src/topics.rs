@@ -96,6 +96,9 @@ pub mod raw {
 
     pub use crate::dispatch::raw::{RawHandlers, RawModule};
     pub use crate::runtime::matches::raw::RawMatchType;
+    #[cfg(feature = "data")]
+    #[doc(hidden)]
+    pub use crate::runtime::published::Published;
     pub use crate::runtime::raw::Receivers;
 }
 

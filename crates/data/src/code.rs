@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::bundle::{Document, StoredTable, sha256};
+use crate::schema::Schema;
 
 /// No game's table can have this name.
 pub const CODE_TABLE: &str = "_code";
@@ -20,6 +21,16 @@ pub trait Code: Send + Sync + std::panic::RefUnwindSafe + 'static {
     /// Returns the code on this machine, after building it if it can.
     fn read(&self) -> Result<CodeFiles, String>;
 
+    /// Returns the code that this process has started with. It builds nothing.
+    fn read_started(&self) -> Result<CodeFiles, String> {
+        self.read()
+    }
+
+    /// Like [`read`](Self::read), but it fails if sources exist that it cannot build.
+    fn read_to_publish(&self) -> Result<CodeFiles, String> {
+        self.read()
+    }
+
     /// Returns the files and directories whose saves `dev` publishes. Each build may change them.
     fn sources(&self) -> Vec<PathBuf>;
 
@@ -28,6 +39,22 @@ pub trait Code: Send + Sync + std::panic::RefUnwindSafe + 'static {
 
     /// Returns the declarations of a loaded version that this process has not started with. It cannot be published.
     fn lacks(&self, loaded: &dyn Any) -> Vec<String>;
+
+    /// Returns those of [`lacks`](Self::lacks) without which requests to that version would fail.
+    fn needs(&self, loaded: &dyn Any) -> Vec<String> {
+        self.lacks(loaded)
+    }
+
+    /// Returns the declarations of a loaded version by name, such as `index hero.by_name`, each with its form.
+    fn declarations(&self, _loaded: &dyn Any) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
+    /// Returns the [raw tables](Schema::raw_table) of a loaded version. They replace those of the process when that
+    /// version is read.
+    fn tables(&self, _loaded: &dyn Any) -> Option<Schema> {
+        None
+    }
 
     /// Returns whether a restart on this version would change nothing for clients.
     fn has_same_declarations(&self, loaded: &dyn Any) -> bool;
@@ -56,15 +83,16 @@ pub(crate) fn table(files: &CodeFiles) -> StoredTable {
     }
 }
 
-/// Evaluates the code of a bundle, if it has any.
-pub(crate) fn load(code: &dyn Code, document: &Document) -> Result<Option<LoadedCode>, String> {
+/// Returns the code of a bundle, if it has any.
+pub(crate) fn files(document: &Document) -> Result<Option<CodeFiles>, String> {
     let Some(stored) = document.get(CODE_TABLE) else { return Ok(None) };
     let file = |row: &Vec<serde_json::Value>| {
         Some((row.first()?.as_str()?.to_owned(), row.get(1)?.as_str()?.to_owned()))
     };
-    let files: CodeFiles =
-        stored.rows.iter().map(file).collect::<Option<_>>().ok_or("it is damaged; build it again")?;
+    Ok(Some(stored.rows.iter().map(file).collect::<Option<_>>().ok_or("it is damaged; build it again")?))
+}
 
-    let hash = sha256(&serde_json::to_vec(&files).map_err(|error| error.to_string())?);
-    Ok(Some(LoadedCode { hash, value: code.load(&files)? }))
+pub(crate) fn load(code: &dyn Code, files: &CodeFiles) -> Result<LoadedCode, String> {
+    let hash = sha256(&serde_json::to_vec(files).map_err(|error| error.to_string())?);
+    Ok(LoadedCode { hash, value: code.load(files)? })
 }

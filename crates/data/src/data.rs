@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use std::sync::{Arc, OnceLock};
 
 use crate::code::LoadedCode;
-use crate::row::{CompositeKey, RawRows, Row, TypedRows};
+use crate::row::{Column, CompositeKey, RawRows, Row, TypedRows};
 
 /// One version of a game's data tables. Cheap to clone. Reading takes no lock and allocates nothing.
 #[derive(Debug, Clone)]
@@ -40,8 +40,17 @@ impl Data {
     /// Returns the stored values of a [raw table](crate::Schema::raw_table), sorted by key.
     #[doc(hidden)]
     pub fn raw_rows(&self, table: &str) -> Option<&[Vec<serde_json::Value>]> {
-        let mut all = self.tables.iter().filter_map(|rows| rows.downcast_ref::<RawRows>());
-        all.find(|it| it.table == table).map(|it| &it.rows[..])
+        self.raw_table(table).map(|it| &it.rows[..])
+    }
+
+    /// Returns the columns with which [`raw_rows`](Self::raw_rows) were read.
+    #[doc(hidden)]
+    pub fn raw_columns(&self, table: &str) -> Option<&'static [Column]> {
+        self.raw_table(table).map(|it| it.columns)
+    }
+
+    fn raw_table(&self, table: &str) -> Option<&RawRows> {
+        self.tables.iter().filter_map(|rows| rows.downcast_ref::<RawRows>()).find(|it| it.table == table)
     }
 
     /// Returns this version's value of type `T`, such as an index, and computes it at the first call. Concurrent first

@@ -179,7 +179,7 @@ impl<'a> Draft<'a> {
         }
         let typed = self.specs.iter().zip(&self.tables).map(|(spec, table)| {
             let valid = table.rows.iter().filter(|row| row.is_valid).map(|row| &row.values[..]);
-            (spec.collect)(spec.name, &valid.collect::<Vec<_>>())
+            (spec.collect)(spec, &valid.collect::<Vec<_>>())
         });
         let data = Data::new(typed.collect());
         let mut problems = std::mem::take(&mut self.problems);

@@ -22,6 +22,7 @@ mod data;
 pub mod diff;
 mod draft;
 mod field;
+mod merge;
 mod problem;
 mod row;
 mod schema;
@@ -32,10 +33,14 @@ pub use bundle::{BUNDLE_BYTES_MAX, Bundle, Document, StoredTable};
 pub use code::{CODE_TABLE, Code, CodeFiles};
 pub use data::Data;
 pub use field::{Field, ItemCount, Json};
+#[doc(hidden)]
+pub use merge::{Digests, Merged};
 pub use problem::{Problem, Problems};
 pub use row::{Check, CompositeKey, Row};
 pub use schema::{Built, Schema};
 pub use source::{ReadOptions, modification_marks};
+#[doc(hidden)]
+pub use with_code::ReadCode;
 
 /// Items for generated code. Not for games.
 #[doc(hidden)]

@@ -131,6 +131,7 @@ pub(crate) type TypedRows = Box<dyn Any + Send + Sync>;
 /// The rows of a table without a row type.
 pub(crate) struct RawRows {
     pub table: &'static str,
+    pub columns: &'static [Column],
     pub rows: Vec<Vec<Value>>,
 }
 
@@ -142,10 +143,12 @@ pub(crate) struct TableSpec {
     pub key: usize,
     pub further_keys: &'static [usize],
     /// Leaves out the rows that do not convert.
-    pub collect: fn(&'static str, &[&[Value]]) -> TypedRows,
+    pub collect: fn(&Self, &[&[Value]]) -> TypedRows,
     pub run_rules: fn(&[Value], &Data, &[Context]) -> Vec<Finding>,
     /// It is empty in a bundle or a directory that lacks it.
     pub is_optional: bool,
+    /// It has no row type, and belongs to the game's code.
+    pub is_raw: bool,
     /// The argument of [`Schema::later_columns`](crate::Schema::later_columns).
     pub later_columns: &'static [&'static str],
 }
@@ -161,6 +164,7 @@ impl TableSpec {
             collect: collect::<R>,
             run_rules: run_rules::<R>,
             is_optional: false,
+            is_raw: false,
             later_columns: &[],
         }
     }
@@ -178,11 +182,13 @@ impl TableSpec {
             columns,
             key,
             further_keys,
-            collect: |table, rows| {
-                Box::new(RawRows { table, rows: rows.iter().map(|row| row.to_vec()).collect() })
+            collect: |spec, rows| {
+                let rows = rows.iter().map(|row| row.to_vec()).collect();
+                Box::new(RawRows { table: spec.name, columns: spec.columns, rows })
             },
             run_rules: |_, _, _| Vec::new(),
             is_optional: true,
+            is_raw: true,
             later_columns: &[],
         }
     }
@@ -214,7 +220,7 @@ pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
     letters(one).eq(letters(other))
 }
 
-fn collect<R: Row>(_table: &'static str, rows: &[&[Value]]) -> TypedRows {
+fn collect<R: Row>(_spec: &TableSpec, rows: &[&[Value]]) -> TypedRows {
     let mut rows: Vec<R> = rows.iter().filter_map(|values| R::from_values(values)).collect();
     rows.sort_by(R::compare_keys);
     Box::new(rows)

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use crate::bundle::{Bundle, Document, StoredTable};
 use crate::client::{self, Pages};
-use crate::code::{self, CODE_TABLE, Code};
+use crate::code::{CODE_TABLE, Code};
 use crate::convert::{Cell, Medium};
 use crate::data::Data;
 use crate::draft::{Draft, Origin};
@@ -26,6 +26,8 @@ pub struct Schema {
     context: Vec<Context>,
     comparisons: Vec<Comparison>,
     pub(crate) code: Option<Arc<dyn Code>>,
+    /// The arguments of [`Schema::later_table`].
+    later_tables: Vec<&'static str>,
 }
 
 /// The argument of [`Schema::warn_of_changes`].
@@ -52,6 +54,9 @@ pub struct Built {
     /// The tables that an upload has no file for, and that are taken from the current bundle.
     #[doc(hidden)]
     pub kept: Vec<String>,
+    /// Why the tables of a bundle do not fit its code. They were read as this process declares them.
+    #[doc(hidden)]
+    pub misfit: Option<String>,
 }
 
 impl Built {
@@ -60,7 +65,17 @@ impl Built {
         let rows = document.iter().map(|(name, table)| (name.clone(), table.rows.len())).collect();
         let omitted =
             specs.iter().map(|spec| spec.name.to_owned()).filter(|it| !document.contains_key(it)).collect();
-        Self { data, bundle, rows, ignored: Vec::new(), warnings, notes, omitted, kept: Vec::new() }
+        Self {
+            data,
+            bundle,
+            rows,
+            ignored: Vec::new(),
+            warnings,
+            notes,
+            omitted,
+            kept: Vec::new(),
+            misfit: None,
+        }
     }
 
     fn from_draft(mut draft: Draft<'_>, ignored: Vec<String>) -> Result<Self, Problems> {
@@ -117,6 +132,12 @@ impl Schema {
         self
     }
 
+    /// Lets a stored bundle lack an added table, which is then empty. The files must have it.
+    pub fn later_table<R: Row>(mut self) -> Self {
+        self.later_tables.push(R::TABLE);
+        self
+    }
+
     /// Adds a fact about the game, such as the names that its code uses, for [`Check::context`](crate::Check::context).
     pub fn context(mut self, value: impl Send + Sync + 'static) -> Self {
         self.context.push(Arc::new(AssertUnwindSafe(Box::new(value))));
@@ -138,16 +159,15 @@ impl Schema {
 
     /// Returns those of the `omitted` tables that have rows in `current`.
     #[doc(hidden)]
-    pub fn emptied_tables(
-        &self,
-        omitted: &[String],
-        current: &Bundle,
-    ) -> Result<Vec<&'static str>, Problems> {
-        let mut document = current.document()?;
-        let specs = self.tables.iter().filter(|spec| omitted.iter().any(|name| name == spec.name));
-        let emptied =
-            specs.filter(|spec| take_table(&mut document, spec).is_some_and(|it| !it.rows.is_empty()));
-        Ok(emptied.map(|spec| spec.name).collect())
+    pub fn emptied_tables(&self, omitted: &[String], current: &Bundle) -> Result<Vec<String>, Problems> {
+        let filled = current.document()?.into_iter().filter(|(_, table)| !table.rows.is_empty());
+        Ok(filled.map(|(name, _)| self.current_name(&name)).filter(|name| omitted.contains(name)).collect())
+    }
+
+    /// Returns the name of a stored table after its renames.
+    pub(crate) fn current_name(&self, stored: &str) -> String {
+        let spec = self.tables.iter().find(|spec| stored != CODE_TABLE && spec.is_named(stored));
+        spec.map_or(stored, |spec| spec.name).to_owned()
     }
 
     /// Adds the tables, the context and the comparisons of another schema.
@@ -155,6 +175,7 @@ impl Schema {
         self.tables.extend(other.tables);
         self.context.extend(other.context);
         self.comparisons.extend(other.comparisons);
+        self.later_tables.extend(other.later_tables);
         self.code = other.code.or(self.code);
         self
     }
@@ -192,6 +213,17 @@ impl Schema {
         {
             return self.build_uploaded_bundle(bytes.clone(), current);
         }
+
+        let code = self.load_code(&current.document()?)?;
+        self.declared_by(code.as_ref()).build_files(files, current, options)
+    }
+
+    fn build_files(
+        &self,
+        files: &[(String, Bytes)],
+        current: &Bundle,
+        options: &ReadOptions,
+    ) -> Result<Built, Problems> {
         let mut draft = self.draft()?;
         let mut reader = Reader::new(options, &mut draft);
         reader.read_files(files);
@@ -236,11 +268,12 @@ impl Schema {
         }
 
         let tables = if self.code.is_some() { Bundle::pack(&document)? } else { bundle };
-        self.read_bundle(&tables)?.0.with_code_of(current)
+        let code = self.load_code(&current.document()?)?;
+        self.declared_by(code.as_ref()).read_tables(&tables, document)?.0.with_code_of(current)
     }
 
     fn build_bundle(&self, bytes: Bytes) -> Result<Built, Problems> {
-        Ok(self.read_bundle(&Bundle::from_bytes(bytes)?)?.0)
+        Ok(self.load_with_findings(&Bundle::from_bytes(bytes)?)?.0)
     }
 
     /// Checks a bundle, which may be from another build of the game, and returns its tables and their client columns.
@@ -253,18 +286,30 @@ impl Schema {
     /// Like [`load`](Self::load), with the warnings and the omitted tables.
     #[doc(hidden)]
     pub fn load_with_findings(&self, bundle: &Bundle) -> Result<(Built, Pages), Problems> {
-        let (built, document) = self.read_bundle(bundle)?;
-        Ok((built, Pages::encode(self, &document)))
+        let document = bundle.document()?;
+        let code = self.load_code(&document)?;
+
+        // An earlier release has checked a version only against the declarations of its process.
+        let (mut built, pages) = match self.declared_by(code.as_ref()).read_tables(bundle, document) {
+            Err(problems) if code.is_some() => {
+                let misfit = Some(problems.to_string());
+                let (built, pages) = self.read_tables(bundle, bundle.document()?).map_err(|_| problems)?;
+                (Built { misfit, ..built }, pages)
+            }
+            read => read?,
+        };
+        built.data.code = code;
+        Ok((built, pages))
     }
 
-    fn read_bundle(&self, bundle: &Bundle) -> Result<(Built, Document), Problems> {
-        let mut draft = self.draft()?;
-        draft.context = &[];
-        let mut document = bundle.document()?;
+    fn read_tables(&self, bundle: &Bundle, mut document: Document) -> Result<(Built, Pages), Problems> {
+        // The references of a raw table may lead to one that this build lacks.
+        self.check_declarations(|spec| !spec.is_raw)?;
+        let mut draft = Draft::new(&self.tables, &[]);
         for (table, spec) in self.tables.iter().enumerate() {
             match take_table(&mut document, spec) {
                 Some(stored) => add_stored(table, stored, &mut draft),
-                None if spec.is_optional => draft.omit(table),
+                None if spec.is_optional || self.later_tables.contains(&spec.name) => draft.omit(table),
                 None => {
                     let place = format!("table {}", spec.name);
                     draft.fail(table, Some(Problem::in_file(&place, "the bundle lacks this table")));
@@ -272,17 +317,17 @@ impl Schema {
             }
         }
 
-        let (mut data, tables) = draft.finish()?;
-        if let Some(own) = &self.code {
-            data.code = code::load(&**own, &document).map_err(code_problem)?;
-        }
-        Ok((Built::new(draft, data, &tables, bundle.clone()), tables))
+        let (data, tables) = draft.finish()?;
+        Ok((Built::new(draft, data, &tables, bundle.clone()), Pages::encode(self, &tables)))
     }
 
-    /// Checks the declarations first.
     fn draft(&self) -> Result<Draft<'_>, Problems> {
+        self.check_declarations(|_| true).map(|()| Draft::new(&self.tables, &self.context))
+    }
+
+    fn check_declarations(&self, is_checked: fn(&TableSpec) -> bool) -> Result<(), Problems> {
         let mut problems = Problems::default();
-        for (at, spec) in self.tables.iter().enumerate() {
+        for (at, spec) in self.tables.iter().enumerate().filter(|(_, spec)| is_checked(spec)) {
             let place = format!("the row type of table {}", spec.name);
             let clashes =
                 |it: &TableSpec| it.is_named(spec.name) || client::tag(it.name) == client::tag(spec.name);
@@ -298,7 +343,7 @@ impl Schema {
                 }
             }
         }
-        problems.into_result().map(|()| Draft::new(&self.tables, &self.context))
+        problems.into_result()
     }
 
     fn check_column(&self, spec: &TableSpec, at: usize) -> Result<(), String> {

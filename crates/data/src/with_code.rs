@@ -1,12 +1,17 @@
-//! Puts code into a bundle of tables, and compares it with the running process.
+//! Puts code into a bundle of tables, reads tables as their code declares them, and compares code with the running process.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
-use crate::bundle::Bundle;
-use crate::code::{self, CODE_TABLE};
+use crate::bundle::{Bundle, Document};
+use crate::code::{self, CODE_TABLE, Code, CodeFiles, LoadedCode};
 use crate::data::Data;
 use crate::problem::Problems;
 use crate::schema::{Built, Schema, code_problem};
+use crate::source::ReadOptions;
+
+/// One of the methods of [`Code`] that return its files.
+pub type ReadCode = fn(&dyn Code) -> Result<CodeFiles, String>;
 
 impl Schema {
     /// Returns whether the game has [code](Self::code).
@@ -19,14 +24,51 @@ impl Schema {
     /// # Errors
     ///
     /// Fails if it cannot be built or loaded.
-    pub fn add_code(&self, mut built: Built) -> Result<Built, Problems> {
+    pub fn add_code(&self, built: Built) -> Result<Built, Problems> {
         let Some(own) = &self.code else { return Ok(built) };
-        let mut document = built.bundle.document()?;
-        document.insert(CODE_TABLE.to_owned(), code::table(&own.read().map_err(code_problem)?));
+        let files = own.read().map_err(code_problem)?;
+        built.with_code(&files, code::load(&**own, &files).map_err(code_problem)?)
+    }
 
-        built.data.code = code::load(&**own, &document).map_err(code_problem)?;
-        built.bundle = Bundle::pack(&document)?;
-        Ok(built)
+    /// Reads the code, and then a directory of tables as that code declares them.
+    #[doc(hidden)]
+    pub fn build_with_code(
+        &self,
+        path: &Path,
+        options: &ReadOptions,
+        read: ReadCode,
+    ) -> Result<Built, Problems> {
+        let Some(own) = &self.code else { return self.build(path, options) };
+        let files = read(&**own).map_err(code_problem)?;
+        let loaded = code::load(&**own, &files).map_err(code_problem)?;
+        self.declared_by(Some(&loaded)).build(path, options)?.with_code(&files, loaded)
+    }
+
+    /// Loads only the code of a bundle and its own tables, which a build with other row types can still read.
+    #[doc(hidden)]
+    pub fn load_code_alone(&self, bundle: &Bundle) -> Result<Data, Problems> {
+        let mut schema = self.clone();
+        schema.tables.retain(|spec| spec.is_raw);
+        Ok(schema.load(bundle)?.0)
+    }
+
+    /// Evaluates the code of a bundle, if it and this game have any.
+    pub(crate) fn load_code(&self, document: &Document) -> Result<Option<LoadedCode>, Problems> {
+        let Some(own) = &self.code else { return Ok(None) };
+        let files = code::files(document).map_err(code_problem)?;
+        files.map(|files| code::load(&**own, &files).map_err(code_problem)).transpose()
+    }
+
+    /// Returns this schema with the raw tables of a version. A row type wins over one of the same name.
+    pub(crate) fn declared_by(&self, loaded: Option<&LoadedCode>) -> Self {
+        let mut schema = self.clone();
+        let declared = self.code.as_ref().zip(loaded).and_then(|(own, loaded)| own.tables(&*loaded.value));
+        let Some(Self { tables: mut raw, .. }) = declared else { return schema };
+
+        schema.tables.retain(|spec| !spec.is_raw);
+        raw.retain(|it| !schema.tables.iter().any(|spec| spec.is_named(it.name)));
+        schema.tables.extend(raw);
+        schema
     }
 
     #[doc(hidden)]
@@ -40,6 +82,17 @@ impl Schema {
         self.code.iter().zip(&data.code).flat_map(|(own, loaded)| own.lacks(&*loaded.value)).collect()
     }
 
+    /// Returns those of [`lacks`](Self::lacks) without which requests would fail.
+    #[doc(hidden)]
+    pub fn needs(&self, data: &Data) -> Vec<String> {
+        self.code.iter().zip(&data.code).flat_map(|(own, loaded)| own.needs(&*loaded.value)).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn declarations(&self, data: &Data) -> BTreeMap<String, String> {
+        self.code.iter().zip(&data.code).flat_map(|(own, loaded)| own.declarations(&*loaded.value)).collect()
+    }
+
     #[doc(hidden)]
     pub fn has_same_declarations(&self, data: &Data) -> bool {
         self.code.iter().zip(&data.code).all(|(own, loaded)| own.has_same_declarations(&*loaded.value))
@@ -47,6 +100,15 @@ impl Schema {
 }
 
 impl Built {
+    fn with_code(mut self, files: &CodeFiles, loaded: LoadedCode) -> Result<Self, Problems> {
+        let mut document = self.bundle.document()?;
+        document.insert(CODE_TABLE.to_owned(), code::table(files));
+
+        self.data.code = Some(loaded);
+        self.bundle = Bundle::pack(&document)?;
+        Ok(self)
+    }
+
     pub(crate) fn with_code_of(mut self, current: &Bundle) -> Result<Self, Problems> {
         if let Some(bundle) = self.bundle.with_code_of(current)? {
             self.bundle = bundle;
@@ -57,6 +119,12 @@ impl Built {
 }
 
 impl Bundle {
+    /// Returns the code, if there is any. Nothing is evaluated.
+    #[doc(hidden)]
+    pub fn code(&self) -> Result<Option<CodeFiles>, Problems> {
+        code::files(&self.document()?).map_err(code_problem)
+    }
+
     /// Returns these tables with the code of `other`, or `None` if that has none. Nothing is evaluated.
     #[doc(hidden)]
     pub fn with_code_of(&self, other: &Self) -> Result<Option<Self>, Problems> {

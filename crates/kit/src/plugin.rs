@@ -8,6 +8,7 @@ use linkstead::requests::Plugin;
 
 use crate::common::CHECK_GOODS;
 use crate::common::part::{Constructors, Kit, Make, Registry};
+use crate::common::services::FallbackHooks;
 use crate::gate::{self, Gate};
 use crate::hooks::Hooks;
 use crate::privacy::Privacy;
@@ -33,6 +34,13 @@ impl Kit {
     /// Sets the game's [`Hooks`]. `make` may open tables and the kit's handles. A second call fails the start.
     pub fn hooks<H: Hooks>(self, make: impl FnOnce(&Setup) -> Result<H> + Send + 'static) -> Self {
         self.constructors.add::<Make<Arc<dyn Hooks>>>(Box::new(|setup| Ok(Arc::new(make(setup)?))));
+        self
+    }
+
+    /// Sets the hooks of a game that calls [`hooks`](Self::hooks) neither before nor after this.
+    #[doc(hidden)]
+    pub fn fallback_hooks<H: Hooks>(self, make: impl FnOnce(&Setup) -> Result<H> + Send + 'static) -> Self {
+        self.constructors.add(FallbackHooks(Box::new(|setup| Ok(Arc::new(make(setup)?)))));
         self
     }
 

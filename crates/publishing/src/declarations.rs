@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::TABLES;
-use crate::files::Files;
+use crate::files::{Files, FilesConfig};
 use crate::settings::Section;
 
 /// The subjects of a game.
@@ -23,12 +23,23 @@ pub struct Declarations {
     pub reloads_on_save: bool,
     /// Asks `dev --watch` for a new process, because saved code has other declarations.
     pub request_restart: Option<fn()>,
+    /// The game has the defaults under which a deployed folder is released.
+    pub releases_folder: bool,
+    /// Why the process has started without the declarations of its folder.
+    pub folder_refusal: Option<String>,
+    /// The records are a private copy, so a release waits for nothing.
+    pub is_rehearsal: bool,
 }
 
 impl Declarations {
     /// Returns the declarations that a provider has put among its settings.
     pub fn of(settings: &GameSettings) -> Arc<Self> {
         settings.get().unwrap_or_default()
+    }
+
+    /// Returns whether every start publishes the files, whatever was published before.
+    pub fn publishes_at_start(&self, settings: &GameSettings) -> bool {
+        self.reloads_on_save || FilesConfig::of(settings).publish_at_start
     }
 
     pub fn is_empty(&self) -> bool {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
-use game_data::{Built, ReadOptions, Schema};
+use game_data::{Built, ReadCode, ReadOptions, Schema};
 use game_program::settings::GameSettings;
 use node::config::BadSetting;
 use schemars::JsonSchema;
@@ -26,6 +26,8 @@ pub struct FilesConfig {
     pub skip_tags: Vec<String>,
     /// Publishes `path` at every start, and not only in a new cluster. Also clears live settings that this build refuses.
     pub publish_at_start: bool,
+    /// A deployed folder is only stored, and operators publish it in the console. It needs the defaults 2027-02.
+    pub approve_releases: bool,
 }
 
 impl FilesConfig {
@@ -77,24 +79,26 @@ impl Files {
 
     /// Reads the tables, and the game's code if it has any.
     pub async fn build(&self, config: &FilesConfig) -> Result<Built> {
-        self.build_at(config, wall_time()).await
+        self.build_at(config, wall_time(), Some(|code| code.read())).await
     }
 
-    pub(crate) async fn build_at(&self, config: &FilesConfig, now: SystemTime) -> Result<Built> {
-        let built = self.build_tables(config, now).await?;
-        if self.is_bundle(config) || !self.schema.has_code() {
-            return Ok(built);
-        }
-
-        let schema = self.schema.clone();
-        in_background(move || schema.add_code(built).map_err(invalid)).await
-    }
-
-    pub(crate) async fn build_tables(&self, config: &FilesConfig, now: SystemTime) -> Result<Built> {
+    /// Without `code`, it reads only the tables. A bundle has its own code.
+    pub(crate) async fn build_at(
+        &self,
+        config: &FilesConfig,
+        now: SystemTime,
+        code: Option<ReadCode>,
+    ) -> Result<Built> {
         let schema = self.schema.clone().context(now);
         let path = self.path(config);
         let options = config.options().map_err(|bad| invalid(bad.why))?;
-        in_background(move || schema.build(path, &options).map_err(invalid)).await
+        let code = code.filter(|_| !self.is_bundle(config));
+
+        let build = move || match code {
+            Some(read) => schema.build_with_code(&path, &options, read),
+            None => schema.build(path, &options),
+        };
+        in_background(move || build().map_err(invalid)).await
     }
 }
 

@@ -5,23 +5,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent::protocol::truncated;
-use game_data::modification_marks;
+use game_data::{ReadCode, modification_marks};
 use node::task::Boxed;
 use tables::Tx;
 use tokio::task::JoinSet;
 
 use crate::declarations::{Content, Declarations};
-use crate::error::{Result, refused};
+use crate::error::{Error, Result, refused};
 use crate::files::{Files, FilesConfig};
+use crate::folder::Folder;
 use crate::operations::Subjects;
 use crate::preview::Checks;
 use crate::records::{Publication, Vote, Votes};
 use crate::settings::Overrides;
-use crate::subject::Subject;
+use crate::subject::{Loaded, Subject};
 use crate::warnings::Reader;
 
 /// The target by which operators' filters select these log lines.
-const LOG_TARGET: &str = "linkstead::runtime::data::follow";
+pub(crate) const LOG_TARGET: &str = "linkstead::runtime::data::follow";
 const RETRY: Duration = Duration::from_millis(200);
 /// About every ten seconds.
 const FAILURES_PER_WARNING: u32 = 50;
@@ -72,20 +73,46 @@ impl Subject {
             tasks.spawn(self.clone().publish_on_save(files));
         }
 
-        let publishes = reloads || FilesConfig::of(settings).publish_at_start;
+        let publishes = Declarations::of(settings).publishes_at_start(settings);
         let hash = self.persist("publish the first version", || self.first_version(publishes)).await?;
-        let loaded = self.persist("load the current version", || self.load(&hash)).await.map_err(|error| {
-            refused(format_args!(
-                "this build refuses the current version of {}; publish one that fits, or set game.data.publish_at_start: {error}",
-                self.name
-            ))
-        })?;
+        let loaded = match self.persist("load the current version", || self.load(&hash)).await {
+            Ok(loaded) => loaded,
+            Err(refusal) => self.replace_refused(&refusal).await?,
+        };
+        self.note_outdated(&Ok(loaded.clone()));
+        if self.releases_folder() {
+            tasks.spawn(self.clone().follow_release());
+        }
 
         // Files that were just read have had their warnings, with their places.
         for warning in loaded.warnings.iter().take(WARNINGS_LOGGED_MAX).filter(|_| !publishes) {
             tracing::warn!(target: LOG_TARGET, "check the published data: {warning}");
         }
         Ok(())
+    }
+
+    /// Releases the folder before the game's hooks read the data, if that needs no wait. Otherwise the start fails.
+    async fn replace_refused(self: &Arc<Self>, refusal: &Error) -> Result<Arc<Loaded>> {
+        let mut remedy = "publish one that fits, or set game.data.publish_at_start".to_owned();
+        if self.releases_folder() {
+            match self.persist("release the folder", || self.release_now()).await? {
+                None => {}
+                Some(why) => {
+                    remedy = format!("publish its tables first, since its folder is not released ({why})")
+                }
+            }
+            if let Ok(loaded) = self.persist("load the current version", || self.load_current()).await {
+                return Ok(loaded);
+            }
+        }
+        Err(refused(format_args!(
+            "this build refuses the current version of {}; {remedy}: {refusal}",
+            self.name
+        )))
+    }
+
+    async fn load_current(self: &Arc<Self>) -> Result<Arc<Loaded>> {
+        self.load(self.read_catalog().await?.current()).await
     }
 
     /// The overrides of settings stay as long as this build accepts them.
@@ -97,57 +124,75 @@ impl Subject {
     async fn first_version(self: &Arc<Self>, publishes: bool) -> Result<String> {
         match self.transact(|tx| Ok(self.heads.get(tx, &self.name)?)).await? {
             Some(head) if publishes && self.is_replaced_at_start(&head.hash).await => {
-                let own = self.upload_own("at the start").await?;
+                let (own, folder) = self.upload_own("at the start", |code| code.read()).await?;
                 if let Content::Tables(files) = &self.content
                     && !files.is_bundle(&FilesConfig::of(&self.provider.settings))
                 {
                     self.check_omitted(&own.hash).await?;
                 }
-                self.publish_own(own, Checks::Skip).await
+                self.publish_own(own, folder, Checks::Skip).await
             }
             Some(head) => Ok(head.hash.clone()),
             None => {
-                let first = self.upload_own("the first version").await?;
+                let (first, folder) =
+                    self.upload_own("the first version", |code| code.read_started()).await?;
+                let _ = self.folder.set(Ok(folder.clone()));
                 self.load(&first.hash).await?;
                 let commit = |tx: &mut Tx| match self.heads.get(tx, &self.name)? {
                     Some(head) => Ok(head.hash.clone()),
-                    None => Ok(self.make_current(tx, &first)?.hash),
+                    None => {
+                        self.note_published(tx, folder.as_deref())?;
+                        Ok(self.make_current(tx, &first)?.hash)
+                    }
                 };
                 self.transact(commit).await
             }
         }
     }
 
-    async fn upload_own(&self, note: &str) -> Result<Publication> {
-        let bundle = match &self.content {
-            Content::Tables(files) => {
-                let built = files
-                    .build_at(&FilesConfig::of(&self.provider.settings), self.provider.clock.now())
-                    .await?;
-                built.warnings.iter().for_each(
-                    |warning| tracing::warn!(target: LOG_TARGET, "check the data files: {warning}"),
-                );
-                built.bundle
+    /// Returns the publication of this provider's files or default settings, and the folder if it has files.
+    async fn upload_own(&self, note: &str, code: ReadCode) -> Result<(Publication, Option<Arc<Folder>>)> {
+        let (bundle, folder) = match &self.content {
+            Content::Tables(_) => {
+                let folder = self.read_folder(code).await?;
+                folder.log_warnings();
+                (folder.bundle.clone(), Some(Arc::new(folder)))
             }
-            Content::Settings(section) => section.pack(&Overrides::new())?,
+            Content::Settings(section) => (section.pack(&Overrides::new())?, None),
         };
 
         self.upload(&bundle, &self.node()).await?;
-        Ok(Publication {
-            hash: bundle.hash().to_owned(),
+        Ok((self.own_publication(bundle.hash(), note), folder))
+    }
+
+    pub(crate) fn own_publication(&self, hash: &str, note: &str) -> Publication {
+        Publication {
+            hash: hash.to_owned(),
             by: self.node(),
             note: note.to_owned(),
             ..Publication::default()
-        })
+        }
     }
 
-    /// Returns the current hash. No operator compares these versions, so the log gets the warnings.
-    async fn publish_own(self: &Arc<Self>, own: Publication, checks: Checks) -> Result<String> {
-        let warnings = self.change_warnings(&own.hash, 0, Reader::Log).await?;
-        for warning in warnings.iter().take(WARNINGS_LOGGED_MAX) {
+    /// Returns the current hash.
+    async fn publish_own(
+        self: &Arc<Self>,
+        own: Publication,
+        folder: Option<Arc<Folder>>,
+        checks: Checks,
+    ) -> Result<String> {
+        self.log_change_warnings(&own.hash).await?;
+        let hash = self.publish(own, checks).await?.hash;
+        self.transact(|tx| self.note_published(tx, folder.as_deref())).await?;
+        Ok(hash)
+    }
+
+    /// No operator compares a version that a provider publishes, so the log gets the warnings.
+    pub(crate) async fn log_change_warnings(self: &Arc<Self>, hash: &str) -> Result<()> {
+        for warning in self.change_warnings(hash, 0, Reader::Log).await?.iter().take(WARNINGS_LOGGED_MAX) {
             tracing::warn!(target: LOG_TARGET, "check the change of the data files: {warning}");
         }
-        Ok(self.publish(own, checks).await?.hash)
+        Ok(())
     }
 
     async fn vote_on_proposals(self: Arc<Self>) {
@@ -190,7 +235,14 @@ impl Subject {
             let hash = head?.unwrap_or_default().hash.clone();
             let before = std::mem::replace(&mut *self.followed.lock(), hash.clone());
 
-            match self.load(&hash).await {
+            let loaded = self.load(&hash).await;
+            if loaded.as_ref().err().is_none_or(Error::is_permanent)
+                && let Some(why) = self.note_outdated(&loaded).filter(|_| before != hash && loaded.is_ok())
+            {
+                tracing::warn!(target: LOG_TARGET, "the gateways avoid this provider, because {why}; restart it with that code");
+            }
+
+            match loaded {
                 Ok(_) if before == hash || before.is_empty() => {}
                 Ok(_) => {
                     tracing::info!(target: LOG_TARGET, subject = self.name, hash, "a new version is in use")
@@ -267,7 +319,7 @@ impl Subject {
     }
 
     async fn publish_saved(self: &Arc<Self>) -> Result<()> {
-        let own = self.upload_own("a file was saved").await?;
+        let (own, folder) = self.upload_own("a file was saved", |code| code.read()).await?;
         if let Content::Tables(files) = &self.content
             && let Some(request_restart) = Declarations::of(&self.provider.settings).request_restart
             && let Some(data) = self.load(&own.hash).await?.value.downcast_ref()
@@ -276,11 +328,11 @@ impl Subject {
             request_restart();
             return Ok(());
         }
-        self.publish_own(own, Checks::Run).await.map(drop)
+        self.publish_own(own, folder, Checks::Run).await.map(drop)
     }
 
     /// Repeats an operation until it succeeds or fails for good.
-    async fn persist<T, F: Future<Output = Result<T>>>(
+    pub(crate) async fn persist<T, F: Future<Output = Result<T>>>(
         &self,
         what: &str,
         operation: impl Fn() -> F,

@@ -16,13 +16,17 @@
 //! | `scripts` | the rules for bundles with code |
 //! | `publish`, `preview` | votes and versions, and the game's checks against its records |
 //! | `warnings` | the losses that a publication would cause, and the refusal of a forgotten file |
+//! | `folder`, `release`, `comparison` | a provider's own files, their release, and its description for a check |
+//! | `stored_code` | reads published code before the records are open |
 //! | `follow` | each provider's start and background tasks |
 //! | `operations`, `command` | the requests of operators |
 
 mod command;
+mod comparison;
 mod declarations;
 mod error;
 mod files;
+mod folder;
 mod follow;
 mod kept;
 mod operations;
@@ -30,10 +34,12 @@ mod preview;
 mod provider;
 mod publish;
 mod records;
+mod release;
 mod retention;
 mod scripts;
 mod settings;
 mod staging;
+mod stored_code;
 mod subject;
 mod upload;
 mod warnings;
@@ -41,6 +47,7 @@ mod warnings;
 use std::time::SystemTime;
 
 pub use command::DataArgs;
+pub use comparison::Comparison;
 pub use declarations::Declarations;
 use error::refused;
 pub use error::{Error, Result};
@@ -51,6 +58,7 @@ pub use provider::{Game, Provider};
 pub use publish::Outcome;
 pub use settings::Section;
 pub use staging::{Finish, Piece, Report, Staging};
+pub use stored_code::stored_code;
 pub use subject::{Loaded, Subject};
 use wire::code;
 

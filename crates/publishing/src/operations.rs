@@ -157,6 +157,7 @@ impl Subjects {
                 "scheduled": catalog.scheduled,
                 "bundles": Vec::from_iter(catalog.bundles.iter().rev().filter(|it| it.is_complete).take(count)),
                 "settings": settings,
+                "release": subject.describe_releases().await?,
             }));
             }
 

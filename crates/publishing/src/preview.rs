@@ -4,6 +4,7 @@ use std::any::{Any, TypeId};
 use std::sync::Arc;
 
 use crate::error::{Result, refused};
+use crate::in_background;
 use crate::subject::Subject;
 
 /// The problems that a refusal lists.
@@ -32,6 +33,14 @@ pub(crate) fn previewed_of(value_type: TypeId) -> Option<Arc<dyn Any + Send + Sy
 }
 
 impl Subject {
+    /// Runs `work` as if this provider's folder were the current version. Returns `None` unless folders are released.
+    pub async fn preview_folder<T>(self: &Arc<Self>, work: impl Future<Output = T>) -> Option<T> {
+        let folder = self.folder().await.ok()?.filter(|_| self.releases_folder())?;
+        let subject = self.clone();
+        let loaded = in_background(move || subject.check(folder.bundle.clone())).await.ok()?;
+        Some(PREVIEW.scope(loaded.value, work).await)
+    }
+
     /// Fails if the game's checks find a problem that the current version does not have.
     pub(crate) async fn preview(self: &Arc<Self>, hash: &str) -> Result<()> {
         let value = self.load(hash).await?.value.clone();

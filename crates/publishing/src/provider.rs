@@ -28,6 +28,12 @@ pub trait Game: Send + Sync {
     /// sees the [previewed](crate::previewed) version.
     fn problems(&self) -> Boxed<'_, Result<BTreeSet<String>>>;
 
+    /// Returns whether no other provider can use these records.
+    fn is_alone(&self) -> bool;
+
+    /// Reports why this provider cannot serve the current version, so that the gateways prefer others.
+    fn set_outdated(&self, why: Option<String>);
+
     /// Returns the id of one open match for each hash that matches use.
     fn bundles_of_matches(&self) -> Boxed<'_, Result<BTreeMap<String, u64>>>;
 }

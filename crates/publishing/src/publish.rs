@@ -140,7 +140,7 @@ impl Subject {
     ///
     /// All providers hold the catalog, so its write also outwaits one that has just died. The write of the head would
     /// otherwise do that, while the players' requests queue behind it.
-    async fn agree(&self, hash: &str) -> Result<()> {
+    pub(crate) async fn agree(&self, hash: &str) -> Result<()> {
         let deadline = Instant::now() + VOTE_TIMEOUT;
         let propose = |tx: &mut Tx| {
             let catalog = self.catalogs.get_or_default(tx, &self.name)?;
@@ -207,7 +207,7 @@ impl Subject {
     }
 
     /// Returns `None` while the service manager's list is unknown.
-    async fn providers(&self) -> Option<BTreeSet<String>> {
+    pub(crate) async fn providers(&self) -> Option<BTreeSet<String>> {
         let Some(service_manager) = &self.provider.service_manager else { return Some([self.node()].into()) };
 
         let nodes = service_manager.nodes().await;

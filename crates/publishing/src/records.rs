@@ -1,5 +1,7 @@
 //! The records of data tables and live settings. Their tags are part of the storage format.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use prost::Message;
 use serde::Serialize;
@@ -114,6 +116,51 @@ pub(crate) struct Vote {
     pub refusal: Option<String>,
 }
 
+/// The folder that was released last, and those that the providers have.
+#[derive(Clone, PartialEq, Message, Record)]
+#[record(crate = "tables", table = "_data_releases", id = 0xF000_00A4, key = String, durability = "sync")]
+pub(crate) struct Releases {
+    /// The hash of its bundle; empty if none is known.
+    #[prost(string, tag = "1")]
+    pub folder: String,
+    /// Those of its tables and its code.
+    #[prost(btree_map = "string, string", tag = "2")]
+    pub digests: BTreeMap<String, String>,
+    /// The bundle that its release has made current.
+    #[prost(string, tag = "3")]
+    pub bundle: String,
+    /// The tables of that folder that were not released.
+    #[prost(string, repeated, tag = "4")]
+    pub conflicts: Vec<String>,
+    #[prost(message, repeated, tag = "5")]
+    pub providers: Vec<Deployed>,
+}
+
+/// The folder of a provider's latest start.
+#[derive(Clone, PartialEq, Message, Shape, Serialize)]
+#[record(crate = "tables")]
+pub(crate) struct Deployed {
+    #[prost(string, tag = "1")]
+    pub node: String,
+    /// Empty if it has none that it can read.
+    #[prost(string, tag = "2")]
+    pub folder: String,
+    /// The provider has got this folder since the last release. Otherwise it has missed that one, and releases nothing.
+    #[prost(bool, tag = "3")]
+    #[serde(skip)]
+    pub is_new: bool,
+    /// It did not run during the last release, so the next one does not wait for it.
+    #[prost(bool, tag = "4")]
+    #[serde(skip)]
+    pub is_gone: bool,
+    /// Why the folder is not released.
+    #[prost(string, tag = "5")]
+    pub why: String,
+    /// The stored bundle that awaits an approval.
+    #[prost(string, tag = "6")]
+    pub bundle: String,
+}
+
 impl Catalog {
     /// Returns the hash of the current bundle; empty before the first.
     pub fn current(&self) -> &str {
@@ -131,5 +178,33 @@ impl Catalog {
             [] => Err(invalid(format_args!("no stored bundle has the hash {prefix:?}; upload it first"))),
             _ => Err(invalid(format_args!("the hash {prefix:?} is too short; give more digits, at least 8"))),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Never change these bytes.
+    #[test]
+    fn releases_of_format_1_decode() {
+        let stored = b"\x0a\x01f\x12\x06\x0a\x01t\x12\x01d\x1a\x01b\x22\x01c\
+                       \x2a\x10\x0a\x01n\x12\x01g\x18\x01\x20\x01\x2a\x01w\x32\x01a";
+        let provider = Deployed {
+            node: "n".into(),
+            folder: "g".into(),
+            is_new: true,
+            is_gone: true,
+            why: "w".into(),
+            bundle: "a".into(),
+        };
+        let releases = Releases {
+            folder: "f".into(),
+            digests: [("t".into(), "d".into())].into(),
+            bundle: "b".into(),
+            conflicts: vec!["c".into()],
+            providers: vec![provider],
+        };
+        assert_eq!(Releases::decode(&stored[..]).unwrap(), releases);
     }
 }

@@ -5,16 +5,19 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use game_data::client::Pages;
-use game_data::{Built, Bundle, Problem};
+use game_data::{Built, Bundle, Data, Problem};
 use node::lock::Mutex;
 use node::task::Boxed;
 use tables::{Db, Table, Tx};
+use tokio::sync::{Notify, OnceCell};
 use wire::code;
 
 use crate::declarations::Content;
-use crate::error::{Error, Result, refused};
+use crate::error::{Error, Result, invalid, refused};
+use crate::files::Files;
+use crate::folder::Folder;
 use crate::provider::Provider;
-use crate::records::{Catalog, Head, Part, Votes};
+use crate::records::{Catalog, Head, Part, Releases, Votes};
 use crate::{in_background, unix_millis};
 
 /// The bundles that stay loaded besides the current one. A match holds its own.
@@ -29,6 +32,8 @@ pub struct Loaded {
     pub(crate) warnings: Vec<Problem>,
     /// The optional tables that the bundle lacks.
     pub(crate) omitted: Vec<String>,
+    /// Why its tables do not fit its code.
+    pub(crate) misfit: Option<String>,
 }
 
 /// This build's verdict on a bundle.
@@ -44,11 +49,18 @@ pub(crate) struct Tables {
     catalogs: Table<String, Catalog>,
     parts: Table<(String, u32), Part>,
     votes: Table<String, Votes>,
+    releases: Table<String, Releases>,
 }
 
 impl Tables {
     pub(crate) fn open(db: &Db) -> Result<Self> {
-        Ok(Self { heads: db.table()?, catalogs: db.table()?, parts: db.table()?, votes: db.table()? })
+        Ok(Self {
+            heads: db.table()?,
+            catalogs: db.table()?,
+            parts: db.table()?,
+            votes: db.table()?,
+            releases: db.table()?,
+        })
     }
 }
 
@@ -61,6 +73,11 @@ pub struct Subject {
     pub(crate) catalogs: Table<String, Catalog>,
     pub(crate) parts: Table<(String, u32), Part>,
     pub(crate) votes: Table<String, Votes>,
+    pub(crate) releases: Table<String, Releases>,
+    /// The files of this provider's start, or `None` if it has none.
+    pub(crate) folder: OnceCell<Result<Option<Arc<Folder>>>>,
+    /// Notified when the start has passed its checks.
+    pub(crate) has_started: Notify,
     /// The hash that this provider has last seen as current.
     pub(crate) followed: Mutex<String>,
     /// The latest first.
@@ -78,6 +95,9 @@ impl Subject {
             catalogs: tables.catalogs.clone(),
             parts: tables.parts.clone(),
             votes: tables.votes.clone(),
+            releases: tables.releases.clone(),
+            folder: OnceCell::new(),
+            has_started: Notify::new(),
             followed: Mutex::default(),
             checked: ArcSwap::default(),
             loading: tokio::sync::Mutex::default(),
@@ -147,29 +167,52 @@ impl Subject {
         })
     }
 
+    /// Like [`version`](Self::version), for a match whose rules are the version's code. They read no row type, so
+    /// this build's refusal of another table does not concern them.
+    pub fn version_for_code<'a>(self: &'a Arc<Self>, hash: &'a str) -> Boxed<'a, Result<Arc<Loaded>>> {
+        Box::pin(async move {
+            match self.load(hash).await {
+                Err(Error::Refused(_)) => {
+                    self.load_as(&format!("code of {hash}"), hash, Self::check_code_alone).await
+                }
+                loaded => loaded,
+            }
+        })
+    }
+
     fn find(&self, hash: &str) -> Option<Result<Arc<Loaded>>> {
         self.checked.load().iter().find(|it| it.hash == hash).map(|it| it.result.clone())
     }
 
     /// Reads a stored bundle and checks it with this build's types and rules.
     pub(crate) async fn load(self: &Arc<Self>, hash: &str) -> Result<Arc<Loaded>> {
-        if let Some(result) = self.find(hash) {
+        self.load_as(hash, hash, Self::check).await
+    }
+
+    /// `key` identifies the result among the loaded ones.
+    async fn load_as(
+        self: &Arc<Self>,
+        key: &str,
+        hash: &str,
+        check: fn(&Self, Bundle) -> Result<Loaded>,
+    ) -> Result<Arc<Loaded>> {
+        if let Some(result) = self.find(key) {
             return result;
         }
 
         let _alone = self.loading.lock().await;
-        if let Some(result) = self.find(hash) {
+        if let Some(result) = self.find(key) {
             return result;
         }
 
         let bundle = self.download(hash).await?;
         let subject = self.clone();
-        let result = in_background(move || subject.check(bundle).map(Arc::new)).await;
+        let result = in_background(move || check(&subject, bundle).map(Arc::new)).await;
 
         let followed = self.followed.lock().clone();
         let before = self.checked.load_full();
         let kept = before.iter().enumerate().filter(|(at, it)| at + 1 < RECENT_MAX || it.hash == followed);
-        let added = Checked { hash: hash.to_owned(), result: result.clone() };
+        let added = Checked { hash: key.to_owned(), result: result.clone() };
         self.checked.store(Arc::new([added].into_iter().chain(kept.map(|(_, it)| it.clone())).collect()));
 
         // Freeing a large bundle takes long too.
@@ -177,17 +220,40 @@ impl Subject {
         result
     }
 
-    fn check(&self, bundle: Bundle) -> Result<Loaded> {
+    pub(crate) fn check(&self, bundle: Bundle) -> Result<Loaded> {
         match &self.content {
             Content::Tables(files) => {
                 let (built, pages) = files.schema.load_with_findings(&bundle).map_err(refused)?;
-                let Built { data, warnings, omitted, .. } = built;
-                Ok(Loaded { bundle, value: Arc::new(data), pages: Some(pages), warnings, omitted })
+                let Built { data, warnings, omitted, misfit, .. } = built;
+                Ok(Loaded { bundle, value: Arc::new(data), pages: Some(pages), warnings, omitted, misfit })
             }
             Content::Settings(section) => {
                 let value = section.load(&bundle, &self.provider.settings)?;
-                Ok(Loaded { bundle, value, pages: None, warnings: Vec::new(), omitted: Vec::new() })
+                Ok(Loaded::new(bundle, value))
             }
         }
+    }
+
+    fn check_code_alone(&self, bundle: Bundle) -> Result<Loaded> {
+        let data = self.files()?.schema.load_code_alone(&bundle).map_err(refused)?;
+        Ok(Loaded::new(bundle, Arc::new(data)))
+    }
+
+    pub(crate) fn files(&self) -> Result<&Files> {
+        match &self.content {
+            Content::Tables(files) => Ok(files),
+            Content::Settings(_) => Err(invalid("live settings have no files")),
+        }
+    }
+}
+
+impl Loaded {
+    fn new(bundle: Bundle, value: Arc<dyn Any + Send + Sync>) -> Self {
+        Self { bundle, value, pages: None, warnings: Vec::new(), omitted: Vec::new(), misfit: None }
+    }
+
+    /// Returns `None` for live settings.
+    pub(crate) fn data(&self) -> Option<&Data> {
+        self.value.downcast_ref()
     }
 }

@@ -15,7 +15,7 @@ use crate::subject::Subject;
 pub(crate) const PART_BYTES: usize = 512 * 1024;
 
 impl StoredBundle {
-    fn parts(&self) -> Range<u32> {
+    pub(crate) fn parts(&self) -> Range<u32> {
         0..self.bytes.div_ceil(PART_BYTES as u32)
     }
 }

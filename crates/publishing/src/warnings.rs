@@ -61,7 +61,7 @@ impl Subject {
         if let Content::Tables(files) = &self.content
             && let Some(after) = self.load_if_accepted(hash).await?
         {
-            warnings.splice(..0, self.code_warning(&after, reader).await?);
+            warnings.splice(..0, self.code_warnings(&after, reader).await?);
             let emptied = self.emptied_tables(&after).await?;
             warnings.extend(
                 emptied.iter().map(|table| format!("table {table} has no file, and loses all its rows")),
@@ -96,7 +96,7 @@ impl Subject {
         }
     }
 
-    async fn emptied_tables(&self, new: &Loaded) -> Result<Vec<&'static str>> {
+    async fn emptied_tables(&self, new: &Loaded) -> Result<Vec<String>> {
         let Content::Tables(files) = &self.content else { return Ok(Vec::new()) };
         if new.omitted.is_empty() {
             return Ok(Vec::new());

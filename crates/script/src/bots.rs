@@ -109,7 +109,7 @@ impl Round<'_> {
             }
             "join" => {
                 let name = arguments.text(0)?;
-                let found = self.declarations.matches.iter().find(|it| it.name == name);
+                let found = self.declarations.matches.iter().map(|it| &it.raw).find(|it| it.name == name);
                 found.map(Operation::Join).ok_or_else(|| misuse(format_args!("{name} is no match")))
             }
             _ => Err(misuse(format_args!("a bot is a client, and cannot call `{name}`"))),

@@ -1,22 +1,31 @@
 //! The designers' tables that a script declares. The fields of a message are their columns.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 use linkstead::data::private::{Column, Kind};
 use linkstead::data::{Data, Schema};
-use prost_reflect::{FieldDescriptor, Kind as FieldKind, MessageDescriptor};
+use parking_lot::Mutex;
+use prost_reflect::{DescriptorPool, FieldDescriptor, Kind as FieldKind, MessageDescriptor};
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 use serde_json::Value as Cell;
 
-use crate::declarations::{Declarations, leak};
+use crate::declarations::leak;
 use crate::fault::{Result, misuse};
 use crate::manifest::DataTable;
 use crate::program::Program;
 use crate::values::{Arguments, array, elements, integer, text};
 
+/// A table as one version of the code declares it.
 pub(crate) struct DataType {
-    name: &'static str,
     message: MessageDescriptor,
+    shape: Shape,
+}
+
+/// The framework's descriptions are `'static`, so all versions with the same declaration share one.
+#[derive(Clone, Copy)]
+struct Shape {
+    name: &'static str,
     columns: &'static [Column],
     /// The positions of the key's columns; at least one.
     keys: &'static [usize],
@@ -29,12 +38,8 @@ enum Key<'a> {
     Text(std::borrow::Cow<'a, str>),
 }
 
-impl DataType {
-    pub fn new(table: &'static DataTable, program: &Program) -> Result<Self, String> {
-        let message = program
-            .messages
-            .get_message_by_name(&table.message)
-            .ok_or("give it a message of a .proto file")?;
+impl Shape {
+    fn new(table: &DataTable, message: &MessageDescriptor) -> Result<Self, String> {
         let position = |name: &String| {
             let found = message.fields().position(|field| field.json_name() == name);
             found.ok_or_else(|| format!("{} has no field {name}", message.name()))
@@ -46,11 +51,25 @@ impl DataType {
         if keys.is_empty() {
             return Err("name its key".to_owned());
         }
-        Ok(Self { name: &table.name, message, columns: columns.leak(), keys: keys.leak() })
+        Ok(Self { name: table.name.clone().leak(), columns: columns.leak(), keys: keys.leak() })
+    }
+}
+
+impl DataType {
+    pub fn new(table: &DataTable, messages: &DescriptorPool) -> Result<Self, String> {
+        static SHAPES: Mutex<BTreeMap<String, Shape>> = Mutex::new(BTreeMap::new());
+
+        let message =
+            messages.get_message_by_name(&table.message).ok_or("give it a message of a .proto file")?;
+        let form = format!("{:?}", (table, items_of(table, &message)));
+        let mut shapes = SHAPES.lock();
+        let shape = shapes.get(&form).copied().map_or_else(|| Shape::new(table, &message), Ok)?;
+        shapes.insert(form, shape);
+        Ok(Self { message, shape })
     }
 
     fn key_field(&self, part: usize) -> Option<FieldDescriptor> {
-        self.message.fields().nth(*self.keys.get(part)?)
+        self.message.fields().nth(*self.shape.keys.get(part)?)
     }
 
     fn read_key(&self, parts: &Value<'_>) -> Result<Vec<Key<'static>>> {
@@ -76,7 +95,8 @@ impl DataType {
             Cell::Number(number) => Key::Integer(number.as_i128().unwrap_or_default()),
             cell => Key::Text(cell.as_str().unwrap_or_default().into()),
         };
-        let differing = self.keys.iter().zip(wanted).map(|(at, key)| part(at).cmp(key)).find(|it| it.is_ne());
+        let differing =
+            self.shape.keys.iter().zip(wanted).map(|(at, key)| part(at).cmp(key)).find(|it| it.is_ne());
         differing.unwrap_or(Ordering::Equal)
     }
 
@@ -94,52 +114,48 @@ impl DataType {
     }
 }
 
-pub(crate) fn add_to(declarations: &Declarations, schema: Schema) -> Schema {
-    declarations
-        .data
-        .iter()
-        .fold(schema, |schema, it| schema.raw_table(it.name, it.columns, it.keys[0], &it.keys[1..]))
+pub(crate) fn schema(program: &Program) -> Schema {
+    let shapes = program.data.iter().map(|it| it.shape);
+    shapes.fold(Schema::new(), |schema, it| schema.raw_table(it.name, it.columns, it.keys[0], &it.keys[1..]))
 }
 
 /// Lists the tables and their columns, for a comparison of two versions.
-pub(crate) fn items(program: &Program) -> Vec<(String, String)> {
-    let mut items = Vec::new();
-    for table in &program.manifest.data {
-        items.push((format!("data table {}", table.name), format!("{:?}", table.key)));
-        for field in
-            program.messages.get_message_by_name(&table.message).iter().flat_map(MessageDescriptor::fields)
-        {
-            let name = field.json_name().to_owned();
-            let values: Vec<_> = field
-                .kind()
-                .as_enum()
-                .iter()
-                .flat_map(|it| it.values())
-                .map(|it| it.name().to_owned())
-                .collect();
-            let form = (
-                field.field_descriptor_proto(),
-                values,
-                table.client.contains(&name),
-                table.references.get(&name),
-            );
-            items.push((format!("column {}.{}", table.name, field.name()), format!("{form:?}")));
-        }
+pub(crate) fn items(program: &Program) -> impl Iterator<Item = (String, String)> {
+    program.manifest.data.iter().zip(&program.data).flat_map(|(table, it)| items_of(table, &it.message))
+}
+
+fn items_of(table: &DataTable, message: &MessageDescriptor) -> Vec<(String, String)> {
+    let mut items = vec![(format!("data table {}", table.name), format!("{:?}", table.key))];
+    for field in message.fields() {
+        let name = field.json_name().to_owned();
+        let values = field.kind().as_enum().map(|it| it.enum_descriptor_proto().value.clone());
+        let form = (
+            field.field_descriptor_proto(),
+            field.supports_presence(),
+            values,
+            table.client.contains(&name),
+            table.references.get(&name),
+        );
+        items.push((format!("column {}.{}", table.name, field.name()), format!("{form:?}")));
     }
     items
 }
 
-/// Serves `row` and `rows`.
+/// Serves `row` and `rows`. The rows have the columns of their version's code, or else those of the `folder`.
 pub(crate) fn call<'js>(
-    declarations: &Declarations,
+    folder: &Program,
     data: &Data,
     name: &str,
     arguments: &Arguments<'_, 'js>,
 ) -> Result<Value<'js>> {
     let table = arguments.text(0)?;
-    let found = declarations.data.iter().find(|it| it.name == table).zip(data.raw_rows(&table));
-    let (kind, rows) =
-        found.ok_or_else(|| misuse(format_args!("this provider has no data table {table}; restart it")))?;
+    let code = data.code::<Program>();
+    let mut kinds = code.iter().flat_map(|it| &it.data).chain(&folder.data);
+    let kind =
+        data.raw_columns(&table).and_then(|columns| kinds.find(|it| std::ptr::eq(it.shape.columns, columns)));
+    let (kind, rows) = kind
+        .zip(data.raw_rows(&table))
+        .ok_or_else(|| misuse(format_args!("the published version has no data table {table}")))?;
 
     let key = kind.read_key(&arguments.at(1)).map_err(|fault| fault.within("the key"))?;
     let rows = &rows[rows.partition_point(|row| kind.compare(row, &key).is_lt())..];
@@ -147,12 +163,12 @@ pub(crate) fn call<'js>(
 
     match name {
         "rows" => array(arguments.ctx, rows.iter().map(|row| kind.row(arguments.ctx, row))),
-        _ if key.len() < kind.keys.len() => Err(misuse("`get` needs the whole key; use `rows`")),
+        _ if key.len() < kind.shape.keys.len() => Err(misuse("`get` needs the whole key; use `rows`")),
         _ => arguments.result(rows.first().map(|row| kind.row(arguments.ctx, row)).transpose()?),
     }
 }
 
-fn column(field: &FieldDescriptor, table: &'static DataTable) -> Result<Column, String> {
+fn column(field: &FieldDescriptor, table: &DataTable) -> Result<Column, String> {
     let kind = match field.kind() {
         FieldKind::Int32 | FieldKind::Sint32 | FieldKind::Sfixed32 => {
             Kind::Integer { min: i32::MIN.into(), max: i32::MAX as u64 }
@@ -186,7 +202,7 @@ fn column(field: &FieldDescriptor, table: &'static DataTable) -> Result<Column, 
             () => kind,
         },
         is_client: table.client.iter().any(|name| name == field.json_name()),
-        references: table.references.get(field.json_name()).map(String::as_str),
+        references: table.references.get(field.json_name()).map(|name| &*name.clone().leak()),
     })
 }
 

@@ -1,48 +1,84 @@
 //! The modules, tables and timers of a process. They come from the code at its start and then stay, so a later version
-//! can run only if it declares nothing else.
+//! can run only if it declares nothing else. The module `published` adds those of the published code.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 
 use linkstead::ErrorCode;
 use linkstead::arena::Refusal;
 use linkstead::crates::base::hash::hash32;
+use linkstead::data::CodeFiles;
 use linkstead::gm::Function;
 use linkstead::raw::{RawMatchType, RawModule};
 use linkstead::requests::{Descriptor, GameCode, Level, Protocol};
 use prost_reflect::{FieldDescriptor, Kind};
 
 use crate::codec::Codec;
-use crate::data_tables::DataType;
 use crate::functions::describe;
 use crate::manifest::{self, Errors, Member, MemberKind};
 use crate::messages::{self, protocol_name};
 use crate::program::Program;
 use crate::records::{Layout, TableType, is_name};
 
-/// It is made once per process and never freed, because the framework's descriptions are `'static`.
+/// Code that a process takes declarations from. It is never freed, because the framework's descriptions are `'static`.
+pub(crate) struct Origin {
+    pub program: Program,
+    pub files: CodeFiles,
+}
+
 pub(crate) struct Declarations {
-    /// The code at the start.
+    /// The code of the process's folder.
+    pub folder: &'static Program,
+    /// The code whose declarations win. It is the published code if the storage refuses the folder's.
     pub program: &'static Program,
     pub modules: Vec<ModuleType>,
-    pub tables: Vec<TableType>,
-    pub data: Vec<DataType>,
-    pub matches: Vec<RawMatchType>,
+    /// Each with whether only published code has it.
+    pub tables: Vec<(&'static TableType, bool)>,
+    pub timers: Vec<(&'static str, bool)>,
+    pub hooks: BTreeSet<&'static str>,
+    pub matches: Vec<MatchDeclaration>,
+    /// The modules in Rust, which may have taken a script's place.
+    pub other_modules: Vec<i32>,
     /// Whether its providers use a new VM for each call. The rules of a match have no other access to settings.
     pub is_development: AtomicBool,
-    items: BTreeMap<String, String>,
 }
 
 pub(crate) struct ModuleType {
     pub raw: RawModule,
-    pub members: &'static [Member],
+    pub declared: &'static manifest::Module,
+    /// Each with its code.
+    pub members: Vec<(&'static Member, &'static Program)>,
     /// The game-master functions, by the name of their member.
     pub functions: Vec<(&'static str, Function)>,
 }
 
+pub(crate) struct MatchDeclaration {
+    pub raw: RawMatchType,
+    /// The first one wins. The others add their queues and hooks.
+    pub declared: Vec<&'static manifest::MatchType>,
+    pub origin: &'static Origin,
+    /// The code of `origin`, for the hooks of matches that outlast their type.
+    pub last_code: OnceLock<Result<Arc<Program>, String>>,
+}
+
+impl Origin {
+    pub fn load(files: CodeFiles) -> Result<&'static Self, String> {
+        Ok(Box::leak(Box::new(Self { program: Program::load(&files)?, files })))
+    }
+}
+
+impl MatchDeclaration {
+    pub fn new(declared: &'static manifest::MatchType, origin: &'static Origin) -> Result<Self, String> {
+        let raw = crate::matches::describe(declared, &origin.program);
+        let raw = raw.map_err(|why| format!("match {}: {why}", declared.name))?;
+        Ok(Self { raw, declared: vec![declared], origin, last_code: OnceLock::new() })
+    }
+}
+
 impl Declarations {
-    pub fn new(program: &'static Program) -> Result<Self, String> {
+    pub fn new(origin: &'static Origin) -> Result<Self, String> {
+        let program = &origin.program;
         let manifest = &program.manifest;
         messages::check(program)?;
         manifest.hooks.iter().try_for_each(|hook| crate::kit::check_hook(&hook.name))?;
@@ -52,36 +88,50 @@ impl Declarations {
         require_distinct("module ID", ids.map(|id| id.to_string()))?;
 
         let module = |it: &'static manifest::Module| {
-            ModuleType::new(it, program).map_err(|why| format!("module {}: {why}", it.name))
+            let members = it.members.iter().map(|member| (member, program)).collect();
+            ModuleType::new(it, members, program).map_err(|why| format!("module {}: {why}", it.name))
         };
-        let table = |it: &'static manifest::Table| {
-            TableType::new(it, &program.messages).map_err(|why| format!("table {}: {why}", it.name))
-        };
-        let data = |it: &'static manifest::DataTable| {
-            DataType::new(it, program).map_err(|why| format!("data table {}: {why}", it.name))
-        };
-        let game = |it: &'static manifest::MatchType| {
-            crate::matches::describe(it, program).map_err(|why| format!("match {}: {why}", it.name))
-        };
+        let table =
+            |it: &'static manifest::Table| match TableType::new((it, &program.messages), None, Vec::new()) {
+                Ok(kind) => Ok((&*Box::leak(Box::new(kind)), false)),
+                Err(why) => Err(format!("table {}: {why}", it.name)),
+            };
         Ok(Self {
+            folder: program,
             program,
-            is_development: AtomicBool::new(false),
-            matches: manifest.matches.iter().map(game).collect::<Result<_, _>>()?,
+            matches: manifest
+                .matches
+                .iter()
+                .map(|it| MatchDeclaration::new(it, origin))
+                .collect::<Result<_, _>>()?,
             modules: manifest.modules.iter().map(module).collect::<Result<_, _>>()?,
             tables: manifest.tables.iter().map(table).collect::<Result<_, _>>()?,
-            data: manifest.data.iter().map(data).collect::<Result<_, _>>()?,
-            items: items(program),
+            timers: manifest.timers.iter().map(|it| (it.name.as_str(), false)).collect(),
+            hooks: manifest.hooks.iter().map(|it| it.name.as_str()).collect(),
+            other_modules: Vec::new(),
+            is_development: AtomicBool::new(false),
         })
     }
 
-    /// Returns the declarations of a version that this process lacks, or has in another form.
+    /// Evaluates a version of the code for this process.
+    pub fn load(&'static self, files: &CodeFiles) -> Result<Program, String> {
+        let mut program = Program::load(files)?;
+        program.process = Some(self);
+        program.layouts = self.layouts(&program);
+        program.needs = self.needs(&program);
+        Ok(program)
+    }
+
+    /// Returns the declarations of a version that this process lacks, or has in another form. Each version brings its
+    /// own data tables.
     pub fn lacks(&self, version: &Program) -> Vec<String> {
-        let is_changed = |(name, form): &(String, String)| match name.strip_prefix("the message of table ") {
-            Some(table) => !version.layouts.contains_key(table),
-            None => self.items.get(name) != Some(form),
-        };
-        let changed = items(version).into_iter().filter(is_changed).map(|(name, _)| name);
-        changed.chain(self.retyped_fields(version)).collect()
+        let own = fixed_items(self.program);
+        let is_changed = |(name, form): &(String, String)| own.get(name) != Some(form);
+        let changed = fixed_items(version).into_iter().filter(is_changed).map(|(name, _)| name);
+
+        let unstored = version.manifest.tables.iter().filter(|it| !version.layouts.contains_key(&it.name));
+        let unstored = unstored.map(|table| format!("the message of table {}", table.name));
+        changed.chain(unstored).chain(self.retyped_fields(version)).collect()
     }
 
     /// Clients and pending timers still send the previous type of such a field.
@@ -105,15 +155,18 @@ impl Declarations {
 
     /// Returns whether a version has this process's declarations, and the same messages for clients.
     pub fn are_those_of(&self, version: &Program) -> bool {
-        self.items == items(version)
+        items(self.program) == items(version)
             && self.program.messages.encode_to_vec() == version.messages.encode_to_vec()
     }
 
+    pub fn table(&self, name: &str) -> Option<&'static TableType> {
+        self.tables.iter().map(|(kind, _)| *kind).find(|kind| kind.schema.name == name)
+    }
+
     /// Returns the layouts of those tables of a version that this process can store.
-    pub fn layouts(&self, version: &Program) -> BTreeMap<String, Arc<Layout>> {
+    fn layouts(&self, version: &Program) -> BTreeMap<String, Arc<Layout>> {
         let layout = |declared: &manifest::Table| {
-            let own =
-                self.tables.iter().find(|it| it.schema.name == declared.name && it.key.0 == declared.key)?;
+            let own = self.table(&declared.name).filter(|it| it.key.0 == declared.key)?;
             let layout = own.layout(version.messages.get_message_by_name(&declared.message)?)?;
             Some((declared.name.clone(), Arc::new(layout)))
         };
@@ -122,7 +175,24 @@ impl Declarations {
 }
 
 /// Lists the declarations, each with its form.
-fn items(program: &Program) -> BTreeMap<String, String> {
+pub(crate) fn items(program: &Program) -> BTreeMap<String, String> {
+    let mut items = fixed_items(program);
+    items.extend(crate::data_tables::items(program));
+
+    for table in &program.manifest.tables {
+        let message = program.messages.get_message_by_name(&table.message);
+        for field in message.iter().flat_map(|it| it.fields()) {
+            items.insert(
+                format!("field {}.{}", table.name, field.name()),
+                format!("{} {:?}", field.number(), field.kind()),
+            );
+        }
+    }
+    items
+}
+
+/// Lists those that a process cannot change, apart from the fields of records.
+fn fixed_items(program: &Program) -> BTreeMap<String, String> {
     let manifest = &program.manifest;
     let mut items = BTreeMap::new();
 
@@ -144,27 +214,29 @@ fn items(program: &Program) -> BTreeMap<String, String> {
     for table in &manifest.tables {
         let manifest::Table { name, id, key, durability, history, indexes, .. } = table;
         items.insert(format!("table {name}"), format!("{:?}", (id, key, durability, history)));
-        items.insert(format!("the message of table {name}"), String::new());
         items.extend(indexes.iter().map(|(index, it)| (format!("index {name}.{index}"), format!("{it:?}"))));
     }
 
     items.extend(manifest.timers.iter().map(|it| (format!("timer {}", it.name), it.message.clone())));
     items.extend(manifest.hooks.iter().map(|it| (format!("hook {}", it.name), String::new())));
-    items.extend(crate::data_tables::items(program));
     items.extend(crate::matches::items(program));
     items
 }
 
 impl ModuleType {
-    fn new(module: &'static manifest::Module, program: &'static Program) -> Result<Self, String> {
+    /// `program` is the code of `module`.
+    pub fn new(
+        module: &'static manifest::Module,
+        members: Vec<(&'static Member, &'static Program)>,
+        program: &'static Program,
+    ) -> Result<Self, String> {
         check_module(module.id, &module.name, &module.errors)?;
         module.members.iter().try_for_each(|it| check_name(&it.name[module.name.len() + 1..]))?;
 
-        let served =
-            || module.members.iter().filter(|it| !matches!(it.kind, MemberKind::Function | MemberKind::Job));
-        let of_kind = |kinds: &'static [MemberKind]| served().filter(move |it| kinds.contains(&it.kind));
+        let served = || members.iter().copied().filter(|(it, _)| it.kind.is_served());
+        let of_kind = |kinds: &'static [MemberKind]| served().filter(move |(it, _)| kinds.contains(&it.kind));
         let id = |member: &Member| hash32(&member.name);
-        let tag = |member: &Member| {
+        let tag = |(member, program): (&Member, &Program)| {
             let missing = || format!("the request of {} needs the field `uint64 request_id`", member.name);
             Ok::<_, String>((id(member), once_tag(member, program).ok_or_else(missing)?))
         };
@@ -180,7 +252,7 @@ impl ModuleType {
             choice: "hash_account",
             dynamic: false,
             package: env!("CARGO_PKG_NAME"),
-            protocols: leak(served().map(|member| protocol(member, program))),
+            protocols: leak(served().map(|(member, program)| protocol(member, program))),
             pushes: leak(module.pushes.iter().map(push)),
             methods: &[],
         });
@@ -188,10 +260,14 @@ impl ModuleType {
         raw.push_messages = leak(module.pushes.iter().map(String::as_str));
         let of_matches = (!program.matches.is_empty()).then_some(Refusal::CODES);
         raw.codes = leak([game_codes(&module.errors)].into_iter().chain(of_matches));
-        raw.views = leak(of_kind(&[MemberKind::View, MemberKind::SharedView]).map(id));
+        raw.views = leak(of_kind(&[MemberKind::View, MemberKind::SharedView]).map(|(it, _)| id(it)));
         raw.once_tags = of_kind(&[MemberKind::Once]).map(tag).collect::<Result<Vec<_>, _>>()?.leak();
-        raw.comments =
-            leak(served().filter(|it| !it.comment.is_empty()).map(|it| (id(it), it.comment.as_str())));
+        raw.comments = leak(
+            served()
+                .map(|(it, _)| it)
+                .filter(|it| !it.comment.is_empty())
+                .map(|it| (id(it), it.comment.as_str())),
+        );
 
         let function = |member: &'static Member| {
             Some((
@@ -201,7 +277,8 @@ impl ModuleType {
         };
         Ok(Self {
             raw,
-            members: &module.members,
+            declared: module,
+            members,
             functions: module.members.iter().filter_map(function).collect(),
         })
     }

@@ -20,7 +20,7 @@
 //! | `fault`, `thrown`, `values`, `codec`, `keys` | errors and values at the border |
 //! | `vm`, `edition`, `standard`, `stack`, `budget`, `source_map`, `log` | the engine and its limits |
 //! | `manifest`, `program` | one version of the code |
-//! | `declarations`, `messages`, `records`, `data_tables` | the declarations of a process |
+//! | `declarations`, `published`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a process |
 //! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
 //! | `matches` | turn-based matches |
 //! | `task`, `actions`, `fetch`, `bots` | async functions |
@@ -50,6 +50,8 @@ mod modules;
 mod program;
 mod project;
 mod provider;
+mod published;
+mod record_shape;
 mod records;
 mod settings;
 mod source_map;
@@ -62,18 +64,20 @@ mod typings;
 mod values;
 mod vm;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use linkstead::data::{Code, CodeFiles, Schema};
-use linkstead::{Builder, Defaults};
+use linkstead::raw::Published;
+use linkstead::{Builder, Defaults, Setup};
 use linkstead_kit::Kit;
 
-use self::declarations::Declarations;
+use self::declarations::{Declarations, Origin};
 use self::edition::Edition;
 use self::program::Program;
 use self::project::Project;
-use self::provider::Provider;
+use self::provider::{Combined, Provider};
 pub use self::settings::Settings;
 
 /// The scripts could not be built or loaded. The text names the file and the line.
@@ -90,7 +94,7 @@ pub struct Scripts {
     compiled: &'static [u8],
     /// `None` if the code was given.
     project: Option<Project>,
-    files: Arc<CodeFiles>,
+    folder: &'static Origin,
 }
 
 impl Scripts {
@@ -129,43 +133,32 @@ impl Scripts {
     ///
     /// As [`load`](Self::load).
     pub fn from_files(files: CodeFiles) -> Result<Self, LoadError> {
-        let program = &*Box::leak(Box::new(Program::load(&files).map_err(LoadError)?));
-        let declarations = &*Box::leak(Box::new(Declarations::new(program).map_err(LoadError)?));
-        let compiled = program.messages.encode_to_vec().leak();
-        Ok(Self { declarations, compiled, project: None, files: Arc::new(files) })
+        let folder = Origin::load(files).map_err(LoadError)?;
+        let declarations = &*Box::leak(Box::new(Declarations::new(folder).map_err(LoadError)?));
+        let compiled = folder.program.messages.encode_to_vec().leak();
+        Ok(Self { declarations, compiled, project: None, folder })
     }
 
     /// Makes the scripts' `hooks` those of the kit, if they have any. A game has its hooks in only one language.
     pub fn add_hooks(&self, kit: Kit) -> Kit {
         let declarations = self.declarations;
-        if declarations.program.manifest.hooks.is_empty() {
-            return kit;
-        }
-        kit.hooks(move |setup| Provider::open(setup, declarations).map(kit::ScriptHooks))
+        let open = move |setup: &Setup| Provider::open(setup, declarations).map(kit::ScriptHooks);
+        // The published code may have hooks.
+        if declarations.hooks.is_empty() { kit.fallback_hooks(open) } else { kit.hooks(open) }
     }
 
     /// Adds the modules, tables, timers, bot and invariants. The game must declare data tables, which carry the code.
-    pub fn add_to(&self, mut builder: Builder) -> Builder {
+    pub fn add_to(&self, builder: Builder) -> Builder {
         let declarations = self.declarations;
-        for module in &declarations.modules {
-            builder = builder.raw_module(module.raw, move |setup, handlers| {
-                Provider::open(setup, declarations)
-                    .map(|provider| modules::add_handlers(&provider, module, handlers))
-            });
-        }
-        for (raw, declared) in declarations.matches.iter().zip(&declarations.program.manifest.matches) {
-            builder = builder.raw_matches(*raw, move |setup| {
-                Provider::open(setup, declarations).map(|provider| matches::open(&provider, declared))
-            });
-        }
+        let mut builder = add_modules(builder, declarations);
         if !declarations.program.manifest.bots.is_empty() {
             builder = builder.bots(move || bots::Script(declarations));
         }
 
         let modules = declarations.modules.iter().map(|module| module.raw.descriptor.name);
-        let names = modules.chain(declarations.matches.iter().map(|raw| raw.name)).collect();
+        let names = modules.chain(declarations.matches.iter().map(|it| it.raw.name)).collect();
         let lacks_defaults = self.project.as_ref().is_some_and(|it| it.edition != Edition::Dated);
-        let open = move |setup: &linkstead::Setup| {
+        let open = move |setup: &Setup| {
             if lacks_defaults && setup.has_defaults(Defaults::V2027_02) {
                 return Err(fault::exception(
                     "the game has the defaults 2027-02; pass them to `Scripts::load_with_defaults`",
@@ -182,13 +175,64 @@ impl Scripts {
             .raw_descriptors(self.compiled, names)
             .settings::<Settings>(settings::SECTION)
             .check_settings(Settings::check)
-            .extend_data(data_tables::add_to(declarations, Schema::new()).code(self.clone()))
+            .extend_data(data_tables::schema(declarations.folder).code(self.clone()))
+            .raw_amendment({
+                let scripts = self.clone();
+                move |builder, published| scripts.amend(builder, published)
+            })
     }
+
+    /// Replaces the modules of the folder by those that also serve the published code.
+    fn amend(self, mut builder: Builder, published: &Published) -> Builder {
+        let Some((combined, refusal)) = published::combine(self.folder, published) else { return builder };
+        let declarations = &*Box::leak(Box::new(combined));
+
+        let Declarations { modules, matches, .. } = self.declarations;
+        for id in modules.iter().map(|it| it.declared.id).chain(matches.iter().map(|it| it.raw.module)) {
+            builder = builder.without_raw_module(id);
+        }
+        if let Some(why) = refusal {
+            builder = builder.refuse_folder(why);
+        }
+
+        add_modules(builder, declarations)
+            .settings_value(Combined(declarations))
+            .raw_setup("scripts", move |setup| {
+                Provider::open(setup, declarations).map(|it| it.open_published(setup))
+            })
+            .extend_data(Schema::new().code(Self { declarations, ..self }))
+    }
+}
+
+fn add_modules(mut builder: Builder, declarations: &'static Declarations) -> Builder {
+    for module in &declarations.modules {
+        builder = builder.raw_module(module.raw, move |setup, handlers| {
+            Provider::open(setup, declarations)
+                .map(|provider| modules::add_handlers(&provider, module, handlers))
+        });
+    }
+    for game in &declarations.matches {
+        builder = builder.raw_matches(game.raw, move |setup| {
+            Provider::open(setup, declarations).map(|provider| matches::open(&provider, game))
+        });
+    }
+    builder
 }
 
 impl Code for Scripts {
     fn read(&self) -> Result<CodeFiles, String> {
-        self.project.as_ref().map_or_else(|| Ok(CodeFiles::clone(&self.files)), Project::read)
+        self.project.as_ref().map_or_else(|| Ok(self.folder.files.clone()), Project::read)
+    }
+
+    fn read_started(&self) -> Result<CodeFiles, String> {
+        // Without the dated defaults, a first start has always published such a `dist`.
+        let mut dated = self.project.iter().filter(|it| it.edition == Edition::Dated);
+        dated.try_for_each(Project::require_current).map(|()| self.folder.files.clone())
+    }
+
+    fn read_to_publish(&self) -> Result<CodeFiles, String> {
+        self.project.iter().try_for_each(Project::require_current)?;
+        self.read()
     }
 
     fn sources(&self) -> Vec<PathBuf> {
@@ -196,10 +240,8 @@ impl Code for Scripts {
     }
 
     fn load(&self, files: &CodeFiles) -> Result<Arc<dyn std::any::Any + Send + Sync>, String> {
-        let mut program = Program::load(files)?;
+        let program = self.declarations.load(files)?;
         program.warnings.iter().for_each(|mistake| standard::warn(mistake));
-        program.process = Some(self.declarations);
-        program.layouts = self.declarations.layouts(&program);
 
         if let Some(project) = &self.project {
             project.keep_for_rollback(files, || self.declarations.are_those_of(&program))?;
@@ -209,6 +251,18 @@ impl Code for Scripts {
 
     fn lacks(&self, loaded: &dyn std::any::Any) -> Vec<String> {
         loaded.downcast_ref().map(|version| self.declarations.lacks(version)).unwrap_or_default()
+    }
+
+    fn needs(&self, loaded: &dyn std::any::Any) -> Vec<String> {
+        loaded.downcast_ref::<Program>().iter().flat_map(|version| version.needs.iter().cloned()).collect()
+    }
+
+    fn declarations(&self, loaded: &dyn std::any::Any) -> BTreeMap<String, String> {
+        loaded.downcast_ref().map(declarations::items).unwrap_or_default()
+    }
+
+    fn tables(&self, loaded: &dyn std::any::Any) -> Option<Schema> {
+        loaded.downcast_ref().map(data_tables::schema)
     }
 
     fn has_same_declarations(&self, loaded: &dyn std::any::Any) -> bool {

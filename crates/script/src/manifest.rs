@@ -67,6 +67,13 @@ pub(crate) enum MemberKind {
     Job,
 }
 
+impl MemberKind {
+    /// Returns whether clients call such a member.
+    pub fn is_served(self) -> bool {
+        !matches!(self, Self::Function | Self::Job)
+    }
+}
+
 #[derive(Debug, Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Level {

@@ -18,7 +18,7 @@ pub(crate) fn add_handlers(
     module: &'static ModuleType,
     handlers: &mut RawHandlers,
 ) {
-    for member in module.members {
+    for (member, _) in &module.members {
         let protocol = module.raw.descriptor.protocols.iter().find(|it| it.name == member.name);
         let function = module.functions.iter().find(|(name, _)| *name == member.name);
         match (protocol, function) {

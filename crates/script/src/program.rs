@@ -16,6 +16,7 @@ use rquickjs::{Object, Value};
 
 use crate::budget::Limits;
 use crate::codec::Codec;
+use crate::data_tables::DataType;
 use crate::declarations::Declarations;
 use crate::edition::Edition;
 use crate::fault::{Result, exception, misuse};
@@ -46,7 +47,10 @@ pub(crate) struct Program {
     pub process: Option<&'static Declarations>,
     /// The tables that this process can store for it, by name.
     pub layouts: BTreeMap<String, Arc<Layout>>,
+    /// The declarations that it needs, and that process lacks.
+    pub needs: BTreeSet<String>,
     pub manifest: Manifest,
+    pub data: Vec<DataType>,
     pub messages: DescriptorPool,
     pub source: Source,
     /// The stand-ins that its top level reads.
@@ -94,7 +98,9 @@ impl Program {
         let mut program = Self {
             process: None,
             layouts: BTreeMap::new(),
+            needs: BTreeSet::new(),
             manifest,
+            data: Vec::new(),
             messages,
             warnings: loading.warnings,
             source,
@@ -109,7 +115,11 @@ impl Program {
     }
 
     fn find_messages(&mut self) -> Result<(), String> {
-        let Self { manifest, messages, signatures, pushes, matches, .. } = self;
+        let Self { manifest, data, messages, signatures, pushes, matches, .. } = self;
+        for it in &manifest.data {
+            data.push(DataType::new(it, messages).map_err(|why| format!("data table {}: {why}", it.name))?);
+        }
+
         let mut add = |key: String, request: &str, reply: &str| {
             let find = |name| Codec::find(messages, name).map_err(|why| format!("{key}: {why}"));
             let signature = Signature { request: find(request)?, reply: find(reply)? };

@@ -23,6 +23,8 @@ use crate::{inputs, kit, typings};
 const ENTRY: &str = "src/index.ts";
 const TYPES: &str = "generated/messages.ts";
 const METAFILE: &str = "meta.json";
+/// It lists what `dist` was built from.
+const SOURCES: &str = "dist/sources.txt";
 /// Each of the built files. Together they must also fit into a bundle.
 const FILE_BYTES_MAX: usize = 16 * 1024 * 1024;
 const FLAGS: &[&str] = &[
@@ -83,6 +85,40 @@ impl Project {
 
         self.latest.lock().files = var_os(WATCHED_SCRIPTS).map(|_| files.clone());
         Ok(files)
+    }
+
+    /// Fails if the project has sources that it cannot build, and its `dist` is not known to be built from them.
+    pub fn require_current(&self) -> Result<(), String> {
+        if !self.directory.join(ENTRY).is_file() || self.esbuild().is_some() {
+            return Ok(());
+        }
+
+        let recorded =
+            fs::read_to_string(self.directory.join(SOURCES)).unwrap_or_default().replace("\r\n", "\n");
+        let inputs = recorded.lines().filter_map(|line| Some(PathBuf::from(line.split_once(' ')?.1)));
+        if !recorded.is_empty() && self.describe_sources(inputs.collect()) == recorded {
+            return Ok(());
+        }
+        Err(format!(
+            "`dist` may be older than the sources, and esbuild is missing; run `npm install` in {}, or deploy `dist` \
+             without `src`",
+            self.directory.display()
+        ))
+    }
+
+    /// Returns a line with the hash and the path of each source, apart from packages. Line ends do not matter.
+    fn describe_sources(&self, mut inputs: BTreeSet<PathBuf>) -> String {
+        let protos = proto_names(&self.directory.join("proto")).unwrap_or_default();
+        inputs.extend(protos.iter().map(|name| Path::new("proto").join(name)));
+        inputs.retain(|path| path.iter().all(|part| part != "node_modules"));
+
+        let describe = |path: &PathBuf| {
+            let mut bytes = fs::read(self.directory.join(path)).unwrap_or_default();
+            bytes.retain(|byte| *byte != b'\r');
+            let hash = hex::encode(ring::digest::digest(&ring::digest::SHA256, &bytes));
+            format!("{hash} {}\n", path.to_string_lossy().replace('\\', "/"))
+        };
+        inputs.iter().map(describe).collect()
     }
 
     /// Returns the code of the previous cluster, if `dev --watch` has started this one in place of a failed one.
@@ -179,6 +215,9 @@ impl Project {
         write(&draft.path().join(MESSAGES), &hex::encode(compiler.encode_file_descriptor_set()))?;
         let built = read_built(draft.path())?;
         write_built(&directory.join("dist"), &built)?;
+
+        let inputs = self.latest.lock().inputs.clone();
+        write(&directory.join(SOURCES), &self.describe_sources(inputs))?;
         Ok(built)
     }
 

@@ -40,9 +40,19 @@ pub(crate) struct Provider {
     /// One permit for each action that may run.
     pub actions: Semaphore,
     pub arenas: BTreeMap<&'static str, Arena<Script>>,
+    own: Opened,
+    /// Those that only published code declares. They are opened last, since a module in Rust may have taken them over.
+    published: OnceLock<Opened>,
+}
+
+#[derive(Default)]
+struct Opened {
     tables: BTreeMap<&'static str, (RawTable, &'static TableType)>,
     timers: BTreeMap<&'static str, Timer<RawMessage>>,
 }
+
+/// The declarations with which a provider starts, if they are not those of its folder.
+pub(crate) struct Combined(pub &'static Declarations);
 
 /// The code and the data tables of one transaction.
 #[derive(Clone)]
@@ -54,6 +64,7 @@ pub(crate) struct Version {
 impl Provider {
     /// Returns the one of this provider.
     pub fn open(setup: &Setup, declarations: &'static Declarations) -> Result<Arc<Self>> {
+        let declarations = setup.settings::<Combined>().map_or(declarations, |it| it.0);
         setup.shared(|| {
             // The provider holds the timers, so their handlers must not hold it.
             let own = Arc::new(OnceLock::new());
@@ -70,25 +81,16 @@ impl Provider {
         declarations: &'static Declarations,
         own: &Arc<OnceLock<Weak<Self>>>,
     ) -> Result<Self> {
-        let mut tables = BTreeMap::new();
-        for kind in &declarations.tables {
-            tables.insert(kind.schema.name, (setup.raw_table(&kind.schema)?, kind));
+        let mut opened = Opened::default();
+        for (kind, _) in declarations.tables.iter().filter(|(_, is_published)| !is_published) {
+            opened.add_table(setup, kind)?;
         }
-
-        let mut timers = BTreeMap::new();
-        for timer in &declarations.program.manifest.timers {
-            let own = own.clone();
-            let key = format!("timer {}", timer.name);
-            let fire = move |tx: &mut Tx, fired: linkstead::scheduling::Fired<RawMessage>| {
-                let stopped = || Error::framework(&code::BUSY, "the provider is starting or stopping");
-                let provider = own.get().and_then(Weak::upgrade).ok_or_else(stopped)?;
-                provider.handle(tx, &key, &Sender::default(), &fired.message.bytes).map(drop)
-            };
-            timers.insert(timer.name.as_str(), setup.timer(&timer.name, fire)?);
+        for (name, _) in declarations.timers.iter().filter(|(_, is_published)| !is_published) {
+            opened.add_timer(setup, name, own.clone())?;
         }
 
         let mut arenas = BTreeMap::new();
-        for raw in &declarations.matches {
+        for raw in declarations.matches.iter().map(|it| &it.raw) {
             arenas.insert(raw.name, setup.raw_arena(raw.module)?);
         }
 
@@ -109,9 +111,23 @@ impl Provider {
             actions: Semaphore::new(settings.actions_max),
             settings,
             arenas,
-            tables,
-            timers,
+            own: opened,
+            published: OnceLock::new(),
         })
+    }
+
+    pub fn open_published(self: &Arc<Self>, setup: &Setup) {
+        let mut opened = Opened::default();
+        let own = Arc::new(OnceLock::from(Arc::downgrade(self)));
+
+        // Each fails only if a module in Rust has it.
+        for (kind, _) in self.declarations.tables.iter().filter(|(_, is_published)| *is_published) {
+            let _ = opened.add_table(setup, kind);
+        }
+        for (name, _) in self.declarations.timers.iter().filter(|(_, is_published)| *is_published) {
+            let _ = opened.add_timer(setup, name, own.clone());
+        }
+        self.published.get_or_init(|| opened);
     }
 
     pub fn version(&self, tx: &mut DbTx) -> Result<Version> {
@@ -130,14 +146,36 @@ impl Provider {
                 "the published code has another table {name}; restart this provider with it"
             ))
         };
-        let ((raw, kind), layout) =
-            self.tables.get(name).zip(program.layouts.get(name)).ok_or_else(outdated)?;
+        let opened = self.own.tables.get(name).or_else(|| self.published.get()?.tables.get(name));
+        let ((raw, kind), layout) = opened.zip(program.layouts.get(name)).ok_or_else(outdated)?;
         Ok(Table { raw: raw.clone(), kind, layout: layout.clone() })
     }
 
     pub fn timer(&self, name: &str) -> Result<&Timer<RawMessage>, Fault> {
-        self.timers
-            .get(name)
-            .ok_or_else(|| misuse(format_args!("this provider has no timer {name}; restart it")))
+        let opened = self.own.timers.get(name).or_else(|| self.published.get()?.timers.get(name));
+        opened.ok_or_else(|| misuse(format_args!("this provider has no timer {name}; restart it")))
+    }
+}
+
+impl Opened {
+    fn add_table(&mut self, setup: &Setup, kind: &'static TableType) -> Result<()> {
+        self.tables.insert(kind.schema.name, (setup.raw_table(&kind.schema)?, kind));
+        Ok(())
+    }
+
+    fn add_timer(
+        &mut self,
+        setup: &Setup,
+        name: &'static str,
+        own: Arc<OnceLock<Weak<Provider>>>,
+    ) -> Result<()> {
+        let key = format!("timer {name}");
+        let fire = move |tx: &mut Tx, fired: linkstead::scheduling::Fired<RawMessage>| {
+            let stopped = || Error::framework(&code::BUSY, "the provider is starting or stopping");
+            let provider = own.get().and_then(Weak::upgrade).ok_or_else(stopped)?;
+            provider.handle(tx, &key, &Sender::default(), &fired.message.bytes).map(drop)
+        };
+        self.timers.insert(name, setup.timer(name, fire)?);
+        Ok(())
     }
 }

@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use linkstead::crates::base::hash;
 use linkstead::crates::tables::raw::INTERNAL_ID_MIN;
-use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape, keep};
-use linkstead::raw::{RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
+use linkstead::crates::tables::schema::{Graph, Scalar, keep};
+use linkstead::raw::{RAW_INDEXES_MAX, RawField, RawPage, RawQuery, RawRow, RawSchema, RawTable};
 use linkstead::transactions::{DbTx, Durability, TableId};
-use prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
+use prost_reflect::{DescriptorPool, MessageDescriptor};
 use rquickjs::{Ctx, Object, Value};
 
 use crate::codec::Codec;
 use crate::fault::{Result, misuse};
 use crate::keys::KeyType;
 use crate::manifest::{self, KeyPart};
+use crate::record_shape::{graph, optional_fields, scalar};
 use crate::values::{Arguments, array, boolean, integer, object, optional, options, text};
 
 const PARTS_MAX: usize = 4;
@@ -26,7 +27,12 @@ pub(crate) struct TableType {
     pub key: KeyType,
     /// The position and the fields of each index, and whether it is unique.
     indexes: BTreeMap<String, (usize, KeyType, bool)>,
+    /// The form of each index.
+    pub index_forms: BTreeMap<String, String>,
 }
+
+/// A table's declaration, and the messages of its code.
+pub(crate) type Declared<'a> = (&'static manifest::Table, &'a DescriptorPool);
 
 /// The message of a table in one version of the code.
 pub(crate) struct Layout {
@@ -44,7 +50,12 @@ pub(crate) struct Table {
 }
 
 impl TableType {
-    pub fn new(table: &'static manifest::Table, messages: &DescriptorPool) -> Result<Self, String> {
+    /// It keeps the fields of the `published` table, and the indexes of that which it removes. `removed` adds to those.
+    pub fn new(
+        (table, messages): Declared<'_>,
+        published: Option<Declared<'_>>,
+        removed: Vec<String>,
+    ) -> Result<Self, String> {
         let codec = Codec::find(messages, &table.message)?;
         let Some(message) = &codec.0 else { return Err("give it a message of its own".to_owned()) };
         if table.id >= INTERNAL_ID_MIN {
@@ -58,27 +69,42 @@ impl TableType {
         }
 
         let key = KeyType(table.key.clone());
-        let (graph, messages) = graph(message);
+        let published = published.and_then(|(it, pool)| Some((it, pool.get_message_by_name(&it.message)?)));
+        let versions = [message].into_iter().chain(published.as_ref().map(|(_, message)| message));
+        let (graph, messages) = graph(versions.cloned().collect());
         let mut schema = RawSchema::new(&table.name, TableId(table.id), key.shape(), graph);
         schema.optional = Some(optional_fields(&messages));
         for field in schema.graph.messages.iter_mut().flatten() {
             field.names.extend(table.was.get(&field.names[0]).cloned());
         }
         schema.history = table.history;
-        schema.removed_indexes = table.removed_indexes.iter().map(String::as_str).collect();
         schema.durability = match table.durability {
             manifest::Durability::Grouped => Durability::Grouped,
             manifest::Durability::Sync => Durability::Sync,
         };
 
+        let mut declared: Vec<_> = table.indexes.iter().map(|(name, index)| (name, index, message)).collect();
+        let undeclared = removed.into_iter().filter(|name| !table.indexes.contains_key(name));
+        for name in BTreeSet::from_iter(undeclared.chain(table.removed_indexes.iter().cloned())) {
+            let in_use = published
+                .as_ref()
+                .and_then(|(it, message)| Some((it.indexes.get_key_value(&name)?, message)));
+            match in_use.filter(|_| !table.indexes.contains_key(&name) && declared.len() < RAW_INDEXES_MAX) {
+                Some(((name, index), message)) => declared.push((name, index, message)),
+                None => schema.removed_indexes.push(name.leak()),
+            }
+        }
+
         let mut indexes = BTreeMap::new();
-        for (position, (name, index)) in table.indexes.iter().enumerate() {
+        let mut index_forms = BTreeMap::new();
+        for (position, (name, index, message)) in declared.into_iter().enumerate() {
             let within = |why| format!("index {name}: {why}");
             let (fields, parts) = index_fields(message, index).map_err(within)?;
             schema.add_index(name, index.unique, fields).map_err(within)?;
             indexes.insert(name.clone(), (position, KeyType(parts), index.unique));
+            index_forms.insert(name.clone(), format!("{index:?}"));
         }
-        Ok(Self { schema, key, indexes })
+        Ok(Self { schema, key, indexes, index_forms })
     }
 
     fn index(&self, name: &Value<'_>) -> Result<&(usize, KeyType, bool)> {
@@ -110,7 +136,7 @@ impl TableType {
     /// rollback needs no restart.
     pub fn layout(&self, message: MessageDescriptor) -> Option<Layout> {
         let own = &self.schema.graph;
-        let (other, _) = graph(&message);
+        let (other, _) = graph(vec![message.clone()]);
 
         let mut is_older = false;
         let mut seen = BTreeSet::new();
@@ -246,58 +272,4 @@ fn key_part(scalar: Scalar) -> Option<KeyPart> {
         Scalar::String => KeyPart::String,
         Scalar::Float | Scalar::Double | Scalar::Bytes => return None,
     })
-}
-
-/// Returns `None` for a message.
-fn scalar(field: &FieldDescriptor) -> Option<Scalar> {
-    match field.kind() {
-        prost_reflect::Kind::Message(_) => None,
-        prost_reflect::Kind::Enum(_) => Some(Scalar::Int32),
-        // Both print the name in a `.proto` file.
-        kind => Scalar::ALL.into_iter().find(|scalar| scalar.to_string() == format!("{kind:?}")),
-    }
-}
-
-/// Returns the layout that `#[derive(Shape)]` gives the same message, and the messages in its order.
-fn graph(record: &MessageDescriptor) -> (Graph, Vec<MessageDescriptor>) {
-    let mut known = vec![record.clone()];
-    let mut graph = Graph::default();
-
-    while let Some(message) = known.get(graph.messages.len()).cloned() {
-        let mut shape = |field: &FieldDescriptor| match (field.kind(), scalar(field)) {
-            (prost_reflect::Kind::Message(inner), _) => {
-                Shape::Message(known.iter().position(|it| *it == inner).unwrap_or_else(|| {
-                    known.push(inner);
-                    known.len() - 1
-                }))
-            }
-            (_, scalar) => Shape::Scalar(scalar.unwrap_or(Scalar::Bytes)),
-        };
-
-        let mut describe = |field: FieldDescriptor| {
-            let kind = match field.kind() {
-                prost_reflect::Kind::Message(entry) if field.is_map() => {
-                    let key = scalar(&entry.map_entry_key_field()).unwrap_or(Scalar::Bytes);
-                    Kind::Map(key, shape(&entry.map_entry_value_field()))
-                }
-                _ if field.is_list() => Kind::Many(shape(&field)),
-                _ => Kind::One(shape(&field)),
-            };
-            Field { tag: field.number(), names: vec![field.name().to_owned()], kind }
-        };
-        graph.messages.push(message.fields().map(&mut describe).collect());
-    }
-    (graph, known)
-}
-
-/// Returns [`RawSchema::optional`].
-fn optional_fields(messages: &[MessageDescriptor]) -> BTreeMap<(usize, u32), u32> {
-    let mut optional = BTreeMap::new();
-    for (position, message) in messages.iter().enumerate() {
-        for field in message.fields().filter(FieldDescriptor::supports_presence) {
-            let first = field.containing_oneof().and_then(|oneof| oneof.fields().map(|it| it.number()).min());
-            optional.insert((position, field.number()), first.unwrap_or(field.number()));
-        }
-    }
-    optional
 }

@@ -61,8 +61,13 @@ impl Provider {
     }
 }
 
-/// Fails for a function that the provider has started with, and that the published code lacks.
+/// Fails for a function that the provider has started with, and that the published code lacks or declares otherwise.
 pub(crate) fn declared<'a>(program: &'a Program, key: &str) -> Result<&'a Signature, Error> {
+    if program.needs.contains(key) {
+        let why = format!("this provider has {key} of another kind than the published code, until a release");
+        return Err(Error::framework(&code::BUSY, why));
+    }
+
     let missing = || Error::framework(&code::UNKNOWN_PROTOCOL, format!("the published code lacks {key}"));
     program.signature(key).ok_or_else(missing)
 }
@@ -122,7 +127,9 @@ impl Host for Attempt<'_> {
             "besideEdits" => self.try_beside_edits(arguments),
             "kit" => crate::kit::call(provider, tx, arguments),
             "match" => crate::matches::call(self.call, tx, arguments),
-            "row" | "rows" => crate::data_tables::call(provider.declarations, &version.data, name, arguments),
+            "row" | "rows" => {
+                crate::data_tables::call(provider.declarations.folder, &version.data, name, arguments)
+            }
             "account" => arguments.result(sender.account()?.as_str()),
             "now" => arguments.result(unix_millis(tx.now())),
             "below" => arguments.result(tx.random().below(bound(arguments)?) as f64),

@@ -55,6 +55,7 @@ pub mod operator;
 pub mod outbox;
 pub mod rank;
 pub mod raw;
+mod raw_check;
 mod raw_record;
 mod record;
 pub mod scan;

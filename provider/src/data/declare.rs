@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use game_data::{Data, Schema};
+use game_program::defaults::Defaults;
 use game_program::sources::SourceArgs;
 use publishing::{Declarations, Files, FilesConfig, Subject, previewed};
 use schemars::JsonSchema;
@@ -105,6 +106,11 @@ impl Plugin for DataPlugin {
             .settings::<FilesConfig>("game.data")
             .check_settings(|config: &FilesConfig| config.options().map(drop))
             .check_production(FilesConfig::check_production)
+            .dated_switch(Defaults::V2027_02, "a deployed folder is released once every provider has it")
+            .when_defaults(Defaults::V2027_02, |mut builder| {
+                builder.program.data.releases_folder = true;
+                builder
+            })
     }
 }
 

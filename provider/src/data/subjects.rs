@@ -1,7 +1,7 @@
 //! Opens a provider's data tables and live settings, and supplies the services that their publications need.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use node::task::Boxed;
 use publishing::{Game, Provider, Subjects};
@@ -9,6 +9,7 @@ use tables::Backend;
 use wire::code;
 
 use super::error::for_publication;
+use crate::gateway::state::Gateways;
 use crate::runtime::publication_checks::PublicationChecks;
 use crate::runtime::setup::Setup;
 use crate::shared::error::{Error, Result};
@@ -23,7 +24,12 @@ pub(super) fn open(setup: &Setup) -> Result<Subjects> {
     let db = setup.db()?;
     let records = parts.records.get();
     let records = records.ok_or_else(|| Error::framework(&code::EXCEPTION, "the records are not open"))?;
-    let users = DataUsers { checks: PublicationChecks::open(setup)?, backend: records.backend() };
+    let users = DataUsers {
+        checks: PublicationChecks::open(setup)?,
+        backend: records.backend(),
+        is_alone: !records.is_shared(),
+        gateways: Arc::downgrade(&parts.gateways),
+    };
 
     let common = &parts.common;
     let subjects = Subjects::open(Provider {
@@ -42,11 +48,23 @@ struct DataUsers {
     checks: PublicationChecks,
     /// The storage, which has the heads of matches.
     backend: Weak<dyn Backend>,
+    is_alone: bool,
+    gateways: Weak<Gateways>,
 }
 
 impl Game for DataUsers {
     fn problems(&self) -> Boxed<'_, publishing::Result<BTreeSet<String>>> {
         Box::pin(async { self.checks.problems().await.map_err(for_publication) })
+    }
+
+    fn is_alone(&self) -> bool {
+        self.is_alone
+    }
+
+    fn set_outdated(&self, why: Option<String>) {
+        if let Some(gateways) = self.gateways.upgrade() {
+            crate::runtime::health::publish_outdated(&gateways, why);
+        }
     }
 
     fn bundles_of_matches(&self) -> Boxed<'_, publishing::Result<BTreeMap<String, u64>>> {

@@ -33,6 +33,8 @@ use crate::timers::schedule::Every;
 #[derive(Clone)]
 pub(crate) struct Lifecycle {
     pub module: &'static str,
+    /// It is a module of the framework or the kit, whose start has no effect outside the records.
+    pub is_built_in: bool,
     pub on_start: Option<LifecycleHook>,
     pub on_stop: Option<LifecycleHook>,
 }
@@ -149,7 +151,12 @@ impl Table {
 
         let HandlerList { on_start, on_stop, recurring, functions, hook, .. } = handlers;
         if on_start.is_some() || on_stop.is_some() {
-            self.lifecycles.push(Lifecycle { module: name, on_start, on_stop });
+            self.lifecycles.push(Lifecycle {
+                module: name,
+                is_built_in: (11_000..12_000).contains(&id),
+                on_start,
+                on_stop,
+            });
         }
         self.recurring.extend(recurring.into_iter().map(|(every, method)| (name, every, method)));
         self.functions.extend(functions.into_iter().map(|function| (name, function)));

@@ -49,6 +49,8 @@ pub(crate) struct Gateways {
     pub records_unavailable: watch::Sender<Option<String>>,
     /// Why it cannot serve: its records, or a cut in the network. Linkds then prefer other providers.
     pub obstacle: watch::Sender<Option<String>>,
+    /// Why it cannot run the published version of the data. That is an obstacle too.
+    pub outdated: watch::Sender<Option<String>>,
     /// It has been unable to serve for a while beside a healthy provider, so it gives up its work.
     pub is_replaced: AtomicBool,
     /// Counts connections that became ready or ended, and changes of `closed` and `records_unavailable`.
@@ -74,6 +76,7 @@ impl Gateways {
             load_ticker: Ticker::default(),
             records_unavailable: watch::Sender::default(),
             obstacle: watch::Sender::default(),
+            outdated: watch::Sender::default(),
             is_replaced: AtomicBool::new(false),
             changed: watch::Sender::default(),
             common,

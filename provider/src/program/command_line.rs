@@ -85,6 +85,8 @@ enum Command {
         #[command(flatten)]
         args: ProductionArgs,
     },
+    /// Compare this build with the running game, and report what its release would change. It changes nothing.
+    CheckRelease(Box<super::check_release::CheckReleaseArgs>),
     /// Print the effective configuration.
     PrintConfig {
         /// Print that of `serve` instead of `run`.
@@ -127,7 +129,7 @@ enum Command {
 
 /// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
 /// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `serve`, `dev`, `simulate`, `bots`,
-/// `check-config`, `print-config`, `protocols`, `types`, `data`, `match`, `watch-exit`, `version`.
+/// `check-config`, `check-release`, `print-config`, `protocols`, `types`, `data`, `match`, `watch-exit`, `version`.
 ///
 /// `game` is called once for each provider in the process. Tests start their cluster from the same function.
 ///
@@ -212,6 +214,7 @@ impl Builder {
                 running.await;
             }
             Command::CheckConfig { serve: false, args } => self.check_config(&sources, &args).await,
+            Command::CheckRelease(args) => Box::pin(self.check_release(*args, sources)).await,
             Command::PrintConfig { serve: false } => {
                 let (resolved, mut sections) = usable(self.load(&sources.sources(), &in_cluster, None));
                 print_config(&resolved, &sections.with(None));

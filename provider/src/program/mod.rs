@@ -7,6 +7,7 @@
 //! | `load` | passes the game's sections to the resolver |
 //! | `settings` | the game's own settings |
 //! | `production` | the checks for a live game |
+//! | `check_release` | the check of a release against the running game |
 //! | `process` | the provider's start and readiness |
 //! | `serve` | the same process with a gateway and the console in it |
 //! | `exit_report` | ends the leases of a provider whose process has exited |
@@ -18,6 +19,7 @@
 #[cfg(unix)]
 mod before_main;
 mod bots;
+mod check_release;
 pub(crate) mod command_line;
 mod exit_report;
 pub(crate) mod http;

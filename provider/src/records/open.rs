@@ -13,7 +13,7 @@ use crate::shared::records_config::{BackendKind, RecordsConfig, RecordsExtra};
 use crate::shared::start_error::StartError;
 
 /// Delay between attempts to connect to a database server.
-pub(super) const RETRY_DELAY: Duration = Duration::from_millis(500);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 fn bad(key: &str, why: impl ToString) -> BadSetting {
     BadSetting::new("provider", &format!("records.{key}"), why.to_string())
@@ -42,7 +42,7 @@ impl From<Unopened> for StartError {
 }
 
 /// Opens a storage that is local to this process. An error names the unusable setting.
-pub(super) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dyn Backend>, Unopened> {
+pub(crate) fn own(config: &RecordsConfig, extra: &RecordsExtra) -> Result<Arc<dyn Backend>, Unopened> {
     let kind = match config.backend {
         BackendKind::Memory => {
             tracing::warn!("records are stored in memory and will be lost when this process exits");

@@ -250,6 +250,9 @@ impl Status {
         if let Some(result) = self.parts.commands.call(&call) {
             return result;
         }
+        if call.service == super::rehearsal::source::SERVICE {
+            return super::rehearsal::source::serve(&self.parts, &call).await;
+        }
         #[cfg(feature = "data")]
         if let Some(data) = self.parts.data.get().filter(|_| call.service == publishing::SERVICE) {
             return data.operate(call).await;

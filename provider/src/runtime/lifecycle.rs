@@ -25,13 +25,18 @@ pub(super) async fn start(
     modules: &[Lifecycle],
     cancel: &CancellationToken,
 ) -> Result<(), (usize, StartError)> {
-    for (started, Lifecycle { module, on_start, .. }) in modules.iter().enumerate() {
+    for (started, Lifecycle { module, is_built_in, on_start, .. }) in modules.iter().enumerate() {
         let Some(hook) = on_start else { continue };
         let starting = async {
             records_available(parts).await?;
             let failed =
                 |why| StartError::Module { name: module, why: format!("`#[on_start]` failed: {why}") };
-            run(parts, hook).await.map_err(failed)
+            match run(parts, hook).await {
+                Err(why) if *is_built_in => {
+                    run_on_folder(parts, hook).await.unwrap_or(Err(why)).map_err(failed)
+                }
+                result => result.map_err(failed),
+            }
         };
         let result = tokio::select! {
             biased;
@@ -74,6 +79,19 @@ async fn records_available(parts: &Parts) -> Result<(), StartError> {
         }
     }
     Ok(())
+}
+
+/// The kit compares its choices with the tables. A new choice may need a row that the provider's folder has yet to release.
+#[cfg(feature = "data")]
+async fn run_on_folder(parts: &Parts, hook: &LifecycleHook) -> Option<Result<(), String>> {
+    let tables = parts.data.get()?.tables().ok()?;
+    let work = hook(CallContext::without_client(&parts.gateways));
+    Some(tables.preview_folder(work).await?.map_err(|error| error.to_string()))
+}
+
+#[cfg(not(feature = "data"))]
+fn run_on_folder(_: &Parts, _: &LifecycleHook) -> std::future::Ready<Option<Result<(), String>>> {
+    std::future::ready(None)
 }
 
 /// Runs a hook on the pool, where the tasks that it spawns belong. Dropping the future aborts the hook.

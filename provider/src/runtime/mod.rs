@@ -29,7 +29,10 @@ mod prepare;
 mod presence;
 pub(crate) mod program;
 pub(crate) mod publication_checks;
+#[cfg(feature = "data")]
+pub(crate) mod published;
 pub(crate) mod raw;
+pub(crate) mod rehearsal;
 pub(crate) mod setup;
 pub(crate) mod start;
 pub(crate) mod supervisor;

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 
 use super::commands::Commands;
 use super::matches::Matches;
+use super::rehearsal::source::About;
 use super::unsaved::UnsavedCommits;
 use crate::gateway::state::Gateways;
 use crate::jobs::runner::Jobs;
@@ -34,6 +35,8 @@ pub(crate) struct Parts {
     /// The connection to the control plane, while it runs.
     pub agent: watch::Sender<Option<(agent::Agent, agent::protocol::Scope)>>,
     pub commands: Commands,
+    /// For a comparison with another build.
+    pub about: About,
     /// The game's own HTTP routes.
     pub routes: Mutex<Option<axum::Router>>,
     /// Those that modules have added. Only a simulation has any.
@@ -48,7 +51,7 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    pub fn new(common: Arc<Common>, movable: Vec<i32>) -> Arc<Self> {
+    pub fn new(common: Arc<Common>, movable: Vec<i32>, about: About) -> Arc<Self> {
         let gateways = Gateways::new(common.clone(), movable);
         Arc::new(Self {
             common,
@@ -63,6 +66,7 @@ impl Parts {
             data: OnceLock::new(),
             agent: watch::Sender::new(None),
             commands: Commands::default(),
+            about,
             routes: Mutex::new(None),
             invariants: Mutex::default(),
             fatal: OnceLock::new(),

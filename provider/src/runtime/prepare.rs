@@ -72,6 +72,11 @@ pub(super) async fn prepare<N: NetIo>(
     if let Some(records) = parts.records.get() {
         health::publish(parts, records.unavailable());
     }
+    #[cfg(feature = "data")]
+    if let Some(tables) = parts.data.get().and_then(|subjects| subjects.tables().ok()) {
+        // A cancelled start ends in the supervisor.
+        cancel.run_until_cancelled(tables.finish_start()).await;
+    }
     parts.timers.start(&CallContext::without_client(&parts.gateways));
     parts.jobs.start(&parts.common);
     if let Some(age_max) = parts.common.game.storage.reply_age_max {
@@ -81,7 +86,7 @@ pub(super) async fn prepare<N: NetIo>(
     Ok(table)
 }
 
-fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
+pub(super) fn build(mut plan: Plan, parts: &Arc<Parts>) -> Result<Table, StartError> {
     let setup = Setup::new(parts.clone(), plan.storage.take());
     build_with(plan, &setup)
         .map_err(|error| setup.store_in_use.get().cloned().map_or(error, StartError::from))

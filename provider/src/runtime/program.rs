@@ -1,6 +1,8 @@
 //! The declarations that a builder holds for the game's program. The folder `program` reads them.
 
 use std::any::TypeId;
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use game_program::bots::Scenarios;
@@ -43,6 +45,10 @@ pub(crate) struct ProgramParts {
     pub invariants: Vec<Invariant>,
     #[cfg(feature = "data")]
     pub data: publishing::Declarations,
+    #[cfg(feature = "data")]
+    pub amendments: Vec<super::published::Amendment>,
+    /// The modules that are described at run time, each with whether it has been removed.
+    pub raw_modules: BTreeMap<i32, Arc<AtomicBool>>,
     pub file: Option<Box<GameFile>>,
     pub has_routes: bool,
     /// Set during the start, so that a program that abandons it can save the commits of `#[on_start]` hooks.

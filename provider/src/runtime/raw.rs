@@ -1,10 +1,14 @@
 //! Adds the modules, tables and pushes that are described at run time.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use base::{Account, TypeId};
 use client_types::shapes::PluginMessages;
 use tables::raw::{RawMessage, RawSchema, RawTable};
 use wire::{Level, code};
 
+use super::prepare::Make;
 use super::setup::Setup;
 use super::start::Builder;
 use crate::dispatch::raw::{RawHandlers, RawModule};
@@ -51,8 +55,31 @@ impl Builder {
             views,
             comments,
         });
-        self.makes
-            .push(Box::new(move |setup, table| table.add_raw(&module, |handlers| fill(setup, handlers))));
+        self.add_removable(
+            descriptor.id,
+            Box::new(move |setup, table| table.add_raw(&module, |handlers| fill(setup, handlers))),
+        )
+    }
+
+    pub(crate) fn add_removable(mut self, module: i32, make: Make) -> Self {
+        let is_removed = Arc::new(AtomicBool::new(false));
+        self.program.raw_modules.insert(module, is_removed.clone());
+        self.makes.push(Box::new(move |setup, table| {
+            if is_removed.load(Ordering::Relaxed) { Ok(()) } else { make(setup, table) }
+        }));
+        self
+    }
+
+    /// Removes a module of [`raw_module`](Self::raw_module) or [`raw_matches`](Self::raw_matches), if it was added.
+    #[doc(hidden)]
+    pub fn without_raw_module(mut self, id: i32) -> Self {
+        let Some(is_removed) = self.program.raw_modules.remove(&id) else { return self };
+        is_removed.store(true, Ordering::Relaxed);
+
+        self.modules.retain(|module| module.id != id);
+        self.details.retain(|module| module.id != id);
+        self.movable.retain(|module| *module != id);
+        self.match_types.retain(|declared| declared.game.module != id);
         self
     }
 

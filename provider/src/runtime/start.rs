@@ -22,6 +22,7 @@ use super::parts::Parts;
 use super::prepare::{Make, MakeInterceptor, Plan, prepare};
 use super::presence::{self, BuildHooks, MakeHooks};
 use super::program::ProgramParts;
+use super::rehearsal::source::About;
 use super::setup::Setup;
 use super::supervisor::{self, Supervisor};
 use super::threads::{self, Io, Pool};
@@ -98,6 +99,15 @@ impl Env {
         let (budgets, security) = (Budgets::NONE, Security::Insecure);
         Self { cluster: cluster.to_owned(), node, linkds, budgets, reconnect, security, storage: None }
     }
+}
+
+/// A provider whose modules have yet to be built.
+pub(super) struct Assembled {
+    pub parts: Arc<Parts>,
+    pub plan: Plan,
+    pub pool: Pool,
+    scope: Option<agent::protocol::Scope>,
+    linkds: Option<LinkdList>,
 }
 
 /// Builds a provider. Create it with [`provider`](crate::provider).
@@ -233,9 +243,65 @@ impl Builder {
         if self.makes.is_empty() { Err(StartError::NoModules) } else { Ok(()) }
     }
 
+    /// Opens the storage, and completes the declarations with what it has. No module is built yet.
+    pub(super) async fn assemble(
+        mut self,
+        home: Placement,
+        config: Config,
+        env: Env,
+        cancel: &CancellationToken,
+    ) -> Result<Assembled, StartError> {
+        self.apply_defaults_once();
+        let config = checked(config, &env)?;
+        self.check_game()?;
+        let Env { cluster, node, budgets, security, linkds, storage, .. } = env;
+        let scope = self.game.extra.control.scope(&self.name, &cluster)?;
+        let about = About::of(&self);
+
+        let (service_manager, epoch, linkds) = linkds.found().await?;
+        Self::check_match_peers(&self.match_types, service_manager.as_ref(), &node, &config).await?;
+        let session_hooks = self.take_session_hooks(&config, storage.is_some());
+        if session_hooks.is_some() {
+            presence::check_peers(service_manager.as_ref(), &node, &config).await?;
+        }
+
+        let storage =
+            records::shared(storage, &config.records, &self.game.extra.records.files, &cluster).await?;
+        let storage = records::apply_defaults(storage, &config.records, &mut self.game).await?;
+        #[cfg(feature = "data")]
+        let storage = match storage {
+            None if self.has_amendments() => Some(records::own(&config.records, &self.game.extra.records)?),
+            open => open,
+        };
+        #[cfg(feature = "data")]
+        {
+            self = Box::pin(self.amend(storage.as_ref(), cancel)).await?;
+        }
+        #[cfg(not(feature = "data"))]
+        let _ = cancel;
+
+        let mut opens = Vec::from_iter(self.open_matches(home));
+        if let Some(hooks) = session_hooks {
+            opens.insert(0, presence::open(&config, &self.modules, &self.game.codes.plugin_modules));
+            self.makes.insert(0, hooks);
+        }
+        self.complete();
+
+        let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
+        let pool = Pool::new(home, config.worker_count())?;
+        let common = Common::new(identity, security, service_manager, config, self.game, pool.handle.clone());
+        let parts = Parts::new(common, self.movable, about);
+        self.program.starting.get_or_init(|| parts.clone());
+
+        // Half of the save budget; the rest is for leaving the service manager.
+        let settle = std::time::Duration::from(budgets.save) / 2;
+        let plan = Plan { opens, makes: self.makes, interceptors: self.interceptors, storage, settle };
+        Ok(Assembled { parts, plan, pool, scope, linkds })
+    }
+
     /// `shutdown` was made with the budgets of `env`.
     pub(crate) async fn begin<N: NetIo>(
-        mut self,
+        self,
         net: N,
         home: Placement,
         config: Config,
@@ -243,42 +309,24 @@ impl Builder {
         shutdown: Shutdown,
         cancel: CancellationToken,
     ) -> Result<Running, StartError> {
-        self.apply_defaults_once();
-        let config = checked(config, &env)?;
-        self.check_game()?;
-        let Env { cluster, node, reconnect, budgets, security, linkds, storage } = env;
-        let scope = self.game.extra.control.scope(&self.name, &cluster)?;
-        let (service_manager, epoch, linkds) = linkds.found().await?;
-        Self::check_match_peers(&self.match_types, service_manager.as_ref(), &node, &config).await?;
-        let mut opens = Vec::from_iter(self.open_matches(home));
-        if let Some(hooks) = self.take_session_hooks(&config, storage.is_some()) {
-            presence::check_peers(service_manager.as_ref(), &node, &config).await?;
-            opens.insert(0, presence::open(&config, &self.modules, &self.game.codes.plugin_modules));
-            self.makes.insert(0, hooks);
-        }
-        self.complete();
-        let storage =
-            records::shared(storage, &config.records, &self.game.extra.records.files, &cluster).await?;
-        let storage = records::apply_defaults(storage, &config.records, &mut self.game).await?;
-        let identity = Identity { cluster, node, epoch, server_id: config.server_id() };
-        let pool = Pool::new(home, config.worker_count())?;
-        let common =
-            Common::new(identity, security, service_manager.clone(), config, self.game, pool.handle.clone());
-        let parts = Parts::new(common, self.movable);
-        self.program.starting.get_or_init(|| parts.clone());
-        // Half of the save budget; the rest is for leaving the service manager.
-        let settle = std::time::Duration::from(budgets.save) / 2;
-        let plan = Plan { opens, makes: self.makes, interceptors: self.interceptors, storage, settle };
+        let reconnect = env.reconnect.clone();
+        let Assembled { parts, plan, pool, scope, linkds } =
+            Box::pin(self.assemble(home, config, env, &cancel)).await?;
+        let service_manager = parts.common.service_manager.clone();
+        let settle = plan.settle;
         let table = Arc::new(prepare(net.clone(), home, plan, &parts, &cancel).await?);
+
         let mut services = discovery::services(&parts.common.config, &table.modules);
         table.presence.iter().for_each(|service| presence::start(service, &parts, &mut services, &shutdown));
         super::turns::follow(&parts, &services);
         let linkds = list(&services, service_manager.as_ref(), linkds);
+
         let (ended, ended_receiver) = mpsc::channel(ENDED_MAX);
         let io =
             Io { net, gateways: parts.gateways.clone(), table: table.clone(), backoff: reconnect, ended };
         let worker = move |index| threads::io_worker(home, index, io.clone());
         let workers = (0..parts.common.config.io_workers).map(worker).collect::<std::io::Result<Vec<_>>>()?;
+
         // No shutdown has started yet, so this succeeds.
         let pass = shutdown.hold().map_err(|refused| StartError::Threads(refused.to_string()))?;
         let (wanted, wanted_receiver) = watch::channel(BTreeSet::new());

@@ -16,6 +16,7 @@ type Layers = &'static [&'static [&'static str]];
 const TABLES: Layers = &[
     // Keys and schema.
     &["lock_order", "error", "key", "game_clock", "turns", "index_spec", "schema", "record", "raw_record"],
+    &["raw_check"],
     &["global_cache_client"],
     // The engine.
     &["cell", "history", "flush", "commit_log", "cache", "tx", "shell"],

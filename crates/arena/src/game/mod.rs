@@ -44,6 +44,8 @@ pub trait Match: Sized + Send + 'static {
     /// gateways or the storage. It may be changed while matches are open. With a fixed rate, the clock counts ticks
     /// and so always stops.
     const CLOCK_STOPS_IN_DOWNTIME: bool = false;
+    /// Whether the rules read data tables. A match that reads none depends on no version of them.
+    const READS_DATA: bool = true;
     /// Ticks per second, 1 to 240.
     const TICK_RATE: u32 = 20;
     /// A match that has run this long is aborted.

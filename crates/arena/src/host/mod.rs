@@ -35,7 +35,7 @@ pub use crate::simulation::audit::Audit;
 pub use crate::simulation::process::{serve as serve_process, serve_with as serve_process_with};
 use crate::storage::MatchStore;
 pub use crate::storage::Storage;
-pub use crate::storage::data_use::data_in_use;
+pub use crate::storage::data_use::{data_in_use, data_of_other_types};
 pub use crate::zones::personal_data::ZonePlayer;
 
 /// Runs one match type on one provider. Clones share it.

@@ -103,7 +103,7 @@ async fn create(
     }
     let details = |abort: Abort| abort.details;
     let (mut instance, identity) = shared.launch(record.instance).await.map_err(details)?;
-    let data = shared.env.data(None).await.map_err(|error| error.to_string())?;
+    let data = shared.data_for_start().await.map_err(|error| error.to_string())?;
     let data_hash = data.as_ref().map(|data| data.hash.clone()).unwrap_or_default();
     if let Some(data) = data.clone() {
         instance.set_data(data).await.map_err(details)?;
@@ -255,7 +255,11 @@ async fn claim_with_data(
     is_restored: bool,
 ) -> Option<Journal> {
     let hash = &next.head.data;
-    if !is_restored || hash.is_empty() || (old.head.ready && old.head.data == *hash) {
+    if !is_restored
+        || hash.is_empty()
+        || !shared.game.reads_data
+        || (old.head.ready && old.head.data == *hash)
+    {
         return claim(shared, next).await;
     }
 

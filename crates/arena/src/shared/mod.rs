@@ -289,7 +289,7 @@ impl Shared {
             );
             return Err(AbortCause::Crash.because(details).into());
         }
-        if head.data.is_empty() {
+        if head.data.is_empty() || !self.game.reads_data {
             return Ok(instance);
         }
         let undeclared = || DataError::Permanent("this build declares none".to_owned());
@@ -306,9 +306,14 @@ impl Shared {
         hash.is_empty() || matches!(self.env.data(Some(hash)).await, Ok(None) | Err(DataError::Permanent(_)))
     }
 
+    /// Returns the version of the data tables that a new match gets.
+    pub async fn data_for_start(&self) -> Result<Option<crate::data::MatchData>, DataError> {
+        if self.game.reads_data { self.env.data(None).await } else { Ok(None) }
+    }
+
     /// Returns the hash of the current data tables; empty for none.
     pub async fn current_data(&self) -> Result<String, ReadError> {
-        match self.env.data(None).await {
+        match self.data_for_start().await {
             Ok(current) => Ok(current.map(|data| data.hash).unwrap_or_default()),
             Err(error @ DataError::Temporary(_)) => Err(ReadError::Data(error)),
             Err(error) => Err(AbortCause::HashMismatch.because(error.to_string()).into()),

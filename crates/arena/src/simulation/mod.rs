@@ -33,6 +33,10 @@ pub struct MatchType {
     pub(crate) tick_rate: u32,
     pub(crate) is_event_driven: bool,
     pub(crate) stops_clock: bool,
+    pub(crate) reads_data: bool,
+    /// It is [described at run time](Self::declared_as).
+    #[doc(hidden)]
+    pub is_raw: bool,
     pub(crate) abandon_after: Option<Duration>,
     pub(crate) matches_per_player: u32,
     pub(crate) seats_max: u32,
@@ -76,7 +80,14 @@ impl MatchType {
         duration_max: Duration,
         matches_per_player: u32,
     ) -> Self {
-        Self { module, name, duration_max, matches_per_player: matches_per_player.clamp(1, 100), ..self }
+        Self {
+            module,
+            name,
+            duration_max,
+            matches_per_player: matches_per_player.clamp(1, 100),
+            is_raw: true,
+            ..self
+        }
     }
 
     /// Returns whether its matches are zones.
@@ -113,6 +124,8 @@ impl MatchType {
             tick_rate: M::TICK_RATE,
             is_event_driven: M::EVENT_DRIVEN,
             stops_clock: M::EVENT_DRIVEN && M::CLOCK_STOPS_IN_DOWNTIME,
+            reads_data: M::READS_DATA,
+            is_raw: false,
             abandon_after: M::ABANDON_AFTER,
             matches_per_player: M::MATCHES_PER_PLAYER,
             seats_max: M::SEATS_MAX,

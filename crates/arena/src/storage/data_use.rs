@@ -35,3 +35,28 @@ pub async fn data_in_use(backend: &dyn Backend) -> Result<BTreeMap<String, u64>,
     }
     Ok(users)
 }
+
+/// Returns the hash of one open match's version for each match type that is not `known`. It reads a few heads of each.
+///
+/// # Errors
+///
+/// Fails if the storage does.
+pub async fn data_of_other_types(backend: &dyn Backend, known: &[i32]) -> Result<Vec<String>, Error> {
+    let mut hashes = Vec::new();
+    for table in [HEADS, UNLOADED] {
+        let mut from = Some(0_u32);
+        while let Some(start) = from.map(u32::to_be_bytes) {
+            let page = backend.scan(table, Bound::Included(&start), PAGE).await?;
+            let Some(module) = page.first().and_then(|(key, _)| key.first_chunk().copied()) else { break };
+            from = u32::from_be_bytes(module).checked_add(1);
+            if known.contains(&i32::from_be_bytes(module)) {
+                continue;
+            }
+
+            let heads = page.iter().filter(|(key, _)| key.starts_with(&module));
+            let used = heads.filter_map(|(_, stored)| Some(unseal::<Head>(&stored.value)?.data));
+            hashes.extend(used.filter(|hash| !hash.is_empty()).take(1));
+        }
+    }
+    Ok(hashes)
+}

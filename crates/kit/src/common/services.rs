@@ -20,6 +20,9 @@ pub(crate) struct Services {
     values: Vec<Box<dyn Any + Send + Sync>>,
 }
 
+/// The argument of `Kit::fallback_hooks`.
+pub(crate) struct FallbackHooks(pub Make<Arc<dyn Hooks>>);
+
 impl Services {
     /// Opens the enabled parts and the game's hooks. The parts reach them until the result is dropped.
     pub fn open(setup: &Setup, constructors: &Constructors) -> Result<Arc<Self>> {
@@ -28,7 +31,11 @@ impl Services {
         common.registry.opens.iter().try_for_each(|open| open(setup, &mut services))?;
         services.player_data.sort_by_key(|(position, ..)| *position);
 
-        for (at, make) in constructors.take::<Make<Arc<dyn Hooks>>>().into_iter().enumerate() {
+        let mut makes = constructors.take::<Make<Arc<dyn Hooks>>>();
+        if makes.is_empty() {
+            makes.extend(constructors.take().pop().map(|FallbackHooks(make)| make));
+        }
+        for (at, make) in makes.into_iter().enumerate() {
             if at > 0 {
                 return Err(misconfigured(
                     "Kit::hooks",

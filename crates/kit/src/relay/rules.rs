@@ -117,6 +117,7 @@ impl Match for Relay {
     const NAME: &'static str = "Relay";
     const BUILD: &'static str = "1";
     const EVENT_DRIVEN: bool = true;
+    const READS_DATA: bool = false;
     const DURATION_MAX: Duration = Duration::from_secs(24 * 3_600);
     const ABANDON_AFTER: Option<Duration> = Some(Duration::from_secs(300));
     const SEATS_MAX: u32 = 16;

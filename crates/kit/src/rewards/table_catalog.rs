@@ -91,7 +91,13 @@ impl Kit {
             .map(|it| (it.0.asset.clone(), "the starting goods".to_owned()));
         let named = self.registry.declared::<NeededAssets>().flat_map(|it| it.0.clone());
         let schema = schema.context(NeededAssets(starting.chain(named).collect()));
-        self.step(|builder| builder.extend_data(schema))
+
+        // A provider that brings the economy runs on a version without it until its folder is released.
+        let allow_absent =
+            |builder: linkstead::Builder| builder.extend_data(Schema::new().later_table::<AssetRow>());
+        self.step(move |builder| {
+            builder.extend_data(schema).when_defaults(linkstead::Defaults::V2027_02, allow_absent)
+        })
     }
 
     /// Refuses data files whose table `assets` lacks this asset. The error names `user`, such as a line of another file.

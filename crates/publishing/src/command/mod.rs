@@ -6,7 +6,7 @@ mod print;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use game_data::Built;
+use game_data::{Built, ReadCode};
 use node::task::Boxed;
 use serde_json::{Value, json};
 
@@ -214,11 +214,8 @@ impl FileArgs {
         config.path = self.path.unwrap_or(config.path);
         config.encoding = self.encoding.unwrap_or(config.encoding);
         let files = declared.files()?;
-        let built = if has_code {
-            files.build(&config).await
-        } else {
-            files.build_tables(&config, wall_time()).await
-        };
+        let code: Option<ReadCode> = if has_code { Some(|code| code.read_to_publish()) } else { None };
+        let built = files.build_at(&config, wall_time(), code).await;
         let built = built.map_err(|error| error.to_string())?;
 
         for place in &built.ignored {

@@ -39,6 +39,11 @@ pub(super) fn list(list: &Value) -> String {
             lines.push(format!("  {key} = {value}{}", configured.unwrap_or_default()));
         }
 
+        let release = &subject["release"];
+        let waits = |it: &Value| format!("  waiting   the folder of {}: {}", text(&it["node"]), it["why"]);
+        lines.extend(items(&release["waiting"]).iter().map(waits));
+        lines.extend(items(&release["conflicts"]).iter().map(|it| format!("  conflict  {}", text(it))));
+
         lines.extend(items(&subject["scheduled"]).iter().rev().map(|it| publication("scheduled", it)));
         let versions = items(&subject["versions"]).iter().take(VERSIONS_SHOWN).enumerate();
         lines.extend(versions.map(|(at, it)| publication(if at == 0 { "current" } else { "version" }, it)));

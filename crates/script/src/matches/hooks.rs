@@ -1,5 +1,6 @@
 //! The hooks and queues of a script's match type. A hook is a transaction, so it runs the current code.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use linkstead::Error;
@@ -10,9 +11,11 @@ use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use super::rules::Setup;
 use super::{Messages, Script};
-use crate::fault::Result;
-use crate::manifest::{self, MatchType};
-use crate::provider::Provider;
+use crate::declarations::MatchDeclaration;
+use crate::fault::{Result, exception};
+use crate::manifest;
+use crate::program::Program;
+use crate::provider::{Provider, Version};
 use crate::transaction::{Call, Sender};
 use crate::values::{array, is_absent};
 use crate::vm::entry;
@@ -20,18 +23,19 @@ use crate::vm::entry;
 /// One declared hook.
 struct Hook {
     provider: Arc<Provider>,
-    game: &'static str,
+    game: &'static MatchDeclaration,
     name: &'static str,
 }
 
-pub(crate) fn open(provider: &Arc<Provider>, declared: &'static MatchType) -> Hooks<Script> {
+pub(crate) fn open(provider: &Arc<Provider>, game: &'static MatchDeclaration) -> Hooks<Script> {
     let mut hooks = Hooks::new();
-    for name in &declared.functions {
-        hooks = Hook { provider: provider.clone(), game: &declared.name, name }.add_to(hooks);
+    for name in BTreeSet::from_iter(game.declared.iter().flat_map(|it| &it.functions)) {
+        hooks = Hook { provider: provider.clone(), game, name }.add_to(hooks);
     }
 
-    let setup = Setup { name: declared.name.clone(), bytes: Vec::new() };
-    declared.queues.iter().fold(hooks, |hooks, (name, it)| hooks.queue(queue(name, it, &setup)))
+    let setup = Setup { name: game.raw.name.to_owned(), bytes: Vec::new() };
+    let queues = BTreeMap::from_iter(game.declared.iter().rev().flat_map(|it| &it.queues));
+    queues.into_iter().fold(hooks, |hooks, (name, it)| hooks.queue(queue(name, it, &setup)))
 }
 
 impl Hook {
@@ -75,18 +79,33 @@ impl Hook {
         }
     }
 
+    /// Open matches may outlast their type. Their entries must still be refunded or paid, so those get the code that
+    /// this provider has the type from.
+    fn version(&self, tx: &mut DbTx) -> Result<Version, Error> {
+        let data = self.provider.data.current(tx)?;
+        let program = match data.code::<Program>().filter(|it| it.matches.contains_key(self.game.raw.name)) {
+            Some(current) => current,
+            None => {
+                let load = || self.provider.declarations.load(&self.game.origin.files).map(Arc::new);
+                self.game.last_code.get_or_init(load).clone().map_err(exception)?
+            }
+        };
+        Ok(Version { program, data })
+    }
+
     /// Returns the payload that `onEntry` has returned. A version without the hook does nothing.
     fn run(
         &self,
         tx: &mut DbTx,
         argument: impl for<'js> FnOnce(&Ctx<'js>, &Messages) -> Result<Object<'js>>,
     ) -> Result<Option<RawMessage>, Error> {
-        let version = self.provider.version(tx)?;
-        let Some(messages) = version.program.matches.get(self.game).filter(|it| it.has(self.name)) else {
+        let version = self.version(tx)?;
+        let game = self.game.raw.name;
+        let Some(messages) = version.program.matches.get(game).filter(|it| it.has(self.name)) else {
             return Ok(None);
         };
 
-        let key = &format!("{}.{}", self.game, self.name);
+        let key = &format!("{game}.{}", self.name);
         Call { provider: &self.provider, version: &version, sender: &Sender::default(), key }.run(tx, |ctx| {
             let returned = entry(ctx, "call", (key, argument(ctx, messages)?))?;
             if self.name != "onEntry" || is_absent(&returned) {

@@ -25,7 +25,7 @@ use crate::messages::protocol_name;
 use crate::program::Program;
 
 const RULES: [&str; 5] = ["init", "apply", "deadline", "seatChanged", "view"];
-const HOOKS: [&str; 6] = ["onEntry", "onRefund", "onRemoval", "onTurn", "onEvent", "onResult"];
+pub(crate) const HOOKS: [&str; 6] = ["onEntry", "onRefund", "onRemoval", "onTurn", "onEvent", "onResult"];
 /// The field of a summary that has the winning seats. Clients skip it.
 const WINNERS_TAG: u32 = 4095;
 

@@ -122,7 +122,7 @@ impl Host for Play<'_> {
             "row" | "rows" => {
                 let declarations =
                     self.program.process.ok_or_else(|| misuse("the code has no data tables"))?;
-                return crate::data_tables::call(declarations, self.data, name, arguments);
+                return crate::data_tables::call(declarations.folder, self.data, name, arguments);
             }
             "setDeadline" => {
                 if !self.messages.has("deadline") {

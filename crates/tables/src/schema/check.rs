@@ -45,7 +45,7 @@ pub fn merge(registered: &Schema, mine: &[TableShape]) -> Result<Option<Schema>,
 }
 
 /// Like [`merge`], with remedies in the language of each table.
-pub(super) fn merge_declared(
+pub(crate) fn merge_declared(
     registered: &Schema,
     mine: &[(&TableShape, Language)],
 ) -> Result<Option<Schema>, Vec<Refused>> {

@@ -113,7 +113,7 @@ pub(super) fn write_added(added: &Declarations) -> Vec<u8> {
 /// Requires the indexes of the tables that are new in `merged`, since those have no records yet.
 ///
 /// Returns a refusal for each required index that a table neither declares nor removes.
-pub(super) fn merge(
+pub(crate) fn merge(
     registered: &Schema,
     merged: &mut Schema,
     mine: &[(TableShape, Declared)],

@@ -5,7 +5,6 @@ use crate::raw_record::RawSchema;
 use crate::record::Record;
 use crate::schema::TableShape;
 use crate::schema::declarations::Declared;
-use crate::schema::language::Language;
 
 pub(crate) struct Spec {
     pub meta: Meta,
@@ -30,18 +29,8 @@ impl Spec {
         let RawSchema { name, id, durability, history, .. } = *schema;
         Self {
             meta: Meta { id, name, durability, history },
-            shape: TableShape {
-                id,
-                names: vec![name.to_owned()],
-                key: schema.key.clone(),
-                graph: schema.graph.clone(),
-            },
-            declared: Declared {
-                indexes: &schema.indexes,
-                removed: &schema.removed_indexes,
-                has_dependents: false,
-                language: Language::TypeScript,
-            },
+            shape: schema.shape(),
+            declared: schema.declared(),
             write_back: false,
             raw: Some(schema),
         }

@@ -105,8 +105,18 @@ fn publish_records(gateways: &Gateways, cause: Option<String>) {
     }
 }
 
+/// Publishes whether the provider can run the current version of the data. Any other obstacle stays.
+#[cfg(feature = "data")]
+pub(crate) fn publish_outdated(gateways: &Gateways, why: Option<String>) {
+    let before = gateways.outdated.send_replace(why);
+    if *gateways.obstacle.borrow() == before {
+        publish_obstacle(gateways, None);
+    }
+}
+
 /// Notifies the linkds if the provider has begun or ceased to serve.
 fn publish_obstacle(gateways: &Gateways, obstacle: Option<String>) {
+    let obstacle = obstacle.or_else(|| gateways.outdated.borrow().clone());
     if *gateways.obstacle.borrow() == obstacle {
         return;
     }

@@ -9,11 +9,15 @@ use crate::runtime::parts::Parts;
 
 pub(super) type MatchDataResult = Result<Option<MatchData>, DataError>;
 
-/// Returns the version with this hash, or else the current one.
-pub(super) async fn for_match(parts: &Weak<Parts>, hash: Option<&str>) -> MatchDataResult {
+/// Returns the version with this hash, or else the current one. A type that `is_raw` has its rules in the version's code.
+pub(super) async fn for_match(parts: &Weak<Parts>, hash: Option<&str>, is_raw: bool) -> MatchDataResult {
     let Some(subject) = tables(parts)? else { return Ok(None) };
 
-    match subject.version(hash).await {
+    let loading = match hash {
+        Some(hash) if is_raw => subject.version_for_code(hash),
+        _ => subject.version(hash),
+    };
+    match loading.await {
         Ok(it) => Ok(Some(MatchData {
             hash: it.bundle.hash().to_owned(),
             bundle: it.bundle.bytes().clone(),

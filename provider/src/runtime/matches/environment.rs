@@ -8,6 +8,7 @@ use arena::host::{
 };
 use base::Account;
 use client::arena::message;
+use match_commands::DeclaredMatch;
 use node::Services;
 use prost::Message;
 use tokio::sync::watch;
@@ -31,14 +32,23 @@ pub(super) struct ProviderEnvironment {
     parts: Weak<Parts>,
     links: Links,
     module: &'static Descriptor,
+    #[cfg(feature = "data")]
+    is_raw: bool,
     /// The gateways at the service manager, if there is one.
     linkds: Option<watch::Receiver<Arc<Services>>>,
 }
 
 impl ProviderEnvironment {
-    pub fn new(parts: &Arc<Parts>, module: &'static Descriptor) -> Self {
+    pub fn new(parts: &Arc<Parts>, declared: &DeclaredMatch) -> Self {
         let linkds = parts.common.service_manager.as_ref().map(|it| it.subscribe(LINKD));
-        Self { parts: Arc::downgrade(parts), links: Links(parts.gateways.clone()), module, linkds }
+        Self {
+            parts: Arc::downgrade(parts),
+            links: Links(parts.gateways.clone()),
+            module: declared.descriptor,
+            #[cfg(feature = "data")]
+            is_raw: declared.game.is_raw,
+            linkds,
+        }
     }
 
     fn send(&self, to: &Connection, protocol: i32, message: &impl Message) {
@@ -74,7 +84,7 @@ impl Environment for ProviderEnvironment {
 
     #[cfg(feature = "data")]
     fn data<'a>(&'a self, hash: Option<&'a str>) -> Pending<'a, super::data::MatchDataResult> {
-        Box::pin(super::data::for_match(&self.parts, hash))
+        Box::pin(super::data::for_match(&self.parts, hash, self.is_raw))
     }
 
     #[cfg(feature = "data")]

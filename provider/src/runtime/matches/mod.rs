@@ -194,7 +194,7 @@ fn open(setup: &Setup, catalog: Catalog, home: Placement) -> Result<()> {
     };
 
     let host = |declared: &DeclaredMatch| {
-        let environment = ProviderEnvironment::new(parts, declared.descriptor);
+        let environment = ProviderEnvironment::new(parts, declared);
         let host = Host::new(declared.game, resources.clone(), Box::new(environment));
         environment::offer(setup, &host).map(|()| host)
     };

@@ -75,19 +75,21 @@ impl Builder {
         self.modules.push(descriptor);
         self.details.push(ModuleDetails { id, codes, fields: Vec::new(), views: &[], comments: &[] });
 
-        self.makes.push(Box::new(move |setup, table| {
-            let open = || {
-                let host = setup.parts.matches.host(id).ok_or_else(|| not_declared(id))?;
-                host.set_hooks(make(setup)?)?;
-                Ok(MatchModule::<M, false>::new(host.clone()))
-            };
-            let module =
-                open().map_err(|error: Error| StartError::Module { name, why: error.to_string() })?;
+        self.add_removable(
+            id,
+            Box::new(move |setup, table| {
+                let open = || {
+                    let host = setup.parts.matches.host(id).ok_or_else(|| not_declared(id))?;
+                    host.set_hooks(make(setup)?)?;
+                    Ok(MatchModule::<M, false>::new(host.clone()))
+                };
+                let module =
+                    open().map_err(|error: Error| StartError::Module { name, why: error.to_string() })?;
 
-            table.unfenced.extend(UNFENCED.map(|protocol| type_id(id, protocol)));
-            table.add_as(module, descriptor)
-        }));
-        self
+                table.unfenced.extend(UNFENCED.map(|protocol| type_id(id, protocol)));
+                table.add_as(module, descriptor)
+            }),
+        )
     }
 }
 

@@ -186,7 +186,7 @@ impl Runner {
 
     /// Switches to new data tables at a snapshot, so that a replay needs only one version. The next tick commits that.
     async fn adopt_data(&mut self) -> Result<(), Stop> {
-        let Ok(Ok(Some(data))) = timeout(DATA_TIMEOUT, self.shared.env.data(None)).await else {
+        let Ok(Ok(Some(data))) = timeout(DATA_TIMEOUT, self.shared.data_for_start()).await else {
             return Ok(());
         };
         let head = &mut self.journal.head;

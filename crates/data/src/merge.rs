@@ -1,0 +1,137 @@
+//! Combines a deployed folder with the live version, table by table. It checks no rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use crate::bundle::{Bundle, Document, StoredTable, sha256};
+use crate::code::CODE_TABLE;
+use crate::problem::Problems;
+use crate::schema::Schema;
+
+/// A hash of each table's rows, and of the code, by name.
+pub type Digests = BTreeMap<String, String>;
+
+/// The version that a folder would release. The lists name tables, and the code as [`CODE_TABLE`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Merged {
+    /// It is the live bundle if nothing is taken.
+    pub bundle: Bundle,
+    /// They differ, and are taken from the folder.
+    pub taken: Vec<String>,
+    /// Only a publication has changed them, so they stay.
+    pub kept: Vec<String>,
+    /// Both may have changed them. They stay too.
+    pub conflicts: Vec<String>,
+}
+
+impl Schema {
+    #[doc(hidden)]
+    pub fn digests(&self, bundle: &Bundle) -> Result<Digests, Problems> {
+        Ok(self.renamed(bundle)?.iter().map(|(name, table)| (name.clone(), digest(table))).collect())
+    }
+
+    /// `earlier` is the folder of the previous release, if one is known.
+    #[doc(hidden)]
+    pub fn merge_folder(
+        &self,
+        folder: &Bundle,
+        live: &Bundle,
+        earlier: Option<&Digests>,
+    ) -> Result<Merged, Problems> {
+        let earlier: Option<Digests> = earlier
+            .map(|all| all.iter().map(|(name, digest)| (self.current_name(name), digest.clone())).collect());
+        let mut own = self.renamed(folder)?;
+        let mut document = self.renamed(live)?;
+        let names: BTreeSet<_> = own.keys().chain(document.keys()).cloned().collect();
+        let mut merged =
+            Merged { bundle: live.clone(), taken: Vec::new(), kept: Vec::new(), conflicts: Vec::new() };
+
+        for name in names {
+            let new = own.get(&name).map(digest);
+            let current = document.get(&name).map(digest);
+            let before = earlier.as_ref().map(|all| all.get(&name).cloned());
+
+            let list = match () {
+                () if new == current => None,
+                // No rows are lost. A rollback may have removed a table that the new code needs.
+                () if current.is_none() && name != CODE_TABLE => Some(&mut merged.taken),
+                () if before.as_ref() == Some(&new) => Some(&mut merged.kept),
+                () if before.as_ref() == Some(&current) || name == CODE_TABLE => Some(&mut merged.taken),
+                () => Some(&mut merged.conflicts),
+            };
+            list.into_iter().for_each(|list| list.push(name.clone()));
+
+            // An equal table may have further empty columns.
+            if new == current || merged.taken.last() == Some(&name) {
+                document.remove(&name);
+                document.extend(own.remove_entry(&name));
+            }
+        }
+
+        if !merged.taken.is_empty() {
+            merged.bundle = Bundle::pack(&document)?;
+        }
+        Ok(merged)
+    }
+
+    fn renamed(&self, bundle: &Bundle) -> Result<Document, Problems> {
+        Ok(bundle.document()?.into_iter().map(|(name, table)| (self.current_name(&name), table)).collect())
+    }
+}
+
+/// Ignores the order of the columns, and empty cells. A later build may add an optional column to the same files.
+fn digest(table: &StoredTable) -> String {
+    let is_filled =
+        |(_, cell): &(&String, &Value)| !cell.is_null() && cell.as_array().is_none_or(|it| !it.is_empty());
+    let rows = table.rows.iter().map(|row| table.columns.iter().zip(row).filter(is_filled).collect());
+    let rows: Vec<BTreeMap<_, _>> = rows.collect();
+    sha256(&serde_json::to_vec(&rows).expect("the keys are texts"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each word is a table's name and its only cell, as `name=cell`.
+    fn bundle(tables: &str) -> Bundle {
+        let table = |word: &str| {
+            let (name, cell) = word.split_once('=').unwrap();
+            let columns = vec!["id".to_owned()];
+            (
+                name.to_owned(),
+                StoredTable { columns, rows: vec![vec![cell.into()]], ..StoredTable::default() },
+            )
+        };
+        Bundle::pack(&tables.split_whitespace().map(table).collect()).unwrap()
+    }
+
+    #[test]
+    fn later_publications_stay() {
+        let schema = Schema::new();
+        let earlier = schema.digests(&bundle("_code=1 both=1 folder=1 gone=1 live=1 lost=1")).unwrap();
+        let live = bundle("_code=2 both=2 folder=1 gone=1 live=2");
+        let folder = bundle("_code=3 both=3 folder=3 live=1 lost=1 new=3");
+
+        let merged = schema.merge_folder(&folder, &live, Some(&earlier)).unwrap();
+        assert_eq!(merged.bundle, bundle("_code=3 both=2 folder=3 live=2 lost=1 new=3"));
+        assert_eq!((merged.kept, merged.conflicts), (vec!["live".to_owned()], vec!["both".to_owned()]));
+
+        let merged = schema.merge_folder(&folder, &live, None).unwrap();
+        assert_eq!(merged.bundle, bundle("_code=3 both=2 folder=1 gone=1 live=2 lost=1 new=3"));
+        assert_eq!(merged.conflicts, ["both", "folder", "gone", "live"]);
+    }
+
+    #[test]
+    fn empty_column_is_no_change() {
+        let mut wider = bundle("prices=1").document().unwrap();
+        let table = wider.get_mut("prices").unwrap();
+        table.columns.push("note".to_owned());
+        table.rows[0].push(Value::Null);
+
+        let merged =
+            Schema::new().merge_folder(&Bundle::pack(&wider).unwrap(), &bundle("prices=1"), None).unwrap();
+        assert!(merged.taken.is_empty() && merged.conflicts.is_empty());
+    }
+}

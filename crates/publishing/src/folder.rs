@@ -1,0 +1,126 @@
+//! The tables and the code that a provider has started with, and their differences from the current version.
+
+use std::sync::Arc;
+
+use game_data::{Built, Bundle, CODE_TABLE, Digests, Merged, Problem, ReadCode};
+
+use crate::declarations::Declarations;
+use crate::error::{Result, invalid};
+use crate::files::FilesConfig;
+use crate::follow::LOG_TARGET;
+use crate::in_background;
+use crate::records::Releases;
+use crate::subject::Subject;
+
+pub(crate) struct Folder {
+    pub bundle: Bundle,
+    pub digests: Digests,
+    pub warnings: Vec<Problem>,
+}
+
+/// The version that a release of the folder would publish.
+pub(crate) struct Plan {
+    /// The hash of the version that it is based on.
+    pub live: String,
+    /// That of the folder that was released before.
+    pub earlier: String,
+    pub merged: Merged,
+}
+
+impl Folder {
+    pub fn log_warnings(&self) {
+        for warning in &self.warnings {
+            tracing::warn!(target: LOG_TARGET, "check the data files: {warning}");
+        }
+    }
+}
+
+impl Plan {
+    /// Describes each table that stays although the folder has changed it.
+    pub fn conflicts(&self) -> Vec<String> {
+        let cause = match self.earlier.is_empty() {
+            true => "differs from the folder's, and no earlier folder is known",
+            false => "was changed by both the folder and a later publication",
+        };
+        let describe =
+            |name| format!("table {name} {cause}; its live rows stay, and `data publish` replaces them");
+        self.merged.conflicts.iter().map(describe).collect()
+    }
+}
+
+impl Subject {
+    /// Returns whether a start with a new folder releases it.
+    pub(crate) fn releases_folder(&self) -> bool {
+        let declared = Declarations::of(&self.provider.settings);
+        declared.releases_folder
+            && self.files().is_ok()
+            && !declared.publishes_at_start(&self.provider.settings)
+    }
+
+    /// Reads the files at the first call. A provider may have none, since it can run on the stored version.
+    pub(crate) async fn folder(&self) -> Result<Option<Arc<Folder>>> {
+        let read = || async {
+            if !self.files()?.path(&FilesConfig::of(&self.provider.settings)).exists() {
+                return Ok(None);
+            }
+            Ok(Some(Arc::new(self.read_folder(|code| code.read_started()).await?)))
+        };
+        self.folder.get_or_init(read).await.clone()
+    }
+
+    pub(crate) async fn read_folder(&self, code: ReadCode) -> Result<Folder> {
+        let files = self.files()?;
+        let config = FilesConfig::of(&self.provider.settings);
+        let Built { bundle, warnings, .. } =
+            files.build_at(&config, self.provider.clock.now(), Some(code)).await?;
+
+        let schema = files.schema.clone();
+        in_background(move || {
+            Ok(Folder { digests: schema.digests(&bundle).map_err(invalid)?, bundle, warnings })
+        })
+        .await
+    }
+
+    pub(crate) async fn plan(&self, folder: &Folder, releases: &Releases) -> Result<Plan> {
+        let live = self.download(self.read_catalog().await?.current()).await?;
+        let schema = self.files()?.schema.clone();
+        let own = folder.bundle.clone();
+        let Releases { folder: earlier, digests, .. } = releases.clone();
+
+        in_background(move || {
+            let digests = Some(&digests).filter(|_| !earlier.is_empty());
+            let merged = schema.merge_folder(&own, &live, digests).map_err(invalid)?;
+            Ok(Plan { live: live.hash().to_owned(), earlier, merged })
+        })
+        .await
+    }
+
+    /// Logs a warning if the folder is not what runs.
+    pub(crate) async fn report_folder(&self) -> Result<()> {
+        let Some(folder) = self.folder().await? else { return Ok(()) };
+        if self.read_catalog().await?.current() == folder.bundle.hash() {
+            return Ok(());
+        }
+
+        let Merged { taken, conflicts, .. } = self.plan(&folder, &Releases::default()).await?.merged;
+        let differing: Vec<_> = taken.iter().chain(&conflicts).map(|name| label(name)).collect();
+        if differing.is_empty() {
+            return Ok(());
+        }
+
+        let command = if self.files()?.schema.has_code() { "data publish --code" } else { "data publish" };
+        let remedy = match self.releases_folder() {
+            true => format!("a later publication or rollback stays until `{command}` replaces it"),
+            false => format!(
+                "publish it with `{command}`, or select the defaults 2027-02, under which a start does that"
+            ),
+        };
+        tracing::warn!(target: LOG_TARGET, differing = differing.join(", "), "this provider's folder is not what runs; {remedy}");
+        Ok(())
+    }
+}
+
+/// Names a table of a bundle for an operator.
+pub(crate) fn label(table: &str) -> String {
+    if table == CODE_TABLE { "the code".to_owned() } else { format!("table {table}") }
+}

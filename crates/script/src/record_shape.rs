@@ -1,0 +1,80 @@
+//! Describes a script's message as the framework describes a record's fields.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use linkstead::crates::tables::schema::{Field, Graph, Kind, Scalar, Value as Shape};
+use prost_reflect::{FieldDescriptor, MessageDescriptor};
+
+/// One message in several versions of the code. The first that has a tag describes its field.
+type Versions = Vec<MessageDescriptor>;
+
+/// Returns `None` for a message.
+pub(crate) fn scalar(field: &FieldDescriptor) -> Option<Scalar> {
+    match field.kind() {
+        prost_reflect::Kind::Message(_) => None,
+        prost_reflect::Kind::Enum(_) => Some(Scalar::Int32),
+        // Both print the name in a `.proto` file.
+        kind => Scalar::ALL.into_iter().find(|scalar| scalar.to_string() == format!("{kind:?}")),
+    }
+}
+
+/// Returns the layout that `#[derive(Shape)]` gives the same message, and the messages in its order.
+pub(crate) fn graph(record: Versions) -> (Graph, Vec<Versions>) {
+    let mut known = vec![record];
+    let mut graph = Graph::default();
+
+    while let Some(versions) = known.get(graph.messages.len()).cloned() {
+        let mut shape = |field: &FieldDescriptor| {
+            if let Some(scalar) = scalar(&value_of(field)) {
+                return Shape::Scalar(scalar);
+            }
+
+            let same = versions.iter().filter_map(|message| message.get_field(field.number()));
+            let inner: Versions = same.filter_map(|it| value_of(&it).kind().as_message().cloned()).collect();
+            Shape::Message(known.iter().position(|it| *it == inner).unwrap_or_else(|| {
+                known.push(inner);
+                known.len() - 1
+            }))
+        };
+
+        let mut describe = |field: FieldDescriptor| {
+            let kind = match field.kind() {
+                prost_reflect::Kind::Message(entry) if field.is_map() => {
+                    Kind::Map(scalar(&entry.map_entry_key_field()).unwrap_or(Scalar::Bytes), shape(&field))
+                }
+                _ if field.is_list() => Kind::Many(shape(&field)),
+                _ => Kind::One(shape(&field)),
+            };
+            Field { tag: field.number(), names: vec![field.name().to_owned()], kind }
+        };
+        graph.messages.push(fields(&versions).into_iter().map(&mut describe).collect());
+    }
+    (graph, known)
+}
+
+/// Returns [`RawSchema::optional`](linkstead::raw::RawSchema::optional).
+pub(crate) fn optional_fields(messages: &[Versions]) -> BTreeMap<(usize, u32), u32> {
+    let mut optional = BTreeMap::new();
+    for (position, versions) in messages.iter().enumerate() {
+        for field in fields(versions).into_iter().filter(FieldDescriptor::supports_presence) {
+            let first = field.containing_oneof().and_then(|oneof| oneof.fields().map(|it| it.number()).min());
+            optional.insert((position, field.number()), first.unwrap_or(field.number()));
+        }
+    }
+    optional
+}
+
+/// Returns the fields by tag.
+fn fields(versions: &Versions) -> Vec<FieldDescriptor> {
+    let tags: BTreeSet<_> =
+        versions.iter().flat_map(MessageDescriptor::fields).map(|it| it.number()).collect();
+    tags.into_iter().filter_map(|tag| versions.iter().find_map(|message| message.get_field(tag))).collect()
+}
+
+/// Returns the field of a map's values, or any other field itself.
+fn value_of(field: &FieldDescriptor) -> FieldDescriptor {
+    match field.kind() {
+        prost_reflect::Kind::Message(entry) if field.is_map() => entry.map_entry_value_field(),
+        _ => field.clone(),
+    }
+}
