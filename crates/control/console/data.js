@@ -107,6 +107,21 @@ const versionColumns = () => [
   [t("reason"), (it) => text(it.note)],
 ];
 
+/** Shows the deployed folders that are not released, and the tables that the last release has left. @param {Page} page @param {DataSubject} of */
+function releaseCards(page, of) {
+  const { waiting = [], conflicts = [] } = of.release ?? {};
+  const english = (/** @type {string} */ it) => el("div", { lang: "en" }, paragraph(it));
+  const list = table(waiting, (it) => it.node, "", [
+    [t("node"), (it) => mono(it.node)],
+    [t("reason"), (it) => english(it.why)],
+    ["", (it) => it.bundle !== "" && diffLink(page, of, it.bundle)],
+  ]);
+  return [
+    waiting.length > 0 && card(t("data.unreleased"), null, list),
+    conflicts.length > 0 && card(t("data.conflicts"), null, padded(...conflicts.map(english))),
+  ];
+}
+
 /** @param {Page} page @param {DataSubject} of */
 function scheduledCard(page, of) {
   const id = "data.cancel";
@@ -206,6 +221,7 @@ async function content(page, of, refresh) {
   return [
     row(!of.settings && uploadAction(page, refresh), action(t("refresh"), refresh)),
     of.settings && settingsCard(page, of.subject, of.settings),
+    ...releaseCards(page, of),
     scheduledCard(page, of),
     versionsCard(page, of),
     !of.settings && bundlesCard(page, of),

@@ -361,6 +361,8 @@ export const en = {
   "data.versions": "Versions",
   "data.noVersions": "Nothing has been published.",
   "data.scheduled": "Scheduled",
+  "data.unreleased": "Deployed, and not released",
+  "data.conflicts": "Tables that the release has left",
   "data.bundle": "Bundle",
   "data.bundles": "Uploaded bundles",
   "data.noBundles": "No bundle has been uploaded.",

@@ -339,6 +339,8 @@ export interface DataSubject {
   scheduled: (DataVersion & { failure: string })[];
   bundles: { hash: string; bytes: number; at_ms: number; by: string }[];
   settings: LiveSettings | null;
+  /** A provider of an earlier release lacks it. */
+  release?: { waiting: { node: string; why: string; bundle: string }[]; conflicts: string[] };
 }
 
 export interface DataVersion {

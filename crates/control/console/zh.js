@@ -362,6 +362,8 @@ export const zh = {
   "data.versions": "版本",
   "data.noVersions": "尚未发布任何版本。",
   "data.scheduled": "定时发布",
+  "data.unreleased": "已部署，尚未发布",
+  "data.conflicts": "本次发布未替换的表",
   "data.bundle": "数据包",
   "data.bundles": "已上传的数据包",
   "data.noBundles": "尚未上传任何数据包。",

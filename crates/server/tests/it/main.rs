@@ -5,6 +5,7 @@
 mod mistakes;
 mod play;
 mod processes;
+mod releases;
 mod rust_game;
 mod services;
 

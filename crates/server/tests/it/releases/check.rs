@@ -1,0 +1,105 @@
+//! `check-release` and `serve`, in processes.
+
+use std::process::Command;
+
+use linkstead::client::{Client, Options};
+use linkstead::crates::net::port;
+use linkstead::testing::Result;
+use serde_json::{Value, json};
+use servers::process::Process;
+use tempfile::TempDir;
+
+use super::project::{Project, call};
+
+const FIRST: [(&str, &str); 2] = [("$toml", "parts = ['accounts']"), ("$field", "int32 gems = 3;")];
+
+struct Server {
+    data: TempDir,
+    ops: String,
+    gateway: String,
+}
+
+fn program(project: &Project) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_linkstead-server"));
+    command.current_dir(project.0.path());
+    command
+}
+
+impl Server {
+    fn serve(&self, project: &Project) -> Process {
+        let mut command = program(project);
+        command.args(["serve", "--set=linkd.ws_listen=off", "--set=control.http.listen=127.0.0.1:0"]);
+        command
+            .args([format!("--set=linkd.listen={}", self.gateway), format!("--set=node.ops={}", self.ops)]);
+        command
+            .arg(format!("--set=provider.records.data_dir={}", self.data.path().join("records").display()));
+        command.arg("--set=provider.overload.threshold=2s");
+
+        let mut server = Process::spawn_with_log(command);
+        server.wait_for("game-1 ready");
+        server
+    }
+
+    /// Returns the exit code and the result.
+    fn check(&self, project: &Project) -> (i32, Value) {
+        let done = program(project).args(["check-release", "--json", "--ops", &self.ops]).output().unwrap();
+        let errors = String::from_utf8_lossy(&done.stderr);
+        (done.status.code().unwrap(), serde_json::from_slice(&done.stdout).unwrap_or_else(|_| errors.into()))
+    }
+
+    async fn probe(&self) -> Result<String> {
+        Ok(call(&Client::connect(Options::guest(&self.gateway)).await?, "probe").await?)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_the_check_passes_is_released_by_processes() -> Result {
+    let server = Server {
+        data: TempDir::new()?,
+        ops: port::reserve()?.to_string(),
+        gateway: port::reserve()?.to_string(),
+    };
+    let first = Project::new(&FIRST);
+    assert_eq!(server.check(&first).0, 2);
+
+    let mut process = server.serve(&first);
+    assert_eq!(server.probe().await?, "absent");
+    let unchanged =
+        json!({ "passes": true, "needs_restart": false, "differences": [], "warnings": [], "refusals": [] });
+    assert_eq!(server.check(&first), (0, unchanged));
+
+    for (edit, cause) in [
+        (("$field", "int32 jewels = 3;"), "tag 3 is registered to `gems`"),
+        (("$toml", ""), "parts.accounts is gone"),
+        (("design/price.csv", "id,coins\nsword,many"), "price.csv"),
+    ] {
+        let (status, result) = server.check(&Project::new(&[FIRST[0], FIRST[1], edit]));
+        assert!(status == 1 && result["refusals"][0].as_str().unwrap().contains(cause), "{result}");
+    }
+
+    let column = [
+        ("$column", "string note = 3;"),
+        ("$probe", "prices.get(tx, 'sword').note"),
+        ("design/price.csv", "id,coins,note\nsword,10,present"),
+    ];
+    let (status, result) = server.check(&Project::new(&[&FIRST[..], &column].concat()));
+    assert_eq!(
+        result["differences"],
+        json!(["the code changes", "table price changes", "column price.note is new"])
+    );
+    assert!(status == 0 && result["needs_restart"] == false, "{result}");
+
+    // The checks have not registered `jewels`.
+    let second =
+        Project::new(&[&FIRST[..], &column, &[("$field", "int32 gems = 3; bool rich = 4;")]].concat());
+    server.check(&Project::new(&[FIRST[0], ("$field", "int32 gems = 3; string jewels = 4;")]));
+    let (status, result) = server.check(&second);
+    assert!(status == 0 && result["needs_restart"] == true, "{result}");
+    assert_eq!(server.probe().await?, "absent");
+
+    process.signal("TERM");
+    process.end();
+    let _process = server.serve(&second);
+    assert_eq!(server.probe().await?, "present");
+    Ok(())
+}

@@ -1,0 +1,168 @@
+//! Which folder is released, and what stays of later publications.
+
+use std::time::Duration;
+
+use linkstead::client::arena::MatchClient;
+use linkstead::testing::{Cluster, Result, eventually, simulated};
+use serde_json::json;
+
+use super::project::{Image, Project, Text, call, tables, waiting};
+
+const PRICE: (&str, &str) = ("$probe", "prices.get(tx, 'sword').coins");
+
+fn priced(coins: u32, probe: &str) -> Project {
+    Project::new(&[
+        ("$probe", &format!("{} + '{probe}'", PRICE.1)),
+        ("design/price.csv", &format!("id,coins\nsword,{coins}")),
+    ])
+}
+
+async fn probe(cluster: &Cluster) -> Result<String> {
+    Ok(call(&*cluster.player("eve").await?, "probe").await?)
+}
+
+/// Publishes a price as a designer does in the console.
+async fn publish_price(cluster: &Cluster, coins: u32) -> Result {
+    use base64::prelude::{BASE64_STANDARD, Engine};
+
+    let base64 = BASE64_STANDARD.encode(format!("id,coins\nsword,{coins}"));
+    let piece = json!({ "upload": "a", "file": "price.csv", "offset": 0, "base64": base64 });
+    cluster.call_function("data.upload", piece)?.await?;
+    let report = cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?;
+    cluster.call_function("data.publish", json!({ "hash": report["hash"] }))?.await?;
+    Ok(())
+}
+
+/// Waits longer than a release waits for a stopped provider.
+async fn outwait_a_restart() {
+    // Sleep: in virtual time.
+    tokio::time::sleep(Duration::from_secs(70)).await;
+}
+
+#[simulated]
+async fn stale_image_releases_nothing() -> Result {
+    let [old, new] = [priced(1, " old"), priced(2, " new")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(2).start().await?;
+
+    // The second provider returns with the old image.
+    image.restart(&mut cluster, 0, &new.game()).await?;
+    image.restart(&mut cluster, 1, &old.game()).await?;
+    outwait_a_restart().await;
+    assert_eq!(probe(&cluster).await?, "1 old");
+    assert_eq!(waiting(&cluster).await?, ["these providers have another folder: game-2"]);
+
+    // It stays away, misses the release, and is then the only provider.
+    cluster.stop_provider(1).await?;
+    outwait_a_restart().await;
+    assert_eq!(probe(&cluster).await?, "2 new");
+    image.restart(&mut cluster, 1, &old.game()).await?;
+    cluster.stop_provider(0).await?;
+    outwait_a_restart().await;
+    assert_eq!(probe(&cluster).await?, "2 new");
+    assert!(waiting(&cluster).await?[0].starts_with("another folder was released"));
+    Ok(())
+}
+
+#[simulated]
+async fn later_publication_survives_restarts() -> Result {
+    let projects = [priced(1, " a"), priced(1, " b"), priced(3, " c")];
+    let [first, new_code, new_price] = projects.each_ref().map(Project::game);
+    let image = Image::new(first.clone());
+    let mut cluster = image.cluster(1).start().await?;
+    publish_price(&cluster, 2).await?;
+
+    for (game, reply, conflicts) in [(&first, "2 a", 0), (&new_code, "2 b", 0), (&new_price, "2 c", 1)] {
+        image.restart(&mut cluster, 0, game).await?;
+        assert_eq!(probe(&cluster).await?, reply);
+        assert_eq!(tables(&cluster).await?["release"]["conflicts"].as_array().unwrap().len(), conflicts);
+    }
+
+    cluster.call_function("data.rollback", json!({}))?.await?;
+    image.restart(&mut cluster, 0, &new_price).await?;
+    assert_eq!(probe(&cluster).await?, "2 b");
+    Ok(())
+}
+
+#[simulated]
+async fn release_can_wait_for_an_approval() -> Result {
+    let [old, new] = [priced(1, " old"), priced(2, " new")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(1).set("game.data.approve_releases", true).start().await?;
+
+    image.restart(&mut cluster, 0, &new.game()).await?;
+    outwait_a_restart().await;
+    assert_eq!(probe(&cluster).await?, "1 old");
+
+    let hash = tables(&cluster).await?["release"]["waiting"][0]["bundle"].clone();
+    cluster.call_function("data.publish", json!({ "hash": hash }))?.await?;
+    assert_eq!(probe(&cluster).await?, "2 new");
+    eventually("nothing waits", async || Ok(waiting(&cluster).await?.is_empty())).await
+}
+
+#[simulated]
+async fn earlier_defaults_release_nothing() -> Result {
+    let projects = ["1", "2"].map(|probe| Project::new(&[("defaults", "2027-01"), ("$probe", probe)]));
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(1).start().await?;
+
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+    outwait_a_restart().await;
+    assert_eq!(probe(&cluster).await?, "1");
+    Ok(())
+}
+
+#[simulated]
+async fn tables_with_errors_leave_the_game_up() -> Result {
+    let [good, bad] = [priced(1, ""), Project::new(&[("design/price.csv", "id,coins\nsword,many")])];
+    let image = Image::new(good.game());
+    let mut cluster = image.cluster(1).start().await?;
+
+    image.restart(&mut cluster, 0, &bad.game()).await?;
+    assert_eq!(probe(&cluster).await?, "1");
+    assert!(waiting(&cluster).await?[0].contains("price.csv"));
+    Ok(())
+}
+
+/// After the second restart, only the open match has the type.
+#[simulated]
+async fn match_outlasts_its_type_and_pays() -> Result {
+    let with_race = Project::new(&[
+        (
+            "$top",
+            "const pay = (tx, { winners }) => void heroes.edit(tx, winners[0]).visits++;
+                  const race = match('Race', { id: 3, ...messages }, { ...rules, onResult: pay });",
+        ),
+        ("$probe", "race.start(tx, 'one', { players: [tx.account] })"),
+    ]);
+    let without = Project::new(&[]);
+    let image = Image::new(with_race.game());
+    let mut cluster = image.cluster(1).start().await?;
+    let id = probe(&cluster).await?.parse()?;
+    MatchClient::join_by_id(&*cluster.player("eve").await?, 3, id).await?;
+
+    for _ in 0..2 {
+        image.restart(&mut cluster, 0, &without.game()).await?;
+    }
+    assert_eq!(probe(&cluster).await?, "absent");
+
+    let eve = cluster.player("eve").await?;
+    let seat = MatchClient::join_by_id(&eve, 3, id).await?;
+    assert!(seat.input::<Text>(&Text { text: "finish".to_owned() }).await?.outcome.is_ok());
+    eventually("the winner is paid", async || Ok(call(&eve, "visits").await? == "1")).await
+}
+
+/// One member cannot be both a transaction and an action, so the first new provider cannot serve the published code.
+#[simulated]
+async fn outdated_provider_gets_no_players() -> Result {
+    let projects = ["handler(Text, Text, () => ({}))", "action(Text, Text, async () => ({}))"]
+        .map(|member| Project::new(&[("$member", &format!("extra: {member},"))]));
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(2).start().await?;
+    image.restart(&mut cluster, 0, &projects[1].game()).await?;
+
+    for number in 0..8 {
+        call(&*cluster.player(&format!("player-{number}")).await?, "extra").await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,6 @@
+//! Releases of scripts and of `game.toml`.
+
+mod changes;
+mod check;
+mod folders;
+mod project;
