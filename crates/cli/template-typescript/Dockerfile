@@ -1,13 +1,18 @@
 # The game's image, for `serve` or a cluster: docker build -t my-game .
-# First copy the program `linkstead-server` from Linkstead's archive for Linux into this directory, and run
-# `npm run check`, which writes dist/.
+# First copy the program `linkstead-server` from Linkstead's archive for Linux into this directory.
+FROM node:22-bookworm-slim AS build
+WORKDIR /game
+COPY . .
+# It builds dist/ from the sources, so an image never has an earlier build.
+RUN install linkstead-server /usr/local/bin/ && npm install && npm run check
+
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/* && \
     install -d -o 65532 -g 65532 /var/lib/linkstead
 COPY linkstead-server /usr/local/bin/linkstead-server
 COPY game.toml /game/game.toml
 COPY design /game/design
-COPY dist /game/dist
+COPY --from=build /game/dist /game/dist
 ENV LINKSTEAD_GAME_FILE=/game/game.toml
 # Numeric, so that Kubernetes can verify `runAsNonRoot`.
 USER 65532:65532

@@ -66,11 +66,13 @@ impl Subject {
 
     /// Every provider calls this when the time has come, and one commits. They vote again, since builds may have changed.
     pub(crate) async fn publish_due(self: &Arc<Self>, due: &Publication) -> Result<()> {
+        let mut wanted = due.clone();
         let accept = async {
-            self.agree(&due.hash).await?;
-            self.check_omitted(&due.hash).await?;
-            self.preview(&due.hash).await?;
-            self.check_kept(&due.hash).await
+            wanted.hash = self.with_released_code(&due.hash).await?;
+            self.agree(&wanted.hash).await?;
+            self.check_omitted(&wanted.hash).await?;
+            self.preview(&wanted.hash).await?;
+            self.check_kept(&wanted.hash).await
         };
         let (checked, refusal) = match accept.await {
             Ok(checked) => (checked, None),
@@ -83,7 +85,7 @@ impl Subject {
             let scheduled = &mut self.catalogs.get_or_default(tx, &self.name)?.scheduled;
             let Some(refusal) = &refusal else {
                 scheduled.remove(at);
-                return self.make_current(tx, due).map(drop);
+                return self.make_current(tx, &wanted).map(drop);
             };
             scheduled[at].failure.clone_from(refusal);
             Ok(())

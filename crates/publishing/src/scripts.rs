@@ -28,6 +28,18 @@ impl Subject {
         Ok(bundle.hash().to_owned())
     }
 
+    /// Returns the bundle for a scheduled publication of tables. A folder may have been released since its upload, whose
+    /// code it must not undo.
+    pub(crate) async fn with_released_code(&self, hash: &str) -> Result<String> {
+        let stored = self.read_catalog().await?.bundle(hash)?.clone();
+        if !self.releases_folder() || !stored.kept.iter().any(|table| table == CODE_TABLE) {
+            return Ok(stored.hash);
+        }
+
+        let hash = self.keep_code(hash, &stored.by).await?;
+        self.note_kept(&hash, &stored.kept, &stored.kept_from).await.map(|()| hash)
+    }
+
     /// Fails if new code declares something that this process lacks, or does not fit its tables. An earlier version
     /// only has to run, so that a changed queue does not prevent a rollback.
     pub(crate) async fn check_code(self: &Arc<Self>, proposed: &Loaded) -> Result<()> {

@@ -10,6 +10,7 @@ mod errors;
 mod formats;
 mod keys;
 mod luban;
+mod merge;
 mod omissions;
 mod sheets;
 mod xlsx;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use linkstead::client::arena::MatchClient;
 use linkstead::testing::{Cluster, Result, eventually, simulated};
 use serde_json::json;
@@ -22,14 +23,12 @@ async fn probe(cluster: &Cluster) -> Result<String> {
 }
 
 /// Publishes a price as a designer does in the console.
-async fn publish_price(cluster: &Cluster, coins: u32) -> Result {
-    use base64::prelude::{BASE64_STANDARD, Engine};
-
+async fn publish_price(cluster: &Cluster, coins: u32, at: Option<&str>) -> Result {
     let base64 = BASE64_STANDARD.encode(format!("id,coins\nsword,{coins}"));
     let piece = json!({ "upload": "a", "file": "price.csv", "offset": 0, "base64": base64 });
     cluster.call_function("data.upload", piece)?.await?;
     let report = cluster.call_function("data.check", json!({ "upload": "a", "files": 1 }))?.await?;
-    cluster.call_function("data.publish", json!({ "hash": report["hash"] }))?.await?;
+    cluster.call_function("data.publish", json!({ "hash": report["hash"], "at": at }))?.await?;
     Ok(())
 }
 
@@ -70,7 +69,7 @@ async fn later_publication_survives_restarts() -> Result {
     let [first, new_code, new_price] = projects.each_ref().map(Project::game);
     let image = Image::new(first.clone());
     let mut cluster = image.cluster(1).start().await?;
-    publish_price(&cluster, 2).await?;
+    publish_price(&cluster, 2, None).await?;
 
     for (game, reply, conflicts) in [(&first, "2 a", 0), (&new_code, "2 b", 0), (&new_price, "2 c", 1)] {
         image.restart(&mut cluster, 0, game).await?;
@@ -82,6 +81,18 @@ async fn later_publication_survives_restarts() -> Result {
     image.restart(&mut cluster, 0, &new_price).await?;
     assert_eq!(probe(&cluster).await?, "2 b");
     Ok(())
+}
+
+#[simulated]
+async fn scheduled_tables_get_the_released_code() -> Result {
+    let [old, new] = [priced(1, " old"), priced(1, " new")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(1).start().await?;
+    publish_price(&cluster, 2, Some("2099-01-01T00:00Z")).await?;
+
+    image.restart(&mut cluster, 0, &new.game()).await?;
+    cluster.advance(Duration::from_secs(100 * 365 * 86_400)).await?;
+    eventually("the price changes", async || Ok(probe(&cluster).await? == "2 new")).await
 }
 
 #[simulated]
