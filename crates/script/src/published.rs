@@ -28,8 +28,7 @@ pub(crate) fn combine(
         let mut all = Declarations { folder: &folder.program, ..Declarations::new(leader).ok()? };
         all.other_modules = published.other_modules.iter().map(|(id, _)| *id).collect();
         all.keep_published_fields(current.map(|it| &it.program), published);
-        let refusals: Vec<_> =
-            all.tables.iter().flat_map(|(it, _)| it.schema.refusals(&published.schema)).collect();
+        let refusals: Vec<_> = all.tables.iter().flat_map(|(it, _)| published.refusals(&it.schema)).collect();
 
         others.iter().for_each(|other| all.add_missing(other, published));
         Some((all, refusals))
@@ -55,7 +54,7 @@ impl Declarations {
             let same = current.and_then(|it| {
                 Some((it.manifest.tables.iter().find(|it| it.id == declared.id)?, &it.messages))
             });
-            let mut removed = published.schema.required_indexes(TableId(declared.id));
+            let mut removed = published.required_indexes(TableId(declared.id));
             removed.retain(|_| published.releases_folder);
 
             if let Ok(combined) = TableType::new((declared, &program.messages), same, removed) {
@@ -94,8 +93,7 @@ impl Declarations {
             if !is_taken && let Ok(kind) = TableType::new((table, &other.program.messages), None, Vec::new())
             {
                 let kind = &*Box::leak(Box::new(kind));
-                self.tables
-                    .extend(kind.schema.refusals(&published.schema).is_empty().then_some((kind, true)));
+                self.tables.extend(published.refusals(&kind.schema).is_empty().then_some((kind, true)));
             }
         }
         for timer in &manifest.timers {

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use game_data::CodeFiles;
 use publishing::stored_code;
 use tables::Backend;
+use tables::backend::TableId;
+use tables::raw::RawSchema;
 use tables::schema::{Schema, stored};
 use tokio_util::sync::CancellationToken;
 
@@ -22,12 +24,24 @@ pub struct Published {
     pub current: Option<CodeFiles>,
     /// The code of an open match, for each match type that the provider lacks.
     pub of_matches: Vec<CodeFiles>,
-    /// The registered tables.
-    pub schema: Schema,
     /// The IDs and the names of the modules in Rust.
     pub other_modules: Vec<(i32, &'static str)>,
     /// Whether a deployed folder is released.
     pub releases_folder: bool,
+    /// The registered tables.
+    schema: Schema,
+}
+
+impl Published {
+    /// Returns the reasons for which the storage would refuse a table.
+    pub fn refusals(&self, table: &'static RawSchema) -> Vec<String> {
+        table.refusals(&self.schema)
+    }
+
+    /// Returns the names of the indexes that a table must declare or remove.
+    pub fn required_indexes(&self, table: TableId) -> Vec<String> {
+        self.schema.required_indexes(table)
+    }
 }
 
 impl Builder {

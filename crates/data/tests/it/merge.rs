@@ -1,6 +1,6 @@
 //! The comparison of a deployed folder with the live version.
 
-use linkstead_data::{Bundle, Schema};
+use game_data::{Bundle, Schema};
 use serde_json::{Value, json};
 
 /// Each word is a table's name and its only cell, as `name=cell`.

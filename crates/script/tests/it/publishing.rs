@@ -200,7 +200,7 @@ async fn older_code_keeps_the_newer_fields() -> Result {
 }
 
 #[simulated]
-async fn older_provider_refuses_a_newer_table() -> Result {
+async fn older_provider_serves_a_newer_table() -> Result {
     let unindexed = older().replace("OLDER", "");
     let games = [Game::with_code(&unindexed).provider(), Game::with_code(&older()).provider()];
     let chosen = std::sync::Arc::new(AtomicUsize::new(0));
@@ -210,8 +210,9 @@ async fn older_provider_refuses_a_newer_table() -> Result {
     chosen.store(1, Ordering::SeqCst);
     cluster.stop_provider(0).await?;
     cluster.restart_provider(0).await?;
-    let refusal = train(&*cluster.player("ann").await?, 1).await.unwrap_err();
-    assert_eq!(refusal.code(), Some(&linkstead::code::EXCEPTION));
+    let ann = cluster.player("ann").await?;
+    train(&ann, 1).await?;
+    assert_eq!(call(&ann, "hero", "ann", 0).await?.name, "ann");
     Ok(())
 }
 

@@ -82,7 +82,6 @@ async fn likely_mistake_is_refused_only_in_dated_code() -> Result {
             ("rest.after(tx, '1h', { request_id: 1 })", "request_id is no field; use requestId"),
             ("tx.random.below(0)", "no random number is below 0"),
             ("tx.kit.wallet.balance('ann', 'coin')", "no asset \"coin\""),
-            ("tx.kit.mail.send(['ann'], { subject: 'gift', attachment: [] })", "attachment is none of"),
             ("bids.enqueue(tx, 'pair', { players: [`p${tx.nextId()}`], ratings: 1 })", "ratings is none of"),
         ] {
             let error = eval(&cluster, code).await.err();
@@ -230,6 +229,8 @@ async fn everyday_mistake_names_its_cause() -> Result {
         ("heroes.get('ann')", "pass the transaction `tx`"),
         ("heroes.edit('ann')", "pass the transaction `tx`"),
         ("prices.get('sword')", "pass the transaction `tx`"),
+        ("tx.kit.mail.send(['ann'], { subject: 'gift', attachment: [] })", "attachment is none of"),
+        ("heroes.put(tx, 'ann', Object.assign(new Map(), { power: 1 }))", "expected an object, got Map"),
         ("tx.random.pick(new Set([1]))", "`random.pick` an array"),
         ("JSON.stringify(JSON.parse('['.repeat(3e4) + ']'.repeat(3e4)))", "Maximum call stack size"),
     ] {
