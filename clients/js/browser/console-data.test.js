@@ -107,6 +107,22 @@ describe("game data in cards", { timeout: 300_000 }, () => {
     await page.locator("del", { hasText: PRICE }).waitFor();
   });
 
+  it("shows a folder that waits, and a conflict", async () => {
+    await page.route("**/data.list/invoke", async (route) => {
+      const json = await (await route.fetch()).json();
+      const tables = json.result.subjects.find((/** @type {any} */ it) => it.subject === "tables");
+      const waiting = [{ node: "game-2", why: HOSTILE, bundle: tables.versions[1].hash }];
+      tables.release = { waiting, conflicts: ["table shop was changed by both"] };
+      await route.fulfill({ json });
+    });
+    await follow("Data tables");
+    await see("table shop was changed by both");
+    await picture("data-release");
+    await rowWith("game-2").filter({ hasText: HOSTILE }).getByText("Compare with current").click();
+    await page.locator("ins", { hasText: PRICE }).waitFor();
+    await page.unroute("**/data.list/invoke");
+  });
+
   it("overrides only the edited setting, and removes it again", async () => {
     await follow("game.event");
     await press("Edit");

@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { after, before, it } from "node:test";
@@ -19,6 +19,7 @@ import { startPostgres } from "../browser/postgres.js";
 import { startServices } from "../browser/processes.js";
 import { connect } from "../linkstead.js";
 import { guest } from "../login.js";
+import { joinMatch } from "../match.js";
 import { deferrer, until } from "./rolling.js";
 import { shows } from "./server-players.js";
 import { applyEdits } from "./tutorial-reader.js";
@@ -185,6 +186,30 @@ it("dev --watch applies a function, names a mistake's line, and restarts for a d
   edit("src/mine.ts", "  challenge:", "  rest: handler(Empty, Empty, () => {}),\n  challenge:");
   await server.line("the new version is running");
   await server.end();
+});
+
+it("under dev, the reply to an input has the line of a rule's mistake", async (test) => {
+  const { defer, start, edit } = prepare(test);
+  const { Mine, matches } = await loadTypes();
+  edit("src/duel.ts", "duel.readyAt[seat] = play", "duel.redyAt = [];\n    duel.readyAt[seat] = play");
+  const server = start("linkstead-server", ["dev", "--base-port=0", "--controls=0", "--data-dir=mistaken"]);
+  const address = wordAfter(await server.line("linkd-1"), " ws ");
+
+  const players = [await logIn(defer, address), await logIn(defer, address)];
+  for (const player of players) await player.request(Mine.dig, {}).then(() => player.request(Mine.challenge, {}));
+  const duel = await joinMatch(players[0], matches.Duel);
+  assert.match((await duel.input({})).mistake ?? "", /redyAt is no field; use readyAt at src\/duel.ts:\d+/);
+});
+
+it("without esbuild, only a build of the same sources is published", async (test) => {
+  await run("linkstead-server data build --out=built.bundle");
+  const modules = join(game, "node_modules");
+  renameSync(modules, `${modules}-away`);
+  test.after(() => renameSync(`${modules}-away`, modules));
+
+  await run("linkstead-server data build --out=built.bundle");
+  prepare(test).edit("src/mine.ts", "return sack;", "return { dug: 777 };");
+  assert.match(await run("linkstead-server data publish --code", 1), /`dist` may be older than the sources/);
 });
 
 it("dev --watch follows imports, and returns to the last scripts after a refusal", async (test) => {
