@@ -218,16 +218,28 @@ impl Trades {
 }
 
 impl Stored {
+    /// Both players may end a trade at once, on two providers. Each further attempt then takes all records back from the
+    /// other, so this finds the records of both sides in the same attempts.
     fn end(&self, tx: &mut DbTx, id: u64, is_completed: bool) -> Result<()> {
+        self.table.prefetch_mut(tx, &[id])?;
         let Some(trade) = self.table.get(tx, &id)? else { return Ok(()) };
-        for side in &trade.sides {
+
+        tx.each(&trade.sides, |tx, side| {
             let player = account(&side.account)?;
-            self.refund(tx, id, &player, side.goods.clone())?;
-            if self.by_player.remove(tx, &player, &id)?.is_some() {
-                self.ledger.common.presence.push(tx, &player, &TradeEnded { id, is_completed })?;
+            let refunded = self.refund(tx, id, &player, side.goods.clone());
+            if refunded.is_err() && !tx.has_missed() {
+                return refunded;
             }
-        }
+            refunded.and(self.leave(tx, id, &player, is_completed))
+        })?;
         Ok(self.table.remove(tx, &id).map(drop)?)
+    }
+
+    fn leave(&self, tx: &mut DbTx, id: u64, player: &Account, is_completed: bool) -> Result<()> {
+        if self.by_player.remove(tx, player, &id)?.is_some() {
+            self.ledger.common.presence.push(tx, player, &TradeEnded { id, is_completed })?;
+        }
+        Ok(())
     }
 
     fn refund(&self, tx: &mut DbTx, id: u64, player: &Account, goods: Vec<Goods>) -> Result<()> {

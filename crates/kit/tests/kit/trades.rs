@@ -44,6 +44,27 @@ async fn only_the_catalogs_assets_are_tradable() -> Result {
     Ok(())
 }
 
+/// Each rerun is a round of handovers if the other player acts on another provider.
+#[simulated]
+async fn cancellation_fetches_both_sides_together() -> Result {
+    let (cluster, [ann, bob]) =
+        start(|| Kit::new().trades().economy(|_| Ok(catalog().tradable("gems")))).await?;
+    let grant = json!({ "holder": "player:bob", "asset": "gems", "amount": 5 });
+    cluster.call_function("economy.grant", grant)?.await?;
+    let trade = ann.request(TradeRequests::BEGIN, id(&bob)).await?;
+    put(&ann, &trade, gems(1)).await?;
+    put(&bob, &trade, gems(2)).await?;
+
+    let db = cluster.db()?;
+    let reruns = || db.costs().into_iter().find_map(|(name, count)| (name == "reruns").then_some(count));
+    // The first pass only clears the marks of use.
+    (0..2).for_each(|_| db.release_unused(usize::MAX));
+    let before = reruns().unwrap();
+    ann.request(TradeRequests::CANCEL, TradeId::default().with_id(trade.id)).await?;
+    assert_eq!(reruns().unwrap() - before, 8);
+    Ok(())
+}
+
 /// Every name is an asset, which is tradable while the flag is set.
 struct Switch(Arc<AtomicBool>);
 
