@@ -22,6 +22,8 @@ const SCHEDULED_MAX: usize = 20;
 /// Longer than the eviction of a dead provider and the check of the largest bundle.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(60);
 const VOTE_POLL: Duration = Duration::from_millis(25);
+/// The key and the value in the service's metadata with which a provider lists that it lacks its records.
+const WITHOUT_RECORDS: (&str, &str) = ("records_unavailable", "true");
 
 /// The result of a publication.
 #[derive(Serialize, schemars::JsonSchema)]
@@ -138,7 +140,7 @@ impl Subject {
         Ok(Outcome { number: catalog.last_scheduled, hash, state: "scheduled" })
     }
 
-    /// Waits until every provider has loaded the bundle.
+    /// Waits until every provider with its records has loaded the bundle.
     ///
     /// All providers hold the catalog, so its write also outwaits one that has just died. The write of the head would
     /// otherwise do that, while the players' requests queue behind it.
@@ -172,7 +174,14 @@ impl Subject {
             };
 
             let count = |tx: &mut Tx| Ok((self.missing_votes(tx, round, &providers)?, self.catalog(tx)?));
-            let (missing, catalog) = self.transact_until(deadline, count).await?;
+            let (missing, catalog) = match self.transact(count).await {
+                // A provider that keeps its own vote locked may no longer count.
+                Err(error) if !error.is_permanent() && Instant::now() < deadline => {
+                    tokio::time::sleep(VOTE_POLL).await;
+                    continue;
+                }
+                counted => counted?,
+            };
             if missing.is_empty() {
                 return Ok(());
             }
@@ -208,14 +217,19 @@ impl Subject {
         Ok(missing)
     }
 
-    /// Returns `None` while the service manager's list is unknown.
+    /// Returns the running providers that have their records. The others load the current versions before they serve
+    /// again. Returns `None` while the service manager's list is unknown.
     pub(crate) async fn providers(&self) -> Option<BTreeSet<String>> {
         let Some(service_manager) = &self.provider.service_manager else { return Some([self.node()].into()) };
 
         let nodes = service_manager.nodes().await;
         let module = MODULE_ID.to_string();
         // With any prefix, since provider groups may share their records.
-        let listed = nodes.iter().filter(|node| node.services.iter().any(|it| it.name.ends_with(&module)));
+        let (key, lacking) = WITHOUT_RECORDS;
+        let votes = |it: &node::Service| {
+            it.name.ends_with(&module) && it.extra.get(key).is_none_or(|it| it != lacking)
+        };
+        let listed = nodes.iter().filter(|node| node.services.iter().any(votes));
         (!nodes.is_empty()).then(|| listed.map(|it| it.node.to_string()).chain([self.node()]).collect())
     }
 
