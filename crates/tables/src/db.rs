@@ -6,6 +6,7 @@ mod dependents;
 mod groups;
 mod jobs;
 mod operator;
+mod outage;
 mod outboxes;
 mod outcome;
 mod probe;
@@ -395,7 +396,7 @@ impl Db {
 
     /// Frees the records that unwritten commits keep from other providers, by dropping those commits and ending
     /// the session at a remote global cache. Their callers get [`Error::Unknown`]. Does nothing, and returns false,
-    /// if no commit is pending or one of them has already been acknowledged.
+    /// if no record waits for the storage, or if a caller has seen a commit that is not durable.
     pub fn abandon_unacknowledged(&self) -> bool {
         self.shared.embedded.is_none() && self.shared.cache.abandon_unacknowledged()
     }

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use base::Mono;
+use base::{Mono, NodeId};
 use storage::{Backend, BackendError, Batch, TableId};
 
 pub use crate::cache::write_back::Admission;
@@ -14,6 +14,8 @@ use crate::cell::permit::Obstacle;
 use crate::cell::{CellRef, LockCell, Waiter, address};
 use crate::dependents::{Dependents, Switch};
 use crate::error::Error;
+pub use crate::flush::cancellation::Cancellation;
+use crate::flush::open::Refusal;
 use crate::flush::pipeline::SealedBatch;
 use crate::global_cache_client::{Evicted, Mode};
 use crate::index::{Entry, IndexTables, Indexes};
@@ -229,6 +231,54 @@ pub fn close_log(cache: &Cache) -> bool {
 /// Applies the commit logs of fenced sessions.
 pub async fn recover(backend: &dyn Backend, evicted: &[Evicted]) -> Result<(), BackendError> {
     crate::commit_log::replay::recover(backend, evicted).await.map(drop)
+}
+
+/// See [`Db::refuse_commits`](crate::Db::refuse_commits).
+#[doc(hidden)]
+pub fn refuse_commits(cache: &Cache, refuses: bool) {
+    cache.pipeline.open.set_refusal(Refusal::WithoutStorage, refuses);
+}
+
+/// Drops the unseen commits, or returns the batch that must be cancelled before that.
+#[doc(hidden)]
+pub fn drop_unseen(cache: &Cache) -> Option<Cancellation> {
+    cache.drop_unseen()
+}
+
+/// Cancels a batch of `node` and applies its commit log. Returns whether the batch was written.
+#[doc(hidden)]
+pub async fn cancel(backend: &dyn Backend, node: &NodeId, batch: Cancellation) -> Result<bool, BackendError> {
+    crate::cache::unseen::cancel(backend, node, batch).await
+}
+
+/// Completes [`drop_unseen`] with the result of [`cancel`].
+#[doc(hidden)]
+pub fn cancelled(cache: &Cache, batch: Cancellation, is_written: bool) {
+    cache.cancelled(batch, is_written);
+}
+
+/// Returns whether a batch waits for [`cancelled`].
+#[doc(hidden)]
+pub fn is_cancelling(cache: &Cache) -> bool {
+    cache.pipeline.cancelling().is_some()
+}
+
+/// Runs [`cancel`] and [`cancelled`] for the cache's own batch.
+#[doc(hidden)]
+pub async fn complete_cancellation(cache: &Cache, backend: &dyn Backend) -> Result<(), BackendError> {
+    cache.complete_cancellation(backend).await
+}
+
+/// How often the unseen commits were dropped.
+#[doc(hidden)]
+pub fn drops(cache: &Cache) -> u64 {
+    cache.pipeline.drops()
+}
+
+/// The ids of the records that cannot move before the storage is written.
+#[doc(hidden)]
+pub fn locked_records(cache: &Cache) -> Vec<u128> {
+    cache.cells().iter().filter(|cell| cache.is_locked(cell)).map(|cell| cell.locked().record).collect()
 }
 
 #[deprecated(note = "renamed to `RecordState`")]

@@ -14,6 +14,7 @@ use base::Span;
 use base::backoff::Exponential;
 use node::lock::Mutex;
 use serde_json::{Value, json};
+use tables::tx::in_background;
 use tables::{Db, Tx};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -242,7 +243,7 @@ impl Runner {
 
     /// Runs steps until the job ends, fails or is taken over. Returns its key.
     async fn run_job(self: Arc<Self>, key: JobKey, found: Arc<StoredJob>) -> JobKey {
-        let result = match self.db.run(|tx| self.claim(tx, &key, &found)).await {
+        let result = match self.db.run(in_background(|tx| self.claim(tx, &key, &found))).await {
             Ok(Some(job)) => tokio::select! {
                 biased;
                 result = self.run_steps(&key, job) => result,
@@ -313,6 +314,7 @@ impl Runner {
     /// Changes a job, and returns whether it is this provider's.
     async fn update(&self, key: &JobKey, change: &(dyn Fn(&mut StoredJob) + Sync)) -> Result<bool> {
         let update = self.db.run(|tx| -> Result<bool> {
+            tx.set_background();
             let is_own = self.table.get(tx, key)?.is_some_and(|job| job.node == self.node());
             if is_own {
                 change(self.table.get_or_default(tx, key)?);

@@ -100,6 +100,7 @@ impl<S: Message + Default> Step<S> {
     pub async fn commit(&self, mut code: impl FnMut(&mut Tx, &mut S) -> Result<Progress>) -> Result<Stepped> {
         let Claim { db, table, key, job: before } = &self.claim;
         let commit = db.run_uncached(|tx| -> Result<Stepped> {
+            tx.set_background();
             table.prefetch_mut(tx, std::slice::from_ref(key))?;
             if !table.get(tx, key)?.is_some_and(|job| job.is_still(before)) {
                 return Ok(Stepped(None));

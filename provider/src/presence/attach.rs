@@ -295,6 +295,8 @@ impl Service {
         for batch in open.chunks(BATCH) {
             let accounts: Vec<_> = batch.iter().map(|(account, _)| account.clone()).collect();
             let record = |tx: &mut tables::Tx| {
+                // The linkd has the binds already, and a resume needs none to a provider without its storage.
+                tx.set_background();
                 self.accounts.prefetch_mut(tx, &accounts)?;
                 for (account, link) in batch {
                     let sessions = self.accounts.get_mut(tx, account)?.map(|record| &mut record.sessions);

@@ -133,6 +133,7 @@ impl Service {
     /// Sends the current state again. A session that has another connection by now got it when it attached.
     pub(super) async fn resend(self: &Arc<Self>, (link, account): (LinkRef, Account), sent: Sent) {
         let resend = |tx: &mut Tx| {
+            tx.set_background();
             let Some(record) = self.accounts.get(tx, &account)? else { return Ok(()) };
             for session in record.sessions.iter().filter(|session| session.is_on(&link)) {
                 // Leaves come first, so that the linkd's limit does not refuse a join.

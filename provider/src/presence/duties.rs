@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use base::{Account, Epoch, LinkSid, NodeId};
+use tables::tx::in_background;
 use tables::{Db, Dependents, Key, OpenError, Record, Table, Tx};
 
 use super::machine::{Attachment, Home};
@@ -104,7 +105,7 @@ impl Service {
     /// Writes this provider's marker again. Another provider removes it while this one is not listed.
     pub(super) async fn renew_marker(&self) -> Result<()> {
         if self.duties.has_marker.load(Ordering::Relaxed) {
-            self.db.run(|tx| self.duties.homed.put(tx, &marker(&self.home), Homed {})).await?;
+            self.db.run(in_background(|tx| self.duties.homed.put(tx, &marker(&self.home), Homed {}))).await?;
         }
         Ok(())
     }
@@ -112,7 +113,7 @@ impl Service {
     /// Removes the markers of departed providers whose sessions have been taken over.
     pub(super) async fn remove_markers(&self, homes: &[Home]) -> Result<()> {
         let remove = |tx: &mut Tx, home| self.duties.homed.remove(tx, &marker(home));
-        Ok(self.db.run(|tx| tx.each(homes, remove)).await.map(drop)?)
+        Ok(self.db.run(in_background(|tx| tx.each(homes, remove))).await.map(drop)?)
     }
 
     /// Lists this provider as a sender of reliable pushes. A home needs no listing, since the next home replays them.
@@ -179,8 +180,8 @@ impl Service {
             let sender = Sender { node: home.node.to_string(), epoch: home.epoch.0 };
             let resend =
                 |tx: &mut Tx, (id, account): &(u64, Account)| self.resend_for(tx, &sender, account, *id);
-            futures_util::future::try_join_all(rows.iter().map(|row| self.db.run(move |tx| resend(tx, row))))
-                .await?;
+            let resends = rows.iter().map(|row| self.db.run(in_background(move |tx| resend(tx, row))));
+            futures_util::future::try_join_all(resends).await?;
         }
         Ok(marked)
     }

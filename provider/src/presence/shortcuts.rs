@@ -86,7 +86,7 @@ impl Links {
     async fn resolve(&self, to: Vec<Recipient>) -> Result<Vec<LinkRef>> {
         let (service, mut links) = (Service::of(&self.0)?, Vec::new());
         for batch in to.chunks(BATCH) {
-            links.extend(service.db.run(|tx| service.links(tx, batch)).await?);
+            links.extend(service.db.run(tables::tx::in_background(|tx| service.links(tx, batch))).await?);
         }
         links.sort();
         links.dedup();

@@ -29,6 +29,10 @@ const EXTRA_MODULE: &str = "module";
 
 /// Metadata key of a provider that cannot serve.
 pub(super) const EXTRA_UNAVAILABLE: &str = "records_unavailable";
+/// Its value for a provider that lacks its records. The crate `publishing` compares it too.
+pub(super) const WITHOUT_RECORDS: &str = "true";
+/// Its value for a provider that has its records, but is on probation, catching up or stopping.
+pub(super) const WITH_RECORDS: &str = "with_records";
 
 /// One service per module: prefix and module id.
 pub(crate) fn services(config: &Config, modules: &[Descriptor]) -> Vec<Service> {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::discovery::EXTRA_UNAVAILABLE;
+use super::discovery::{EXTRA_UNAVAILABLE, WITH_RECORDS, WITHOUT_RECORDS};
 use super::parts::Parts;
 use crate::gateway::disable;
 use crate::gateway::moves::{Progress, Scope};
@@ -181,9 +181,11 @@ async fn poll(gateways: &Arc<Gateways>) -> Progress {
 /// Gives this provider's redirect groups to the others, if there are any. Calls by server id still arrive.
 fn release_groups(parts: &Parts, services: Option<Vec<Service>>) {
     if let (Some(service_manager), Some(mut services)) = (&parts.common.service_manager, services) {
+        let has_records = parts.gateways.records_unavailable.borrow().is_none();
+        let value = if has_records { WITH_RECORDS } else { WITHOUT_RECORDS };
         for service in &mut services {
             // Every release avoids such a provider, so old and new providers compute the same owners.
-            service.extra.insert(EXTRA_UNAVAILABLE.to_owned(), "true".to_owned());
+            service.extra.insert(EXTRA_UNAVAILABLE.to_owned(), value.to_owned());
         }
         service_manager.register(services);
     }

@@ -47,7 +47,7 @@ pub(super) async fn share(kind: &Kind, absent: Vec<String>, now: u64, until: u64
         true => Ok(()),
         false => kind.owned.remove(tx, &kind.owned_key(node, *id)),
     };
-    if let Err(error) = kind.db.run(|tx| tx.each(stale, unlist)).await {
+    if let Err(error) = kind.db.run(tables::tx::in_background(|tx| tx.each(stale, unlist))).await {
         tracing::debug!(timer = kind.name, %error, "failed to check overdue timers; retrying");
     }
     Ok(found)

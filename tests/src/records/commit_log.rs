@@ -22,6 +22,7 @@ impl World {
     fn has_logs(&self) -> bool {
         self.plan.setting == Setting::WriteBack
             || self.plan.setting == Setting::Dependents && self.plan.seed % 3 == 2
+            || self.plan.setting == Setting::Unseen && self.plan.seed % 4 == 1
     }
 
     /// Configures a new process. Some defer nothing, and must still apply the logs of others.
@@ -59,12 +60,15 @@ impl World {
 
     /// Polls the tasks of a process, and sends their calls to the storage.
     pub fn run_tasks(&mut self, process: &mut Process) {
-        if !self.has_logs() {
+        if !self.has_logs() && self.plan.setting != Setting::Unseen {
             return;
         }
-        let is_maintaining = process.tasks.running.iter().any(|(purpose, _)| *purpose == Purpose::Maintain);
-        if !is_maintaining && sim::is_log_due(&process.cache) {
+        if !process.tasks.has(&Purpose::Maintain) && sim::is_log_due(&process.cache) {
             spawn(process, Purpose::Maintain);
+        }
+        let is_flusher_free = process.writing.is_none() && process.unadmitted.is_none();
+        if is_flusher_free && !process.tasks.has(&Purpose::Complete) && sim::is_cancelling(&process.cache) {
+            spawn(process, Purpose::Complete);
         }
         for (purpose, mut task) in std::mem::take(&mut process.tasks.running) {
             match (task.as_mut().poll(&mut Context::from_waker(Waker::noop())), purpose) {
@@ -132,7 +136,8 @@ fn spawn(process: &mut Process, purpose: Purpose) {
         match purpose {
             Purpose::Maintain => sim::maintain_log(&cache, &*backend).await,
             Purpose::Recover(evicted) => sim::recover(&*backend, &evicted).await,
-            Purpose::Scan => tables::commit_log::apply_all(&*backend).await,
+            Purpose::Complete => sim::complete_cancellation(&cache, &*backend).await,
+            Purpose::Scan | Purpose::Assist => tables::commit_log::apply_all(&*backend).await,
         }
     };
     process.tasks.running.push((label, Box::pin(task)));

@@ -12,7 +12,7 @@ use tables::{Dependents, Error, Record, Table, TableId, Tx};
 use super::storage::Storage;
 
 /// Few, so that transactions on different records share a counter.
-const COUNTERS: u64 = 2;
+pub const COUNTERS: u64 = 2;
 
 /// The number of writes of the record at this position.
 #[derive(Clone, PartialEq, prost::Message, Record)]

@@ -58,6 +58,7 @@ impl World {
                 self.after(span, shard::Event::Resume { life }.at(group));
             }
             Fault::Storage { trouble, span } => self.storage.trouble(trouble, self.now + span),
+            Fault::Sick { who, span } => self.cut_from_storage(who, span),
             Fault::Unlist { who, span } => {
                 let life = self.providers[who].life;
                 self.list(who, life, false);

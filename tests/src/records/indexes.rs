@@ -1,4 +1,4 @@
-//! An indexed table that changes with each record. The storage holds a prefix of each provider's commits, so its
+//! An indexed table that changes with each record. The storage holds whole commits with their sources, so its
 //! entries must match its rows after every batch, also across crashes.
 
 use std::collections::BTreeSet;

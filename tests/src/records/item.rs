@@ -31,6 +31,11 @@ pub enum Item {
         pid: ProcessId,
         batch: Batch,
     },
+    /// A delayed copy of a batch reaches the storage, although its provider is cut off.
+    LateBatch {
+        pid: ProcessId,
+        batch: Batch,
+    },
     /// A call of a provider's task reaches the storage.
     Call {
         pid: ProcessId,
@@ -96,6 +101,7 @@ pub enum Event {
     Stop,
     /// An event of the provider's calls or mesh connections.
     Calls(super::calls::Event),
+    Unseen(super::unseen::Step),
 }
 
 impl Event {

@@ -1,6 +1,8 @@
 //! The observed history of a run, which the invariants check against: the committed transactions and their
 //! reads, the stored state, and each provider's local state.
 
+mod unseen;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Fence, Mono};
@@ -25,6 +27,8 @@ pub struct Run {
     /// The response waits until the commit is durable.
     pub sync: bool,
     pub leased: bool,
+    /// It computes a view, which waits for everything that it has read.
+    pub is_view: bool,
 }
 
 /// A provider's local permission for a record.
@@ -49,6 +53,10 @@ struct Line {
     /// Its session has not been lost or evicted.
     alive: bool,
     unbatched: VecDeque<u64>,
+    /// The transactions of its last batch.
+    sent: Vec<u64>,
+    /// The last transaction of this session that wrote each record.
+    writers: BTreeMap<usize, u64>,
 }
 
 /// The history of one run.
@@ -66,6 +74,16 @@ pub struct Ledger {
     pub stored: Vec<Record>,
     /// All transactions that became durable.
     pub durable: BTreeSet<u64>,
+    /// The transactions that were dropped as unseen.
+    pub dropped: BTreeSet<u64>,
+    /// The transactions whose result a caller has received without waiting for them.
+    seen: BTreeSet<u64>,
+    /// The transactions of the same session that each has read from.
+    sources: BTreeMap<u64, Vec<u64>>,
+    /// For each record, whether readers wait until it is durable.
+    is_sync: Vec<bool>,
+    /// Whether each write also changes a dependent counter.
+    pub has_counters: bool,
     money: Vec<usize>,
     /// The history of calls.
     pub book: CallHistory,
@@ -83,6 +101,11 @@ impl Ledger {
             pending: vec![Vec::new(); keys.all.len()],
             stored: keys.all.iter().map(|info| record(info.money)).collect(),
             durable: BTreeSet::from([FOUNDER]),
+            dropped: BTreeSet::new(),
+            seen: BTreeSet::new(),
+            sources: BTreeMap::new(),
+            is_sync: keys.all.iter().map(|info| info.sync).collect(),
+            has_counters: false,
             money: keys.money(),
             book: CallHistory::default(),
         }
@@ -132,6 +155,8 @@ impl Ledger {
         if let Some(line) = self.lines.get_mut(&pid) {
             (line.alive, line.fence) = (false, None);
             line.unbatched.clear();
+            line.sent.clear();
+            line.writers.clear();
         }
         self.forget(pid);
     }
@@ -157,6 +182,7 @@ impl Ledger {
     }
 
     pub fn committed(&mut self, run: Run) {
+        self.note_sources(&run);
         if !run.writes.is_empty() {
             let line = self.lines.entry(run.pid).or_default();
             line.unbatched.push_back(run.id);
@@ -171,8 +197,8 @@ impl Ledger {
     pub fn taken(&mut self, pid: ProcessId, first: u64, commits: u64) {
         let line = self.lines.entry(pid).or_default();
         let count = (commits as usize).min(line.unbatched.len());
-        let ids = line.unbatched.drain(..count).collect();
-        self.batches.insert((pid, first), ids);
+        line.sent = line.unbatched.drain(..count).collect();
+        self.batches.insert((pid, first), line.sent.clone());
     }
 
     /// The transactions of a batch, in order.

@@ -12,6 +12,7 @@
 //! settings of that name. `shard` is one global cache shard. `moves` and `second_shard` add a second shard,
 //! on the server and the provider side. `commit_log` runs write-back and recovery, as `tasks`.
 //! `views` adds subscriptions, `indexes` an indexed table, and `dependents` dependent records.
+//! `unseen` cuts providers from the storage, and has them drop commits.
 //!
 //! Not simulated: wire encoding, thread interleavings, and the waits of the transaction runner in `tables`.
 
@@ -41,6 +42,7 @@ mod stale_leader;
 mod steps;
 mod storage;
 mod tasks;
+mod unseen;
 mod views;
 mod work;
 mod world;

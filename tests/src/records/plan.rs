@@ -77,10 +77,13 @@ pub enum Setting {
     Reconnects,
     /// One of the other settings, by seed, where retries reserve their records.
     Reservations,
+    /// Providers lose the storage and drop their unseen commits. By seed there are commit logs, views or dependent
+    /// records.
+    Unseen,
 }
 
 impl Setting {
-    pub const EACH: [Self; 27] = [
+    pub const EACH: [Self; 28] = [
         Self::Transfers,
         Self::Delays,
         Self::Pauses,
@@ -108,6 +111,7 @@ impl Setting {
         Self::Dependents,
         Self::Reconnects,
         Self::Reservations,
+        Self::Unseen,
     ];
     /// The settings that `WriteBack`, `Views`, `Indexes`, `Dependents` and `Reservations` take turns with.
     const DEFERRED: [Self; 8] = [
@@ -183,11 +187,7 @@ impl Setting {
                 let up = rng.one_in(2);
                 Fault::Silence { who, up, down: !up, span: span(rng, 14_000) }
             }
-            Self::Clocks => match rng.below(3) {
-                0 => Fault::Pause { who, span: span(rng, 12_000) },
-                1 => Fault::Silence { who, up: true, down: true, span: span(rng, 14_000) },
-                _ => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 3_000) },
-            },
+            Self::Clocks => Self::fault_of_clocks(rng, who),
             Self::Doubles => match rng.below(4) {
                 0 => Fault::Disconnect { who },
                 1 => Fault::Slow { who, span: span(rng, 3_000), most: span(rng, 500) },
@@ -203,7 +203,11 @@ impl Setting {
             Self::Stuck => {
                 Fault::Storage { trouble: StorageFault::Refuses(Some(who)), span: span(rng, 9_000) }
             }
+            Self::Unseen if !rng.one_in(5) => {
+                Fault::Sick { who: who * usize::from(rng.one_in(4)), span: span(rng, 3_000) }
+            }
             Self::All
+            | Self::Unseen
             | Self::Moves
             | Self::WriteBack
             | Self::Views
@@ -216,26 +220,6 @@ impl Setting {
             Self::Calls | Self::CallsApart | Self::CallsKilled | Self::CallsAll => {
                 self.fault_of_calls(rng, providers)
             }
-        }
-    }
-
-    fn fault_of_disk(rng: &mut Rng, who: usize) -> Fault {
-        let span = |rng: &mut Rng, most| rng.millis(50, most);
-        match rng.below(5) {
-            0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 5_000)), span: span(rng, 8_000) },
-            1 => Fault::Storage { trouble: StorageFault::Refuses(None), span: span(rng, 6_000) },
-            2 => Fault::Storage { trouble: StorageFault::Forgets, span: span(rng, 6_000) },
-            3 => Fault::Crash { who, span: span(rng, 1_000) },
-            _ => Fault::StorageCrash,
-        }
-    }
-
-    fn fault_of_reconnects(rng: &mut Rng, who: usize) -> Fault {
-        let span = |rng: &mut Rng, most| rng.millis(50, most);
-        match rng.below(20) {
-            0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 900)), span: span(rng, 20_000) },
-            1 | 2 => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 150) },
-            _ => Fault::Disconnect { who },
         }
     }
 
@@ -276,7 +260,7 @@ impl Setting {
             Self::Transfers => 0,
             Self::Reconnects => rng.between(80, 160),
             Self::Memory | Self::Restarts => rng.between(1, 4),
-            Self::Kills | Self::Doubles | Self::CallsApart => rng.between(8, 30),
+            Self::Kills | Self::Doubles | Self::CallsApart | Self::Unseen => rng.between(8, 30),
             Self::Leads | Self::Reclaims | Self::Moves => rng.between(4, 16),
             _ => rng.between(2, 8),
         }
@@ -323,8 +307,25 @@ impl Plan {
             }
             Setting::Reservations => Self { setting, workers: 3, ..borrowed() },
             Setting::Indexes | Setting::Dependents => Self { setting, ..borrowed() },
+            Setting::Unseen => {
+                let plan = Self::draw_own(setting, seed);
+                let views = if seed % 4 == 2 { VIEWS } else { 0 };
+                // A worker with an unseen commit waits, so only many of them build chains of such commits.
+                Self { workers: 12 + views, views, keys: 4 + 2 * plan.keys, think: Span::millis(400), ..plan }
+            }
             _ => Self::draw_own(setting, seed),
         }
+    }
+
+    /// Returns the number of workers that a provider starts. In [`Setting::Unseen`] the first has most records, and so can
+    /// go on without the storage.
+    pub fn workers_of(&self, who: usize) -> usize {
+        if self.setting == Setting::Unseen && who > 0 { self.views + 1 } else { self.workers }
+    }
+
+    /// Returns whether a run of [`Setting::Unseen`] has dependent records.
+    pub fn has_unseen_counters(&self) -> bool {
+        self.setting == Setting::Unseen && self.seed % 4 == 3
     }
 
     fn draw_own(setting: Setting, seed: u64) -> Self {

@@ -129,6 +129,7 @@ impl World {
                 process.cache.stop();
                 self.after(Span::ZERO, Item::List { who: pid.who, life: pid.life, listed: false });
             }
+            Event::Unseen(step) => self.unseen_step(process, step),
             Event::Calls(event) => self.calls(process, event),
         }
     }
@@ -262,6 +263,7 @@ impl World {
         let pid = process.pid;
         loop {
             let said = process.io.take();
+            self.notice_drop(process);
             let lost = sim::counts(&process.cache).losses.get();
             if lost != process.losses {
                 process.losses = lost;

@@ -85,6 +85,8 @@ pub struct Process {
     pub scratch: i64,
     /// Sessions that the cache has dropped.
     pub losses: u64,
+    /// How often it has dropped its unseen commits.
+    pub drops: u64,
     /// It is shutting down: it starts no work and flushes its commits.
     pub stopping: bool,
     pub left: bool,
@@ -124,6 +126,7 @@ impl Process {
             more: None,
             scratch: 0,
             losses: 0,
+            drops: 0,
             stopping: false,
             left: false,
             bye: false,

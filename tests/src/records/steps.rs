@@ -43,7 +43,8 @@ impl World {
                 (!self.view_waits(process, worker, at)).then(|| views::op(&self.keys, at))
             };
             let op = op.filter(|_| !process.stopping)?;
-            worker.begin(op, self.rng.one_in(6), self.now);
+            let is_sync = self.rng.one_in(if self.plan.setting == Setting::Unseen { 2 } else { 6 });
+            worker.begin(op, is_sync, self.now);
             worker.reserving = (self.plan.setting == Setting::Reservations).then(Reserving::default);
         } else if matches!(worker.state, State::Ran { .. }) {
             let (committed, over) = worker.finish(process, &self.keys);

@@ -25,6 +25,10 @@ pub enum Purpose {
     Maintain,
     Recover(Vec<Evicted>),
     Scan,
+    /// Cancels another provider's batch.
+    Assist,
+    /// Cancels the provider's own batch.
+    Complete,
 }
 
 /// The running tasks of one process.
@@ -32,6 +36,12 @@ pub enum Purpose {
 pub struct Tasks {
     pub backend: Arc<QueuedBackend>,
     pub running: Vec<(Purpose, Answer<'static, ()>)>,
+}
+
+impl Tasks {
+    pub fn has(&self, wanted: &Purpose) -> bool {
+        self.running.iter().any(|(purpose, _)| purpose == wanted)
+    }
 }
 
 /// A backend that queues its calls until the simulator collects them.
@@ -47,6 +57,11 @@ impl std::fmt::Debug for QueuedBackend {
 impl QueuedBackend {
     pub fn take(&self) -> Vec<Call> {
         std::mem::take(&mut *self.0.lock())
+    }
+
+    /// Queues code that needs no storage.
+    pub fn then(&self, code: impl FnOnce(&mut World) + Send + 'static) {
+        self.0.lock().push(Box::new(move |world, _| code(world)));
     }
 
     fn call<T: Send + 'static>(

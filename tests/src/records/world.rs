@@ -1,6 +1,6 @@
 //! The state of a run and its event loop.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Fence, Mono, Span};
 use global_cache::slots::Routes;
@@ -36,6 +36,8 @@ pub struct World {
     pub storage: Storage,
     /// The changes of each unapplied batch, including those in log entries, by writer and first commit number.
     pub contents: BTreeMap<(ProcessId, u64), BTreeMap<usize, Record>>,
+    /// The providers whose batch in flight will reach the storage while they are cut off.
+    pub late_batches: BTreeSet<ProcessId>,
     /// The session that made each record's last durable change.
     pub last_writers: BTreeMap<usize, Fence>,
     /// The global cache shards. The first owns the sessions.
@@ -75,6 +77,7 @@ impl World {
             storage: Storage::new(&keys),
             shards: (0..plan.groups).map(|_| Shard::new(&plan)).collect(),
             contents: BTreeMap::new(),
+            late_batches: BTreeSet::new(),
             last_writers: BTreeMap::new(),
             routes: Routes::default(),
             watch: Watch::new(Ledger::new(&keys), &keys),
@@ -144,6 +147,7 @@ impl World {
             }
             Item::Raise { pid, evicted } => self.raise(pid, evicted),
             Item::Apply { pid, batch } => self.apply(pid, &batch),
+            Item::LateBatch { pid, batch } => drop(self.store(pid, &batch)),
             Item::Call { pid, call } => {
                 call(self, pid);
                 self.answer(pid, Event::Responded);
@@ -191,6 +195,10 @@ impl World {
         if self.storage.refuses(self.now, pid.who) {
             return Err(failure());
         }
+        self.store(pid, batch)
+    }
+
+    fn store(&mut self, pid: ProcessId, batch: &Batch) -> Result<Applied, BackendError> {
         let result = self.storage.apply(batch);
         match indexes::check(&self.storage) {
             Ok(entries) => self.watch.tally.entries_checked += entries as u64,
@@ -261,7 +269,8 @@ impl World {
         if self.providers[who].process.is_some() {
             return;
         }
-        let Plan { keys, cache_bytes, workers, .. } = self.plan;
+        let Plan { keys, cache_bytes, .. } = self.plan;
+        let workers = self.plan.workers_of(who);
         let provider = &mut self.providers[who];
         provider.life += 1;
         (provider.paused, provider.backlog) = (false, VecDeque::new());
@@ -273,9 +282,10 @@ impl World {
         // Badges make most transactions conflict, which would hide a counter's late flush.
         if self.plan.setting == Setting::Dependents && self.plan.seed.is_multiple_of(3) {
             process.tables.badges = Some(tables::sim::table_with_dependent_entries(&process.cache));
-        } else if self.plan.setting == Setting::Dependents {
+        } else if self.plan.setting == Setting::Dependents || self.plan.has_unseen_counters() {
             process.tables.counters = Some(dependents::Counters::new(&process.cache));
         }
+        self.watch.ledger.has_counters = self.plan.has_unseen_counters();
         self.say(|| format!("{pid} starts"));
         self.defer_tables(who);
         let span = self.rng.millis(0, 20);

@@ -114,6 +114,13 @@ fn records_hold_when_acquires_are_repeated() {
 }
 
 #[test]
+fn records_hold_when_unseen_commits_are_dropped() {
+    hold_with(Setting::Unseen, |tally| {
+        tally.dropped > 20 && tally.locked > 5 && tally.views_sent > 0 && tally.entries_checked > 0
+    });
+}
+
+#[test]
 fn records_hold_when_the_storage_fails() {
     hold(Setting::Disk);
 }

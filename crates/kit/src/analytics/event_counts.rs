@@ -81,6 +81,7 @@ impl EventCounts {
     }
 
     fn store(&self, tx: &mut DbTx, batch: &[(Key, Events)]) -> Result<()> {
+        tx.set_background();
         let stored = tx.each(batch, |tx, ((experiment, variant, day), events)| {
             let group = Group { experiment: experiment.clone(), variant: variant.clone(), since_ms: 0 };
             self.days.get_mut(tx, &group, *day).map(|counts| merge(&mut counts.events, events))

@@ -20,6 +20,7 @@
 //! | `queue` | serializes transactions that conflict repeatedly |
 //! | `reservations` | makes writers yield to a starving transaction |
 //! | `timeouts` | names the wait that has timed out |
+//! | `unseen` | drops the commits that no caller has seen |
 //! | `write_back` | the commit log of deferred tables |
 
 pub(crate) mod calls;
@@ -39,6 +40,7 @@ pub(crate) mod queue;
 pub(crate) mod reservations;
 mod session;
 pub(crate) mod timeouts;
+pub(crate) mod unseen;
 pub mod waiter;
 pub(crate) mod watchers;
 pub(crate) mod write_back;
@@ -55,7 +57,7 @@ use tokio::sync::{Notify, Semaphore};
 use crate::cell::permit::{Action, Event, Facts};
 use crate::cell::{Cell, CellRef, LockCell};
 use crate::error::Error;
-use crate::flush::pipeline::{Pipeline, SealedBatch};
+use crate::flush::pipeline::{Phase, Pipeline, SealedBatch};
 use crate::game_clock::GameClock;
 use crate::global_cache_client::{Arbiter, Evicted, Mode, ToArbiter};
 use crate::record::Durability;
@@ -373,8 +375,11 @@ impl Cache {
         }
     }
 
-    /// A batch is durable.
+    /// The storage has acknowledged a batch. It is durable, unless its cancellation has begun.
     pub fn applied(&self, batch: u64) {
+        if !self.pipeline.claim(batch, &[Phase::Writing]) {
+            return;
+        }
         self.log.end_batch(true);
         // First, so that the effects precede the replies of the waiting callers.
         self.release_effects(batch);
@@ -385,8 +390,16 @@ impl Cache {
 
     /// Handles a permanently rejected batch: another provider holds this one's records.
     pub fn refused(&self, sealed: &SealedBatch, error: &BackendError) {
+        self.reject(sealed.cut, self.pipeline.is_dropped(sealed), error);
+    }
+
+    /// As [`refused`](Self::refused). `is_dropped` is whether the batch's session has ended.
+    fn reject(&self, batch: u64, is_dropped: bool, error: &BackendError) {
+        if !self.pipeline.claim(batch, &[Phase::Writing, Phase::Cancelling]) {
+            return;
+        }
         self.log.end_batch(false);
-        if self.pipeline.is_dropped(sealed) {
+        if is_dropped {
             // The batch belongs to an ended session and does not affect the current one.
             tracing::info!(%error, "storage rejected a batch of an earlier session; ignoring it");
             return self.pipeline.refused();

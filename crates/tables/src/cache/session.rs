@@ -29,17 +29,6 @@ impl Cache {
         }
     }
 
-    /// See [`Db::abandon_unacknowledged`](crate::Db::abandon_unacknowledged).
-    pub(crate) fn abandon_unacknowledged(&self) -> bool {
-        let pending = self.pipeline.latest().0 != 0;
-        if !pending || self.pipeline.open.acknowledged() > self.pipeline.durable() {
-            return false;
-        }
-        self.lose();
-        self.io.abandon();
-        true
-    }
-
     fn asked_cell(&self, request: u64) -> Option<CellRef> {
         self.asked.lock().remove(&request)
     }

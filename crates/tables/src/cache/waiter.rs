@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use storage::{BackendError, FailureKind};
-
 use super::Cache;
+use super::unseen::left_to_others;
 pub use crate::cell::Waiter;
 use crate::cell::permit::Event;
 use crate::cell::{Cell, CellRef, LockCell};
@@ -40,8 +39,7 @@ impl Cache {
         loop {
             let mut locked = cell.locked();
             if self.refuses_acquires.load(Ordering::Relaxed) && locked.permit.usable() < mode {
-                let text = "this provider cannot use its records, and leaves them to the others".to_owned();
-                return waiter.fail(BackendError::Database { trouble: FailureKind::Away, text }.into());
+                return waiter.fail(left_to_others());
             }
             if !locked.gone {
                 locked.waiters.push(waiter.clone());

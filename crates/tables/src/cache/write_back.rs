@@ -13,7 +13,7 @@ use crate::cell::Cell;
 use crate::commit_log::entry::Position;
 use crate::commit_log::replay::{self, Replay};
 use crate::commit_log::scheduler::{Job, Scheduler};
-use crate::flush::pipeline::SealedBatch;
+use crate::flush::pipeline::{Phase, SealedBatch};
 use crate::global_cache_client::{Evicted, ToArbiter};
 use crate::schema::logs;
 
@@ -77,6 +77,10 @@ impl CommitLog {
         (1..=cell.cut).contains(&self.oldest.load(Ordering::Acquire)) && self.defers(cell.shelf.meta().id)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.oldest.load(Ordering::Acquire) == 0
+    }
+
     pub(super) fn end_batch(&self, is_durable: bool) {
         if self.is_used() {
             self.with(|log| log.end_batch(is_durable));
@@ -114,10 +118,13 @@ impl Cache {
         let is_ready = self.log.with(|log| log.admit(self.now(), sealed.cut, batch));
         self.health.is_log_full.store(!is_ready, Ordering::Relaxed);
         // The scheduler may have left a lost session's entries to recovery, which would undo this batch.
-        if self.pipeline.is_dropped(sealed) {
+        let is_cancelled = self.pipeline.phase(sealed.cut).is_none_or(|phase| phase == Phase::Ending);
+        if is_cancelled || self.pipeline.is_dropped(sealed) {
             self.log.end_batch(false);
             self.health.is_log_full.store(false, Ordering::Relaxed);
-            self.pipeline.refused();
+            if self.pipeline.claim(sealed.cut, &[Phase::Writing]) {
+                self.pipeline.refused();
+            }
             return Admission::Dropped;
         }
         if is_ready { Admission::Write } else { Admission::Wait }

@@ -3,6 +3,7 @@
 mod dependent;
 mod erased;
 pub mod permit;
+mod unseen;
 mod waiter;
 
 use std::any::Any;
@@ -17,6 +18,7 @@ use storage::Granted;
 pub(crate) use self::dependent::DEPENDENT;
 pub use self::erased::{ErasedTable, Meta};
 use self::permit::{Facts, Permit};
+pub(crate) use self::unseen::CommitId;
 pub use self::waiter::Waiter;
 use crate::global_cache_client::Mode;
 use crate::lock_order::RECORD;
@@ -220,6 +222,7 @@ impl Cell {
     pub fn forget_unwritten(&mut self) {
         (self.pending, self.before, self.cut) = (false, None, 0);
         self.permit.has_row_of_epoch = false;
+        self.permit.unseen_commit = 0;
     }
 
     /// Applies a commit of batch `batch`. Returns true if the cell is not yet listed in that batch.

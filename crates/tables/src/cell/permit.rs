@@ -179,6 +179,8 @@ pub struct Permit {
     pub(crate) has_row_of_epoch: bool,
     /// A batch that must be durable before the grant is reduced, although it does not have the record.
     awaited_batch: u64,
+    /// The number of the record's last commit in its batch, or 0 if that commit is known to be seen.
+    pub(crate) unseen_commit: u32,
 }
 
 impl Permit {

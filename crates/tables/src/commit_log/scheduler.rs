@@ -180,6 +180,12 @@ impl Scheduler {
         self.check();
     }
 
+    /// Notes that the whole log was applied outside this provider's jobs.
+    pub fn applied_elsewhere(&mut self) {
+        self.logged.clear();
+        self.cost = 0;
+    }
+
     /// Leaves the log to recovery, after its session has ended. Returns the number of its batches.
     pub fn abandon(&mut self) -> u64 {
         let batches = self.logged.drain(..).count() as u64;

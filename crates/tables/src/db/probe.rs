@@ -15,19 +15,14 @@ impl Db {
     /// Returns the table and the encoded key of each shared record in the cache, whether it exists or not.
     #[doc(hidden)]
     pub fn cached_keys(&self) -> Vec<(TableId, Bytes)> {
-        let cells = self.shared.cache.cells_and_dependents();
-        let keys = cells.iter().map(|cell| {
-            let cell = cell.locked();
-            (cell.shelf.meta().id, Bytes::copy_from_slice(&cell.key))
-        });
-        keys.collect()
+        self.shared.cache.cells_and_dependents().iter().map(table_and_key).collect()
     }
 
-    /// Returns whether a commit has been acknowledged, but is not in the storage yet.
+    /// Returns each cached record that needs a grant, and whether it cannot move before the storage is written.
     #[doc(hidden)]
-    pub fn has_unwritten_acknowledgements(&self) -> bool {
-        let pipeline = &self.shared.cache.pipeline;
-        pipeline.open.acknowledged() > pipeline.durable()
+    pub fn locks(&self) -> Vec<((TableId, Bytes), bool)> {
+        let cache = &self.shared.cache;
+        cache.cells().iter().map(|cell| (table_and_key(cell), cache.is_locked(cell))).collect()
     }
 
     /// Returns whether the table is open.
@@ -63,6 +58,7 @@ impl Db {
             erased.ok_or(Error::Unfit { table: "a table", what: "this provider has not opened it" })?;
 
         self.run(|tx| {
+            tx.set_background();
             if let Some(parent) = self.parent_of(tx, table, key)? {
                 let parent = tx.read_in_mode(parent, mode)?;
                 let at = tx.read_dependent(Dependent { table: &erased, key, parent })?;
@@ -86,4 +82,9 @@ impl Db {
         let find = self.shared.parents.lock().get(&table).cloned();
         find.map_or(Ok(None), |find| find(tx, key))
     }
+}
+
+fn table_and_key(cell: &CellRef) -> (TableId, Bytes) {
+    let cell = cell.locked();
+    (cell.shelf.meta().id, Bytes::copy_from_slice(&cell.key))
 }

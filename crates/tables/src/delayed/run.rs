@@ -11,7 +11,7 @@ use storage::TableId;
 use super::sweeper::{Action, Counted, Event, Row, Sweeper};
 use super::{Counter, Delayed, DueRow};
 use crate::error::Error;
-use crate::tx::{Attempt, Options, Tx};
+use crate::tx::{Attempt, Options, Tx, in_background};
 
 /// Rows per scan.
 pub(super) const PAGE: usize = 256;
@@ -76,7 +76,7 @@ impl Delayed {
     }
 
     async fn transaction<T>(&self, code: impl FnMut(&mut Tx) -> Result<T, Error> + Send) -> Result<T, Error> {
-        Attempt::new(self.cache_handle.clone(), Options::default()).run(code).await
+        Attempt::new(self.cache_handle.clone(), Options::default()).run(in_background(code)).await
     }
 
     /// Allocates a unique id for this provider instance.

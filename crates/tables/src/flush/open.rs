@@ -1,18 +1,20 @@
 //! Group commit. Each commit joins the open batch, and a batch becomes durable atomically, so the storage
-//! always holds a prefix of the commits. The public fields named `cut` hold a batch's sequence number.
+//! always holds a prefix of the commits that were not dropped. The public fields named `cut` hold a batch's sequence
+//! number.
 //!
 //! A commit reads the open batch's number under the lock of its thread's list, while holding all its record
 //! locks. The flusher first opens the next batch and then visits each list once, so it sees every commit of
 //! the sealed batch. A dependent commit locks the record later, and so joins the same or a later batch.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize, Ordering};
 
 use base::Span;
 use crossbeam::utils::CachePadded;
 use node::lock::{Mutex, MutexGuard};
 
+use super::journal::Journal;
 use super::limit::TimedLimit;
-use crate::cell::CellRef;
+use crate::cell::{Cell, CellRef, CommitId};
 use crate::history::By;
 use crate::history::line::{PendingChange, PendingRow};
 use crate::lock_order;
@@ -40,13 +42,24 @@ pub struct Open {
     limit: AtomicUsize,
     /// The number of the last history entry.
     lines: AtomicU64,
+    /// The bits of the current [`Refusal`]s. A commit reads them under the lock of its list, so none is in progress
+    /// once [`acknowledged`](Self::acknowledged) or [`take`](Self::take) has visited the lists.
+    refusals: AtomicU8,
+}
+
+/// A reason to refuse commits.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Refusal {
+    WithoutStorage = 1,
+    /// The unseen commits are being dropped.
+    Dropping = 2,
 }
 
 /// One thread's part of the open batch and of the batch being collected.
 #[derive(Default)]
 struct List {
     halves: [BatchBuffer; 2],
-    /// The last batch with a commit that was acknowledged without waiting for it.
+    /// The last batch with a commit that was seen before it was durable.
     acknowledged: u64,
 }
 
@@ -57,6 +70,7 @@ struct BatchBuffer {
     commits: u64,
     bytes: usize,
     grown: isize,
+    journal: Journal,
 }
 
 impl std::fmt::Debug for List {
@@ -70,6 +84,7 @@ impl std::fmt::Debug for List {
 pub struct Joined<'a> {
     list: MutexGuard<'a, List>,
     open: &'a Open,
+    place: usize,
     pub cut: u64,
 }
 
@@ -97,6 +112,7 @@ impl Default for Open {
             bytes: AtomicUsize::new(0),
             limit: AtomicUsize::new(RECORDS_MAX),
             lines: AtomicU64::new(0),
+            refusals: AtomicU8::new(0),
         }
     }
 }
@@ -104,9 +120,10 @@ impl Default for Open {
 impl Open {
     /// Joins the open batch. The caller holds the locks of all records that it changes.
     pub fn join(&self) -> Joined<'_> {
-        let list = self.lists[place()].lock();
+        let place = place();
+        let list = self.lists[place].lock();
         let batch = self.number.load(Ordering::Acquire);
-        Joined { list, open: self, cut: batch }
+        Joined { list, open: self, place, cut: batch }
     }
 
     /// The number of the open batch.
@@ -123,9 +140,31 @@ impl Open {
         self.lists.iter().map(|list| list.lock().halves[parity(self.number())].commits).sum()
     }
 
-    /// The last batch with a commit that was acknowledged before it was durable.
+    /// The last batch with a commit that was seen before it was durable.
     pub(crate) fn acknowledged(&self) -> u64 {
         self.lists.iter().map(|list| list.lock().acknowledged).max().unwrap_or(0)
+    }
+
+    /// Resets [`acknowledged`](Self::acknowledged), after the unwritten batches were discarded.
+    pub(super) fn forget_acknowledged(&self) {
+        self.lists.iter().for_each(|list| list.lock().acknowledged = 0);
+    }
+
+    /// Whether a commit of the open batch was unseen when it was made. The caller prevents a concurrent `take`.
+    pub(super) fn has_unseen(&self) -> bool {
+        self.lists.iter().any(|list| list.lock().halves[parity(self.number())].journal.has_commits())
+    }
+
+    pub(crate) fn set_refusal(&self, refusal: Refusal, applies: bool) {
+        let bit = refusal as u8;
+        // Every commit reads this cache line.
+        if (self.refusals.load(Ordering::SeqCst) & bit != 0) != applies {
+            self.refusals.fetch_xor(bit, Ordering::SeqCst);
+        }
+    }
+
+    pub(crate) fn is_dropping(&self) -> bool {
+        self.refusals.load(Ordering::SeqCst) & Refusal::Dropping as u8 != 0
     }
 
     /// Whether commits must wait until the batch is sealed.
@@ -147,8 +186,13 @@ impl Open {
     /// Seals the open batch. Calls must not overlap, and all records of the previous batch must have been
     /// collected.
     pub fn take(&self) -> Taken {
+        self.take_with_journal().0
+    }
+
+    pub(super) fn take_with_journal(&self) -> (Taken, Journal) {
         let batch = self.number.fetch_add(1, Ordering::AcqRel);
         let mut taken = Taken { cut: batch, ..Taken::default() };
+        let mut journal = Journal::default();
         let mut bytes = 0;
         for list in &self.lists {
             let mut list = list.lock();
@@ -158,11 +202,12 @@ impl Open {
             taken.lines.extend(half.lines);
             taken.commits += half.commits;
             taken.grown += half.grown;
+            journal.append(half.journal);
             bytes += half.bytes;
         }
         self.records.fetch_sub(taken.cells.len() + taken.lines.len(), Ordering::Relaxed);
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
-        taken
+        (taken, journal)
     }
 }
 
@@ -181,9 +226,23 @@ impl Joined<'_> {
     /// Adds the commit's history entry of size `bytes`. The caller holds all record locks, so entry numbers
     /// follow each record's change order.
     pub fn tell(&mut self, by: By, changes: Vec<PendingChange>, bytes: usize) {
+        self.add_line(by, changes, bytes, None);
+    }
+
+    /// As [`tell`](Self::tell). The entry is dropped with `commit`.
+    pub(crate) fn add_line(
+        &mut self,
+        by: By,
+        changes: Vec<PendingChange>,
+        bytes: usize,
+        commit: Option<CommitId>,
+    ) {
         let number = self.open.lines.fetch_add(1, Ordering::Relaxed) + 1;
         let half = &mut self.list.halves[parity(self.cut)];
         half.lines.push(PendingRow { number, by, changes });
+        if let Some(commit) = commit {
+            half.journal.add_line(number, commit);
+        }
         half.bytes += bytes;
         self.open.bytes.fetch_add(bytes, Ordering::Relaxed);
         self.open.records.fetch_add(1, Ordering::Relaxed);
@@ -192,6 +251,38 @@ impl Joined<'_> {
     /// Notes that the commit is acknowledged without waiting for this batch.
     pub(crate) fn acknowledge(&mut self) {
         self.list.acknowledged = self.cut;
+    }
+
+    pub(crate) fn is_refused(&self) -> bool {
+        self.open.refusals.load(Ordering::SeqCst) != 0
+    }
+
+    pub(crate) fn journal(&mut self) -> &mut Journal {
+        &mut self.list.halves[parity(self.cut)].journal
+    }
+
+    /// Returns the id of an unseen commit, or `None` if the journal is full.
+    pub(crate) fn add_unseen(&mut self) -> Option<CommitId> {
+        let count = self.journal().add_commit()?;
+        Some(CommitId { batch: self.cut, number: count * PLACES as u32 + self.place as u32 })
+    }
+
+    /// Notes that a caller sees the record's last commit, if its batch is after `durable`.
+    #[inline]
+    pub(crate) fn see(&mut self, cell: &mut Cell, durable: u64) {
+        let Some(commit) = cell.unseen_commit(durable) else { return };
+        cell.permit.unseen_commit = 0;
+        self.journal().add_seen(commit);
+        self.list.acknowledged = self.list.acknowledged.max(commit.batch);
+    }
+
+    /// Adds the count and the history of seen commits from discarded batches.
+    pub(super) fn add_kept(&mut self, commits: u64, lines: Vec<PendingRow>) {
+        self.open.records.fetch_add(lines.len(), Ordering::Relaxed);
+        let half = &mut self.list.halves[parity(self.cut)];
+        half.commits += commits;
+        half.lines.extend(lines);
+        self.acknowledge();
     }
 
     /// Counts a completed commit.

@@ -1,5 +1,8 @@
 //! Seals group-commit batches, one at a time, and tracks which are durable.
 
+mod unseen;
+
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Epoch, Fence, NodeId};
@@ -8,6 +11,9 @@ use node::lock::Mutex;
 use storage::{Batch, Change, Csn, Granted, TableId};
 use tokio::sync::watch;
 
+pub(crate) use self::unseen::Phase;
+use self::unseen::Sent;
+use super::cancellation::Cancellation;
 use super::open::{Open, Taken};
 use crate::cell::{LockCell, Written};
 use crate::error::Error;
@@ -30,7 +36,7 @@ pub struct Committed {
 pub struct Durable {
     /// All batches up to this one are durable, unless they were lost.
     pub cut: u64,
-    /// Number of lost sessions.
+    /// Number of lost sessions. Dropping the unseen commits counts as one.
     pub losses: u64,
 }
 
@@ -57,9 +63,12 @@ struct State {
     /// The batch being written.
     in_flight: Option<u64>,
     commits_in_flight: u64,
+    sent: Option<Sent>,
     /// For each lost session, the last batch that was durable.
     floors: Vec<u64>,
     lost: u64,
+    /// How often the unseen commits were dropped.
+    drops: u64,
 }
 
 /// A sealed batch whose values are not yet encoded.
@@ -72,7 +81,7 @@ pub struct SealedBatch {
     first: Csn,
     last: Csn,
     changes: Vec<Unwritten>,
-    lines: Vec<PendingRow>,
+    lines: Arc<Vec<PendingRow>>,
     /// By how many bytes the records have grown in memory.
     pub grown: isize,
     /// Number of sessions lost before it was sealed.
@@ -110,7 +119,7 @@ impl SealedBatch {
             value: change.written.bytes(),
         };
         let mut changes: Vec<_> = self.changes.iter().map(change).collect();
-        for line in &self.lines {
+        for line in self.lines.iter() {
             line.rows(&self.node, self.fence, unix_ms, &mut changes);
         }
         let Self { node, fence, first, last, .. } = self;
@@ -182,11 +191,12 @@ impl Pipeline {
         }
         self.epoch.store(Epoch::NONE.0, Ordering::Release);
         let taken = self.open.take();
+        self.open.forget_acknowledged();
         state.lost += taken.commits;
         let durable = state.in_flight.map_or(taken.cut - 1, |batch| batch - 1);
         state.floors.push(durable.min(taken.cut - 1));
-        drop(state);
         self.losses.fetch_add(1, Ordering::AcqRel);
+        drop(state);
         self.durable.send_modify(|durable| durable.losses += 1);
     }
 
@@ -207,7 +217,7 @@ impl Pipeline {
     pub fn take(&self) -> Option<SealedBatch> {
         let mut state = self.state.lock();
         let fence = state.fence.filter(|_| state.in_flight.is_none() && self.open.records() > 0)?;
-        let taken = self.open.take();
+        let (taken, journal) = self.open.take_with_journal();
         let changes = changes(&taken, fence.epoch);
         let Taken { cut: batch, commits, grown, lines, .. } = taken;
         state.in_flight = Some(batch);
@@ -217,12 +227,24 @@ impl Pipeline {
         state.csn = last;
         let node = self.node.clone();
         let losses = self.losses();
+        let lines = Arc::new(lines);
+        let numbers = Cancellation { fence, first, last };
+        state.sent = Some(Sent { numbers, losses, journal, lines: lines.clone(), phase: Phase::Writing });
         Some(SealedBatch { cut: batch, commits, node, fence, first, last, changes, lines, grown, losses })
     }
 
     /// Marks the batch in flight as durable.
     pub fn applied(&self, batch: u64) {
-        self.state.lock().in_flight = None;
+        let mut state = self.state.lock();
+        state.in_flight = None;
+        let sent = state.sent.take();
+        // Under the lock, since a batch that is neither in flight nor durable counts as dropped.
+        self.publish_durable(batch);
+        drop(state);
+        drop(sent);
+    }
+
+    fn publish_durable(&self, batch: u64) {
         self.durable_batch.fetch_max(batch, Ordering::AcqRel);
         self.durable.send_modify(|durable| durable.cut = durable.cut.max(batch));
     }
@@ -230,6 +252,7 @@ impl Pipeline {
     /// Marks the batch in flight as permanently rejected. [`halt`](Self::halt) reports the lost session.
     pub fn refused(&self) {
         let mut state = self.state.lock();
+        state.sent = None;
         if state.in_flight.take().is_some() {
             state.lost += state.commits_in_flight;
         }

@@ -14,6 +14,7 @@ use crate::record::Record;
 const PART_BYTES_MAX: usize = RECORD_BYTES_MAX / 2;
 
 /// A record that the transaction has changed.
+#[derive(Clone)]
 pub struct PendingChange {
     table: TableId,
     key: Box<[u8]>,
@@ -40,6 +41,7 @@ impl PendingChange {
 }
 
 /// One transaction's unwritten history entry.
+#[derive(Clone)]
 pub struct PendingRow {
     /// The transaction's number in its session, consistent with each record's change order.
     pub number: u64,

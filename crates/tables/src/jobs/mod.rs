@@ -29,7 +29,7 @@ use crate::error::Error;
 use crate::lock_order;
 use crate::table::catalog::CatalogEntry;
 use crate::table::{Registrar, Table};
-use crate::tx::{Attempt, CacheHandle, Options, Tx};
+use crate::tx::{Attempt, CacheHandle, Options, Tx, in_background};
 
 /// The longest time between two reads of a job that waits or that another provider runs.
 const POLL: Duration = Duration::from_secs(1);
@@ -222,7 +222,7 @@ impl Job {
         &self,
         code: impl FnMut(&mut Tx) -> Result<T, E>,
     ) -> Result<T, E> {
-        Attempt::new(self.jobs.cache.clone(), Options::default()).run(code).await
+        Attempt::new(self.jobs.cache.clone(), Options::default()).run(in_background(code)).await
     }
 }
 

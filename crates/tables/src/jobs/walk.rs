@@ -182,7 +182,7 @@ impl Job {
         &self,
         code: impl FnMut(&mut Tx) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        super::run_uncached(&self.jobs.cache, code).await
+        super::run_uncached(&self.jobs.cache, crate::tx::in_background(code)).await
     }
 }
 

@@ -15,7 +15,7 @@ use super::scheduler::Name;
 use super::{Entry, EntryId, Outboxes};
 use crate::error::Error;
 use crate::table::Table;
-use crate::tx::{Attempt, CacheHandle, Options, RUN_TIMEOUT, Tx};
+use crate::tx::{Attempt, CacheHandle, Options, RUN_TIMEOUT, Tx, in_background};
 
 /// How long a delivery keeps other providers from its entry. A handler that takes longer may be hung.
 const HOLD_MAX: Duration = Duration::from_secs(300);
@@ -117,7 +117,8 @@ where
             };
             // No need to wait for durability: if the commit is lost, so is the removal, and the entry is
             // redelivered.
-            let (_, result) = store.attempt().run_to_commit(deliver).await.map_err(|e| e.to_string())?;
+            let (_, result) =
+                store.attempt().run_to_commit(in_background(deliver)).await.map_err(|e| e.to_string())?;
             result.map_err(|error| error.to_string())
         }))
     }

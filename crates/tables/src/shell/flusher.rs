@@ -55,6 +55,7 @@ pub(super) async fn flush(
             continue;
         };
         write(&cache, &*backend, &shared, sealed).await;
+        complete_cancellation(&cache, &*backend, &shared).await;
         let lag = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
         shared.lag_us.store(lag, Ordering::Relaxed);
         if cache.pipeline.open.records() > 0 {
@@ -92,22 +93,40 @@ async fn write(cache: &Cache, backend: &dyn Backend, shared: &Shared, sealed: Se
             }
             Err(error) => error,
         };
-        cache.note_storage_error(&error);
-        match &error {
-            BackendError::Busy { .. } => {}
-            BackendError::Storage(_) | BackendError::Database { .. } | BackendError::Damaged { .. } => {
-                shared.write_errors.fetch_add(1, Ordering::Relaxed);
-                if shared.failing.lock().replace(error.to_string()).is_none() {
-                    shared.failed.notify_one();
-                    tracing::error!(%error, "failed to write to the storage; keeping the commits in memory and retrying");
-                }
-            }
-            _ => {
-                // The storage has responded, and this batch is not retried.
-                shared.failing.lock().take();
-                return cache.refused(&sealed, &error);
-            }
+        if !note_failure(cache, shared, &error) {
+            return cache.refused(&sealed, &error);
         }
         tokio::time::sleep(backoff.next_delay().into()).await;
+    }
+}
+
+/// Finds the outcome of a batch that is being cancelled, if the storage is back before another provider has done so.
+async fn complete_cancellation(cache: &Cache, backend: &dyn Backend, shared: &Shared) {
+    let mut backoff = BACKOFF;
+    while let Err(error) = cache.complete_cancellation(backend).await {
+        note_failure(cache, shared, &error);
+        tokio::time::sleep(backoff.next_delay().into()).await;
+    }
+    shared.failing.lock().take();
+}
+
+/// Publishes the failure of a write, and returns whether to retry it.
+fn note_failure(cache: &Cache, shared: &Shared, error: &BackendError) -> bool {
+    cache.note_storage_error(error);
+    match error {
+        BackendError::Busy { .. } => true,
+        BackendError::Storage(_) | BackendError::Database { .. } | BackendError::Damaged { .. } => {
+            shared.write_errors.fetch_add(1, Ordering::Relaxed);
+            if shared.failing.lock().replace(error.to_string()).is_none() {
+                shared.failed.notify_one();
+                tracing::error!(%error, "failed to write to the storage; keeping the commits in memory and retrying");
+            }
+            true
+        }
+        _ => {
+            // The storage has responded.
+            shared.failing.lock().take();
+            false
+        }
     }
 }

@@ -7,10 +7,11 @@ use node::lock::OwnedMutexGuard;
 use storage::RECORD_BYTES_MAX;
 
 use super::set::{Entry, Role, Set};
-use super::{Level, Tx};
+use super::{Level, Tx, seen};
 use crate::cache::calls::Call;
+use crate::cache::unseen::left_to_others;
 use crate::cache::watchers::Invalidation;
-use crate::cell::{Cell, CellRef, Held, LockCell, address};
+use crate::cell::{Cell, CellRef, CommitId, Held, LockCell, address};
 use crate::error::Error;
 use crate::flush::open::Joined;
 use crate::flush::pipeline::Committed;
@@ -84,8 +85,10 @@ impl Tx {
             return finish;
         }
         let finish = match (self.level, written) {
-            (Level::Dirty, _) => Finish::Committed(Committed::default()),
-            (_, false) => self.finish_read(),
+            (Level::Dirty, _) => {
+                self.finish_seeing(Committed { losses: self.losses, ..Committed::default() }, succeeded)
+            }
+            (_, false) => self.finish_read(succeeded),
             (_, true) => self.finish_write(),
         };
         match finish {
@@ -144,10 +147,12 @@ impl Tx {
         }
     }
 
-    pub(super) fn finish_read(&mut self) -> Finish {
+    pub(super) fn finish_read(&mut self, succeeded: bool) -> Finish {
         let mut committed = Committed { losses: self.cache.pipeline.losses(), ..Committed::default() };
         let (level, term) = (self.level, self.cache.lease.current());
+        let durable = self.cache.pipeline.durable();
         let mut shared = false;
+        let mut has_read_unseen = false;
         for at in 0..self.set.entries.len() {
             let entry = &self.set.entries[at];
             let cell = entry.cell.locked();
@@ -163,6 +168,7 @@ impl Tx {
                 return self.stopped(at, stop);
             }
             shared |= !cell.own;
+            has_read_unseen |= cell.unseen_commit(durable).is_some();
             if cell.sync {
                 committed.cut = committed.cut.max(cell.cut);
             }
@@ -171,7 +177,7 @@ impl Tx {
             return Finish::NoLease;
         }
         committed.waits = committed.cut > self.cache.pipeline.durable();
-        Finish::Committed(committed)
+        if has_read_unseen { self.finish_seeing(committed, succeeded) } else { Finish::Committed(committed) }
     }
 
     /// Out of line, so that a read does not pay for its frame.
@@ -255,7 +261,7 @@ impl Tx {
         if let Err(refused) = self.keep_unknown(locked) {
             return Finish::Refused(refused);
         }
-        let batch = self.install(locked, shared);
+        let Some(batch) = self.install(locked, shared) else { return Finish::Refused(left_to_others()) };
         self.call();
         let waits = shared && self.durability >= Durability::Sync;
         Finish::Committed(Committed { cut: batch, losses, waits })
@@ -278,15 +284,27 @@ impl Tx {
         Ok(())
     }
 
-    /// Installs all writes and adds the persistent ones to the open batch.
-    fn install(&mut self, locked: &mut [&mut Cell], shared: bool) -> u64 {
-        let Self { cache, set, durability, recorded, history_forced, by, joins_later_batch, .. } = self;
+    /// Installs all writes and adds the persistent ones to the open batch. Returns `None` if that refuses them.
+    fn install(&mut self, locked: &mut [&mut Cell], shared: bool) -> Option<u64> {
+        let sync = self.durability >= Durability::Sync;
+        let is_seen = !sync && !self.is_silent();
+        let Self { cache, set, recorded, history_forced, by, joins_later_batch, .. } = self;
         let mut joined = shared.then(|| cache.pipeline.open.join());
+        let mut commit = None;
+        if let Some(joined) = &mut joined {
+            let durable = cache.pipeline.durable();
+            if joined.is_refused() && seen::locks_records(locked, set, durable) {
+                return None;
+            }
+            commit = seen::note_commit(locked, set, joined, is_seen, durable);
+        }
+
         let mut first = false;
         for (cell, entry) in locked.iter_mut().zip(&mut set.entries) {
             if !entry.written {
-                if let (Role::Barrier, Some(joined)) = (entry.role, &joined) {
+                if let (Role::Barrier, Some(joined)) = (entry.role, &mut joined) {
                     cell.permit.await_batch(joined.cut);
+                    joined.journal().add_barrier(cell.record, commit);
                 }
                 continue;
             }
@@ -299,37 +317,36 @@ impl Tx {
             }
             cache.watchers.invalidate(&entry.cell, Invalidation::Committed);
             match &mut joined {
-                Some(joined) if !cell.own => first |= write(cell, entry, value, joined),
+                Some(joined) if !cell.own => first |= write(cell, entry, value, joined, commit),
                 _ => cell.set_own(value),
             }
         }
-        let Some(mut joined) = joined else { return 0 };
+
+        let Some(mut joined) = joined else { return Some(0) };
         if *recorded {
-            add_history(
-                locked,
-                set,
-                by.take().map_or_else(By::default, |by| *by),
-                *history_forced,
-                &mut joined,
-            );
+            let by = by.take().map_or_else(By::default, |by| *by);
+            add_history(locked, set, by, *history_forced, &mut joined, commit);
         }
         joined.count();
         let batch = joined.cut;
-        let sync = *durability >= Durability::Sync;
-        if !sync {
-            joined.acknowledge();
-        }
         drop(joined);
         let is_urgent = sync && !*joins_later_batch;
         if first || is_urgent {
             cache.flush(is_urgent);
         }
-        batch
+        Some(batch)
     }
 }
 
 /// Records the writes to tables that have a history, or to all stored tables if `forced`.
-fn add_history(locked: &[&mut Cell], set: &Set, by: By, forced: bool, joined: &mut Joined<'_>) {
+fn add_history(
+    locked: &[&mut Cell],
+    set: &Set,
+    by: By,
+    forced: bool,
+    joined: &mut Joined<'_>,
+    commit: Option<CommitId>,
+) {
     let (mut changes, mut bytes) = (Vec::new(), 0);
     for (cell, entry) in locked.iter().zip(&set.entries) {
         if entry.changed && !cell.own && (forced || cell.shelf.meta().history) {
@@ -338,12 +355,18 @@ fn add_history(locked: &[&mut Cell], set: &Set, by: By, forced: bool, joined: &m
         }
     }
     if !changes.is_empty() {
-        joined.tell(by, changes, bytes);
+        joined.add_line(by, changes, bytes, commit);
     }
 }
 
 /// Returns true if this is the only unflushed record.
-fn write(cell: &mut Cell, entry: &mut Entry, value: Held, joined: &mut Joined<'_>) -> bool {
+fn write(
+    cell: &mut Cell,
+    entry: &mut Entry,
+    value: Held,
+    joined: &mut Joined<'_>,
+    commit: Option<CommitId>,
+) -> bool {
     if entry.role == Role::Dependent {
         cell.overwrite(entry.stamp);
     }
@@ -351,6 +374,10 @@ fn write(cell: &mut Cell, entry: &mut Entry, value: Held, joined: &mut Joined<'_
         true => cell.commit(value, entry.kept.take(), joined.cut),
         false => cell.commit_unchanged(value, entry.kept.take(), joined.cut),
     };
+    cell.permit.unseen_commit = commit.map_or(0, |commit| commit.number);
+    if commit.is_none() {
+        joined.acknowledge();
+    }
     if !is_first_in_batch {
         return false;
     }

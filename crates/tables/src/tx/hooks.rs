@@ -78,7 +78,7 @@ impl Tx {
         }
         let failure = failure?;
         // The failure counts only if the reads that led to it are valid.
-        Some(match self.finish_read() {
+        Some(match self.finish_read(false) {
             Finish::Committed(_) => Finish::Refused(failure),
             invalid => invalid,
         })

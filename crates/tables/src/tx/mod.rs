@@ -8,6 +8,7 @@
 //! | `fresh` | the records of an ID that the transaction has just drawn |
 //! | `hooks` | further writes that a table derives from the attempt's |
 //! | `commit` | validation and atomic commit |
+//! | `seen` | which unwritten commits a caller has seen |
 //! | `inputs` | the time and the IDs that retries share |
 //! | `effects` | closures that run once a commit may be acknowledged |
 //! | `fast_path` | the synchronous first attempt |
@@ -32,6 +33,7 @@ mod random;
 mod refresh;
 mod run;
 mod savepoint;
+mod seen;
 mod set;
 mod waits;
 mod watch;
@@ -67,6 +69,8 @@ pub use random::Random;
 pub(crate) use refresh::{RangeId, StoredEntry};
 pub use run::{Attempt, End, OVERTAKEN_MAX};
 pub use savepoint::Savepoint;
+#[doc(hidden)]
+pub use seen::in_background;
 use set::Set;
 pub use watch::{WATCHED_RECORDS_MAX, Watch};
 
@@ -132,6 +136,10 @@ pub struct Tx {
     required: Durability,
     /// Whether its commit leaves the start of the flush to another one, or to the flush interval.
     joins_later_batch: bool,
+    /// See [`set_background`](Self::set_background).
+    is_background: bool,
+    /// The number of lost sessions at its start. Only the level without validation needs it.
+    losses: u64,
     calls: calls::Registered,
     effects: Vec<calls::Call>,
     /// The hooks of the tables that it has used.
@@ -165,6 +173,7 @@ impl Tx {
     pub fn new(cache: CacheHandle, level: Level) -> Self {
         let set = SPARE.with(|spare| spare.try_borrow_mut().ok().and_then(|mut spare| spare.take()));
         Self {
+            losses: if level == Level::Dirty { cache.pipeline.losses() } else { 0 },
             cache,
             level,
             set: PooledSet(Some(set.unwrap_or_default())),
@@ -173,6 +182,7 @@ impl Tx {
             durability: Durability::Memory,
             required: Durability::Memory,
             joins_later_batch: false,
+            is_background: false,
             calls: calls::Registered::default(),
             effects: Vec::new(),
             hooks: Vec::new(),

@@ -85,6 +85,7 @@ impl Tx {
             return Err(self.refuse(error));
         }
         self.all_cached()?;
+        self.is_watched = true;
         let cache = self.cache.cache().clone();
         let losses = cache.pipeline.losses();
         let term = cache.lease.current();

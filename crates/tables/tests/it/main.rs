@@ -37,6 +37,7 @@ mod shared;
 mod stopping;
 mod stops;
 mod timeouts;
+mod unseen;
 mod versions;
 mod watch;
 mod world;

@@ -5,7 +5,11 @@
 //! | `standing` | decides whether it serves, and whether it gives up its work |
 //! | `cuts` | selects the providers that give way when a part of the network is cut |
 //! | `peers` | observes the other providers and the gateways, and lists this provider's state |
+//! | `assistance` | frees the records of a provider without its storage, with the help of the others |
+//! | `catch_up` | loads the data that was published while the provider had no records |
 
+mod assistance;
+mod catch_up;
 mod cuts;
 mod peers;
 mod standing;
@@ -18,6 +22,8 @@ use node::{Service, Shutdown};
 
 use super::parts::Parts;
 use crate::gateway::state::Gateways;
+use assistance::Assistance;
+use catch_up::CatchUp;
 use peers::Peers;
 use standing::Standing;
 
@@ -31,14 +37,20 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
     let gateways = &parts.gateways;
     let mut peers = Peers::new(parts.clone(), services, records.is_shared());
     let mut standing = Standing::default();
-    let (mut has_abandoned, mut has_served) = (false, false);
+    let mut assistance =
+        Assistance::new(records.db().clone(), parts.common.identity.node.clone(), records.is_shared());
+    let mut catch_up = CatchUp::default();
+    let mut has_served = false;
     let mut logged = (gateways.records_unavailable.borrow().is_some(), gateways.obstacle.borrow().is_some());
     let mut diverged = std::pin::pin!(records.diverged());
 
     while !gateways.stopping.load(Ordering::SeqCst) {
         let now = parts.common.clock.now();
         let cause = records.unavailable();
-        let verdict = standing.step(now, cause.as_deref(), peers.observe(now));
+        let around = peers.observe(now);
+        let peer = around.peer;
+        let mut verdict = standing.step(now, cause.as_deref(), around);
+        catch_up.step(&parts, peer, &mut verdict);
 
         publish_records(gateways, cause.clone());
         publish_obstacle(gateways, verdict.obstacle.clone());
@@ -47,17 +59,11 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
             log(cause.as_deref(), verdict.obstacle.as_deref(), has_served);
         }
         has_served |= verdict.obstacle.is_none();
-        peers.list(verdict.listed);
         gateways.is_replaced.store(verdict.is_replaced, Ordering::Relaxed);
 
-        records.db().refuse_acquires(verdict.frees_records);
-        has_abandoned &= cause.is_some();
-        if verdict.frees_records && !has_abandoned && records.db().abandon_unacknowledged() {
-            has_abandoned = true;
-            tracing::warn!(
-                "dropped unacknowledged commits, so that healthy providers can acquire their records"
-            );
-        }
+        assistance.give_way(peers.providers(), peer, verdict.frees_records);
+        assistance.assist(peers.providers());
+        peers.list(verdict.listed, assistance.extras());
 
         let idle_time = match peers.next_due() {
             _ if verdict.obstacle.is_some() => Duration::ZERO,
@@ -79,6 +85,7 @@ pub(super) async fn watch(parts: Arc<Parts>, services: Vec<Service>, shutdown: S
     }
     // The hooks of the stop may need records.
     records.db().refuse_acquires(false);
+    records.db().refuse_commits(false);
 }
 
 fn log(records: Option<&str>, obstacle: Option<&str>, has_served: bool) {

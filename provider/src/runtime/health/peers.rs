@@ -9,7 +9,7 @@ use node::{Directory, Instance, Service, Services};
 
 use super::cuts::{self, Reports};
 use super::standing::{Cut, Listed, Peer, Since, Surroundings};
-use crate::runtime::discovery::{EXTRA_UNAVAILABLE, LINKD};
+use crate::runtime::discovery::{EXTRA_UNAVAILABLE, LINKD, WITH_RECORDS, WITHOUT_RECORDS};
 use crate::runtime::parts::Parts;
 
 /// Metadata key for the nodes that a provider does not reach, separated by spaces. Release 0.1.3 lacks it.
@@ -32,13 +32,14 @@ pub(super) struct Peers {
     due: Mono,
     has_peers: bool,
     seen: Surroundings,
+    providers: Arc<Services>,
     /// Since when each node has not been reached.
     unreached: BTreeMap<NodeId, Mono>,
     report: String,
     unlisted_alone: Since,
     links: Links,
-    /// The state and the report that were last registered.
-    registered: Option<(Option<Listed>, String)>,
+    /// The state and the metadata that were last registered.
+    registered: Option<(Option<Listed>, BTreeMap<String, String>)>,
 }
 
 impl Peers {
@@ -50,6 +51,7 @@ impl Peers {
             due: Mono::ZERO,
             has_peers: false,
             seen: Surroundings::default(),
+            providers: Arc::default(),
             unreached: BTreeMap::new(),
             report: String::new(),
             unlisted_alone: Since::default(),
@@ -67,8 +69,16 @@ impl Peers {
             let providers = service_manager.subscribe(&service.name).borrow().clone();
             self.has_peers = providers.values().any(|other| other.node != parts.common.identity.node);
             self.seen = self.look(now, service_manager, &providers);
+            if self.shares_records {
+                self.providers = providers;
+            }
         }
         &self.seen
+    }
+
+    /// Returns the providers as last observed, if this one shares its records.
+    pub fn providers(&self) -> &Services {
+        &self.providers
     }
 
     /// Returns when the next observation is due, if there are other providers.
@@ -125,23 +135,28 @@ impl Peers {
         }
     }
 
-    /// Registers the provider's services again, if its state or its report has changed.
-    pub fn list(&mut self, state: Option<Listed>) {
+    /// Registers the provider's services again, if its state, its report or `extras` have changed.
+    pub fn list(&mut self, state: Option<Listed>, mut extras: BTreeMap<String, String>) {
         let Some(service_manager) = &self.parts.common.service_manager else { return };
-        if self.registered.as_ref().is_some_and(|(last, report)| *last == state && *report == self.report) {
+        extras.insert(EXTRA_UNREACHED.to_owned(), self.report.trim_end().to_owned());
+        if self.registered.as_ref().is_some_and(|(last, listed)| *last == state && *listed == extras) {
             return;
         }
-        self.registered = Some((state, self.report.clone()));
+        self.registered = Some((state, extras.clone()));
 
         let mut services = self.services.clone();
         if let Some(state) = state {
-            let value = if state == Listed::CutOff { CUT_OFF } else { "true" };
+            let value = match state {
+                Listed::Sick => WITHOUT_RECORDS,
+                Listed::Waiting => WITH_RECORDS,
+                Listed::CutOff => CUT_OFF,
+            };
             for service in &mut services {
                 service.extra.insert(EXTRA_UNAVAILABLE.to_owned(), value.to_owned());
             }
         }
         if let Some(first) = services.first_mut().filter(|_| self.shares_records) {
-            first.extra.insert(EXTRA_UNREACHED.to_owned(), self.report.trim_end().to_owned());
+            first.extra.extend(extras);
         }
         service_manager.register(services);
     }

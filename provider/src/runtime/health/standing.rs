@@ -45,7 +45,10 @@ pub struct Cut {
 /// Why the service manager lists a provider as unavailable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Listed {
+    /// It lacks its records, so no publication waits for its vote.
     Sick,
+    /// It has them again, but does not serve yet.
+    Waiting,
     CutOff,
 }
 
@@ -56,7 +59,7 @@ pub struct Verdict {
     pub listed: Option<Listed>,
     /// It gives up its matches and zones.
     pub is_replaced: bool,
-    /// It drops its unacknowledged commits, and acquires no records.
+    /// It drops its unseen commits, and acquires no records.
     pub frees_records: bool,
 }
 
@@ -113,8 +116,9 @@ impl Standing {
         let cut = around.cut.as_ref().filter(|_| is_cut_off).map(|cut| cut.cause.as_str());
         Verdict {
             obstacle: records.or(cut).map(str::to_owned).or_else(|| is_on_probation.then(probation)),
-            listed: (is_sick || is_on_probation)
+            listed: is_sick
                 .then_some(Listed::Sick)
+                .or(is_on_probation.then_some(Listed::Waiting))
                 .or(is_cut_off.then_some(Listed::CutOff)),
             is_replaced: frees_records || is_cut_off || is_on_probation,
             frees_records,
@@ -182,7 +186,7 @@ mod tests {
     #[test]
     fn flapping_provider_must_stay_healthy_for_a_minute() {
         let mut provider = Provider::default();
-        assert_eq!(provider.flap(Peer::Healthy).listed, Some(Listed::Sick));
+        assert_eq!(provider.flap(Peer::Healthy).listed, Some(Listed::Waiting));
         provider.pass(50, None, Peer::Healthy);
         provider.pass(1, Some("away"), Peer::Healthy);
 

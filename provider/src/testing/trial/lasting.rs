@@ -1,6 +1,7 @@
 //! The phase in which one provider's fault stays. The bots play three times: before it, through its start, and after
 //! its bound.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::time::Duration;
@@ -10,14 +11,22 @@ use client::bots::{Faults, Plan, Summary};
 use dev::simulation::Simulation;
 use dev::simulation::lasting::LastingFault;
 use dev::simulation::search::Violation;
+use node::task::boxed_local;
+use tables::delayed::Counter;
 use tables::{Key, Record, TableId};
 use tokio::time::{sleep, timeout};
 
+use super::locks::Samples;
 use super::{Checked, RECOVERY, Trial, check_bots, check_views, conditions, until_it_holds};
+use crate::jobs::record::StoredJob;
+use crate::testing::host::Host;
 use crate::testing::{Cluster, Failure, Result};
 use crate::timers::durable::Pending;
 
 const SERVED: &str = "the others serve in place of a sick provider";
+const LOCKED: &str = "only the records of seen commits stay locked";
+#[cfg(feature = "data")]
+const PUBLISHED: &str = "data is published and rolled back";
 /// The bots play this long before the fault, and after its bound.
 const PLAY: Duration = Duration::from_secs(5);
 /// A step may take twice its time in a healthy cluster, and this much more. Any timeout is longer.
@@ -26,14 +35,16 @@ const LATENCY_MARGIN: Duration = Duration::from_secs(2);
 const LAST_ROUNDS: Duration = Duration::from_secs(60);
 /// Longer than an outbox waits for a sender that makes no progress.
 const BACKGROUND_BOUND: Duration = Duration::from_secs(30);
+/// Longer than a provider takes to find the clock of delayed removals stopped, and to take it over.
+const CLOCK_BOUND: Duration = Duration::from_secs(90);
 const ROWS_MAX: usize = 100_000;
 
 /// Whether the bound applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Served,
-    /// The provider had acknowledged commits that it could not write, so their records stayed locked.
-    Locked,
+    /// The provider had seen commits that it could not write, so this many records of the game stayed locked.
+    Locked(usize),
 }
 
 pub(super) struct Phase<'a> {
@@ -41,28 +52,54 @@ pub(super) struct Phase<'a> {
     pub cluster: &'a Cluster,
     pub simulation: &'a Simulation,
     pub fault: &'a LastingFault,
+    /// The provider that joins during the fault.
+    pub joined: &'a RefCell<Option<Host>>,
 }
 
 impl Phase<'_> {
     /// Ends the fault if all checks pass.
     pub async fn run(&self) -> Result<Outcome, Violation> {
-        let healthy = self.play_without_errors("healthy-").await?;
-        if self.play_through_the_start(&healthy).await? == Outcome::Locked {
-            return Ok(Outcome::Locked);
+        #[cfg(feature = "data")]
+        self.within_bound(PUBLISHED, self.publish(true)).await?;
+        if let Some(samples) = self.samples() {
+            self.within_bound(LOCKED, samples.prepare(self.cluster)).await?;
         }
 
+        let healthy = self.play_without_errors("healthy-").await?;
+        let outcome = self.play_through_the_start(&healthy).await?;
+        if outcome == Outcome::Served {
+            self.play_late(&healthy).await?;
+            self.fault.end(self.simulation).map_err(|cause| Violation::new(SERVED, cause))?;
+        }
+
+        if let Some(samples) = self.samples() {
+            let stored = async || samples.check_values(self.cluster).await;
+            until_it_holds("exactly the seen commits are stored", RECOVERY, stored).await?;
+        }
+        Ok(outcome)
+    }
+
+    async fn play_late(&self, healthy: &Summary) -> Checked {
         let due = background_work(self.cluster).await.map_err(|cause| Violation::new(SERVED, cause))?;
         let late = self.play_without_errors("late-").await?;
-        check_latency(&late, &healthy, LATENCY_MARGIN)?;
+        check_latency(&late, healthy, LATENCY_MARGIN)?;
 
-        let is_done = async || match background_work(self.cluster).await?.intersection(&due).count() {
-            0 => Ok(()),
-            count => Err(Failure(format!("{count} due timers or outbox entries are left"))),
-        };
-        until_it_holds("timers and outboxes go on", BACKGROUND_BOUND, is_done).await?;
-
-        self.fault.end(self.simulation).map_err(|cause| Violation::new(SERVED, cause))?;
-        Ok(Outcome::Served)
+        let checks: [(_, &[TableId], _); 3] = [
+            ("timers and outboxes go on", &[tables::sim::OUTBOX_ENTRIES, Pending::ID], BACKGROUND_BOUND),
+            ("jobs go on", &[StoredJob::ID], RECOVERY),
+            ("delayed removals go on", &[Counter::ID], CLOCK_BOUND),
+        ];
+        for (check, tables, bound) in checks {
+            let is_done = async || {
+                let work = background_work(self.cluster).await?;
+                match work.intersection(&due).filter(|(table, ..)| tables.contains(table)).count() {
+                    0 => Ok(()),
+                    count => Err(Failure(format!("{count} of their records have not changed"))),
+                }
+            };
+            until_it_holds(check, bound, is_done).await?;
+        }
+        Ok(())
     }
 
     async fn play_without_errors(&self, accounts: &str) -> Result<Summary, Violation> {
@@ -77,18 +114,20 @@ impl Phase<'_> {
         let striking = async {
             // Sleep: in virtual time, as is the next one.
             sleep(PLAY).await;
-            self.fault.begin(self.simulation)?;
+            self.fault.begin(self.simulation).map_err(|cause| Violation::new(SERVED, cause))?;
             // Sleep: the bound.
-            sleep(self.fault.bound).await;
-
-            let outcome = self.check_sick_provider()?;
-            match outcome {
-                Outcome::Served => conditions.demand_service(),
-                Outcome::Locked => self.fault.end(self.simulation)?,
+            let bound = sleep(self.fault.bound);
+            if let Some(samples) = self.samples() {
+                self.within_bound(LOCKED, samples.commit(self.cluster)).await?;
             }
-            Ok::<_, Failure>(outcome)
+            bound.await;
+
+            let outcome = boxed_local(self.check_at_the_bound(&conditions)).await?;
+            if outcome != Outcome::Served {
+                self.fault.end(self.simulation).map_err(|cause| Violation::new(SERVED, cause))?;
+            }
+            Ok(outcome)
         };
-        let striking = async { striking.await.map_err(|cause| Violation::new(SERVED, cause)) };
 
         let (outcome, summary) = tokio::try_join!(biased; striking, self.play(plan, &conditions))?;
         if outcome == Outcome::Served {
@@ -117,21 +156,75 @@ impl Phase<'_> {
         Ok(summary)
     }
 
-    /// Checks that a provider without its storage has no match left, and returns whether it locks records.
-    fn check_sick_provider(&self) -> Result<Outcome> {
-        let is_sick = |name: &String| *name == self.fault.provider && self.fault.is_of_storage();
-        let Some(index) = self.cluster.nodes().providers.iter().position(is_sick) else {
-            return Ok(Outcome::Served);
-        };
+    /// Returns the check's own commits, if a provider with records loses its storage.
+    fn samples(&self) -> Option<Samples> {
+        let has_seen = self.trial.seed % 10 >= 5;
+        let samples = Samples { sick: self.sick(), healthy: self.healthy(), has_seen };
+        (self.fault.is_of_storage() && self.cluster.db().is_ok()).then_some(samples)
+    }
 
-        let parts = &self.cluster.provider(index)?.parts;
-        let matches: u32 = parts.matches.hosts().iter().map(arena::host::Host::hosted).sum();
-        if matches > 0 {
-            return Err(Failure(format!("{} still hosts {matches} matches or zones", self.fault.provider)));
+    fn sick(&self) -> usize {
+        self.cluster
+            .nodes()
+            .providers
+            .iter()
+            .position(|name| *name == self.fault.provider)
+            .unwrap_or_default()
+    }
+
+    fn healthy(&self) -> usize {
+        usize::from(self.sick() == 0)
+    }
+
+    /// Checks the cluster at the bound, while the bots play on.
+    async fn check_at_the_bound(&self, conditions: &Faults) -> Result<Outcome, Violation> {
+        let locks = self.samples().map(|samples| Ok((samples, samples.locks(self.cluster)?))).transpose();
+        let locks = locks.map_err(|cause: Failure| Violation::new(LOCKED, cause))?;
+        let locked = locks.as_ref().map_or(0, |(_, locks)| locks.of_game());
+        if locked == 0 {
+            conditions.demand_service();
         }
 
-        let is_locked = parts.common.db.get().is_some_and(tables::Db::has_unwritten_acknowledgements);
-        Ok(if is_locked { Outcome::Locked } else { Outcome::Served })
+        self.check_no_matches().map_err(|cause| Violation::new(SERVED, cause))?;
+        if let Some((samples, locks)) = &locks {
+            samples.check_locks(self.cluster, locks).await.map_err(|cause| Violation::new(LOCKED, cause))?;
+        }
+        #[cfg(feature = "data")]
+        self.within_bound(PUBLISHED, self.publish(locked == 0)).await?;
+        self.within_bound("a provider joins", self.join()).await?;
+        Ok(if locked == 0 { Outcome::Served } else { Outcome::Locked(locked) })
+    }
+
+    fn check_no_matches(&self) -> Result {
+        let parts = &self.cluster.provider(self.sick())?.parts;
+        let matches: u32 = parts.matches.hosts().iter().map(arena::host::Host::hosted).sum();
+        if matches > 0 && self.fault.is_of_storage() {
+            return Err(Failure(format!("{} still hosts {matches} matches or zones", self.fault.provider)));
+        }
+        Ok(())
+    }
+
+    /// The game's checks of a publication may need its locked records. A rollback runs none.
+    #[cfg(feature = "data")]
+    async fn publish(&self, has_all_records: bool) -> Result {
+        if has_all_records {
+            self.cluster.on_provider(self.healthy(), super::publications::override_settings).await?;
+        }
+        let exercise = move |parts| super::publications::exercise(parts, has_all_records);
+        self.cluster.on_provider(self.healthy(), exercise).await
+    }
+
+    async fn join(&self) -> Result {
+        let host = self.cluster.host(self.cluster.providers.len(), None).await?;
+        let ready = host.provider.ready().await;
+        self.joined.replace(Some(host));
+        Ok(ready?)
+    }
+
+    async fn within_bound(&self, check: &str, work: impl Future<Output = Result>) -> Checked {
+        let late = || Failure(format!("it has not ended after {} s", self.fault.bound.as_secs()));
+        let ended = timeout(self.fault.bound, boxed_local(work)).await.unwrap_or_else(|_| Err(late()));
+        ended.map_err(|cause| Violation::new(check, cause))
     }
 }
 
@@ -150,18 +243,22 @@ fn check_latency(played: &Summary, healthy: &Summary, margin: Duration) -> Check
     Ok(())
 }
 
-/// Returns the stored outbox entries, and the timers that are due.
-async fn background_work(cluster: &Cluster) -> Result<BTreeSet<(TableId, Bytes)>> {
+/// Returns the stored outbox entries, the timers that are due, the jobs and the clock of delayed removals. Each must end
+/// or change.
+async fn background_work(cluster: &Cluster) -> Result<BTreeSet<(TableId, Bytes, Bytes)>> {
     let now_ms = cluster.now().duration_since(std::time::UNIX_EPOCH)?.as_millis();
     let is_due = |mut key: &[u8]| {
         <Pending as Record>::Key::decode(&mut key).is_some_and(|(_, due_ms, _)| u128::from(due_ms) <= now_ms)
     };
 
     let mut work = BTreeSet::new();
-    for table in [tables::sim::OUTBOX_ENTRIES, Pending::ID] {
-        let rows = cluster.storage.scan(table, Bound::Unbounded, ROWS_MAX).await?;
-        let keys = rows.into_iter().map(|(key, _)| key).filter(|key| table != Pending::ID || is_due(key));
-        work.extend(keys.map(|key| (table, key)));
+    for table in [tables::sim::OUTBOX_ENTRIES, Pending::ID, StoredJob::ID, Counter::ID] {
+        let must_end = table == tables::sim::OUTBOX_ENTRIES || table == Pending::ID;
+        for (key, row) in cluster.storage.scan(table, Bound::Unbounded, ROWS_MAX).await? {
+            if table != Pending::ID || is_due(&key) {
+                work.insert((table, key, if must_end { Bytes::new() } else { row.value }));
+            }
+        }
     }
     Ok(work)
 }

@@ -5,13 +5,18 @@
 //! | `supervisor` | stops nodes as planned, and restarts every node that has ended |
 //! | `contention` | makes providers take records from each other, at random or just after a commit |
 //! | `lasting` | checks that the others serve while one provider's fault stays |
+//! | `locks` | checks the records that a provider without its storage keeps |
+//! | `publications` | publishes and rolls back during that fault |
 //! | `progress` | checks that records, matches and sessions work again |
 //! | `invariants` | checks the game's own conditions |
 
 mod contention;
 mod invariants;
 mod lasting;
+mod locks;
 mod progress;
+#[cfg(feature = "data")]
+mod publications;
 mod supervisor;
 #[cfg(test)]
 mod tests;
@@ -106,7 +111,7 @@ impl Trial {
                 check_bots(&summary)?;
                 check_views(&cluster, &conditions)?;
                 if self.has_lasting_fault {
-                    boxed_local(self.outlast(&cluster, &simulation, &mut report)).await?;
+                    boxed_local(self.outlast(&mut cluster, &simulation, &mut report)).await?;
                 }
                 progress::check(&cluster).await?;
                 report.has_matches = cluster.on_provider(0, progress::has_matches).await.unwrap_or(false);
@@ -133,13 +138,17 @@ impl Trial {
     }
 
     /// Runs the phase with the lasting fault, and waits until the cluster has recovered from it.
-    async fn outlast(&self, cluster: &Cluster, simulation: &Simulation, report: &mut Report) -> Checked {
+    async fn outlast(&self, cluster: &mut Cluster, simulation: &Simulation, report: &mut Report) -> Checked {
         let fault = LastingFault::draw(self.seed, &cluster.nodes());
         let description = report.lasting_fault.insert(fault.to_string());
 
-        let phase = lasting::Phase { trial: self, cluster, simulation, fault: &fault };
-        if phase.run().await? == lasting::Outcome::Locked {
-            description.push_str("; it ended early, because acknowledged commits kept their records locked");
+        let joined = RefCell::new(None);
+        let outcome =
+            lasting::Phase { trial: self, cluster, simulation, fault: &fault, joined: &joined }.run().await;
+        cluster.providers.extend(joined.into_inner().map(Some));
+        if let lasting::Outcome::Locked(records) = outcome? {
+            *description +=
+                &format!("; the bots waited for its end, because seen commits kept {records} records locked");
         }
 
         let serves = |host: &Host| supervisor::obstacle(cluster, &host.provider.running).map(Failure);

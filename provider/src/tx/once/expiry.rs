@@ -69,6 +69,7 @@ async fn remove_expired(
 ) -> Result<bool, Error> {
     let table = results.slots.table();
     let first_ms = db.run(|tx| {
+        tx.set_background();
         if !results.slots.has_switched(tx)? {
             return Ok(None);
         }
@@ -93,8 +94,9 @@ async fn remove_expired(
 
         page.retain(|(slot, done)| scan.has_expired(done) && BlockKey::of(slot).is_some());
         for batch in page.chunks(BATCH_SLOTS) {
-            let removed = db.run_uncached(|tx| tx.each(batch, |tx, (slot, _)| scan.remove(tx, slot))).await;
-            match removed {
+            let remove =
+                tables::tx::in_background(|tx| tx.each(batch, |tx, (slot, _)| scan.remove(tx, slot)));
+            match db.run_uncached(remove).await {
                 // The next scan finds those of an account that was too busy.
                 Ok(_) | Err(Error::Conflict { .. }) => {}
                 Err(error) if error.retry() == Retry::Never && !matches!(error, Error::Stopping) => {

@@ -28,4 +28,5 @@ mod settings;
 mod setup;
 mod timers;
 mod views;
+mod without_storage;
 mod zeze;

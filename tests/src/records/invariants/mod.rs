@@ -15,6 +15,7 @@ mod modify_excludes;
 mod nothing_left;
 mod numbers_grow;
 mod one_modifier;
+mod only_unseen;
 mod passed_is_stored;
 mod prefix;
 mod reads_the_last;
@@ -26,7 +27,7 @@ mod stops_in_time;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use base::{Epoch, Fence, Mono, NodeId};
@@ -67,6 +68,8 @@ pub enum Seen<'a> {
     Applied { pid: ProcessId, batch: &'a Batch, contents: &'a BTreeMap<usize, Record> },
     /// The storage has applied the batch, and the ledger includes it.
     Stored,
+    /// A provider has dropped its unseen commits, and so has the ledger. It cannot release the `locked` records.
+    Dropped { pid: ProcessId, locked: &'a BTreeSet<usize> },
     /// The row of a record, at a moment when it must be current.
     Row { key: usize, row: Record, when: &'static str },
     /// The number of commit log entries after all providers have stopped.
@@ -154,6 +157,9 @@ pub struct Tally {
     pub entries_checked: u64,
     /// Attempts that yielded to a reservation.
     pub yielded: u64,
+    /// Unseen commits that were dropped, and the drops that left records locked.
+    pub dropped: u64,
+    pub locked: u64,
 }
 
 impl Tally {
@@ -167,6 +173,8 @@ impl Tally {
         self.views_evicted += other.views_evicted;
         self.entries_checked += other.entries_checked;
         self.yielded += other.yielded;
+        self.dropped += other.dropped;
+        self.locked += other.locked;
         self.answered += other.answered;
         self.unknown += other.unknown;
         self.denied += other.denied;
@@ -212,6 +220,7 @@ impl Watch {
             Box::<fences::Fences>::default(),
             Box::<EachGroup<every_wait_ends::EveryWaitEnds>>::default(),
             Box::<prefix::Prefix>::default(),
+            Box::<only_unseen::OnlyUnseen>::default(),
             Box::<rows::Rows>::default(),
             Box::<nothing_left::NothingLeft>::default(),
             Box::<serializable::Serializable>::default(),

@@ -1,6 +1,6 @@
-//! The storage always holds a prefix of each provider's commits, and no transaction without those it read
-//! from. Each batch contains exactly the next transactions of its provider, and each of them builds on the
-//! stored state.
+//! The storage always holds a prefix of the commits that each provider has not dropped, and no transaction
+//! without those it read from. Each batch contains exactly the next transactions of its provider, and each of
+//! them builds on the stored state.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,9 @@
 //! The faults that a plan can schedule. `faults` injects them.
 
 use base::Span;
+use servers::Rng;
 
+use super::Setting;
 use crate::records::storage::StorageFault;
 
 /// One injected fault.
@@ -46,6 +48,11 @@ pub enum Fault {
         span: Span,
     },
     StorageCrash,
+    /// One provider loses the storage, and drops its unseen commits.
+    Sick {
+        who: usize,
+        span: Span,
+    },
     /// The service manager unlists a live provider.
     Unlist {
         who: usize,
@@ -69,4 +76,35 @@ pub enum Fault {
         other: usize,
         span: Span,
     },
+}
+
+impl Setting {
+    pub(super) fn fault_of_disk(rng: &mut Rng, who: usize) -> Fault {
+        let span = |rng: &mut Rng, most| rng.millis(50, most);
+        match rng.below(5) {
+            0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 5_000)), span: span(rng, 8_000) },
+            1 => Fault::Storage { trouble: StorageFault::Refuses(None), span: span(rng, 6_000) },
+            2 => Fault::Storage { trouble: StorageFault::Forgets, span: span(rng, 6_000) },
+            3 => Fault::Crash { who, span: span(rng, 1_000) },
+            _ => Fault::StorageCrash,
+        }
+    }
+
+    pub(super) fn fault_of_reconnects(rng: &mut Rng, who: usize) -> Fault {
+        let span = |rng: &mut Rng, most| rng.millis(50, most);
+        match rng.below(20) {
+            0 => Fault::Storage { trouble: StorageFault::Slow(span(rng, 900)), span: span(rng, 20_000) },
+            1 | 2 => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 150) },
+            _ => Fault::Disconnect { who },
+        }
+    }
+
+    pub(super) fn fault_of_clocks(rng: &mut Rng, who: usize) -> Fault {
+        let span = |rng: &mut Rng, most| rng.millis(50, most);
+        match rng.below(3) {
+            0 => Fault::Pause { who, span: span(rng, 12_000) },
+            1 => Fault::Silence { who, up: true, down: true, span: span(rng, 14_000) },
+            _ => Fault::Slow { who, span: span(rng, 9_000), most: span(rng, 3_000) },
+        }
+    }
 }

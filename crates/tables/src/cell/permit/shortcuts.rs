@@ -34,6 +34,13 @@ impl Permit {
         self.is_new = self.mode == Mode::Invalid;
     }
 
+    /// Notes that the cached value is dropped, while the grant stays.
+    pub(crate) fn unload(&mut self) {
+        self.loaded = false;
+        // This provider may have removed the record since it was granted.
+        self.version_min = 0;
+    }
+
     pub(crate) fn take_new(&mut self) -> bool {
         std::mem::take(&mut self.is_new)
     }

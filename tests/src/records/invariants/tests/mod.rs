@@ -98,7 +98,7 @@ impl History {
 /// Returns a serializable transaction of provider 0 under a valid lease.
 fn transaction(id: u64, reads: &[(usize, Record)], writes: &[(usize, Option<i64>)]) -> Run {
     let (reads, writes) = (reads.to_vec(), writes.to_vec());
-    Run { id, pid: P0, level: Level::Serializable, reads, writes, sync: false, leased: true }
+    Run { id, pid: P0, level: Level::Serializable, reads, writes, sync: false, leased: true, is_view: false }
 }
 
 /// The liveness check is part of the simulator's loop, so this test drives a `World`.

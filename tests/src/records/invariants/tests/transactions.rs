@@ -192,3 +192,23 @@ fn view_that_misses_a_change_is_rejected() {
         history.event(Seen::ViewIsCurrent { sent: Some(2) });
     });
 }
+
+/// Transaction 1 waits for the storage, and transaction 2 has read its write and does not wait.
+#[test]
+fn release_of_a_seen_commits_source_is_rejected() {
+    check("only unseen commits", "its seen commits need {0, 1}", [&[0, 1][..], &[0]], |history, locked| {
+        history.write(1, false);
+        history.commit(transaction(2, &[(1, WRITTEN)], &[(0, Some(6))]));
+        history.watch.ledger.drop_unseen(P0);
+        history.event(Seen::Dropped { pid: P0, locked: &locked.iter().copied().collect() });
+    });
+}
+
+#[test]
+fn acknowledgement_of_a_dropped_commit_is_rejected() {
+    check("only unseen commits", "shows the dropped Some(1)", [true, false], |history, flushed| {
+        history.write(1, flushed);
+        history.watch.ledger.drop_unseen(P0);
+        history.event(Seen::Acked { id: 1 });
+    });
+}
