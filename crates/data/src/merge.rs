@@ -81,6 +81,16 @@ impl Schema {
     }
 }
 
+impl Bundle {
+    /// Returns this bundle with those of the named tables that `other` has.
+    #[doc(hidden)]
+    pub fn with_tables_of(&self, other: &Self, names: &[String]) -> Result<Self, Problems> {
+        let mut document = self.document()?;
+        document.extend(other.document()?.into_iter().filter(|(name, _)| names.contains(name)));
+        Self::pack(&document)
+    }
+}
+
 /// Ignores the order of the columns, and empty cells. A later build may add an optional column to the same files.
 fn digest(table: &StoredTable) -> String {
     let is_filled =

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use game_data::CODE_TABLE;
 use node::task::Boxed;
 
-use crate::error::{Result, invalid};
+use crate::error::Result;
 use crate::files::FilesConfig;
 use crate::folder::{Folder, label};
 use crate::records::Releases;
@@ -24,6 +24,8 @@ pub struct Comparison {
     pub needs_restart: bool,
     /// This build cannot start on the current version.
     pub refuses_current: bool,
+    /// The command that the release needs, in a game whose start releases nothing.
+    pub command: Option<&'static str>,
 }
 
 impl Subject {
@@ -50,7 +52,13 @@ impl Subject {
                 return Ok(found);
             }
 
-            found.refuses_current = self.load_if_accepted(&current).await?.is_none();
+            let live = self.load_if_accepted(&current).await?;
+            found.refuses_current = live.is_none();
+            if let Some(why) = live.and_then(|it| self.outdated(&Ok(it))) {
+                found.warnings.push(format!(
+                    "until the release, a restarted provider refuses some requests, since {why}"
+                ));
+            }
             self.compare_plan(&folder, &mut found).await?;
             for (hash, id) in self.provider.game.bundles_of_matches().await? {
                 if !hash.is_empty() && self.load_if_accepted(&hash).await?.is_none() {
@@ -69,23 +77,33 @@ impl Subject {
         if !self.releases_folder() {
             // A publication replaces every table.
             let live = self.download(self.read_catalog().await?.current()).await?;
-            let digests = self.files()?.schema.digests(&live).map_err(invalid)?;
-            releases = Arc::new(Releases { folder: live.hash().to_owned(), digests, ..Releases::default() });
+            let digests = self.digests(live.clone()).await?;
+            let earlier = vec![folder.bundle.hash().to_owned()];
+            releases = Arc::new(Releases {
+                folder: live.hash().to_owned(),
+                digests,
+                earlier,
+                ..Releases::default()
+            });
         }
         let plan = self.plan(folder, &releases).await?;
-        let is_released = releases.folder == folder.bundle.hash();
 
-        let kept = plan.merged.kept.iter().chain(plan.merged.taken.iter().filter(|_| is_released));
-        found.warnings.extend(
-            kept.map(|name| format!("{} stays as a later publication or rollback has left it", label(name))),
-        );
+        let stays =
+            |name: &String| format!("{} stays as a later publication or rollback has left it", label(name));
+        found.warnings.extend(plan.merged.kept.iter().map(stays));
         found.warnings.extend(plan.conflicts());
-        if is_released || plan.merged.taken.is_empty() {
+        if plan.merged.taken.is_empty() {
             return Ok(());
         }
 
         let hash = plan.merged.bundle.hash();
-        found.differences.extend(plan.merged.taken.iter().map(|name| format!("{} changes", label(name))));
+        let changes = |name: &String| match name == CODE_TABLE {
+            true => "the code changes".to_owned(),
+            false => format!("the rows of {name} change"),
+        };
+        found.differences.extend(plan.merged.taken.iter().map(changes));
+        found.command = (!self.releases_folder()).then_some(self.files()?.publish_command());
+
         let mut checked = self.store_plan(&plan).await;
         if checked.is_ok() && !self.releases_folder() && !found.refuses_current {
             checked = self.preview(hash).await;
@@ -99,6 +117,9 @@ impl Subject {
         found.warnings.extend(self.change_warnings(hash, 0, Reader::Log).await?);
         if FilesConfig::of(&self.provider.settings).approve_releases {
             found.warnings.push("the release waits for an approval in the console".to_owned());
+            let why = "this build refuses the current tables, so it cannot start and wait for an approval; publish its \
+                       tables first";
+            found.refusal = found.refuses_current.then(|| why.to_owned());
         }
 
         if plan.merged.taken.iter().any(|name| name == CODE_TABLE) {
@@ -117,13 +138,24 @@ impl Subject {
 
 impl Comparison {
     fn compare_declarations(&mut self, before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) {
-        for (name, _) in after.iter().filter(|(name, form)| before.get(*name) != Some(form)) {
+        for (name, form) in after.iter().filter(|(name, form)| before.get(*name) != Some(form)) {
             let change = if before.contains_key(name) { "changes" } else { "is new" };
             self.differences.push(format!("{name} {change}"));
             self.needs_restart |= !name.starts_with("data table ") && !name.starts_with("column ");
+            if name.starts_with("index ") && form.contains("unique: true") {
+                self.warnings.push(format!(
+                    "the {name} refuses new duplicates from the first restart on, also those of the running code; stored \
+                     ones delay the release until they are resolved"
+                ));
+            }
         }
 
-        let removed = before.keys().filter(|name| !after.contains_key(*name));
-        self.differences.extend(removed.map(|name| format!("{name} is removed")));
+        for name in before.keys().filter(|name| !after.contains_key(*name)) {
+            self.differences.push(format!("{name} is removed"));
+            if name.starts_with("timer ") {
+                self.warnings
+                    .push(format!("pending calls of the {name} stay stored, and fire only if it returns"));
+            }
+        }
     }
 }

@@ -73,6 +73,11 @@ impl Files {
         if config.path.as_os_str().is_empty() { self.path.clone() } else { config.path.clone() }
     }
 
+    /// Returns the command that publishes the whole folder.
+    pub fn publish_command(&self) -> &'static str {
+        if self.schema.has_code() { "data publish --code" } else { "data publish" }
+    }
+
     pub fn is_bundle(&self, config: &FilesConfig) -> bool {
         self.path(config).extension().is_some_and(|it| it.eq_ignore_ascii_case("bundle"))
     }

@@ -22,7 +22,9 @@ pub(crate) struct Folder {
 pub(crate) struct Plan {
     /// The hash of the version that it is based on.
     pub live: String,
-    /// That of the folder that was released before.
+    /// The digest of that version's code; empty for none.
+    pub live_code: String,
+    /// The hash of the folder that was released before.
     pub earlier: String,
     pub merged: Merged,
 }
@@ -36,6 +38,14 @@ impl Folder {
 }
 
 impl Plan {
+    /// Returns the tables that stay as they are in the live version.
+    pub fn unchanged(&self, folder: &Folder) -> Vec<String> {
+        let Merged { taken, kept, conflicts, .. } = &self.merged;
+        let equal =
+            folder.digests.keys().filter(|name| ![taken, kept, conflicts].iter().any(|it| it.contains(name)));
+        equal.chain(kept).chain(conflicts).cloned().collect()
+    }
+
     /// Describes each table that stays although the folder has changed it.
     pub fn conflicts(&self) -> Vec<String> {
         let cause = match self.earlier.is_empty() {
@@ -57,10 +67,18 @@ impl Subject {
             && !declared.publishes_at_start(&self.provider.settings)
     }
 
-    /// Reads the files at the first call. A provider may have none, since it can run on the stored version.
+    /// Reads the files at the first call. A provider without code may have none, since it can run on the stored version.
     pub(crate) async fn folder(&self) -> Result<Option<Arc<Folder>>> {
         let read = || async {
-            if !self.files()?.path(&FilesConfig::of(&self.provider.settings)).exists() {
+            let files = self.files()?;
+            let path = files.path(&FilesConfig::of(&self.provider.settings));
+            if !path.exists() && files.schema.has_code() {
+                let path = path.display();
+                return Err(invalid(format_args!(
+                    "{path} does not exist; deploy the tables together with the code"
+                )));
+            }
+            if !path.exists() {
                 return Ok(None);
             }
             Ok(Some(Arc::new(self.read_folder(|code| code.read_started()).await?)))
@@ -73,26 +91,41 @@ impl Subject {
         let config = FilesConfig::of(&self.provider.settings);
         let Built { bundle, warnings, .. } =
             files.build_at(&config, self.provider.clock.now(), Some(code)).await?;
-
-        let schema = files.schema.clone();
-        in_background(move || {
-            Ok(Folder { digests: schema.digests(&bundle).map_err(invalid)?, bundle, warnings })
-        })
-        .await
+        Ok(Folder { digests: self.digests(bundle.clone()).await?, bundle, warnings })
     }
 
     pub(crate) async fn plan(&self, folder: &Folder, releases: &Releases) -> Result<Plan> {
-        let live = self.download(self.read_catalog().await?.current()).await?;
+        let catalog = self.read_catalog().await?;
+        let live = self.download(catalog.current()).await?;
+        let live_code = self.code_digest(live.clone()).await?;
         let schema = self.files()?.schema.clone();
         let own = folder.bundle.clone();
+
+        // An operator may have published this folder without a restart. Whatever has replaced it since then stays.
+        let is_hash = |hash: &String| hash == own.hash();
+        let is_published = is_hash(&releases.folder)
+            || catalog.versions.iter().any(|it| is_hash(&it.hash)) && !releases.earlier.iter().any(is_hash);
         let Releases { folder: earlier, digests, .. } = releases.clone();
 
         in_background(move || {
             let digests = Some(&digests).filter(|_| !earlier.is_empty());
-            let merged = schema.merge_folder(&own, &live, digests).map_err(invalid)?;
-            Ok(Plan { live: live.hash().to_owned(), earlier, merged })
+            let mut merged = schema.merge_folder(&own, &live, digests).map_err(invalid)?;
+            if is_published {
+                merged.kept.extend(merged.taken.drain(..).chain(merged.conflicts.drain(..)));
+                merged.bundle = live.clone();
+            }
+            Ok(Plan { live: live.hash().to_owned(), live_code, earlier, merged })
         })
         .await
+    }
+
+    pub(crate) async fn digests(&self, bundle: Bundle) -> Result<Digests> {
+        let schema = self.files()?.schema.clone();
+        in_background(move || schema.digests(&bundle).map_err(invalid)).await
+    }
+
+    pub(crate) async fn code_digest(&self, bundle: Bundle) -> Result<String> {
+        Ok(self.digests(bundle).await?.remove(CODE_TABLE).unwrap_or_default())
     }
 
     /// Logs a warning if the folder is not what runs.
@@ -102,13 +135,13 @@ impl Subject {
             return Ok(());
         }
 
-        let Merged { taken, conflicts, .. } = self.plan(&folder, &Releases::default()).await?.merged;
-        let differing: Vec<_> = taken.iter().chain(&conflicts).map(|name| label(name)).collect();
+        let Merged { taken, kept, conflicts, .. } = self.plan(&folder, &Releases::default()).await?.merged;
+        let differing: Vec<_> = taken.iter().chain(&kept).chain(&conflicts).map(|name| label(name)).collect();
         if differing.is_empty() {
             return Ok(());
         }
 
-        let command = if self.files()?.schema.has_code() { "data publish --code" } else { "data publish" };
+        let command = self.files()?.publish_command();
         let remedy = match self.releases_folder() {
             true => format!("a later publication or rollback stays until `{command}` replaces it"),
             false => format!(

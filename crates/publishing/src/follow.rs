@@ -17,6 +17,7 @@ use crate::folder::Folder;
 use crate::operations::Subjects;
 use crate::preview::Checks;
 use crate::records::{Publication, Vote, Votes};
+use crate::release::START_WAIT_MAX;
 use crate::settings::Overrides;
 use crate::subject::{Loaded, Subject};
 use crate::warnings::Reader;
@@ -91,15 +92,12 @@ impl Subject {
         Ok(())
     }
 
-    /// Releases the folder before the game's hooks read the data, if that needs no wait. Otherwise the start fails.
+    /// Releases the folder before the game's hooks read the data, if that needs no operator. Otherwise the start fails.
     async fn replace_refused(self: &Arc<Self>, refusal: &Error) -> Result<Arc<Loaded>> {
         let mut remedy = "publish one that fits, or set game.data.publish_at_start".to_owned();
         if self.releases_folder() {
-            match self.persist("release the folder", || self.release_now()).await? {
-                None => {}
-                Some(why) => {
-                    remedy = format!("publish its tables first, since its folder is not released ({why})")
-                }
+            if let Some(why) = self.release_at_start(START_WAIT_MAX).await {
+                remedy = format!("publish its tables first, since its folder is not released ({why})");
             }
             if let Ok(loaded) = self.persist("load the current version", || self.load_current()).await {
                 return Ok(loaded);
@@ -111,7 +109,7 @@ impl Subject {
         )))
     }
 
-    async fn load_current(self: &Arc<Self>) -> Result<Arc<Loaded>> {
+    pub(crate) async fn load_current(self: &Arc<Self>) -> Result<Arc<Loaded>> {
         self.load(self.read_catalog().await?.current()).await
     }
 
@@ -234,16 +232,17 @@ impl Subject {
             let (head, watch) = self.provider.db.watch(|tx| self.heads.get(tx, &self.name)).await?;
             let hash = head?.unwrap_or_default().hash.clone();
             let before = std::mem::replace(&mut *self.followed.lock(), hash.clone());
+            let is_change = before != hash && !before.is_empty();
 
             let loaded = self.load(&hash).await;
             if loaded.as_ref().err().is_none_or(Error::is_permanent)
-                && let Some(why) = self.note_outdated(&loaded).filter(|_| before != hash && loaded.is_ok())
+                && let Some(why) = self.note_outdated(&loaded).filter(|_| is_change && loaded.is_ok())
             {
-                tracing::warn!(target: LOG_TARGET, "the gateways avoid this provider, because {why}; restart it with that code");
+                log_outdated(&why);
             }
 
             match loaded {
-                Ok(_) if before == hash || before.is_empty() => {}
+                Ok(_) if !is_change => {}
                 Ok(_) => {
                     tracing::info!(target: LOG_TARGET, subject = self.name, hash, "a new version is in use")
                 }
@@ -355,4 +354,8 @@ impl Subject {
             }
         }
     }
+}
+
+pub(crate) fn log_outdated(why: &str) {
+    tracing::warn!(target: LOG_TARGET, "the gateways avoid this provider until its folder is what runs, because {why}");
 }

@@ -1,5 +1,6 @@
 //! Keeps an upload of some tables from undoing later changes to the others, of which its bundle has copies.
 
+use game_data::{CODE_TABLE, Digests};
 use tables::Tx;
 use wire::code;
 
@@ -20,6 +21,41 @@ impl Subject {
             Ok(())
         };
         self.transact(note).await
+    }
+
+    /// Returns the bundle for a scheduled publication of tables. A folder may have been released since its upload. It
+    /// gets the current code, and the released rows of each table that it did not change itself.
+    pub(crate) async fn with_released_tables(&self, hash: &str) -> Result<String> {
+        let (catalog, releases) =
+            self.transact(|tx| Ok((self.catalog(tx)?, self.read_releases(tx)?))).await?;
+        let stored = catalog.bundle(hash)?;
+        if !self.releases_folder() {
+            return Ok(stored.hash.clone());
+        }
+
+        let own = self.download(hash).await?;
+        let scheduled = self.digests(own.clone()).await?;
+        let base = catalog.versions.iter().rfind(|it| it.at_ms <= stored.at_ms);
+        let before = match base.filter(|it| catalog.bundle(&it.hash).is_ok()) {
+            Some(base) => self.digests(self.download(&base.hash).await?).await?,
+            None => Digests::new(),
+        };
+        let is_unchanged = |name: &str| before.get(name) == scheduled.get(name);
+        if !is_unchanged(CODE_TABLE) && !stored.kept.iter().any(|table| table == CODE_TABLE) {
+            return Ok(stored.hash.clone());
+        }
+
+        let live = self.download(catalog.current()).await?;
+        let mut released = self.digests(live.clone()).await?;
+        released.retain(|name, digest| releases.digests.get(name) == Some(digest) && is_unchanged(name));
+        let taken = Vec::from_iter(released.into_keys().chain([CODE_TABLE.to_owned()]));
+
+        let bundle = in_background(move || own.with_tables_of(&live, &taken).map_err(invalid)).await?;
+        if bundle.hash() != stored.hash {
+            self.upload(&bundle, &stored.by).await?;
+            self.note_kept(bundle.hash(), &stored.kept, &stored.kept_from).await?;
+        }
+        Ok(bundle.hash().to_owned())
     }
 
     /// Fails if a table that the bundle has copied has changed since. If it has copies, returns the current hash,

@@ -16,7 +16,7 @@
 //! | `scripts` | the rules for bundles with code |
 //! | `publish`, `preview` | votes and versions, and the game's checks against its records |
 //! | `warnings` | the losses that a publication would cause, and the refusal of a forgotten file |
-//! | `folder`, `release`, `comparison` | a provider's own files, their release, and its description for a check |
+//! | `folder`, `roster`, `release`, `comparison` | a provider's own files, their release, and its description for a check |
 //! | `stored_code` | reads published code before the records are open |
 //! | `follow` | each provider's start and background tasks |
 //! | `operations`, `command` | the requests of operators |
@@ -36,6 +36,7 @@ mod publish;
 mod records;
 mod release;
 mod retention;
+mod roster;
 mod scripts;
 mod settings;
 mod staging;

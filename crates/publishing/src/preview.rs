@@ -33,12 +33,22 @@ pub(crate) fn previewed_of(value_type: TypeId) -> Option<Arc<dyn Any + Send + Sy
 }
 
 impl Subject {
-    /// Runs `work` as if this provider's folder were the current version. Returns `None` unless folders are released.
-    pub async fn preview_folder<T>(self: &Arc<Self>, work: impl Future<Output = T>) -> Option<T> {
-        let folder = self.folder().await.ok()?.filter(|_| self.releases_folder())?;
+    /// Runs `work` as if this provider's folder were released. Returns `None` unless folders are released.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the folder has errors.
+    pub async fn preview_folder<T>(self: &Arc<Self>, work: impl Future<Output = T>) -> Result<Option<T>> {
+        if !self.releases_folder() {
+            return Ok(None);
+        }
+        let Some(folder) = self.folder().await? else { return Ok(None) };
+
+        let plan = async || self.plan(&folder, &*self.transact(|tx| self.read_releases(tx)).await?).await;
+        let bundle = self.persist("compare the folder", plan).await?.merged.bundle;
         let subject = self.clone();
-        let loaded = in_background(move || subject.check(folder.bundle.clone())).await.ok()?;
-        Some(PREVIEW.scope(loaded.value, work).await)
+        let loaded = in_background(move || subject.check(bundle)).await?;
+        Ok(Some(PREVIEW.scope(loaded.value, work).await))
     }
 
     /// Fails if the game's checks find a problem that the current version does not have.

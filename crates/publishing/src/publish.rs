@@ -17,13 +17,13 @@ use crate::subject::Subject;
 
 /// The target by which operators' filters select these log lines.
 const LOG_TARGET: &str = "linkstead::runtime::data::publish";
-const VERSIONS_MAX: usize = 200;
+pub(crate) const VERSIONS_MAX: usize = 200;
 const SCHEDULED_MAX: usize = 20;
 /// Longer than the eviction of a dead provider and the check of the largest bundle.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(60);
 const VOTE_POLL: Duration = Duration::from_millis(25);
 /// The key and the value in the service's metadata with which a provider lists that it lacks its records.
-const WITHOUT_RECORDS: (&str, &str) = ("records_unavailable", "true");
+const WITHOUT_RECORDS: (&str, &str) = ("records_unavailable", "without_records");
 
 /// The result of a publication.
 #[derive(Serialize, schemars::JsonSchema)]
@@ -70,7 +70,7 @@ impl Subject {
     pub(crate) async fn publish_due(self: &Arc<Self>, due: &Publication) -> Result<()> {
         let mut wanted = due.clone();
         let accept = async {
-            wanted.hash = self.with_released_code(&due.hash).await?;
+            wanted.hash = self.with_released_tables(&due.hash).await?;
             self.agree(&wanted.hash).await?;
             self.check_omitted(&wanted.hash).await?;
             self.preview(&wanted.hash).await?;

@@ -134,6 +134,12 @@ pub(crate) struct Releases {
     pub conflicts: Vec<String>,
     #[prost(message, repeated, tag = "5")]
     pub providers: Vec<Deployed>,
+    /// The folders that were released before, the oldest first.
+    #[prost(string, repeated, tag = "6")]
+    pub earlier: Vec<String>,
+    /// More than one provider had the folder at its release.
+    #[prost(bool, tag = "7")]
+    pub had_several: bool,
 }
 
 /// The folder of a provider's latest start.
@@ -159,6 +165,10 @@ pub(crate) struct Deployed {
     /// The stored bundle that awaits an approval.
     #[prost(string, tag = "6")]
     pub bundle: String,
+    /// The digest of the code that was current when the first provider got this folder.
+    #[prost(string, tag = "7")]
+    #[serde(skip)]
+    pub replaces_code: String,
 }
 
 impl Catalog {
@@ -189,7 +199,7 @@ mod tests {
     #[test]
     fn releases_of_format_1_decode() {
         let stored = b"\x0a\x01f\x12\x06\x0a\x01t\x12\x01d\x1a\x01b\x22\x01c\
-                       \x2a\x10\x0a\x01n\x12\x01g\x18\x01\x20\x01\x2a\x01w\x32\x01a";
+                       \x2a\x13\x0a\x01n\x12\x01g\x18\x01\x20\x01\x2a\x01w\x32\x01a\x3a\x01r\x32\x01e\x38\x01";
         let provider = Deployed {
             node: "n".into(),
             folder: "g".into(),
@@ -197,6 +207,7 @@ mod tests {
             is_gone: true,
             why: "w".into(),
             bundle: "a".into(),
+            replaces_code: "r".into(),
         };
         let releases = Releases {
             folder: "f".into(),
@@ -204,6 +215,8 @@ mod tests {
             bundle: "b".into(),
             conflicts: vec!["c".into()],
             providers: vec![provider],
+            earlier: vec!["e".into()],
+            had_several: true,
         };
         assert_eq!(Releases::decode(&stored[..]).unwrap(), releases);
     }

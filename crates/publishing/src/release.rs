@@ -1,13 +1,12 @@
-//! Publishes a deployed folder once every provider has it. Each provider stores the hash of its folder at its start,
-//! and any of those with a new one may commit the release.
+//! Publishes a deployed folder once every provider has it. Any of those with a new one may commit the release.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use agent::protocol::truncated;
+use game_data::CODE_TABLE;
 use node::task::Boxed;
-use serde_json::{Value, json};
 use tables::Tx;
 use tables::jobs::JobState;
 use tokio::time::Instant;
@@ -17,34 +16,35 @@ use crate::declarations::Declarations;
 use crate::error::{Error, Result, refused};
 use crate::files::FilesConfig;
 use crate::folder::{Folder, Plan, label};
-use crate::follow::LOG_TARGET;
+use crate::follow::{LOG_TARGET, log_outdated};
 use crate::records::{Deployed, Releases};
+use crate::roster::Absences;
 use crate::subject::Subject;
 
-/// A provider that has stopped counts for this long, since it may return with an older folder.
-const RESTART_MAX: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_secs(1);
 /// A start waits this long for an index, which is enough for a small table.
 const INDEX_WAIT: Duration = Duration::from_secs(2);
 const INDEX_POLL: Duration = Duration::from_millis(20);
-/// A further provider replaces the one that has started longest ago.
-const PROVIDERS_MAX: usize = 256;
+/// After this many temporary failures, a start goes on and leaves the release to the background.
+const START_FAILURES_MAX: u32 = 3;
+/// The longest delay of a start that cannot run without its release.
+pub(crate) const START_WAIT_MAX: Duration = Duration::from_secs(300);
 const WHY_BYTES_MAX: usize = 2_000;
-/// These limits keep a list within the size of a function's result.
-const LISTED_MAX: usize = 20;
 
 /// One provider's attempts to release its folder.
 #[derive(Default)]
 struct Attempts {
-    /// Since when each provider with another folder has been missing.
-    absent: BTreeMap<String, Instant>,
+    absent: Absences,
     plan: Option<Plan>,
     /// The bundle that awaits an approval.
     offered: String,
 }
 
-enum Progress {
+pub(crate) enum Progress {
     Released,
+    /// The wait ends by itself.
+    Delayed(String),
+    /// It needs an operator.
     Waits(String),
     Refused(String),
 }
@@ -61,9 +61,11 @@ impl Subject {
 
             let mut why = None;
             if self.releases_folder() {
-                let released = self.persist("release the folder", || self.release_now()).await;
-                why = released.unwrap_or_else(|error| Some(error.to_string()));
+                why = self.release_at_start(Duration::ZERO).await;
                 self.has_started.notify_one();
+            }
+            if let Some(why) = self.outdated(&self.load_current().await) {
+                log_outdated(&why);
             }
             if why.is_none()
                 && let Err(error) = self.report_folder().await
@@ -74,16 +76,28 @@ impl Subject {
         })
     }
 
-    /// Stores this provider's folder, and makes one attempt. Returns why it is not released.
-    pub(crate) async fn release_now(self: &Arc<Self>) -> Result<Option<String>> {
-        let folder = self.folder().await.ok().flatten();
-        let hash = folder.as_ref().map_or("", |it| it.bundle.hash());
-        self.transact(|tx| self.join(tx, hash)).await?;
+    /// Stores this provider's folder, and waits for `patience` at most while its release is delayed. Returns why it is
+    /// not released.
+    pub(crate) async fn release_at_start(self: &Arc<Self>, patience: Duration) -> Option<String> {
+        if let Err(error) = self.persist("store this provider's folder", || self.join()).await {
+            return Some(error.to_string());
+        }
 
-        Ok(match self.attempt(&mut Attempts::default(), INDEX_WAIT).await? {
-            Progress::Released => None,
-            Progress::Waits(why) | Progress::Refused(why) => Some(why),
-        })
+        let deadline = Instant::now() + patience;
+        let mut attempts = Attempts::default();
+        let mut failures = 0;
+        loop {
+            match self.attempt(&mut attempts, INDEX_WAIT).await {
+                Ok(Progress::Released) => return None,
+                Ok(Progress::Delayed(_)) if Instant::now() < deadline => {}
+                Ok(Progress::Delayed(why) | Progress::Waits(why) | Progress::Refused(why)) => {
+                    return Some(why);
+                }
+                Err(error) if failures == START_FAILURES_MAX => return Some(error.to_string()),
+                Err(_) => failures += 1,
+            }
+            tokio::time::sleep(POLL).await;
+        }
     }
 
     /// Repeats the attempt whenever its outcome may have changed.
@@ -100,22 +114,11 @@ impl Subject {
             tokio::select! {
                 biased;
                 _ = watch.invalidated() => {}
-                () = tokio::time::sleep(POLL), if matches!(progress, Progress::Waits(_)) => {}
+                () = tokio::time::sleep(POLL), if matches!(progress, Progress::Delayed(_) | Progress::Waits(_)) => {}
             }
             Ok(())
         };
         while self.persist("release the folder", step).await.is_ok() {}
-    }
-
-    fn join(&self, tx: &mut Tx, folder: &str) -> Result<()> {
-        let node = self.node();
-        let providers = &mut self.releases.get_or_default(tx, &self.name)?.providers;
-        let before = providers.extract_if(.., |it| it.node == node).next();
-        let is_new = before.is_none_or(|it| it.is_new || it.folder != folder);
-
-        providers.push(Deployed { node, folder: folder.to_owned(), is_new, ..Deployed::default() });
-        providers.drain(..providers.len().saturating_sub(PROVIDERS_MAX));
-        Ok(())
     }
 
     /// Also stores and logs the outcome, if that has changed.
@@ -128,7 +131,7 @@ impl Subject {
 
         let why = match &progress {
             Progress::Released => String::new(),
-            Progress::Waits(why) => why.clone(),
+            Progress::Delayed(why) | Progress::Waits(why) => why.clone(),
             Progress::Refused(why) => format!("it is refused: {}", truncated(why, WHY_BYTES_MAX)),
         };
         let node = self.node();
@@ -145,7 +148,7 @@ impl Subject {
         };
 
         match (self.transact(store).await?, &progress) {
-            (true, Progress::Waits(why)) => {
+            (true, Progress::Delayed(why) | Progress::Waits(why)) => {
                 tracing::warn!(target: LOG_TARGET, "this provider's folder is not released yet: {why}");
             }
             (true, Progress::Refused(why)) => {
@@ -169,10 +172,10 @@ impl Subject {
             return Err(refused(why));
         }
         let Some(running) = self.running_providers().await? else {
-            return Ok(Progress::Waits("the service manager lists no providers".to_owned()));
+            return Ok(Progress::Delayed("the service manager lists no providers".to_owned()));
         };
-        if let Some(why) = self.lacking_providers(&folder, &releases, &running, &mut attempts.absent) {
-            return Ok(Progress::Waits(why));
+        if let Some(wait) = self.await_providers(&folder, &releases, &running, &mut attempts.absent) {
+            return Ok(wait);
         }
 
         let live = self.read_catalog().await?.current().to_owned();
@@ -182,6 +185,15 @@ impl Subject {
         };
         let plan = attempts.plan.insert(plan);
 
+        let is_overtaken = |it: &Deployed| it.node == self.node() && it.replaces_code != plan.live_code;
+        if plan.merged.taken.iter().any(|it| it == CODE_TABLE) && releases.providers.iter().any(is_overtaken)
+        {
+            return Err(refused(
+                "a publication or a rollback has changed the code since this folder was deployed; release it with \
+                 `data publish --code`",
+            ));
+        }
+
         if !plan.merged.taken.is_empty() {
             let hash = plan.merged.bundle.hash();
             let within = |error: Error| match error.permanent_cause() {
@@ -189,11 +201,13 @@ impl Subject {
                 None => error,
             };
             self.store_plan(plan).await.map_err(within)?;
-            if let Some(why) = self.unready_index(plan, index_wait).await?.filter(|_| !declared.is_rehearsal)
+            if !declared.is_rehearsal
+                && let Some(wait) = self.await_indexes(plan, index_wait).await?
             {
-                return Ok(Progress::Waits(why));
+                return Ok(wait);
             }
             if FilesConfig::of(&self.provider.settings).approve_releases && !declared.is_rehearsal {
+                self.note_kept(hash, &plan.unchanged(&folder), &plan.live).await?;
                 hash.clone_into(&mut attempts.offered);
                 return Ok(Progress::Waits(format!(
                     "it needs an approval; publish the bundle {hash:.12} in the console"
@@ -205,62 +219,6 @@ impl Subject {
 
         self.commit_release(&folder, plan, &releases, &running).await?;
         Ok(Progress::Released)
-    }
-
-    /// Leaves out those that have other records.
-    async fn running_providers(&self) -> Result<Option<BTreeSet<String>>> {
-        if self.provider.game.is_alone() {
-            return Ok(Some([self.node()].into()));
-        }
-
-        let Some(listed) = self.providers().await else { return Ok(None) };
-        let read = |tx: &mut Tx| {
-            // All reads come first, so that the cache misses are fetched together.
-            let records: Vec<_> = listed.iter().map(|node| self.votes.get(tx, node)).collect();
-            let mut running = BTreeSet::new();
-            for (node, record) in listed.iter().zip(records) {
-                let has_tables =
-                    record?.is_some_and(|it| it.votes.iter().any(|vote| vote.subject == self.name));
-                running.extend(has_tables.then(|| node.clone()));
-            }
-            Ok(Some(running))
-        };
-        self.transact(read).await
-    }
-
-    /// Returns why the providers do not agree on this folder.
-    fn lacking_providers(
-        &self,
-        folder: &Folder,
-        releases: &Releases,
-        running: &BTreeSet<String>,
-        absent: &mut BTreeMap<String, Instant>,
-    ) -> Option<String> {
-        let (same, others): (Vec<_>, Vec<_>) =
-            releases.providers.iter().partition(|it| it.folder == folder.bundle.hash());
-        if !same.iter().any(|it| it.is_new) {
-            return Some(
-                "another folder was released since this one was deployed; restart the provider with that one"
-                    .to_owned(),
-            );
-        }
-
-        let lacking = running.iter().filter(|node| !same.iter().any(|it| it.node == **node));
-        let lacking: Vec<_> = lacking.take(LISTED_MAX).cloned().collect();
-        absent.retain(|node, _| !running.contains(node));
-        if !lacking.is_empty() {
-            return Some(format!("these providers have another folder: {}", lacking.join(", ")));
-        }
-
-        let stopped = others.iter().filter(|it| !it.is_gone && !self.provider.game.is_alone());
-        let is_recent = |it: &&&Deployed| {
-            absent.entry(it.node.clone()).or_insert_with(Instant::now).elapsed() < RESTART_MAX
-        };
-        let restarting: Vec<_> = stopped.filter(is_recent).map(|it| it.node.as_str()).collect();
-        let names = restarting[..restarting.len().min(LISTED_MAX)].join(", ");
-        (!names.is_empty()).then(|| {
-            format!("these providers had another folder, and have {RESTART_MAX:?} to return: {names}")
-        })
     }
 
     /// Stores the planned bundle, and fails if this build refuses it.
@@ -279,7 +237,7 @@ impl Subject {
     }
 
     /// Returns why a new index of the planned code cannot be read yet.
-    async fn unready_index(self: &Arc<Self>, plan: &Plan, wait: Duration) -> Result<Option<String>> {
+    async fn await_indexes(self: &Arc<Self>, plan: &Plan, wait: Duration) -> Result<Option<Progress>> {
         let schema = &self.files()?.schema;
         let live = self.load_if_accepted(&plan.live).await?;
         let known = live.and_then(|it| Some(schema.declarations(it.data()?))).unwrap_or_default();
@@ -295,9 +253,15 @@ impl Subject {
             let Some((name, state)) = self.indexes(data)?.into_iter().find(is_unready) else {
                 return Ok(None);
             };
+            if state == JobState::Duplicates {
+                return Ok(Some(Progress::Waits(format!(
+                    "the {name} has duplicates; see `linkstead record jobs`"
+                ))));
+            }
             if Instant::now() >= deadline {
-                let cause = if state == JobState::Duplicates { "has duplicates" } else { "is being built" };
-                return Ok(Some(format!("the {name} {cause}; see `linkstead record jobs`")));
+                return Ok(Some(Progress::Delayed(format!(
+                    "the {name} is being built; see `linkstead record jobs`"
+                ))));
             }
             tokio::time::sleep(INDEX_POLL).await;
         }
@@ -337,50 +301,24 @@ impl Subject {
 
             self.note_published(tx, Some(folder))?;
             let releases = self.releases.get_or_default(tx, &self.name)?;
+            releases.had_several = stored.deployments(folder) > 1;
             releases.bundle.clone_from(&wanted.hash);
             releases.conflicts = plan.conflicts();
-            releases.providers.iter_mut().for_each(|it| it.is_gone = !running.contains(&it.node));
+            for provider in &mut releases.providers {
+                provider.is_gone = !running.contains(&provider.node) && provider.folder != releases.folder;
+            }
             self.make_current(tx, &wanted)
         };
         let version = self.transact(commit).await?.number;
 
         let list = |names: &[String]| names.iter().map(|name| label(name)).collect::<Vec<_>>().join(", ");
         let released = list(&plan.merged.taken);
-        tracing::info!(target: LOG_TARGET, version, released, kept = list(&plan.merged.kept), "the deployed folder is released");
+        if !released.is_empty() {
+            tracing::info!(target: LOG_TARGET, version, released, kept = list(&plan.merged.kept), "the deployed folder is released");
+        }
         for conflict in plan.conflicts() {
             tracing::warn!(target: LOG_TARGET, "failed to release a table: {conflict}");
         }
         Ok(())
-    }
-
-    /// Makes a folder the one with which the next release is compared.
-    pub(crate) fn note_published(&self, tx: &mut Tx, folder: Option<&Folder>) -> Result<()> {
-        let Some(folder) = folder else { return Ok(()) };
-        let releases = self.releases.get_or_default(tx, &self.name)?;
-
-        folder.bundle.hash().clone_into(&mut releases.folder);
-        releases.digests.clone_from(&folder.digests);
-        releases.conflicts.clear();
-        releases.providers.iter_mut().for_each(|it| it.is_new = false);
-        Ok(())
-    }
-
-    pub(crate) fn read_releases(&self, tx: &mut Tx) -> Result<Arc<Releases>> {
-        Ok(self.releases.get(tx, &self.name)?.unwrap_or_default())
-    }
-
-    /// Returns the running providers whose folders are not released, and the conflicts of the current version.
-    pub(crate) async fn describe_releases(&self) -> Result<Value> {
-        let (releases, catalog) =
-            self.transact(|tx| Ok((self.read_releases(tx)?, self.catalog(tx)?))).await?;
-        let mut waiting: Vec<_> = releases.providers.iter().filter(|it| !it.why.is_empty()).collect();
-        if !waiting.is_empty() {
-            let running = self.providers().await.unwrap_or_default();
-            waiting.retain(|it| running.contains(&it.node) && it.folder != releases.folder);
-            waiting.truncate(LISTED_MAX);
-        }
-
-        let conflicts = releases.conflicts.iter().filter(|_| releases.bundle == catalog.current());
-        Ok(json!({ "waiting": waiting, "conflicts": Vec::from_iter(conflicts.take(LISTED_MAX)) }))
     }
 }

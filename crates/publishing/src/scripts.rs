@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use game_data::{CODE_TABLE, Data};
+use node::task::Boxed;
 use tables::jobs::{JobKind, JobState};
 
 use crate::declarations::{Content, Declarations};
@@ -26,18 +27,6 @@ impl Subject {
         self.upload(&bundle, by).await?;
         self.note_kept(bundle.hash(), &[CODE_TABLE.to_owned()], &base).await?;
         Ok(bundle.hash().to_owned())
-    }
-
-    /// Returns the bundle for a scheduled publication of tables. A folder may have been released since its upload, whose
-    /// code it must not undo.
-    pub(crate) async fn with_released_code(&self, hash: &str) -> Result<String> {
-        let stored = self.read_catalog().await?.bundle(hash)?.clone();
-        if !self.releases_folder() || !stored.kept.iter().any(|table| table == CODE_TABLE) {
-            return Ok(stored.hash);
-        }
-
-        let hash = self.keep_code(hash, &stored.by).await?;
-        self.note_kept(&hash, &stored.kept, &stored.kept_from).await.map(|()| hash)
     }
 
     /// Fails if new code declares something that this process lacks, or does not fit its tables. An earlier version
@@ -80,16 +69,40 @@ impl Subject {
 
     /// Makes the gateways avoid this provider while it cannot serve the current version. Returns the cause.
     pub(crate) fn note_outdated(&self, current: &Result<Arc<Loaded>>) -> Option<String> {
-        let schema = &self.files().ok()?.schema;
-        let why = match current.as_ref().map(|it| it.data().map(|data| schema.needs(data))) {
-            Ok(Some(needed)) if !needed.is_empty() => {
-                Some(format!("the published code needs other declarations ({})", needed.join(", ")))
-            }
-            Ok(_) => None,
-            Err(_) => Some("this build refuses the current version of the tables".to_owned()),
-        };
+        self.files().ok()?;
+        let why = self.outdated(current);
         self.provider.game.set_outdated(why.clone());
         why
+    }
+
+    /// Returns why this provider cannot serve a version.
+    pub(crate) fn outdated(&self, version: &Result<Arc<Loaded>>) -> Option<String> {
+        let Ok(version) = version else {
+            return Some("this build refuses the current version of the tables".to_owned());
+        };
+        let needed = self.files().ok()?.schema.needs(version.data()?).join(", ");
+        (!needed.is_empty()).then(|| format!("the published code needs other declarations ({needed})"))
+    }
+
+    /// Returns the version that was current last among the stored ones that satisfy a condition.
+    pub fn find_replaced<'a>(
+        self: &'a Arc<Self>,
+        is_wanted: &'a (dyn Fn(&Data) -> bool + Sync),
+    ) -> Boxed<'a, Result<Option<Arc<Loaded>>>> {
+        Box::pin(async move {
+            let catalog = self.read_catalog().await?;
+            let mut replaced: Vec<_> = catalog.bundles.iter().filter(|it| it.replaced_ms != 0).collect();
+            replaced.sort_by_key(|it| it.replaced_ms);
+
+            for bundle in replaced.into_iter().rev() {
+                match self.version_for_code(&bundle.hash).await {
+                    Ok(loaded) if loaded.data().is_some_and(is_wanted) => return Ok(Some(loaded)),
+                    Err(error) if !error.is_permanent() => return Err(error),
+                    _ => {}
+                }
+            }
+            Ok(None)
+        })
     }
 
     /// Returns the warnings that the approver of a change of the code sees.

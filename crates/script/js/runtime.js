@@ -309,7 +309,7 @@ function createRuntime(host, kitNames) {
     /** @type {(tx: Tx, key: any) => any} */
     edit(tx, key) {
       const id = this.id(key);
-      if (tx !== current || !tx.edits.has(id)) {
+      if (!tx.edits.has(id) || tx !== current) {
         const value = tx.call("edit", this.name, key, id);
         const place = entries.tracesEdits ? new Error() : undefined;
         tx.edits.set(id, { table: this.name, key: Array.isArray(key) ? [...key] : key, value, place });
@@ -318,8 +318,9 @@ function createRuntime(host, kitNames) {
     }
     /** @type {(tx: Tx, key: any, value: any) => void} */
     put(tx, key, value) {
+      const { edits } = tx;
       tx.call("put", this.name, key, value);
-      const edit = tx.edits.get(this.id(key));
+      const edit = edits.get(this.id(key));
       if (!edit || edit.value === value) return;
 
       for (const field of Object.keys(edit.value)) delete edit.value[field];
@@ -384,7 +385,11 @@ function createRuntime(host, kitNames) {
 
       const isForm = entries.kindOf(body) === "URLSearchParams";
       const sent = wait("fetch", entries.kindOf(url) === "URL" ? url.href : url, method, pairs, isForm ? `${body}` : body, isForm);
-      return sent.then((it) => Object.defineProperties(it, { text: { value: async () => it.body }, json: { value: async () => JSON.parse(it.body) } }));
+      return sent.then((it) => {
+        const values = new Map(Object.entries(it.headers));
+        Object.defineProperty(it.headers, "get", { value: (/** @type {string} */ name) => values.get(name.toLowerCase()) ?? null });
+        return Object.defineProperties(it, { text: { value: async () => it.body }, json: { value: async () => JSON.parse(it.body) } });
+      });
     }
     /** @type {(service: string, method: string, values: any) => Promise<any>} */
     async call(service, method, values) {
@@ -396,6 +401,17 @@ function createRuntime(host, kitNames) {
     /** @param {string} name */
     secret(name) {
       return host("secret", name);
+    }
+
+    // A table takes these from a transaction.
+    get edits() {
+      throw new TypeError("records need a transaction; use `await cx.transact((tx) => ...)`");
+    }
+    get each() {
+      return this.edits;
+    }
+    get flush() {
+      return this.edits;
     }
   }
 

@@ -2,8 +2,8 @@
 //! can run only if it declares nothing else. The module `published` adds those of the published code.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
 
 use linkstead::ErrorCode;
 use linkstead::arena::Refusal;
@@ -40,7 +40,7 @@ pub(crate) struct Declarations {
     pub matches: Vec<MatchDeclaration>,
     /// The modules in Rust, which may have taken a script's place.
     pub other_modules: Vec<i32>,
-    /// Whether its providers use a new VM for each call. The rules of a match have no other access to settings.
+    /// Whether its providers are in development, and use a new VM for each call. The rules of a match have no other access to settings.
     pub is_development: AtomicBool,
 }
 
@@ -57,9 +57,6 @@ pub(crate) struct MatchDeclaration {
     pub raw: RawMatchType,
     /// The first one wins. The others add their queues and hooks.
     pub declared: Vec<&'static manifest::MatchType>,
-    pub origin: &'static Origin,
-    /// The code of `origin`, for the hooks of matches that outlast their type.
-    pub last_code: OnceLock<Result<Arc<Program>, String>>,
 }
 
 impl Origin {
@@ -69,10 +66,10 @@ impl Origin {
 }
 
 impl MatchDeclaration {
-    pub fn new(declared: &'static manifest::MatchType, origin: &'static Origin) -> Result<Self, String> {
-        let raw = crate::matches::describe(declared, &origin.program);
+    pub fn new(declared: &'static manifest::MatchType, program: &'static Program) -> Result<Self, String> {
+        let raw = crate::matches::describe(declared, program);
         let raw = raw.map_err(|why| format!("match {}: {why}", declared.name))?;
-        Ok(Self { raw, declared: vec![declared], origin, last_code: OnceLock::new() })
+        Ok(Self { raw, declared: vec![declared] })
     }
 }
 
@@ -102,7 +99,7 @@ impl Declarations {
             matches: manifest
                 .matches
                 .iter()
-                .map(|it| MatchDeclaration::new(it, origin))
+                .map(|it| MatchDeclaration::new(it, program))
                 .collect::<Result<_, _>>()?,
             modules: manifest.modules.iter().map(module).collect::<Result<_, _>>()?,
             tables: manifest.tables.iter().map(table).collect::<Result<_, _>>()?,
@@ -213,7 +210,7 @@ fn fixed_items(program: &Program) -> BTreeMap<String, String> {
 
     for table in &manifest.tables {
         let manifest::Table { name, id, key, durability, history, indexes, .. } = table;
-        items.insert(format!("table {name}"), format!("{:?}", (id, key, durability, history)));
+        items.insert(format!("record table {name}"), format!("{:?}", (id, key, durability, history)));
         items.extend(indexes.iter().map(|(index, it)| (format!("index {name}.{index}"), format!("{it:?}"))));
     }
 

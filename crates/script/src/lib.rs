@@ -20,7 +20,7 @@
 //! | `fault`, `thrown`, `values`, `codec`, `keys` | errors and values at the border |
 //! | `vm`, `edition`, `standard`, `stack`, `budget`, `source_map`, `log` | the engine and its limits |
 //! | `manifest`, `program` | one version of the code |
-//! | `declarations`, `published`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a process |
+//! | `declarations`, `published`, `stored_messages`, `messages`, `records`, `record_shape`, `data_tables` | the declarations of a process |
 //! | `provider`, `modules`, `transaction`, `edits`, `functions`, `kit` | calls in a transaction |
 //! | `matches` | turn-based matches |
 //! | `task`, `actions`, `fetch`, `bots` | async functions |
@@ -57,6 +57,7 @@ mod settings;
 mod source_map;
 mod stack;
 mod standard;
+mod stored_messages;
 mod task;
 mod thrown;
 mod transaction;

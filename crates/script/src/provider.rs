@@ -97,7 +97,7 @@ impl Provider {
         let settings = setup.settings::<Settings>()?;
         settings.check().map_err(linkstead::embedding::StartError::from)?;
         let is_fresh = settings.fresh_vms.unwrap_or_else(|| setup.is_development());
-        declarations.is_development.store(is_fresh, Ordering::Relaxed);
+        declarations.is_development.store(is_fresh && setup.is_development(), Ordering::Relaxed);
         Ok(Self {
             declarations,
             is_fresh,

@@ -11,6 +11,7 @@ use crate::manifest::{self, MemberKind};
 use crate::matches::HOOKS;
 use crate::program::Program;
 use crate::records::TableType;
+use crate::stored_messages;
 
 /// Returns the declarations for a start, and why they are not the folder's. Returns `None` if the folder's are complete.
 pub(crate) fn combine(
@@ -28,7 +29,10 @@ pub(crate) fn combine(
         let mut all = Declarations { folder: &folder.program, ..Declarations::new(leader).ok()? };
         all.other_modules = published.other_modules.iter().map(|(id, _)| *id).collect();
         all.keep_published_fields(current.map(|it| &it.program), published);
-        let refusals: Vec<_> = all.tables.iter().flat_map(|(it, _)| published.refusals(&it.schema)).collect();
+        let mut refusals: Vec<_> =
+            all.tables.iter().flat_map(|(it, _)| published.refusals(&it.schema)).collect();
+        refusals
+            .extend(current.iter().flat_map(|it| stored_messages::conflicts(&it.program, &leader.program)));
 
         others.iter().for_each(|other| all.add_missing(other, published));
         Some((all, refusals))
@@ -55,7 +59,8 @@ impl Declarations {
                 Some((it.manifest.tables.iter().find(|it| it.id == declared.id)?, &it.messages))
             });
             let mut removed = published.required_indexes(TableId(declared.id));
-            removed.retain(|_| published.releases_folder);
+            // Code that fails to load may still need them.
+            removed.retain(|_| published.releases_folder && current.is_some());
 
             if let Ok(combined) = TableType::new((declared, &program.messages), same, removed) {
                 *kind = Box::leak(Box::new(combined));
@@ -79,7 +84,7 @@ impl Declarations {
         }
         for game in &manifest.matches {
             if is_free(self, game.id, &game.name) {
-                self.matches.extend(MatchDeclaration::new(game, other));
+                self.matches.extend(MatchDeclaration::new(game, &other.program));
             } else if let Some(own) =
                 self.matches.iter_mut().find(|it| it.raw.module == game.id && it.raw.name == game.name)
             {

@@ -91,6 +91,8 @@ impl TableType {
                 .and_then(|(it, message)| Some((it.indexes.get_key_value(&name)?, message)));
             match in_use.filter(|_| !table.indexes.contains_key(&name) && declared.len() < RAW_INDEXES_MAX) {
                 Some(((name, index), message)) => declared.push((name, index, message)),
+                // Without room for it, the storage refuses the table.
+                None if in_use.is_some() && !table.removed_indexes.contains(&name) => {}
                 None => schema.removed_indexes.push(name.leak()),
             }
         }

@@ -73,6 +73,17 @@ impl<T: Send + Sync + 'static> Live<T> {
     }
 }
 
+impl Live<Data> {
+    /// Returns the version that was current last among the stored ones that satisfy a condition.
+    #[doc(hidden)]
+    pub async fn find_replaced(
+        &self,
+        is_wanted: &(dyn Fn(&Data) -> bool + Sync),
+    ) -> Result<Option<Arc<Data>>> {
+        Ok(self.subject.find_replaced(is_wanted).await?.and_then(|it| it.value.clone().downcast().ok()))
+    }
+}
+
 /// A section of live settings, for code that does not know its type. See [`Setup::live_sections`].
 #[derive(Clone)]
 pub struct LiveSection {

@@ -6,15 +6,21 @@ use game_program::output::{exit, print_line, usable};
 use game_program::sources::SourceArgs;
 use node::admin::Client;
 use node::config::{Loaded, Problem};
+use serde_json::json;
 
 use crate::runtime::rehearsal::Findings;
 use crate::runtime::start::Builder;
+use crate::shared::config::Config;
+use crate::shared::start_error::StartError;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct CheckReleaseArgs {
     /// The ops address of any node of the running game.
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7700")]
     ops: String,
+    /// Also check the configuration for `serve`.
+    #[arg(long)]
+    serve: bool,
     /// Print the result as one JSON object.
     #[arg(long)]
     json: bool,
@@ -24,25 +30,52 @@ pub(super) struct CheckReleaseArgs {
 
 impl Builder {
     /// Exits with 1 if the release would be refused, and with 2 if it cannot be checked.
-    pub(super) async fn check_release(mut self, args: CheckReleaseArgs, mut sources: SourceArgs) {
-        sources.default_to_dev_file();
-        let (_, sections) = usable(self.load(&sources.sources(), &on_a_copy, None));
-
-        let modules: Vec<_> = self.modules.iter().map(|module| module.id).collect();
-        let (client, providers) = usable(args.connect(&modules).await);
-        let findings = usable(Box::pin(self.rehearse(sections.provider.config, client, providers)).await);
-
-        let passes = findings.refusals.is_empty();
+    pub(super) async fn check_release(self, args: CheckReleaseArgs, sources: SourceArgs) {
+        let found = self.find_release(&args, sources).await;
+        let passes = found.as_ref().is_ok_and(|it| it.refusals.is_empty());
         if args.json {
-            let mut json = serde_json::json!(findings);
+            let mut json = found.as_ref().map_or_else(|error| json!({ "error": error }), |it| json!(it));
             json["passes"] = passes.into();
             print_line(&json.to_string());
-        } else {
+        }
+
+        let findings = usable(found);
+        if !args.json {
             print_line(&describe(&findings));
         }
         if !passes {
             exit(1, &"the release would be refused; nothing was changed");
         }
+    }
+
+    async fn find_release(
+        mut self,
+        args: &CheckReleaseArgs,
+        sources: SourceArgs,
+    ) -> Result<Findings, String> {
+        let config = match self.load_for_check(args, sources) {
+            Ok(config) => config,
+            Err(error) => return Ok(Findings { refusals: vec![error.to_string()], ..Findings::default() }),
+        };
+
+        let modules: Vec<_> = self.modules.iter().map(|module| module.id).collect();
+        let (client, providers) = args.connect(&modules).await?;
+        Box::pin(self.rehearse(config, client, providers)).await
+    }
+
+    fn load_for_check(
+        &mut self,
+        args: &CheckReleaseArgs,
+        mut sources: SourceArgs,
+    ) -> Result<Config, StartError> {
+        self.program.check_file()?;
+        if args.serve {
+            #[cfg(feature = "serve")]
+            self.program.factory.as_ref().map(|game| game().prepare_serve(&sources)).transpose()?;
+        } else {
+            sources.default_to_dev_file();
+        }
+        Ok(self.load(&sources.sources(), &on_a_copy, None)?.1.provider.config)
     }
 }
 
@@ -86,18 +119,22 @@ fn on_a_copy(loaded: &mut Loaded<()>) -> Result<(), Vec<Problem>> {
 }
 
 fn describe(findings: &Findings) -> String {
-    let Findings { needs_restart, differences, warnings, refusals } = findings;
+    let Findings { needs_restart, command, differences, warnings, refusals } = findings;
     let labelled = [("differs", differences), ("warning", warnings), ("refused", refusals)];
     let mut lines: Vec<_> = labelled
         .iter()
         .flat_map(|(label, texts)| texts.iter().map(move |text| format!("{label}: {text}")))
         .collect();
 
-    let verdict = match () {
-        () if *needs_restart => "the release passes, and needs a restart",
-        () if differences.is_empty() => "the release passes, and changes no table, script or declaration",
-        () => "the release passes; a restart or a publication makes it",
+    let verdict = match (needs_restart, command) {
+        (true, Some(command)) => format!("the release passes, and needs a restart and `{command}`"),
+        (false, Some(command)) => format!("the release passes, and needs `{command}`"),
+        (true, None) => "the release passes, and needs a restart".to_owned(),
+        _ if differences.is_empty() => {
+            "the release passes, and changes no table, script or declaration".to_owned()
+        }
+        _ => "the release passes; a restart or a publication makes it".to_owned(),
     };
-    lines.extend(refusals.is_empty().then(|| verdict.to_owned()));
+    lines.extend(refusals.is_empty().then_some(verdict));
     lines.join("\n")
 }

@@ -127,6 +127,13 @@ enum Command {
     },
 }
 
+impl Command {
+    /// Returns whether a mistake in `game.toml` ends it at once. `check-release` reports that in its own format.
+    fn needs_valid_file(&self) -> bool {
+        !matches!(self, Self::Version | Self::WatchExit | Self::ReportExit { .. } | Self::CheckRelease(_))
+    }
+}
+
 /// Runs a game's whole program: parses the command line, loads the configuration, joins the cluster and serves
 /// until SIGTERM or SIGINT; a second signal stops immediately. Other subcommands: `serve`, `dev`, `simulate`, `bots`,
 /// `check-config`, `check-release`, `print-config`, `protocols`, `types`, `data`, `match`, `watch-exit`, `version`.
@@ -174,7 +181,7 @@ impl Builder {
         let Cli { command, sources } = Cli::read().unwrap_or_else(|error| error.exit());
         if let Some(file) = &self.program.file
             && !file.errors.is_empty()
-            && !matches!(command, Some(Command::Version | Command::WatchExit | Command::ReportExit { .. }))
+            && command.as_ref().is_none_or(Command::needs_valid_file)
         {
             exit(2, &StartError::Config(file.errors.clone()));
         }

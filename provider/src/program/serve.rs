@@ -137,7 +137,10 @@ impl Builder {
         super::command_line::print_config(&resolved, &sections.with(Some(&mut config)));
     }
 
-    fn prepare_serve(&mut self, args: &SourceArgs) -> Result<(Start, Sections, serve::Config), StartError> {
+    pub(super) fn prepare_serve(
+        &mut self,
+        args: &SourceArgs,
+    ) -> Result<(Start, Sections, serve::Config), StartError> {
         let (resolved, mut sections, mut config) = self.load_for_serve(args)?;
         Ok((self.check_start(resolved, &mut sections, Some(&mut config))?, sections, config))
     }

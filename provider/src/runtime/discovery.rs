@@ -29,8 +29,9 @@ const EXTRA_MODULE: &str = "module";
 
 /// Metadata key of a provider that cannot serve.
 pub(super) const EXTRA_UNAVAILABLE: &str = "records_unavailable";
-/// Its value for a provider that lacks its records. The crate `publishing` compares it too.
-pub(super) const WITHOUT_RECORDS: &str = "true";
+/// Its value for a provider that lacks its records. The crate `publishing` compares it too. Earlier releases list
+/// "true" for this state and the next.
+pub(super) const WITHOUT_RECORDS: &str = "without_records";
 /// Its value for a provider that has its records, but is on probation, catching up or stopping.
 pub(super) const WITH_RECORDS: &str = "with_records";
 

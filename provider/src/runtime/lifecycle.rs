@@ -86,7 +86,10 @@ async fn records_available(parts: &Parts) -> Result<(), StartError> {
 async fn run_on_folder(parts: &Parts, hook: &LifecycleHook) -> Option<Result<(), String>> {
     let tables = parts.data.get()?.tables().ok()?;
     let work = hook(CallContext::without_client(&parts.gateways));
-    Some(tables.preview_folder(work).await?.map_err(|error| error.to_string()))
+    match tables.preview_folder(work).await {
+        Ok(ran) => Some(ran?.map_err(|error| error.to_string())),
+        Err(error) => Some(Err(format!("it needs the tables of this provider's folder: {error}"))),
+    }
 }
 
 #[cfg(not(feature = "data"))]

@@ -24,6 +24,8 @@ pub struct Published {
     pub current: Option<CodeFiles>,
     /// The code of an open match, for each match type that the provider lacks.
     pub of_matches: Vec<CodeFiles>,
+    /// The modules of the match types that have open matches, and that the provider lacks.
+    pub lacking_types: Vec<i32>,
     /// The IDs and the names of the modules in Rust.
     pub other_modules: Vec<(i32, &'static str)>,
     /// Whether a deployed folder is released.
@@ -95,14 +97,16 @@ impl Builder {
 
 async fn read(storage: &dyn Backend, modules: &[(i32, &'static str)]) -> Result<Published, arena::Error> {
     let ids: Vec<_> = modules.iter().map(|(id, _)| *id).collect();
+    let lacking = arena::host::data_of_other_types(storage, &ids).await?;
     let mut of_matches = Vec::new();
-    for hash in arena::host::data_of_other_types(storage, &ids).await? {
-        of_matches.extend(stored_code(storage, Some(&hash)).await?);
+    for hash in lacking.values().flatten() {
+        of_matches.extend(stored_code(storage, Some(hash)).await?);
     }
 
     Ok(Published {
         current: stored_code(storage, None).await?,
         of_matches,
+        lacking_types: lacking.into_keys().collect(),
         // The registration reports a schema that is unreadable.
         schema: stored::read(&storage.peek_schema().await?.1).unwrap_or_default(),
         other_modules: modules.to_vec(),

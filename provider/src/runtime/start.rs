@@ -256,7 +256,7 @@ impl Builder {
         self.check_game()?;
         let Env { cluster, node, budgets, security, linkds, storage, .. } = env;
         let scope = self.game.extra.control.scope(&self.name, &cluster)?;
-        let about = About::of(&self);
+        let mut about = About::of(&self);
 
         let (service_manager, epoch, linkds) = linkds.found().await?;
         Self::check_match_peers(&self.match_types, service_manager.as_ref(), &node, &config).await?;
@@ -280,6 +280,7 @@ impl Builder {
         #[cfg(not(feature = "data"))]
         let _ = cancel;
 
+        about.modules = self.modules.iter().map(|module| module.id).collect();
         let mut opens = Vec::from_iter(self.open_matches(home));
         if let Some(hooks) = session_hooks {
             opens.insert(0, presence::open(&config, &self.modules, &self.game.codes.plugin_modules));

@@ -36,13 +36,17 @@ pub async fn data_in_use(backend: &dyn Backend) -> Result<BTreeMap<String, u64>,
     Ok(users)
 }
 
-/// Returns the hash of one open match's version for each match type that is not `known`. It reads a few heads of each.
+/// Returns the match types with open matches that are not `known`, each with the hash of one such match's version if it
+/// has one. It reads a few heads of each.
 ///
 /// # Errors
 ///
 /// Fails if the storage does.
-pub async fn data_of_other_types(backend: &dyn Backend, known: &[i32]) -> Result<Vec<String>, Error> {
-    let mut hashes = Vec::new();
+pub async fn data_of_other_types(
+    backend: &dyn Backend,
+    known: &[i32],
+) -> Result<BTreeMap<i32, Option<String>>, Error> {
+    let mut hashes = BTreeMap::new();
     for table in [HEADS, UNLOADED] {
         let mut from = Some(0_u32);
         while let Some(start) = from.map(u32::to_be_bytes) {
@@ -54,8 +58,8 @@ pub async fn data_of_other_types(backend: &dyn Backend, known: &[i32]) -> Result
             }
 
             let heads = page.iter().filter(|(key, _)| key.starts_with(&module));
-            let used = heads.filter_map(|(_, stored)| Some(unseal::<Head>(&stored.value)?.data));
-            hashes.extend(used.filter(|hash| !hash.is_empty()).take(1));
+            let mut used = heads.filter_map(|(_, stored)| Some(unseal::<Head>(&stored.value)?.data));
+            hashes.entry(i32::from_be_bytes(module)).or_insert_with(|| used.find(|hash| !hash.is_empty()));
         }
     }
     Ok(hashes)

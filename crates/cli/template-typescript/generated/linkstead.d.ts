@@ -83,7 +83,7 @@ declare module "linkstead" {
     /** Whether the status is 200 to 299. */
     ok: boolean;
     /** By their names in lower case. */
-    headers: Record<string, string>;
+    headers: Record<string, string> & { get(name: string): string | null };
     body: string;
     text(): Promise<string>;
     json(): Promise<unknown>;

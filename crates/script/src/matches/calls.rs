@@ -8,7 +8,7 @@ use rquickjs::{BigInt, Object, Value};
 
 use super::rules::Setup;
 use super::{Messages, Script};
-use crate::fault::{Result, misuse};
+use crate::fault::{Fault, Result, misuse};
 use crate::transaction::{Call, Sender};
 use crate::values::{self, Arguments, account, elements, integer, optional};
 
@@ -28,25 +28,40 @@ pub(crate) fn call<'js>(
 
     let text = arguments.text(2)?;
     let options = arguments.at(3);
-    let party =
-        || party(values::options(&options, &["players", "payloads", "rating"])?, call.sender, messages);
+    let declared = call.version.program.manifest.matches.iter().find(|it| it.name == name);
+    let has_queue = |queue: &str| declared.is_some_and(|it| it.queues.contains_key(queue));
+    let party = |tx: &mut DbTx| {
+        let (party, players) =
+            party(values::options(&options, &["players", "payloads", "rating"])?, call.sender, messages)?;
+        // A release may have removed the queue in which a player waits.
+        for player in players {
+            if arena.queue_status(tx, &player).map_err(Error::from)?.is_some_and(|it| !has_queue(&it.queue)) {
+                arena.dequeue(tx, &player).map_err(Error::from)?;
+            }
+        }
+        Ok::<_, Fault>(party)
+    };
     let id = |id: Option<u64>| {
         arguments.result(id.map(|id| BigInt::from_u64(arguments.ctx.clone(), id)).transpose()?)
     };
 
     let method = arguments.text(1)?;
-    let has_queue = call
-        .version
-        .program
-        .manifest
-        .matches
-        .iter()
-        .any(|it| it.name == name && it.queues.contains_key(&text));
     match method.as_str() {
-        "enqueue" | "openLobby" if !has_queue => Err(misuse(format_args!("{name} has no queue {text:.64}"))),
-        "enqueue" => arguments.result(arena.enqueue(tx, &text, &party()?).map_err(Error::from)?),
-        "openLobby" => arguments.result(arena.open_lobby(tx, &text, &party()?).map_err(Error::from)?),
-        "joinLobby" => arguments.result(arena.join_lobby(tx, &text, &party()?).map_err(Error::from)?),
+        "enqueue" | "openLobby" if !has_queue(&text) => {
+            Err(misuse(format_args!("{name} has no queue {text:.64}")))
+        }
+        "enqueue" => {
+            let party = party(tx)?;
+            arguments.result(arena.enqueue(tx, &text, &party).map_err(Error::from)?)
+        }
+        "openLobby" => {
+            let party = party(tx)?;
+            arguments.result(arena.open_lobby(tx, &text, &party).map_err(Error::from)?)
+        }
+        "joinLobby" => {
+            let party = party(tx)?;
+            arguments.result(arena.join_lobby(tx, &text, &party).map_err(Error::from)?)
+        }
         "startLobby" => id(Some(arena.start_lobby(tx, &text).map_err(Error::from)?.id)),
         "dequeue" => arguments.result(arena.dequeue(tx, &text).map_err(Error::from)? == Dequeued::Cancelled),
         "current" => id(arena.current(tx, &text).map_err(Error::from)?),
@@ -57,7 +72,7 @@ pub(crate) fn call<'js>(
     }
 }
 
-fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<Party> {
+fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<(Party, Vec<Account>)> {
     let players = match optional(options, "players", accounts)? {
         Some(players) => players,
         None => vec![sender.account()?.clone()],
@@ -74,7 +89,7 @@ fn party(options: &Object<'_>, sender: &Sender, messages: &Messages) -> Result<P
     {
         party = party.while_connected(account, link.clone());
     }
-    Ok(party)
+    Ok((party, players))
 }
 
 fn start(

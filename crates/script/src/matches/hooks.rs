@@ -5,8 +5,11 @@ use std::sync::Arc;
 
 use linkstead::Error;
 use linkstead::arena::{Entrant, Hooks, Outcome, Queue};
+use linkstead::crates::tables;
+use linkstead::data::Data;
 use linkstead::prelude::DbTx;
 use linkstead::raw::RawMessage;
+use parking_lot::Mutex;
 use rquickjs::{BigInt, Ctx, IntoJs, Object, Value};
 
 use super::rules::Setup;
@@ -25,12 +28,21 @@ struct Hook {
     provider: Arc<Provider>,
     game: &'static MatchDeclaration,
     name: &'static str,
+    last: Arc<Mutex<Option<LastVersion>>>,
+}
+
+/// The last version with a match type that the current code lacks.
+struct LastVersion {
+    /// The hash of that current code.
+    before: Option<String>,
+    data: Option<Arc<Data>>,
 }
 
 pub(crate) fn open(provider: &Arc<Provider>, game: &'static MatchDeclaration) -> Hooks<Script> {
     let mut hooks = Hooks::new();
+    let last = Arc::default();
     for name in BTreeSet::from_iter(game.declared.iter().flat_map(|it| &it.functions)) {
-        hooks = Hook { provider: provider.clone(), game, name }.add_to(hooks);
+        hooks = Hook { provider: provider.clone(), game, name, last: Arc::clone(&last) }.add_to(hooks);
     }
 
     let setup = Setup { name: game.raw.name.to_owned(), bytes: Vec::new() };
@@ -79,18 +91,32 @@ impl Hook {
         }
     }
 
-    /// Open matches may outlast their type. Their entries must still be refunded or paid, so those get the code that
-    /// this provider has the type from.
+    /// Open matches may outlast their type. Their entries must still be refunded or paid, so those get the last code and
+    /// tables that had it.
     fn version(&self, tx: &mut DbTx) -> Result<Version, Error> {
+        let game = self.game.raw.name;
+        let with_type = move |data: &Data| data.code::<Program>().filter(|it| it.matches.contains_key(game));
         let data = self.provider.data.current(tx)?;
-        let program = match data.code::<Program>().filter(|it| it.matches.contains_key(self.game.raw.name)) {
-            Some(current) => current,
-            None => {
-                let load = || self.provider.declarations.load(&self.game.origin.files).map(Arc::new);
-                self.game.last_code.get_or_init(load).clone().map_err(exception)?
-            }
+        if let Some(program) = with_type(&data) {
+            return Ok(Version { program, data });
+        }
+
+        let before = data.code_hash().map(str::to_owned);
+        if let Some(last) = self.last.lock().as_ref().filter(|it| it.before == before) {
+            let version =
+                last.data.clone().and_then(|data| Some(Version { program: with_type(&data)?, data }));
+            return version
+                .ok_or_else(|| exception(format_args!("no stored version has the match type {game}")));
+        }
+
+        let tables = self.provider.data.clone();
+        let last = self.last.clone();
+        let search = async move {
+            let found = tables.find_replaced(&|data| with_type(data).is_some()).await;
+            *last.lock() = Some(LastVersion { before, data: found.map_err(|_| tables::Error::NotYet)? });
+            Ok(())
         };
-        Ok(Version { program, data })
+        Err(tx.wait_for(Box::pin(search)).into())
     }
 
     /// Returns the payload that `onEntry` has returned. A version without the hook does nothing.

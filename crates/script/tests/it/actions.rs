@@ -97,6 +97,9 @@ async fn fetch_follows_the_standard() -> Result {
         let code = format!("cx.fetch('{origin}{path}', {request}).then((it) => it.body)");
         assert_eq!(call(&ann, "eval", &code, 0).await?.name, sent);
     }
+    let code = format!("cx.fetch('{origin}').then((it) => it.headers.get('Content-Type'))");
+    assert_eq!(call(&ann, "eval", &code, 0).await?.name, "text/plain; charset=utf-8");
+
     for wrong in ["{ body: { a: 1 } }", "{ json: {} }", "{ headers: new Set(['a']) }"] {
         assert!(call(&ann, "eval", &format!("cx.fetch('{origin}', {wrong})"), 0).await.is_err(), "{wrong}");
     }
@@ -116,6 +119,18 @@ async fn script_can_sign_a_request() -> Result {
         ("['a', 'b', 'aa'].map((it) => api.timingSafeEqual(new Uint8Array([97]), it))", "true,false,false"),
     ] {
         assert_eq!(eval(&cluster, code).await.unwrap(), result);
+    }
+    Ok(())
+}
+
+#[linkstead::testing::simulated]
+async fn record_call_in_an_action_names_its_remedy() -> Result {
+    let cluster = Game::with_eval(DATED).cluster().start().await?;
+    let ann = cluster.player("ann").await?;
+
+    for method in ["get", "getMany", "edit", "put", "remove", "find"] {
+        let code = format!("try {{ heroes.{method}(cx, 'ann') }} catch (error) {{ error.message }}");
+        assert!(call(&ann, "eval", &code, 0).await?.name.contains("cx.transact"), "{method}");
     }
     Ok(())
 }

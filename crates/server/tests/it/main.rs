@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod mistakes;
+mod outage;
 mod play;
 mod processes;
 mod releases;

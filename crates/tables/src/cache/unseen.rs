@@ -49,9 +49,7 @@ impl Cache {
     pub(crate) fn drop_unseen(&self) -> Option<Cancellation> {
         if self.pipeline.has_unseen() || !self.log.is_empty() {
             self.pipeline.cancel();
-            if self.log.is_empty() {
-                self.end_unseen(None);
-            }
+            self.end_unseen(None);
         }
         self.pipeline.cancelling().map(|(_, cancellation, _)| cancellation)
     }
@@ -68,6 +66,8 @@ impl Cache {
 
         self.log.end_batch(is_written);
         self.log.with(Scheduler::applied_elsewhere);
+        // The cancelled batch may be waiting for that write-back.
+        self.log.progressed.notify_one();
         if is_written {
             self.release_effects(batch);
         }
@@ -96,7 +96,7 @@ impl Cache {
     }
 
     fn end_unseen(&self, is_written: Option<bool>) {
-        let dropped = self.pipeline.drop_unseen(is_written, || self.index.all());
+        let dropped = self.pipeline.drop_unseen(is_written, || self.log.is_empty(), || self.index.all());
         self.grown(dropped.grown);
         for cell in &dropped.cells {
             let _locked = cell.locked();

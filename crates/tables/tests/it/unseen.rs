@@ -2,6 +2,7 @@
 
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::{Epoch, NodeId};
@@ -21,7 +22,25 @@ struct Note {
     value: u64,
 }
 
+#[derive(Clone, PartialEq, prost::Message, Record)]
+#[record(crate = "tables", table = "logged", id = 2, key = u64, durability = "sync", write_back = true)]
+struct Logged {}
+
 const KEYS: u64 = 3;
+
+/// A storage with commit logs, as a database has.
+#[derive(Debug)]
+struct WithLogs(Arc<dyn Backend>);
+
+impl tables::backend::Over for WithLogs {
+    fn over(&self) -> &dyn Backend {
+        &*self.0
+    }
+
+    fn supports_write_back(&self) -> bool {
+        true
+    }
+}
 
 struct Cluster {
     link: Arc<Faulty>,
@@ -34,7 +53,7 @@ struct Cluster {
 impl Cluster {
     /// The sick provider has cached all records, which are absent, and can write no more.
     async fn start() -> Self {
-        let backend = world::backend();
+        let backend = Arc::new(WithLogs(world::backend()));
         let link = Faulty::new(backend.clone());
         let clock = node::Clock::start();
         let global_cache = Embedded::new(Epoch(1), Box::new(move || clock.now()));
@@ -193,5 +212,37 @@ fn provider_completes_a_cancellation_without_assistance() {
         // The batch in flight reaches the storage before its cancellation.
         assert!(cluster.sick.drop_unseen().is_some());
         assert_eq!(cluster.recover().await, [1, 2, 0]);
+    });
+}
+
+/// A request for a logged record makes the next batch wait for the write-back, which the other provider then does.
+#[test]
+fn cancellation_frees_a_batch_that_waits_for_the_log() {
+    paused(async {
+        let cluster = Cluster::start().await;
+        let Cluster { sick, healthy, link, .. } = &cluster;
+        let logged: Table<u64, Logged> = sick.table().unwrap();
+        let wanted: Table<u64, Logged> = healthy.table().unwrap();
+        let put = async |key| cluster.commit(Durability::Sync, |tx| logged.put(tx, &key, Logged {})).await;
+
+        link.set_broken(false);
+        for key in [1, 0] {
+            sick.durable(put(key).await).await.unwrap();
+        }
+        assert_eq!(sick.unsaved().logged, 1);
+
+        link.set_broken(true);
+        link.unread.store(true, Ordering::SeqCst);
+        let waits = async {
+            // Sleep: virtual time, in which the request arrives.
+            tokio::time::sleep(Duration::from_millis(5)).await;
+            put(1).await;
+            cluster.drop_unseen().await;
+        };
+        tokio::join!(healthy.run(|tx| wanted.prefetch_mut(tx, &[0])), waits).0.unwrap();
+
+        link.unread.store(false, Ordering::SeqCst);
+        cluster.recover().await;
+        sick.durable(put(1).await).await.unwrap();
     });
 }

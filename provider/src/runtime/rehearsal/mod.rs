@@ -36,6 +36,8 @@ use crate::shared::start_error::StartError;
 pub(crate) struct Findings {
     /// Whether a publication is not enough. A change of Rust code or of the configuration is not noticed.
     pub needs_restart: bool,
+    /// The command that must follow the restart, in a game whose start releases nothing.
+    pub command: Option<&'static str>,
     pub differences: Vec<String>,
     pub warnings: Vec<String>,
     /// The release passes if there are none.
@@ -51,10 +53,20 @@ impl Builder {
         providers: usize,
     ) -> Result<Findings, String> {
         let (copy, running) = StorageCopy::open(client).await?;
+        if running.name != self.name {
+            return Err(format!(
+                "the running game is {:?}, and this one is {:?}; correct --ops",
+                running.name, self.name
+            ));
+        }
+
         let copy = Arc::new(copy);
         let mut findings = Findings::default();
         findings.compare_builds(&running, &About::of(&self));
-        self.declare_rehearsal(&mut findings);
+        #[cfg(feature = "data")]
+        {
+            self.program.data.is_rehearsal = true;
+        }
 
         let node = NodeId::new("check-release").expect("a plain name");
         let linkds = Linkds::Fixed { epoch: Epoch(1), linkds: watch::channel(Arc::default()).1 };
@@ -64,6 +76,7 @@ impl Builder {
         let start = async {
             let Assembled { parts, plan, pool, .. } =
                 self.assemble(Placement::current(), config, env, &cancel).await?;
+            findings.find_stranded_matches(&parts, &*copy, &running).await;
             let started = findings.start(&parts, plan, providers, &cancel).await;
             parts.matches.halt();
             if let Some(records) = parts.records.get() {
@@ -86,23 +99,19 @@ impl Builder {
         findings.compare_records(&stored::read(&running.schema)?, &stored::read(&registered)?);
         Ok(findings)
     }
-
-    #[cfg(feature = "data")]
-    fn declare_rehearsal(&mut self, findings: &mut Findings) {
-        let data = &mut self.program.data;
-        data.is_rehearsal = true;
-        if !data.releases_folder && data.files().is_ok() && !data.publishes_at_start(&self.game.settings) {
-            let text = "without the defaults 2027-02, a restart publishes no tables and no code; run `data publish` too";
-            findings.warnings.push(text.to_owned());
-        }
-    }
-
-    #[cfg(not(feature = "data"))]
-    #[expect(clippy::unused_self, reason = "it has the signature of the version with data")]
-    fn declare_rehearsal(&mut self, _: &mut Findings) {}
 }
 
 impl Findings {
+    async fn find_stranded_matches(&mut self, parts: &Parts, storage: &dyn Backend, running: &About) {
+        // The copy reports a failed read itself.
+        let others =
+            arena::host::data_of_other_types(storage, &parts.about.modules).await.unwrap_or_default();
+        for module in others.keys().filter(|it| running.modules.contains(it)) {
+            self.warnings
+                .push(format!("the open matches of module {module} stop, since this build lacks their type"));
+        }
+    }
+
     async fn start(
         &mut self,
         parts: &Arc<Parts>,
@@ -144,6 +153,7 @@ impl Findings {
         };
 
         self.needs_restart |= found.needs_restart;
+        self.command = found.command;
         self.differences.extend(found.differences);
         self.warnings.extend(found.warnings);
         self.refusals.extend(found.refusal);
@@ -180,7 +190,9 @@ impl Findings {
                 Some(_) => continue,
             };
             self.needs_restart = true;
-            self.differences.push(format!("record table {} {change}", table.name()));
+            let difference = format!("record table {} {change}", table.name());
+            self.differences.retain(|it| *it != difference);
+            self.differences.push(difference);
         }
     }
 }

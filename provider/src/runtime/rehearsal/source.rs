@@ -32,6 +32,11 @@ pub(crate) struct About {
     /// The registered tables, in a reply.
     #[prost(bytes = "bytes", tag = "3")]
     pub schema: Bytes,
+    #[prost(string, tag = "4")]
+    pub name: String,
+    /// Also those that it has added for the published code and for open matches.
+    #[prost(int32, repeated, tag = "5")]
+    pub modules: Vec<i32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -70,7 +75,8 @@ impl About {
         Self {
             protocols: Table::lock(&Vec::from_iter(in_rust.copied())),
             game_file: String::from_utf8_lossy(&game_file.unwrap_or_default()).into_owned(),
-            schema: Bytes::new(),
+            name: game.name.clone(),
+            ..Self::default()
         }
     }
 }

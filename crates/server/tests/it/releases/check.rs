@@ -42,7 +42,13 @@ impl Server {
 
     /// Returns the exit code and the result.
     fn check(&self, project: &Project) -> (i32, Value) {
-        let done = program(project).args(["check-release", "--json", "--ops", &self.ops]).output().unwrap();
+        let mut command = program(project);
+        command.args(["check-release", "--serve", "--json", "--ops", &self.ops]);
+        if project.0.path().join("linkstead.toml").exists() {
+            command.args(["--config", "linkstead.toml"]);
+        }
+
+        let done = command.output().unwrap();
         let errors = String::from_utf8_lossy(&done.stderr);
         (done.status.code().unwrap(), serde_json::from_slice(&done.stdout).unwrap_or_else(|_| errors.into()))
     }
@@ -60,21 +66,32 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
         gateway: port::reserve()?.to_string(),
     };
     let first = Project::new(&FIRST);
-    assert_eq!(server.check(&first).0, 2);
+    let (status, result) = server.check(&first);
+    assert!(status == 2 && result["passes"] == false, "{result}");
 
     let mut process = server.serve(&first);
     assert_eq!(server.probe().await?, "absent");
-    let unchanged =
-        json!({ "passes": true, "needs_restart": false, "differences": [], "warnings": [], "refusals": [] });
+    let unchanged = json!({ "passes": true, "needs_restart": false, "command": null, "differences": [], "warnings": [], "refusals": [] });
     assert_eq!(server.check(&first), (0, unchanged));
+    assert_eq!(server.check(&Project::new(&[FIRST[0], FIRST[1], ("$name", "other")])).0, 2);
 
     for (edit, cause) in [
         (("$field", "int32 jewels = 3;"), "tag 3 is registered to `gems`"),
         (("$toml", ""), "parts.accounts is gone"),
         (("design/price.csv", "id,coins\nsword,many"), "price.csv"),
+        (("$top", "throw new Error('unfinished');"), "unfinished"),
+        (("linkstead.toml", "[linkd]\nlisten = 'nowhere'"), "linkd.listen"),
     ] {
         let (status, result) = server.check(&Project::new(&[FIRST[0], FIRST[1], edit]));
         assert!(status == 1 && result["refusals"][0].as_str().unwrap().contains(cause), "{result}");
+    }
+
+    for (edit, warning) in [
+        (("$index", "by_name: { fields: ['name'], unique: true }"), "index hero.by_name"),
+        (("$member", "visits: action(Text, Text, async () => ({})),"), "Camp.visits"),
+    ] {
+        let (status, result) = server.check(&Project::new(&[FIRST[0], FIRST[1], edit]));
+        assert!(status == 0 && result["warnings"].to_string().contains(warning), "{result}");
     }
 
     let column = [
@@ -85,7 +102,7 @@ async fn what_the_check_passes_is_released_by_processes() -> Result {
     let (status, result) = server.check(&Project::new(&[&FIRST[..], &column].concat()));
     assert_eq!(
         result["differences"],
-        json!(["the code changes", "table price changes", "column price.note is new"])
+        json!(["the code changes", "the rows of price change", "column price.note is new"])
     );
     assert!(status == 0 && result["needs_restart"] == false, "{result}");
 

@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use linkstead::arena::Match;
 use linkstead::client::arena::MatchClient;
 use linkstead::testing::{Cluster, Result, eventually, simulated};
+use linkstead_kit::messages::{QueueName, RelayInput};
+use linkstead_kit::relay::{MatchmakingRequests, Relay};
 use serde_json::json;
 
 use super::project::{Image, Project, Text, call, tables, waiting};
@@ -64,6 +67,56 @@ async fn stale_image_releases_nothing() -> Result {
 }
 
 #[simulated]
+async fn lone_provider_does_not_return_to_an_earlier_folder() -> Result {
+    let [old, new] = [priced(1, " old"), priced(2, " new")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(2).start().await?;
+    for provider in 0..2 {
+        image.restart(&mut cluster, provider, &new.game()).await?;
+    }
+
+    image.restart(&mut cluster, 0, &old.game()).await?;
+    cluster.stop_provider(1).await?;
+    outwait_a_restart().await;
+    assert_eq!(probe(&cluster).await?, "2 new");
+
+    image.restart(&mut cluster, 1, &old.game()).await?;
+    assert_eq!(probe(&cluster).await?, "1 old");
+    Ok(())
+}
+
+#[simulated]
+async fn waiting_folder_does_not_undo_a_rollback() -> Result {
+    let projects = [priced(1, " a"), priced(1, " b"), priced(1, " c")];
+    let image = Image::new(projects[0].game());
+    let mut cluster = image.cluster(2).start().await?;
+    for (provider, project) in [(0, 1), (1, 1), (0, 2)] {
+        image.restart(&mut cluster, provider, &projects[project].game()).await?;
+    }
+
+    cluster.call_function("data.rollback", json!({}))?.await?;
+    cluster.stop_provider(1).await?;
+    outwait_a_restart().await;
+    assert_eq!(probe(&cluster).await?, "1 a");
+    assert!(waiting(&cluster).await?[0].contains("data publish --code"));
+    Ok(())
+}
+
+/// The second folder has the files of the publication.
+#[simulated]
+async fn published_folder_is_not_released_after_its_rollback() -> Result {
+    let [old, new] = [priced(1, ""), priced(2, "")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(1).start().await?;
+    publish_price(&cluster, 2, None).await?;
+    cluster.call_function("data.rollback", json!({}))?.await?;
+
+    image.restart(&mut cluster, 0, &new.game()).await?;
+    assert_eq!(probe(&cluster).await?, "1");
+    Ok(())
+}
+
+#[simulated]
 async fn later_publication_survives_restarts() -> Result {
     let projects = [priced(1, " a"), priced(1, " b"), priced(3, " c")];
     let [first, new_code, new_price] = projects.each_ref().map(Project::game);
@@ -95,6 +148,35 @@ async fn scheduled_tables_get_the_released_code() -> Result {
     eventually("the price changes", async || Ok(probe(&cluster).await? == "2 new")).await
 }
 
+/// The scheduled bundle has the first price.
+#[simulated]
+async fn scheduled_tables_do_not_undo_a_released_one() -> Result {
+    let [old, new] = [priced(1, ""), priced(2, "")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(1).start().await?;
+    publish_price(&cluster, 1, Some("2099-01-01T00:00Z")).await?;
+
+    image.restart(&mut cluster, 0, &new.game()).await?;
+    cluster.advance(Duration::from_secs(100 * 365 * 86_400)).await?;
+    eventually("it is due", async || Ok(tables(&cluster).await?["scheduled"] == json!([]))).await?;
+    assert_eq!(probe(&cluster).await?, "2");
+    Ok(())
+}
+
+#[simulated]
+async fn approval_does_not_undo_a_later_publication() -> Result {
+    let [old, new] = [priced(1, " old"), priced(1, " new")];
+    let image = Image::new(old.game());
+    let mut cluster = image.cluster(1).set("game.data.approve_releases", true).start().await?;
+    image.restart(&mut cluster, 0, &new.game()).await?;
+
+    let hash = tables(&cluster).await?["release"]["waiting"][0]["bundle"].clone();
+    publish_price(&cluster, 2, None).await?;
+    assert!(cluster.call_function("data.publish", json!({ "hash": hash }))?.await.is_err());
+    assert_eq!(probe(&cluster).await?, "2 old");
+    Ok(())
+}
+
 #[simulated]
 async fn release_can_wait_for_an_approval() -> Result {
     let [old, new] = [priced(1, " old"), priced(2, " new")];
@@ -124,14 +206,72 @@ async fn earlier_defaults_release_nothing() -> Result {
 }
 
 #[simulated]
-async fn tables_with_errors_leave_the_game_up() -> Result {
-    let [good, bad] = [priced(1, ""), Project::new(&[("design/price.csv", "id,coins\nsword,many")])];
+async fn refused_folder_leaves_the_game_up() -> Result {
+    const REST: (&str, &str) = ("$top", "timer('rest', Price, () => {});");
+    let first = [PRICE, REST, ("$column", "optional int32 gems = 3;")];
+    let good = Project::new(&first);
     let image = Image::new(good.game());
     let mut cluster = image.cluster(1).start().await?;
 
-    image.restart(&mut cluster, 0, &bad.game()).await?;
-    assert_eq!(probe(&cluster).await?, "1");
-    assert!(waiting(&cluster).await?[0].contains("price.csv"));
+    for (edit, cause) in [
+        (("design/price.csv", "id,coins\nsword,many"), "price.csv"),
+        (("$toml", "tables = 'missing'"), "missing does not exist"),
+        (("$column", "optional string gems = 3;"), "Price.gems"),
+        (("$column", "optional int32 gems = 4;"), "Price.gems"),
+        (("$bids", "4"), "match Bids has the ID 4"),
+    ] {
+        let bad = Project::new(&[&first[..], &[("$probe", "'refused'"), edit]].concat());
+        image.restart(&mut cluster, 0, &bad.game()).await?;
+        assert_eq!(probe(&cluster).await?, "10");
+        let why = waiting(&cluster).await?.concat();
+        assert!(why.contains(cause), "{cause}: {why}");
+    }
+    Ok(())
+}
+
+#[simulated]
+async fn start_that_needs_its_folder_names_the_error_in_it() -> Result {
+    let coins = Project::new(&[("$toml", "starting_goods.coins = 1"), ("design/assets.csv", "id\ncoins")]);
+    let gems = Project::new(&[("$toml", "starting_goods.gems = 1"), ("design/assets.csv", "id\ngems\ngems")]);
+    let image = Image::new(coins.game());
+    let mut cluster = image.cluster(1).start().await?;
+
+    let error = image.restart(&mut cluster, 0, &gems.game()).await.unwrap_err().to_string();
+    assert!(error.contains("assets.csv"), "{error}");
+    Ok(())
+}
+
+#[simulated]
+async fn relayed_match_outlasts_the_last_queue() -> Result {
+    let [with_queue, without] = [Project::new(&[]), Project::new(&[("$matches", "")])];
+    let image = Image::new(with_queue.game());
+    let mut cluster = image.cluster(1).start().await?;
+    let players = [cluster.player("ann").await?, cluster.player("bob").await?];
+    for player in &players {
+        player.request(MatchmakingRequests::ENTER, QueueName::default().with_queue("table")).await?;
+    }
+    MatchClient::join_current(&players[0], Relay::MODULE).await?;
+
+    image.restart(&mut cluster, 0, &without.game()).await?;
+    let ann = cluster.player("ann").await?;
+    let seat = MatchClient::join_current(&ann, Relay::MODULE).await?;
+    assert_eq!(seat.input::<()>(&RelayInput::default()).await?.outcome, Ok(()));
+    Ok(())
+}
+
+#[simulated]
+async fn player_of_a_removed_queue_can_enter_another() -> Result {
+    let crowd = Project::new(&[
+        ("$queue", "crowd: { players: [8, 8] }"),
+        ("$probe", "bids.enqueue(tx, 'crowd', { players: ['ann'] })"),
+    ]);
+    let without = Project::new(&[]);
+    let image = Image::new(crowd.game());
+    let mut cluster = image.cluster(1).start().await?;
+    probe(&cluster).await?;
+
+    image.restart(&mut cluster, 0, &without.game()).await?;
+    call(&*cluster.player("ann").await?, "queue").await?;
     Ok(())
 }
 
@@ -141,10 +281,12 @@ async fn match_outlasts_its_type_and_pays() -> Result {
     let with_race = Project::new(&[
         (
             "$top",
-            "const pay = (tx, { winners }) => void heroes.edit(tx, winners[0]).visits++;
+            "const prizes = data(Hero, { key: 'name' });
+                  const pay = (tx, { winners }) => void (heroes.edit(tx, winners[0]).visits = prizes.get(tx, 'gold').visits);
                   const race = match('Race', { id: 3, ...messages }, { ...rules, onResult: pay });",
         ),
         ("$probe", "race.start(tx, 'one', { players: [tx.account] })"),
+        ("design/hero.csv", "name,visits\ngold,1"),
     ]);
     let without = Project::new(&[]);
     let image = Image::new(with_race.game());

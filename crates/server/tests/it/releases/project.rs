@@ -13,8 +13,7 @@ use prost::Message;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-const TOML: &str =
-    "name = 'game'\ndefaults = '2027-02'\nscripts = '.'\n$toml\n[matches.table]\nplayers_max = 2\n";
+const TOML: &str = "name = '$name'\ndefaults = '2027-02'\nscripts = '.'\n$toml\n$matches\n";
 const PROTO: &str = "syntax = 'proto3';
     message Text { string text = 1; }
     message Hero { string name = 1; int32 visits = 2; $field }
@@ -32,7 +31,7 @@ const CODE: &str = r#"require("linkstead/runtime-2/2027-02");
       },
     };
     const messages = { state: Text, input: Text, reply: Text };
-    const bids = match("Bids", { id: 2, ...messages, queues: { pair: { players: [2, 2] }, $queue } }, rules);
+    const bids = match("Bids", { id: $bids, ...messages, queues: { pair: { players: [2, 2] }, $queue } }, rules);
     $top
     declare("Camp", { id: 1 }, {
       visits: handler(Text, Text, (tx) => ({ text: `${heroes.edit(tx, tx.account).visits}` })),
@@ -49,7 +48,10 @@ const CODE: &str = r#"require("linkstead/runtime-2/2027-02");
 pub type Edits = &'static [(&'static str, &'static str)];
 
 const BASE: Edits = &[
+    ("$name", "game"),
     ("$toml", ""),
+    ("$matches", "[matches.table]\nplayers_max = 2"),
+    ("$bids", "2"),
     ("$field", ""),
     ("$column", ""),
     ("$index", ""),
@@ -85,7 +87,7 @@ impl Project {
             .write("game.toml", &fill(TOML).replace("2027-02", edits.get("defaults").unwrap_or(&"2027-02")));
         edits
             .iter()
-            .filter(|(name, _)| name.contains('/'))
+            .filter(|(name, _)| name.contains('.'))
             .for_each(|(name, text)| project.write(name, text));
         project
     }

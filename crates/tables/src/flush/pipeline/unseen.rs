@@ -84,14 +84,15 @@ impl Pipeline {
     }
 
     /// Drops the unseen commits. `is_written` is the outcome of the cancelled batch, which the caller has claimed. Without
-    /// one, it does nothing while a batch is in flight. No record may have a commit that is only in the commit log.
+    /// one, it does nothing while a batch is in flight or in the commit log, which a batch enters before its flight ends.
     pub(crate) fn drop_unseen(
         &self,
         is_written: Option<bool>,
+        is_log_empty: impl FnOnce() -> bool,
         cells: impl FnOnce() -> Vec<CellRef>,
     ) -> Dropped {
         let mut state = self.state.lock();
-        if state.in_flight.is_some() != is_written.is_some() {
+        if state.in_flight.is_some() != is_written.is_some() || is_written.is_none() && !is_log_empty() {
             return Dropped::default();
         }
 
