@@ -6,6 +6,7 @@ use wire::code;
 
 use crate::error::{Error, Result, invalid, refused};
 use crate::in_background;
+use crate::records::Publication;
 use crate::subject::Subject;
 
 impl Subject {
@@ -23,9 +24,10 @@ impl Subject {
         self.transact(note).await
     }
 
-    /// Returns the bundle for a scheduled publication of tables. A folder may have been released since its upload. It
+    /// Returns the bundle for a scheduled publication of tables. A folder may have been released since it was scheduled. It
     /// gets the current code, and the released rows of each table that it did not change itself.
-    pub(crate) async fn with_released_tables(&self, hash: &str) -> Result<String> {
+    pub(crate) async fn with_released_tables(&self, due: &Publication) -> Result<String> {
+        let hash = &due.hash;
         let (catalog, releases) =
             self.transact(|tx| Ok((self.catalog(tx)?, self.read_releases(tx)?))).await?;
         let stored = catalog.bundle(hash)?;
@@ -35,10 +37,9 @@ impl Subject {
 
         let own = self.download(hash).await?;
         let scheduled = self.digests(own.clone()).await?;
-        let base = catalog.versions.iter().rfind(|it| it.at_ms <= stored.at_ms);
-        let before = match base.filter(|it| catalog.bundle(&it.hash).is_ok()) {
-            Some(base) => self.digests(self.download(&base.hash).await?).await?,
-            None => Digests::new(),
+        let before = match catalog.bundle(&due.base) {
+            Ok(base) => self.digests(self.download(&base.hash).await?).await?,
+            Err(_) => Digests::new(),
         };
         let is_unchanged = |name: &str| before.get(name) == scheduled.get(name);
         if !is_unchanged(CODE_TABLE) && !stored.kept.iter().any(|table| table == CODE_TABLE) {

@@ -70,7 +70,7 @@ impl Subject {
     pub(crate) async fn publish_due(self: &Arc<Self>, due: &Publication) -> Result<()> {
         let mut wanted = due.clone();
         let accept = async {
-            wanted.hash = self.with_released_tables(&due.hash).await?;
+            wanted.hash = self.with_released_tables(due).await?;
             self.agree(&wanted.hash).await?;
             self.check_omitted(&wanted.hash).await?;
             self.preview(&wanted.hash).await?;
@@ -135,7 +135,8 @@ impl Subject {
         }
 
         catalog.last_scheduled += 1;
-        catalog.scheduled.push(Publication { number: catalog.last_scheduled, ..wanted.clone() });
+        let base = catalog.current().to_owned();
+        catalog.scheduled.push(Publication { number: catalog.last_scheduled, base, ..wanted.clone() });
         catalog.scheduled.sort_by_key(|it| it.at_ms);
         Ok(Outcome { number: catalog.last_scheduled, hash, state: "scheduled" })
     }

@@ -87,6 +87,10 @@ pub(crate) struct Publication {
     /// Why it was refused at its time.
     #[prost(string, tag = "7")]
     pub failure: String,
+    /// The bundle that was current when it was scheduled.
+    #[prost(string, tag = "8")]
+    #[serde(skip)]
+    pub base: String,
 }
 
 /// A part of a bundle, by hash and position.

@@ -43,9 +43,9 @@ impl Server {
     /// Returns the exit code and the result.
     fn check(&self, project: &Project) -> (i32, Value) {
         let mut command = program(project);
-        command.args(["check-release", "--serve", "--json", "--ops", &self.ops]);
+        command.args(["check-release", "--json", "--ops", &self.ops]);
         if project.0.path().join("linkstead.toml").exists() {
-            command.args(["--config", "linkstead.toml"]);
+            command.args(["--serve", "--config", "linkstead.toml"]);
         }
 
         let done = command.output().unwrap();
