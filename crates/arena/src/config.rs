@@ -1,5 +1,6 @@
 //! The `[provider.matches]` section.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use node::config::{BadSetting, Time};
@@ -13,10 +14,14 @@ use serde::{Deserialize, Serialize};
 pub struct Config {
     /// Matches of each type that this provider hosts, at most 10,000. With 0 it only allocates and routes.
     pub capacity: u32,
-    /// When a match commits: `every_tick`, `every_n` (every `commit_every` ticks) or `results_only`.
+    /// When a match commits: `every_tick`, `every_n` (at least every `commit_every` ticks) or `results_only`.
     pub commit: CommitMode,
-    /// Ticks between two commits in mode `every_n`, 2 to 1,000.
+    /// The most ticks between two commits in mode `every_n`, 2 to 1,000. A crash undoes fewer than this.
     pub commit_every: u32,
+    /// A match in mode `every_n` goes on during its commits, so its states never wait for the disk. Zones ignore it.
+    pub overlap_commits: bool,
+    /// The commits of single match types, by their names.
+    pub types: BTreeMap<String, TypeConfig>,
     /// Ticks between two snapshots, 1 to 100,000. A recovery replays about this many.
     pub snapshot_every: u32,
     /// How long this host's heartbeat may be missing before others take its matches, 500 ms to 5 min.
@@ -47,6 +52,19 @@ pub struct Config {
     pub allocation_retention: Time,
     /// A zone sets an event aside for an operator if `on_event` refuses it, instead of retrying it for ever.
     pub set_aside_refused_events: bool,
+}
+
+/// The settings of one match type. They override its code.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct TypeConfig {
+    /// Replaces `provider.matches.commit`. With `every_n`, the commits overlap the ticks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit: Option<CommitMode>,
+    /// Replaces `provider.matches.commit_every`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit_every: Option<u32>,
 }
 
 /// The frequency of a match's commits, which decides the cost of a crash.
@@ -80,6 +98,8 @@ impl Default for Config {
             capacity: 256,
             commit: CommitMode::EveryTick,
             commit_every: 5,
+            overlap_commits: false,
+            types: BTreeMap::new(),
             snapshot_every: 200,
             lease: Time::secs(5),
             launcher: Launcher::Provider,
@@ -112,6 +132,12 @@ impl Config {
         };
         require(self.capacity <= 10_000, "capacity", "it must be at most 10,000")?;
         require((2..=1_000).contains(&self.commit_every), "commit_every", "it must be 2 to 1,000")?;
+        let is_invalid =
+            |own: &TypeConfig| own.commit_every.is_some_and(|ticks| !(2..=1_000).contains(&ticks));
+        if let Some((name, _)) = self.types.iter().find(|(_, own)| is_invalid(own)) {
+            let key = format!("types.{name}.commit_every");
+            return Err(BadSetting::new("provider.matches", &key, "it must be 2 to 1,000"));
+        }
         require((1..=100_000).contains(&self.snapshot_every), "snapshot_every", "it must be 1 to 100,000")?;
         let lease = Duration::from_millis(500)..=Duration::from_secs(300);
         require(lease.contains(&duration(self.lease)), "lease", "it must be 500 ms to 5 min")?;
@@ -140,6 +166,11 @@ impl Config {
         periods.into_iter().try_for_each(|(key, period)| {
             require(allowed.contains(&duration(period)), key, "it must be 10 ms to 366 days")
         })
+    }
+
+    /// Returns the settings of a type by its name. An environment variable gives that in lower case.
+    pub(crate) fn of_type(&self, name: &str) -> Option<&TypeConfig> {
+        self.types.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, own)| own)
     }
 
     /// Returns the ticks per commit of a mode; 0 if only the result commits.

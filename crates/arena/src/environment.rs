@@ -152,6 +152,14 @@ pub trait Environment: Send + Sync {
         self.push(to, Push::State(&timed.state));
     }
 
+    /// Runs `send`, whose messages and replies may stay queued until the next [`flush`](Self::flush).
+    fn queue(&self, send: &mut dyn FnMut()) {
+        send();
+    }
+
+    /// Sends the queued messages.
+    fn flush(&self) {}
+
     /// Routes the requests of these connections to this host. Fails if that fails for any.
     fn bind(&self, connections: Vec<Connection>) -> Pending<'_, Result<(), String>>;
 

@@ -13,7 +13,7 @@
 //! | `recording` | a log as a file, and its replay under other rules |
 //! | `ticket`, `allocation` | join tickets, allocation records and capacity |
 //! | `matchmaking`, `hooks` | queues and rewards |
-//! | `shared` | the state of one host: heartbeats, the other hosts and the inboxes of its matches |
+//! | `shared` | the state of one host: heartbeats, the other hosts, and the slots and inboxes of its matches |
 //! | `zones` | the transactions of zones: mail, locations and crossings |
 //! | `running` | the task of one match: start or recovery, ticks, settlement |
 //! | `host` | one provider's matches: takeover, handover, routing and operator commands |
@@ -55,7 +55,7 @@ pub use abort::AbortCause;
 pub use allocation::entry::Entrant;
 pub use allocation::request::{Allocation, AllocationState, MatchRequest};
 pub use api::Arena;
-pub use config::{CommitMode, Config, Launcher};
+pub use config::{CommitMode, Config, Launcher, TypeConfig};
 pub use error::Error;
 pub use game::zone::{Crossing, CrossingCause, Layout, Zone};
 pub use game::{Context, Match, MatchMessage, Rejection, SEATS_MAX, Seat, SeatChange};

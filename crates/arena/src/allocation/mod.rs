@@ -17,6 +17,7 @@ pub(crate) mod seats;
 pub(crate) mod zone_records;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use net::machine::{random, random_number};
@@ -103,6 +104,8 @@ pub(crate) struct Allocator {
     /// Cleared at the stop, because a hook may hold a handle to the host.
     pub hooks: Mutex<Option<EntryHooks>>,
     pub dormancy: Dormancy,
+    /// A request's ignored commit mode has been logged.
+    pub has_warned: AtomicBool,
 }
 
 impl Allocator {
@@ -135,10 +138,14 @@ impl Allocator {
             Some(known) => return Ok(self.existing(tx, known.match_id)?.describe(known.match_id)),
             None => {}
         }
-        let mode = if self.game.is_event_driven {
-            CommitMode::EveryTick
-        } else {
-            request.commit.unwrap_or(config.commit)
+        let ignored = request.commit.and_then(|mode| self.game.ignores(mode));
+        if let Some(why) = ignored.filter(|_| !self.has_warned.swap(true, Ordering::Relaxed)) {
+            tracing::warn!(match_type = self.game.name, "`MatchRequest::commit` has no effect: {why}");
+        }
+
+        let mode = match self.game.is_event_driven {
+            true => CommitMode::EveryTick,
+            false => request.commit.unwrap_or(config.commit),
         };
         let spec = Spec {
             seed: request.seed.unwrap_or_else(random_number),

@@ -9,6 +9,7 @@ use prost::Message;
 use wire::arena::Refusal;
 use wire::game_code::{ErrorCode, GameCode};
 
+use crate::config::CommitMode;
 use crate::view::View;
 pub use context::Context;
 pub(crate) use context::{Counters, Timeline, decode_turn, encode_turn};
@@ -48,6 +49,11 @@ pub trait Match: Sized + Send + 'static {
     const READS_DATA: bool = true;
     /// Ticks per second, 1 to 240.
     const TICK_RATE: u32 = 20;
+    /// Replaces `provider.matches.commit`. With [`EveryN`](CommitMode::EveryN), the commits overlap the ticks, so no state
+    /// waits for the disk. It needs a fixed tick rate.
+    const COMMIT: Option<CommitMode> = None;
+    /// Replaces `provider.matches.commit_every`; 2 to 1,000. A crash undoes fewer ticks than this.
+    const COMMIT_EVERY: Option<u32> = None;
     /// A match that has run this long is aborted.
     const DURATION_MAX: Duration = Duration::from_secs(2 * 3_600);
     /// A match without a connected player for this long is aborted. `None` stands for

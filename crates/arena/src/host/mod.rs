@@ -28,6 +28,7 @@ use crate::game::Match;
 use crate::hooks::Hooks;
 pub use crate::recording::Archive;
 pub use crate::shared::Resources;
+pub use crate::shared::inbox::Responder;
 pub use crate::shared::membership::report_exit;
 use crate::shared::{Shared, heartbeat, membership};
 pub use crate::simulation::MatchType;
@@ -74,6 +75,13 @@ impl Host {
     /// Starts the heartbeat and the background work.
     pub fn start(&self) {
         let shared = &self.0;
+        if let Some(why) = shared.game.ignores(shared.config.commit) {
+            tracing::warn!(
+                match_type = shared.game.name,
+                "provider.matches.commit does not apply to this type: {why}"
+            );
+        }
+
         shared.spawn(essential("the heartbeat of a match host", heartbeat::run(shared.clone())));
         shared.spawn(congestion::watch(shared.clone()));
         shared.spawn_restarting("the takeover of matches", takeover::watch);

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use net::InOrder;
 use prost::Message;
 use tables::Tx;
+use tokio::sync::oneshot;
 use tokio::time::Instant;
 use wire::arena::Refusal;
 use wire::arena::message::{Ack, Applied, Input, Join, Joined, Leave, MatchResult, Ticket};
@@ -18,7 +19,7 @@ use crate::allocation::seats::TicketLives;
 use crate::config::duration;
 use crate::environment::PeerAction;
 use crate::error::Error;
-use crate::shared::inbox::{Applicant, Command, Inbox, received};
+use crate::shared::inbox::{Applicant, Command, Inbox, InputReply, Responder, received};
 use crate::storage::records::{Admission, SeatSpec, Spec};
 use crate::storage::{Part, StoredHead};
 use crate::ticket::{SPECTATOR, TicketKey};
@@ -85,12 +86,24 @@ impl Host {
         connection: &Connection,
         input: TimedInput,
     ) -> impl Future<Output = Result<Applied, Error>> + use<> {
-        let inbox = self.0.inbox(input.input.match_id).ok_or(Refusal::NotJoined);
-        let queued = inbox.and_then(|inbox| inbox.input(connection, input));
-        if matches!(queued, Err(Refusal::QueueFull)) {
-            self.0.stats.full_queues.increment(1);
+        let (sender, applied) = oneshot::channel();
+        // The client may be gone.
+        self.submit(connection, input, Box::new(|result| drop(sender.send(result.map_err(Error::from)))));
+        received(applied)
+    }
+
+    /// Like [`timed_input`](Self::timed_input), without a future. The tick calls `respond`, unless the input is refused
+    /// at once.
+    pub fn submit(&self, connection: &Connection, input: TimedInput, respond: Responder) {
+        let reply = InputReply::new(respond);
+        let Some(inbox) = self.0.inbox(input.input.match_id) else {
+            return reply.send(Err(Refusal::NotJoined));
+        };
+
+        if let Err((reply, refusal)) = inbox.input(connection, input, reply) {
+            self.0.stats.full_queues.increment((refusal == Refusal::QueueFull).into());
+            reply.send(Err(refusal));
         }
-        async { received(queued?).await }
     }
 
     /// Notes the state that a client has decoded. A client that has not joined gets no states, and joins again.
@@ -114,7 +127,7 @@ impl Host {
 
     /// Reports a connection that has closed.
     pub fn disconnected(&self, connection: &Connection) {
-        for inbox in self.0.matches.lock().values() {
+        for inbox in self.0.joins.matches_of(connection).into_iter().filter_map(|id| self.0.inbox(id)) {
             if let Ok(member) = inbox.member(connection) {
                 member.is_closed.store(true, Ordering::Relaxed);
                 inbox.changed.notify_one();

@@ -1,7 +1,7 @@
 //! Selects the entries of a tick from the inbox, and holds their replies until the tick is durable.
-//!
-//! Joins, leaves and external events come first. Inputs follow in the order of their arrival, except that each seat's
-//! are in the order of their sequence numbers.
+//! Joins, leaves and external events come first, and the inputs follow.
+
+mod inputs;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -9,23 +9,17 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use wire::arena::Refusal;
-use wire::arena::message::{Applied, INPUT_WINDOW, Joined, MatchResult, State};
+use wire::arena::message::{Applied, Joined, MatchResult, State};
 
-use super::payments::Payments;
 use super::viewers::Viewers;
-use crate::game::SEATS_MAX;
 use crate::shared::inbox::{Applicant, Command, Inbox, InputReply, Member, PendingInput, Reply};
-use crate::state::ledger::Ledger;
+use crate::state::ledger::{Ledger, SeatState};
 use crate::storage::records::{Admission, Entry, EntryKind};
-use crate::ticket::SPECTATOR;
+use crate::ticket::{Claims, SPECTATOR};
 use crate::view::Viewer;
 
-/// Limits of one tick. The rest waits for the next.
+/// Further ones wait for the next tick.
 const COMMANDS_PER_TICK: usize = 64;
-const INPUTS_PER_TICK: usize = 256;
-const LARGE_MATCH_INPUTS_PER_TICK: usize = 1_024;
-const INPUT_BYTES_PER_TICK: usize = 256 * 1024;
-const INPUTS_PER_SEAT: u64 = 8;
 /// How long an input waits for its predecessor.
 const GAP_WAIT: Duration = Duration::from_secs(1);
 /// A connection that sends nothing for this long counts as lost.
@@ -40,7 +34,7 @@ pub(crate) enum Held {
     /// The reply to a leave is sent once the player is free.
     Left(Reply<()>, Arc<Member>, Result<(), Refusal>),
     Done(Reply<()>),
-    /// A player has left a zone.
+    /// A player gets its result while the match goes on.
     Departed(Arc<Member>, Box<MatchResult>),
 }
 
@@ -50,8 +44,33 @@ pub(crate) struct Limits {
     /// 0 for an event-driven match.
     pub tick_rate: u32,
     pub spectators_max: usize,
-    pub is_zone: bool,
 }
+
+/// Finds a player's seat, and admits its inputs. The defaults are for seats that keep their players.
+pub(crate) trait Seating {
+    fn seat_of(&self, _ledger: &Ledger, claims: &Claims) -> Result<u32, Refusal> {
+        Ok(u32::try_from(claims.seat).unwrap_or(u32::MAX))
+    }
+
+    /// Returns why a member can no longer act in its seat.
+    fn closure(&self, seat: &SeatState, member: &Member) -> Option<Refusal> {
+        (seat.left || seat.admission.session != member.session).then_some(Refusal::SessionClosed)
+    }
+
+    /// Completes the entry of a seat's next input, or returns `None` while that must wait.
+    fn admit(&mut self, _seat: &SeatState, entry: Entry) -> Option<Entry> {
+        Some(entry)
+    }
+
+    /// Returns whether [`admit`](Self::admit) holds the seat's next input back.
+    fn holds_back(&self, _seat: &SeatState) -> bool {
+        false
+    }
+}
+
+pub(crate) struct FixedSeats;
+
+impl Seating for FixedSeats {}
 
 /// The entries of one tick.
 #[derive(Default)]
@@ -80,7 +99,6 @@ pub(crate) struct Selector {
     /// Players of the previous owner still count as connected.
     is_in_grace: bool,
     waiting: Vec<PendingInput>,
-    pub payments: Payments,
     pub viewers: Viewers,
     pub held: Vec<Held>,
     pub inspections: Vec<(Viewer, Reply<State>)>,
@@ -89,15 +107,14 @@ pub(crate) struct Selector {
 }
 
 impl Selector {
-    pub fn new(limits: Limits, opened_tick: u64, payments: Payments) -> Self {
+    pub fn new(limits: Limits, opened_tick: u64, viewers: Viewers) -> Self {
         Self {
             limits,
             opened_tick,
             opened_at: Instant::now(),
             is_in_grace: true,
             waiting: Vec::new(),
-            payments,
-            viewers: Viewers::default(),
+            viewers,
             held: Vec::new(),
             inspections: Vec::new(),
             is_ended: false,
@@ -114,13 +131,14 @@ impl Selector {
     }
 
     pub fn select(&mut self, inbox: &Inbox, ledger: &mut Ledger, now: Instant) -> Selection {
-        self.select_after(Selection::default(), inbox, ledger, now)
+        self.select_after(Selection::default(), &mut FixedSeats, inbox, ledger, now)
     }
 
     /// Adds to a selection that has no inputs yet.
     pub fn select_after(
         &mut self,
         mut selection: Selection,
+        seating: &mut dyn Seating,
         inbox: &Inbox,
         ledger: &mut Ledger,
         now: Instant,
@@ -146,11 +164,11 @@ impl Selector {
             selection.record(ledger, Entry::new(EntryKind::Cancel, 0));
         }
         for command in inbox.take(COMMANDS_PER_TICK, &mut self.waiting) {
-            if let Some(entry) = self.command(inbox, ledger, command) {
+            if let Some(entry) = self.command(seating, inbox, ledger, command) {
                 selection.record(ledger, entry);
             }
         }
-        self.inputs(ledger, now, &mut selection);
+        self.select_inputs(seating, ledger, now, &mut selection);
         selection
     }
 
@@ -167,9 +185,15 @@ impl Selector {
         }
     }
 
-    fn command(&mut self, inbox: &Inbox, ledger: &Ledger, command: Command) -> Option<Entry> {
+    fn command(
+        &mut self,
+        seating: &dyn Seating,
+        inbox: &Inbox,
+        ledger: &Ledger,
+        command: Command,
+    ) -> Option<Entry> {
         match command {
-            Command::Join(applicant, reply) => match self.join(inbox, ledger, applicant) {
+            Command::Join(applicant, reply) => match self.join(seating, inbox, ledger, applicant) {
                 Ok((joined, entry)) => {
                     self.held.push(Held::Joined(reply, joined));
                     entry
@@ -215,12 +239,13 @@ impl Selector {
 
     fn join(
         &mut self,
+        seating: &dyn Seating,
         inbox: &Inbox,
         ledger: &Ledger,
         applicant: Applicant,
     ) -> Result<(Joined, Option<Entry>), Refusal> {
         let Applicant { connection, account, client, claims, is_expired, late_seat } = applicant;
-        let (Limits { epoch, tick_rate, spectators_max, .. }, tick) = (self.limits, ledger.tick + 1);
+        let (Limits { epoch, tick_rate, spectators_max }, tick) = (self.limits, ledger.tick + 1);
         let joined = Joined { epoch, tick, tick_rate, ..Joined::default() };
         if claims.seat == SPECTATOR {
             let others =
@@ -240,10 +265,7 @@ impl Selector {
         }
 
         let session = claims.serial;
-        let seat = match self.limits.is_zone {
-            true => ledger.seat_of(claims.seat, session)?,
-            false => u32::try_from(claims.seat).unwrap_or(u32::MAX),
-        };
+        let seat = seating.seat_of(ledger, &claims)?;
         let state = ledger.seats.get(seat as usize).ok_or(Refusal::TicketInvalid)?;
         let admission = connection.admission(account.clone(), session, client);
         state.admits(&admission, is_expired)?;
@@ -253,82 +275,6 @@ impl Selector {
         let entry = (!state.connected || state.admission != admission)
             .then(|| Entry { body, ..connect(seat, admission) });
         Ok((Joined { seat, session, processed, ..joined }, entry))
-    }
-
-    fn inputs(&mut self, ledger: &Ledger, now: Instant, selection: &mut Selection) {
-        if self.waiting.is_empty() {
-            return;
-        }
-        let mut taken = vec![0; ledger.seats.len()];
-        // An input that overtook its predecessor is taken in a later pass.
-        loop {
-            let before = selection.replies.len();
-            for input in std::mem::take(&mut self.waiting) {
-                let waits = self.input(ledger, (input, now), &mut taken, selection);
-                self.waiting.extend(waits);
-            }
-            if self.waiting.is_empty() || selection.replies.len() == before {
-                return;
-            }
-        }
-    }
-
-    /// Selects or answers an input, or returns it if it must wait.
-    fn input(
-        &mut self,
-        ledger: &Ledger,
-        (input, now): (PendingInput, Instant),
-        taken: &mut [u64],
-        selection: &mut Selection,
-    ) -> Option<PendingInput> {
-        let Viewer::Seat(seat) = input.member.viewer else { return None };
-        let (state, taken) = (&ledger.seats[seat as usize], &mut taken[seat as usize]);
-        let next = state.processed + *taken + 1;
-        let count_max = if ledger.seats.len() > SEATS_MAX as usize {
-            LARGE_MATCH_INPUTS_PER_TICK
-        } else {
-            INPUTS_PER_TICK
-        };
-        let has_space = *taken < INPUTS_PER_SEAT
-            && selection.replies.len() < count_max
-            && selection.input_bytes < INPUT_BYTES_PER_TICK;
-        let is_closed = state.left || state.admission.session != input.member.session;
-        // In a zone the seat may have another player by now, and the next join gets the cause.
-        let refusal = if self.limits.is_zone && (is_closed || state.admission.account != input.member.account)
-        {
-            Refusal::NotJoined
-        } else if is_closed {
-            Refusal::SessionClosed
-        } else if input.sequence <= state.processed {
-            match state.original(input.sequence, &input.body) {
-                Ok(applied) => self.held.push(Held::Input(input.reply, applied)),
-                Err(refusal) => input.reply.send(Err(refusal)),
-            }
-            return None;
-        } else if !input.member.connection.is_of(&state.admission) {
-            Refusal::NotJoined
-        } else if input.sequence == next && has_space {
-            let Some(entry) = self.payments.entry_of(state, &input) else { return Some(input) };
-            *taken += 1;
-            self.viewers.applied_input(seat);
-            selection.oldest.get_or_insert(input.arrived);
-            selection.input_bytes += input.body.len();
-            selection.entries.push(Entry { seat, ..entry });
-            selection.replies.push(input.reply);
-            return None;
-        } else if input.sequence - state.processed > INPUT_WINDOW
-            || input.sequence > next
-                && *taken == 0
-                && has_space
-                && now > input.arrived + GAP_WAIT
-                && !self.payments.is_paying(state)
-        {
-            Refusal::OutOfOrder
-        } else {
-            return Some(input);
-        };
-        input.reply.send(Err(refusal));
-        None
     }
 }
 

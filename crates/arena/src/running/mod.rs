@@ -1,11 +1,19 @@
 //! The task of one match on this host: it opens the match, runs its ticks, and settles or releases it.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | `opening`, `settle` | the start or recovery, and the delivery of events and the result |
+//! | `admission`, `viewers`, `snapshots` | the parts of a tick |
+//! | `runner` | the core of every tick: select, simulate, commit, send |
+//! | `ticking`, `event_driven`, `zone` | the drivers, which decide when the core runs |
 
 pub(crate) mod admission;
+mod event_driven;
 pub(crate) mod opening;
-mod payments;
 pub(crate) mod runner;
 pub(crate) mod settle;
 pub(crate) mod snapshots;
+pub(crate) mod ticking;
 mod viewers;
 pub(crate) mod zone;
 
@@ -24,8 +32,10 @@ use crate::shared::inbox::{Handover, Inbox, Reply};
 use crate::storage::StoredHead;
 use crate::storage::journal::Journal;
 use crate::storage::records::StoredResult;
+use event_driven::EventDriven;
 use opening::Opening;
 use runner::{Runner, Stop};
+use ticking::Ticking;
 
 /// Delay before a crashed child process is replaced.
 const RESTART_DELAY: Duration = Duration::from_millis(100);
@@ -56,6 +66,8 @@ impl Drop for Listing {
     fn drop(&mut self) {
         self.2.close(Refusal::Recovering);
         self.0.matches.lock().remove(&self.1);
+        // It may leave a deadline, data that expires, or a head without an owner.
+        self.0.dormancy().wake();
     }
 }
 
@@ -124,14 +136,16 @@ async fn own(shared: &Arc<Shared>, inbox: &Arc<Inbox>, id: u64, beginning: Begin
                 // The previous owner may have stopped waiting.
                 let _ = opened.send(Ok(runner.journal.head.epoch));
             }
-            return run(shared, inbox, runner).await;
+            return match shared.game.is_zone() {
+                true => Box::pin(zone::run(shared, inbox, runner)).await,
+                false => run(shared, inbox, runner).await,
+            };
         }
         Opening::Aborted(aborted) => {
             drop(opened);
             let (journal, result, cause) = *aborted;
             match shared.game.is_zone() {
-                true if is_orphan => Box::pin(zone::orphan::settle(shared, inbox, journal, &cause)).await,
-                true => zone::give_up(shared, inbox, journal, &cause).await,
+                true => zone::abort(shared, inbox, journal, &cause, is_orphan).await,
                 false => abort(shared, inbox, (journal, result), &cause, Vec::new()).await,
             }
         }
@@ -175,18 +189,9 @@ fn free_leavers(shared: &Arc<Shared>, runner: &Runner) {
     }
 }
 
+/// Runs a match that ends with a result.
 async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) -> Exit {
-    let (id, host, events) = (runner.journal.id, shared.clone(), runner.events.subscribe());
-    let stop = if shared.game.is_zone() {
-        Box::pin(zone::run(shared, inbox, &mut runner)).await
-    } else {
-        let delivering = CancellationToken::new();
-        let _ends = delivering.clone().drop_guard();
-        shared.spawn(async move {
-            _ = delivering.run_until_cancelled(settle::follow_events(&host, id, events)).await
-        });
-        runner.run().await
-    };
+    let stop = until_stop(shared, &mut runner).await;
     let viewers = runner.selector.viewers.connections();
     match stop {
         Stop::Finished(result) => {
@@ -194,31 +199,47 @@ async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) 
             shared.stats.ended("finished").increment(1);
             settle::settle(shared, into_journal(runner), &result.result, viewers).await;
         }
-        Stop::Aborted(cause) if shared.game.is_zone() => {
-            inbox.close(Refusal::Recovering);
-            if Box::pin(zone::fail(shared, inbox, runner, &cause)).await {
-                return Exit::Restart;
-            }
-        }
         Stop::Aborted(cause) if cause.cause == AbortCause::Crash => return Exit::Crashed(cause),
         Stop::Aborted(cause) => {
             let result = runner.result(cause.cause.name());
             abort(shared, inbox, (into_journal(runner), result), &cause, viewers).await;
         }
-        Stop::Released(handover) => {
-            // The successor knows only the players.
-            let spectators =
-                runner.selector.viewers.members().filter(|it| it.viewer == crate::Viewer::Spectator);
-            let moved = Moved { match_id: id, epoch: runner.journal.head.epoch + 1 };
-            spectators.for_each(|member| shared.env.push(&member.connection, Push::Moved(&moved)));
-            return Exit::Released(handover);
-        }
-        Stop::Unloaded | Stop::Idle => {}
-        Stop::Deposed => {
-            tracing::warn!(match_id = id, "another host has taken a match over; stopping it here")
-        }
+        stop => return leave(shared, &runner, stop),
     }
     Exit::Done
+}
+
+/// Also delivers the events of the match.
+async fn until_stop(shared: &Arc<Shared>, runner: &mut Runner) -> Stop {
+    let id = runner.journal.id;
+    let events = runner.events.subscribe();
+    let host = shared.clone();
+    let delivering = CancellationToken::new();
+    let _ends = delivering.clone().drop_guard();
+    shared.spawn(async move {
+        _ = delivering.run_until_cancelled(settle::follow_events(&host, id, events)).await
+    });
+
+    let Err(stop) = match shared.game.is_event_driven {
+        true => Box::pin(EventDriven.run(runner)).await,
+        false => Ticking::new(runner).run(runner).await,
+    };
+    stop
+}
+
+/// Ends the work on a match that goes on elsewhere or later.
+fn leave(shared: &Shared, runner: &Runner, stop: Stop) -> Exit {
+    let match_id = runner.journal.id;
+    if matches!(stop, Stop::Deposed) {
+        tracing::warn!(match_id, "another host has taken a match over; stopping it here");
+    }
+    let Stop::Released(handover) = stop else { return Exit::Done };
+
+    // The successor knows only the players.
+    let spectators = runner.selector.viewers.members().filter(|it| it.viewer == crate::Viewer::Spectator);
+    let moved = Moved { match_id, epoch: runner.journal.head.epoch + 1 };
+    spectators.for_each(|member| shared.env.push(&member.connection, Push::Moved(&moved)));
+    Exit::Released(handover)
 }
 
 /// Stops the simulation, and fails the requests that still wait.

@@ -1,52 +1,48 @@
-//! The tick loop of one match: select, simulate, commit, and only then reply and send.
+//! The core of every tick: select, simulate, commit, and only then reply and send. A [`Driver`] decides when it runs, and
+//! adds what its kind of match needs.
 
-mod event_driven;
+mod commit;
+mod pace;
 mod release;
 mod send;
 mod trace;
-pub(crate) mod zone;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use node::trace::{Kind, Sampler, Span};
-use prost::Message;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use wire::arena::message::{Applied, State};
 
 use super::admission::{Held, Limits, Selection, Selector};
-use super::payments::Payments;
 use super::snapshots::Snapshots;
+use super::viewers::Viewers;
 use crate::abort::{Abort, AbortCause};
-use crate::config::{duration, millis};
 use crate::shared::Shared;
 use crate::shared::inbox::{Handover, Inbox};
 use crate::shared::load::ALL_STATES;
+use crate::shared::slots::Turn;
+use crate::simulation::audit::Audit;
+use crate::simulation::loss::Position;
 use crate::simulation::{Call, Output};
 use crate::state::MatchState;
 use crate::stats::TickTimes;
 use crate::storage::journal::{Deposed, Journal};
-use crate::storage::records::{LogSegment, LoggedTick, Spec, StoredEvent, StoredResult};
-use zone::{Suspect, ZoneState};
+use crate::storage::records::{Spec, StoredResult};
+pub(crate) use commit::Commit;
+use commit::Uncommitted;
+pub(crate) use pace::Pace;
 
-/// Overdue ticks that run together and share one commit. A match that is further behind slows down.
-const CATCH_UP_MAX: u32 = 5;
-/// Uncommitted bytes that force a commit, so that a log segment fits in a record.
-const PENDING_BYTES: usize = 256 * 1024;
-/// Limits on the events that wait for the result in mode `results_only`.
-const UNLOGGED_EVENTS_MAX: usize = 10_000;
-const UNLOGGED_BYTES_MAX: usize = 8 * 1024 * 1024;
-
-/// Why the tick loop ends.
+/// Why a match stops ticking.
 pub(crate) enum Stop {
     /// The result is durable.
     Finished(Box<StoredResult>),
     Aborted(Abort),
     Released(Handover),
     Unloaded,
-    /// A zone has no players and no mail, or is closing.
+    /// Its driver has no work for it.
     Idle,
     Deposed,
 }
@@ -63,32 +59,81 @@ impl From<Deposed> for Stop {
     }
 }
 
-/// The ticks since the last commit.
-#[derive(Default)]
-struct Uncommitted {
-    ticks: Vec<LoggedTick>,
-    events: Vec<StoredEvent>,
-    bytes: usize,
+/// The steps of a tick that differ between the kinds of matches.
+pub(crate) trait Driver: Send {
+    fn select(&mut self, runner: &mut Runner, now: Instant) -> Selection;
+
+    fn sight(&self, _runner: &Runner) -> Sight {
+        Sight::ForViewers
+    }
+
+    /// Called after each simulated tick, before its state is encoded.
+    fn simulated(&mut self, _runner: &mut Runner, _output: &Output) {}
+
+    /// Returns whether the simulated ticks must commit before the next one runs.
+    fn is_urgent(&self) -> bool {
+        false
+    }
+
+    /// Returns why the match may not continue, if it has run too long or without players.
+    fn overrun(&mut self, _runner: &Runner) -> Option<Abort> {
+        None
+    }
+
+    fn commit(&self, runner: &Runner) -> Commit {
+        if self.is_urgent() || runner.is_commit_due() { Commit::First } else { Commit::Later }
+    }
+
+    /// Returns whether the match will have a result, which lists the inputs of each seat.
+    fn has_result(&self) -> bool {
+        true
+    }
+
+    fn committed(&mut self, _runner: &mut Runner) {}
+
+    /// Returns the percentage of the states that a viewer receives.
+    fn state_share(&self, runner: &Runner) -> u32 {
+        runner.shared.state_share()
+    }
+
+    /// Returns the clock that the states carry, if the ticks do not measure the time.
+    fn elapsed_ms(&self, _runner: &Runner) -> u64 {
+        0
+    }
+}
+
+/// When the rules' view runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sight {
+    ForViewers,
+    Always,
+    Never,
 }
 
 pub(crate) struct Runner {
-    shared: Arc<Shared>,
-    inbox: Arc<Inbox>,
+    pub shared: Arc<Shared>,
+    pub inbox: Arc<Inbox>,
     pub journal: Journal,
     pub state: MatchState,
     pub selector: Selector,
     pub snapshots: Snapshots,
-    uncommitted: Uncommitted,
-    ticks_per_commit: u64,
-    public: bool,
+    /// The part of the next tick in its slot's round.
+    pub turn: Option<Turn>,
+    /// 0 if only the result commits.
+    pub ticks_per_commit: u64,
     /// The number of committed events.
     pub events: watch::Sender<u64>,
-    /// The last tick with a connected player.
-    attended_tick: u64,
+    uncommitted: Uncommitted,
+    durable_tick: u64,
+    /// The replies of the commit that has begun and not finished.
+    committing: Option<Vec<Held>>,
+    /// The replies that leave with the next state.
+    committed: Vec<Held>,
+    public: bool,
     /// [`Shared::pauses`] at the last tick.
     pauses: u64,
     sampler: Sampler,
-    pub zone: Option<Box<ZoneState>>,
+    audit: Option<Audit>,
 }
 
 impl Runner {
@@ -99,95 +144,116 @@ impl Runner {
         state: MatchState,
         spec: &Spec,
     ) -> Self {
-        let (head, game) = (&journal.head, &shared.game);
-        let spectators_max = shared.config.spectators_max as usize;
+        let head = &journal.head;
         let limits = Limits {
             epoch: head.epoch,
-            tick_rate: if game.is_event_driven { 0 } else { game.tick_rate },
-            spectators_max,
-            is_zone: game.is_zone(),
+            tick_rate: if shared.game.is_event_driven { 0 } else { shared.game.tick_rate },
+            spectators_max: shared.config.spectators_max as usize,
         };
+
+        let audit = shared.env.audit();
+        if let Some(audit) = &audit {
+            let at = Position { match_id: journal.id, epoch: head.epoch, tick: head.tick };
+            audit.losses().lock().note_opened(&shared.game, at, spec.ticks_per_commit.into());
+        }
+
         Self {
             shared: shared.clone(),
             inbox: inbox.clone(),
-            selector: Selector::new(limits, head.tick, Payments::new(shared)),
+            selector: Selector::new(limits, head.tick, Viewers::new(journal.id, shared.joins.clone())),
             snapshots: Snapshots::new(shared, head),
-            uncommitted: Uncommitted::default(),
+            turn: None,
             ticks_per_commit: spec.ticks_per_commit.into(),
-            public: spec.public,
             events: watch::Sender::new(head.events),
-            attended_tick: head.tick,
+            uncommitted: Uncommitted::default(),
+            durable_tick: head.tick,
+            committing: None,
+            committed: Vec::new(),
+            public: spec.public,
             pauses: shared.pauses.load(Ordering::Relaxed),
             sampler: Sampler::default(),
-            zone: game.is_zone().then(|| Box::new(ZoneState::new(head))),
+            audit,
             journal,
             state,
         }
     }
 
-    pub async fn run(&mut self) -> Stop {
-        if self.shared.game.is_event_driven {
-            return Box::pin(self.run_on_events()).await;
-        }
-        let period = self.shared.game.period();
-        let (mut due, mut took) = (self.shared.next_tick(self.journal.id), Duration::ZERO);
-        loop {
-            self.inbox.set_timing(due, took);
-            if self.zone.is_none() {
-                tokio::time::sleep_until(due).await;
-            } else if let Err(stop) = Box::pin(self.await_zone_tick(due, took)).await {
-                return stop;
-            }
-            let overdue = (due.elapsed().as_nanos() / period.as_nanos()).min(CATCH_UP_MAX.into()) as u32;
-            let count = (overdue + 1).min(CATCH_UP_MAX);
-            let ticked = match self.sample_tick() {
-                Some(span) => trace::traced(span, Box::pin(self.tick(due, count))).await,
-                None => self.tick(due, count).await,
-            };
-            took = match ticked {
-                Ok(times) => self.shared.stats.record(times),
-                Err(stop) => return stop,
-            };
-            // Only after a tick, because a snapshot does not include the events of `init`.
-            if let Some(handover) = self.inbox.take_handover()
-                && let Err(stop) = self.release(handover).await
-            {
-                return stop;
-            }
-            due = match overdue < CATCH_UP_MAX {
-                true => due + period * (overdue + 1),
-                false => self.shared.next_tick(self.journal.id),
-            };
-        }
-    }
-
     /// Runs up to `count` ticks, commits them if that is due, and sends the last one's state.
-    pub async fn tick(&mut self, due: Instant, count: u32) -> Result<TickTimes, Stop> {
+    pub async fn tick(
+        &mut self,
+        driver: &mut dyn Driver,
+        due: Instant,
+        count: u32,
+    ) -> Result<TickTimes, Stop> {
         let mut clock = Stopwatch(due);
         let mut times = TickTimes { queue: clock.lap(), ..TickTimes::default() };
         let mut output = Output::default();
+
         for left in (0..count).rev() {
-            let selection = match self.zone {
-                Some(_) => self.select_in_zone(clock.0),
-                None => self.selector.select(&self.inbox, &mut self.state.ledger, clock.0),
-            };
-            times.wait = times
-                .wait
-                .max(selection.oldest.map_or(Duration::ZERO, |at| due.saturating_duration_since(at)));
-            output = self.step(selection, left == 0).await?;
-            if output.summary.is_some()
-                || self.is_zone_urgent()
-                || self.is_logged() && self.uncommitted.bytes >= PENDING_BYTES
-            {
+            let selection = driver.select(self, clock.0);
+            let wait = selection.oldest.map_or(Duration::ZERO, |at| due.saturating_duration_since(at));
+            times.wait = times.wait.max(wait);
+
+            output = self.simulate(driver, selection, left == 0).await?;
+            if output.summary.is_some() || driver.is_urgent() || self.is_segment_full() {
                 break;
             }
         }
-        self.complete(output, count, clock, times).await
+        self.complete(driver, output, count, clock, times).await
+    }
+
+    /// Runs one tick with entries that the driver has selected.
+    pub async fn tick_once(
+        &mut self,
+        driver: &mut dyn Driver,
+        selection: Selection,
+        now: Instant,
+    ) -> Result<TickTimes, Stop> {
+        let queue = selection.oldest.map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
+        let span = self.sample_tick();
+        let ticking = async {
+            let output = self.simulate(driver, selection, true).await?;
+            self.complete(driver, output, 1, Stopwatch(now), TickTimes { queue, ..TickTimes::default() })
+                .await
+        };
+        match span {
+            Some(span) => trace::traced(span, Box::pin(ticking)).await,
+            None => ticking.await,
+        }
+    }
+
+    async fn simulate(
+        &mut self,
+        driver: &mut dyn Driver,
+        selection: Selection,
+        is_last: bool,
+    ) -> Result<Output, Abort> {
+        let _span = Span::child("simulate", Kind::Internal);
+        let Selection { entries, recorded, replies, .. } = selection;
+        let tick = self.state.ledger.tick + 1;
+
+        let view = driver.sight(self) == Sight::Always || is_last && self.needs_view(driver);
+        let hash = is_last && self.is_commit_tick(tick);
+        let call = Call { entries, view, hash, date_ms: self.shared.now_ms(), ..Call::default() };
+        let mut output = self.state.step(call, recorded).await?;
+
+        for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {
+            let explanation = output.explanations.get(&entry.seat).filter(|_| entry.code != 0);
+            let body = explanation.map_or_else(|| entry.reply.clone(), |text| text.clone().into());
+            let applied = Applied { tick, code: entry.code, reply: body, predicted: false };
+            self.selector.held.push(Held::Input(reply, applied));
+        }
+        driver.simulated(self, &output);
+
+        let is_logged = self.is_logged();
+        self.uncommitted.add(tick, &mut output, is_logged)?;
+        Ok(output)
     }
 
     /// Commits `count` simulated ticks if that is due, and sends the last one's state.
     async fn complete(
         &mut self,
+        driver: &mut dyn Driver,
         mut output: Output,
         count: u32,
         mut clock: Stopwatch,
@@ -196,35 +262,44 @@ impl Runner {
         times.simulate = clock.lap();
         times.serialise = Duration::from_nanos(output.serialise_nanos).min(times.simulate);
         times.simulate -= times.serialise;
-        let overrun = self.overrun();
-        let commits = output.summary.is_some() || overrun.is_some() || self.is_commit_due();
-        if output.frame.is_none() && self.needs_view() {
+
+        let overrun = self.overrun(driver);
+        let is_last = output.summary.is_some() || overrun.is_some();
+        let commit = self.choose_commit(driver, is_last).await?;
+        let is_durable = commit == Commit::First;
+        times.commit = clock.lap();
+
+        if output.frame.is_none() && self.needs_view(driver) {
             output.frame = Some(self.frame().await?);
         }
-        let template = State { predicted: !commits, ..self.empty_state() };
         // The last state is never skipped, nor a durable one among predicted ones.
-        let is_needed = output.summary.is_some() || overrun.is_some() || commits && self.ticks_per_commit > 1;
-        let share = if is_needed || self.shared.game.is_event_driven {
-            ALL_STATES
-        } else {
-            self.shared.state_share() * count
-        };
+        let is_needed = is_last || is_durable && self.ticks_per_commit > 1;
+        let share = if is_needed { ALL_STATES } else { driver.state_share(self) * count };
         self.shared.stats.skipped_states.increment(self.selector.viewers.choose(share));
+        let template = State { predicted: !is_durable, ..self.empty_state() };
         let states = output.frame.map(|frame| self.selector.viewers.encode(frame, &template));
-        let result = if commits { self.stage(output.hash, output.summary).await? } else { None };
+
+        let result = match commit {
+            Commit::First | Commit::Overlapping => self.stage(driver, output.hash, output.summary).await?,
+            Commit::Later => None,
+        };
         times.serialise += clock.lap();
-        if self.has_paused() || commits {
-            self.commit().await?;
+
+        if is_durable {
+            self.commit(driver).await?;
         }
-        times.commit = clock.lap();
+        times.commit += clock.lap();
+
         if let Some(result) = &result {
             self.selector.redirect_leavers(&(self.shared.game.winners)(&result.result.summary));
         }
-        if commits || !self.is_logged() {
-            self.reply(!commits);
+        self.send(driver, clock.0, is_durable, states.unwrap_or_default());
+        if commit == Commit::Overlapping {
+            self.begin_commit().await;
         }
-        self.send_states(clock.0, states.unwrap_or_default());
+        self.turn = None;
         times.send = clock.lap();
+
         match (result, overrun) {
             (Some(result), _) => Err(Stop::Finished(Box::new(result))),
             (None, Some(abort)) => Err(abort.into()),
@@ -232,166 +307,21 @@ impl Runner {
         }
     }
 
-    /// Returns whether the host has paused since the last call. Only a commit shows whether the match was taken over.
-    fn has_paused(&mut self) -> bool {
-        let pauses = self.shared.pauses.load(Ordering::Relaxed);
-        std::mem::replace(&mut self.pauses, pauses) != pauses
+    fn overrun(&mut self, driver: &mut dyn Driver) -> Option<Abort> {
+        match self.selector.is_ended && driver.has_result() {
+            true => Some(AbortCause::Operator.because("an operator has ended it")),
+            false => driver.overrun(self),
+        }
     }
 
-    fn is_logged(&self) -> bool {
-        self.ticks_per_commit > 0
-    }
-
-    /// A closing zone runs only `left`.
-    fn needs_view(&self) -> bool {
-        !self.selector.viewers.is_empty()
-            && self.journal.head.zone.as_ref().is_none_or(|zone| !zone.phase().is_closing_or_closed())
-    }
-
-    fn is_zone_urgent(&self) -> bool {
-        self.zone.as_ref().is_some_and(|zone| zone.is_urgent)
-    }
-
-    async fn step(&mut self, selection: Selection, is_last: bool) -> Result<Output, Abort> {
-        let _span = Span::child("simulate", Kind::Internal);
-        let (Selection { entries, recorded, replies, .. }, tick) = (selection, self.state.ledger.tick + 1);
-        // Mail that breaks the view must fail before it is committed.
-        let has_suspect =
-            self.zone.as_ref().is_some_and(|zone| !matches!(zone.suspect, None | Some(Suspect::Seat(_))));
-        let view = has_suspect || is_last && self.needs_view();
-        let hash = is_last && self.is_commit_tick(tick);
-        let call = Call { entries, view, hash, date_ms: self.shared.now_ms(), ..Call::default() };
-        let mut output = self.state.step(call, recorded).await?;
-        for (reply, entry) in replies.into_iter().zip(output.entries.iter().skip(recorded)) {
-            let explanation = output.explanations.get(&entry.seat).filter(|_| entry.code != 0);
-            let body = explanation.map_or_else(|| entry.reply.clone(), |text| text.clone().into());
-            let applied = Applied { tick, code: entry.code, reply: body, predicted: false };
-            self.selector.held.push(Held::Input(reply, applied));
-        }
-        self.finish_zone_tick(&output);
-
-        let (is_logged, pending) = (self.is_logged(), &mut self.uncommitted);
-        pending.bytes += output.events.iter().map(Vec::len).sum::<usize>();
-        for (index, body) in (0..).zip(output.events.drain(..)) {
-            let named = output.event_players.get(&index);
-            let account = named.or(output.event_accounts.get(index as usize)).cloned().unwrap_or_default();
-            pending.events.push(StoredEvent { body, account, is_named: named.is_some() });
-        }
-        if is_logged && !output.entries.is_empty() {
-            let logged = LoggedTick { tick, entries: std::mem::take(&mut output.entries) };
-            pending.bytes += logged.encoded_len();
-            pending.ticks.push(logged);
-        }
-        if pending.events.len() > UNLOGGED_EVENTS_MAX || pending.bytes > UNLOGGED_BYTES_MAX {
-            let details =
-                format!("the uncommitted events exceed {UNLOGGED_EVENTS_MAX} or {UNLOGGED_BYTES_MAX} bytes");
-            return Err(AbortCause::Limit.because(details));
-        }
-        Ok(output)
-    }
-
-    fn is_commit_tick(&self, tick: u64) -> bool {
-        self.is_logged() && tick >= self.journal.head.tick + self.ticks_per_commit
-    }
-
-    /// Events and the replies to anything but inputs do not wait for the next regular commit.
-    fn is_commit_due(&self) -> bool {
-        let Uncommitted { events, bytes, .. } = &self.uncommitted;
-        let is_urgent = || self.selector.held.iter().any(|held| !matches!(held, Held::Input(..)));
-        self.is_commit_tick(self.state.ledger.tick)
-            || self.is_zone_urgent()
-            || self.is_logged() && (!events.is_empty() || *bytes >= PENDING_BYTES || is_urgent())
-    }
-
-    /// Returns why the match may not continue, if it has run too long or without players.
-    fn overrun(&mut self) -> Option<Abort> {
-        if self.zone.is_some() {
-            return None;
-        }
-        if self.selector.is_ended {
-            return Some(AbortCause::Operator.because("an operator has ended it"));
-        }
-        let game = &self.shared.game;
-        let tick = self.state.ledger.tick;
-        if self.state.ledger.is_attended() {
-            self.attended_tick = tick;
-        }
-        let abandon_after = game.abandon_after.unwrap_or(duration(self.shared.config.abandon_after));
-        let is_abandoned = match game.is_event_driven {
-            true => self.abandoned_ms().is_some_and(|at| self.state.elapsed_ms >= at),
-            false => tick - self.attended_tick >= game.ticks(abandon_after).max(1),
-        };
-        if is_abandoned {
-            return Some(
-                AbortCause::Abandoned.because(format!("no player was connected for {abandon_after:?}")),
-            );
-        }
-        let is_over = match game.is_event_driven {
-            true => self.state.elapsed_ms >= millis(game.duration_max),
-            false => tick >= game.ticks(game.duration_max),
-        };
-        is_over.then(|| AbortCause::Timeout.because(format!("it has run for {:?}", game.duration_max)))
-    }
-
-    /// Adds the uncommitted ticks to the next commit, with the result or with a snapshot that is due.
-    async fn stage(
-        &mut self,
-        hash: Option<u64>,
-        summary: Option<Vec<u8>>,
-    ) -> Result<Option<StoredResult>, Abort> {
-        let hash = match hash {
-            Some(hash) => hash,
-            None => self.state.hash().await?,
-        };
-        let is_periodic = summary.is_none() && self.is_logged();
-        let snapshot = if is_periodic {
-            self.snapshots.take_if_due(self.journal.id, &mut self.state).await?
-        } else {
-            None
-        };
-        self.append(hash);
-        if is_periodic {
-            self.snapshots.stage(&mut self.journal, snapshot);
-        }
-        Ok(summary.map(|summary| {
-            let mut result = self.result("");
-            result.result.summary = summary.into();
-            self.journal.end(&mut result);
-            result
-        }))
-    }
-
-    fn append(&mut self, hash: u64) {
-        let Uncommitted { ticks, events, .. } = std::mem::take(&mut self.uncommitted);
-        let ledger = &self.state.ledger;
-        self.journal.append(&LogSegment { ticks, last: ledger.tick, hash }, events);
-        // Only a result needs the progress.
-        if self.zone.is_some() {
-            return;
-        }
-
-        self.journal.head.progress.clear();
-        self.journal
-            .head
-            .progress
-            .extend(ledger.seats.iter().flat_map(|it| [it.admission.session, it.processed]));
+    fn needs_view(&self, driver: &dyn Driver) -> bool {
+        !self.selector.viewers.is_empty() && driver.sight(self) != Sight::Never
     }
 
     /// Returns a result as of the last staged tick.
     pub fn result(&self, aborted: &str) -> StoredResult {
         let accounts = self.state.ledger.seats.iter().map(|seat| &seat.admission.account);
         super::settle::result_of(&self.journal, aborted, self.public, accounts)
-    }
-
-    async fn commit(&mut self) -> Result<(), Deposed> {
-        let _span = Span::child("commit", Kind::Client);
-        self.shared.update_clock(&mut self.journal.head);
-        self.journal.commit().await?;
-        let events = self.journal.head.events;
-        self.events.send_if_modified(|known| std::mem::replace(known, events) != events);
-        self.snapshots.committed(self.journal.id);
-        self.zone_committed();
-        Ok(())
     }
 }
 

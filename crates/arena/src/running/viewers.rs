@@ -9,12 +9,13 @@ use bytes::Bytes;
 use wire::arena::message::{BASELINE_AGE_MAX, State};
 
 use crate::environment::Connection;
-use crate::shared::inbox::{Inbox, Member};
+use crate::shared::inbox::{Inbox, Joins, ListedJoin, Member};
 use crate::shared::load::ALL_STATES;
 use crate::view::{Changes, Frame, Scene, Viewer};
 
 struct Attached {
     member: Arc<Member>,
+    _listed: ListedJoin,
     /// States before this tick were for an earlier join, so the client may have dropped them.
     first_tick: u64,
     /// When it was last seen active, by the selector's clock.
@@ -31,14 +32,19 @@ impl Attached {
     }
 }
 
-#[derive(Default)]
 pub(crate) struct Viewers {
+    match_id: u64,
+    joins: Arc<Joins>,
     attached: Vec<Attached>,
     /// The sent scenes that may still become baselines, by ascending tick.
     scenes: VecDeque<(u64, Scene)>,
 }
 
 impl Viewers {
+    pub fn new(match_id: u64, joins: Arc<Joins>) -> Self {
+        Self { match_id, joins, attached: Vec::new(), scenes: VecDeque::new() }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.attached.is_empty()
     }
@@ -66,7 +72,15 @@ impl Viewers {
         inbox.attach(&member);
         // Viewers skip different ticks, so that the load stays even.
         let credit = base::hash::mix(member.connection.sid.0) as u32 % ALL_STATES;
-        self.attached.push(Attached { member, first_tick: tick, active_at: None, credit, is_due: true });
+        let _listed = self.joins.add(member.connection.clone(), self.match_id);
+        self.attached.push(Attached {
+            member,
+            _listed,
+            first_tick: tick,
+            active_at: None,
+            credit,
+            is_due: true,
+        });
     }
 
     pub fn detach(&mut self, inbox: &Inbox, account: &str) {

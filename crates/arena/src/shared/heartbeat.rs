@@ -5,7 +5,9 @@
 //! | has work | every round | every round |
 //! | is idle beside others | once a second | every round, so that it takes their matches over as soon |
 //! | is idle and alone | once a second | every other second |
-//! | is also the storage's only user | only while the clock of an unloaded match runs | never |
+//! | is also the storage's only user | only while a match has a clock that stops | never |
+//!
+//! The storage's only user counts as idle while it runs matches too, since no other process could take them over.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -111,7 +113,8 @@ impl Heartbeat {
         let is_exclusive = is_dormant && shared.db().is_exclusive();
 
         // Only durable heartbeats may count towards a match's clock.
-        let has_clock = shared.game.stops_clock && shared.next_wake_ms.load(Ordering::Relaxed) != u64::MAX;
+        let has_matches = record.matches > 0 || shared.next_wake_ms.load(Ordering::Relaxed) != u64::MAX;
+        let has_clock = shared.game.stops_clock && has_matches;
         if is_exclusive && !has_clock {
             shared.count_uptime(record);
         } else {
@@ -144,9 +147,9 @@ impl Heartbeat {
     }
 }
 
-/// Returns whether the host has a match, must soon load one, or is not healthy. Otherwise its record stays the same.
+/// Returns whether the host has a match that others may have to take over, must soon load one, or is not healthy.
 fn has_work(shared: &Shared, record: &HostRecord) -> bool {
-    let has_matches = !shared.matches.lock().is_empty();
+    let has_matches = !shared.matches.lock().is_empty() && !shared.db().is_exclusive();
     let is_wake_near =
         shared.next_wake_ms.load(Ordering::Relaxed) <= shared.now_ms() + millis(2 * IDLE_INTERVAL);
     has_matches || is_wake_near || !record.can_substitute()

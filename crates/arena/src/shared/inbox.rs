@@ -10,7 +10,7 @@ use node::lock::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::Instant;
 use wire::arena::Refusal;
-use wire::arena::message::{Ack, Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Joined, State};
+use wire::arena::message::{Ack, Applied, INPUT_BYTES_MAX, INPUT_WINDOW, Input, Joined, State};
 use wire::arena::timed::TimedInput;
 
 use crate::allocation::zone_records::ZoneRecord;
@@ -68,16 +68,66 @@ pub(crate) struct PendingInput {
     pub reply: InputReply,
 }
 
+/// Sends the reply to an input. It is called once, on any thread, and under none of this crate's locks.
+pub type Responder = Box<dyn FnOnce(Result<Applied, Refusal>) + Send + Sync>;
+
 /// Holds one of the member's permits until the input is answered.
 pub(crate) struct InputReply {
-    sender: Reply<Applied>,
-    _slot: OwnedSemaphorePermit,
+    respond: Option<Responder>,
+    slot: Option<OwnedSemaphorePermit>,
 }
 
 impl InputReply {
-    pub fn send(self, result: Result<Applied, Refusal>) {
-        // The client may be gone.
-        let _ = self.sender.send(result.map_err(Error::from));
+    pub fn new(respond: Responder) -> Self {
+        Self { respond: Some(respond), slot: None }
+    }
+
+    pub fn send(mut self, result: Result<Applied, Refusal>) {
+        self.finish(result);
+    }
+
+    fn finish(&mut self, result: Result<Applied, Refusal>) {
+        self.slot = None;
+        if let Some(respond) = self.respond.take() {
+            respond(result);
+        }
+    }
+}
+
+impl Drop for InputReply {
+    /// This host no longer runs the match. The client then joins again and resends.
+    fn drop(&mut self) {
+        self.finish(Err(Refusal::Recovering));
+    }
+}
+
+/// The matches of a host that each connection has joined.
+#[derive(Default)]
+pub(crate) struct Joins(Mutex<BTreeSet<(Connection, u64)>>);
+
+/// Lists a connection in [`Joins`] until it is dropped.
+pub(crate) struct ListedJoin(Arc<Joins>, (Connection, u64));
+
+impl Joins {
+    pub fn add(self: &Arc<Self>, connection: Connection, match_id: u64) -> ListedJoin {
+        let key = (connection, match_id);
+        self.0.lock().insert(key.clone());
+        ListedJoin(self.clone(), key)
+    }
+
+    pub fn matches_of(&self, connection: &Connection) -> Vec<u64> {
+        self.0
+            .lock()
+            .range((connection.clone(), 0)..=(connection.clone(), u64::MAX))
+            .map(|(_, id)| *id)
+            .collect()
+    }
+}
+
+impl Drop for ListedJoin {
+    fn drop(&mut self) {
+        let Self(joins, key) = self;
+        joins.0.lock().remove(key);
     }
 }
 
@@ -209,36 +259,54 @@ impl Inbox {
         self.queues.lock().members.remove(connection);
     }
 
+    /// Queues an input, or returns its reply with the refusal.
     pub fn input(
         &self,
         connection: &Connection,
-        TimedInput { input, seen_tick, .. }: TimedInput,
-    ) -> Result<oneshot::Receiver<Result<Applied, Error>>, Refusal> {
-        let member = self.member(connection)?;
+        timed: TimedInput,
+        mut reply: InputReply,
+    ) -> Result<(), (InputReply, Refusal)> {
         let arrived = Instant::now();
-        let ack = Ack { match_id: input.match_id, epoch: input.epoch, tick: input.acknowledged };
-        self.acknowledge(arrived, &member, &ack);
+        let member = match self.sender_of(connection, &timed.input, arrived) {
+            Ok(member) => member,
+            Err(refusal) => return Err((reply, refusal)),
+        };
+        reply.slot = member.slots.clone().try_acquire_owned().ok();
+        if reply.slot.is_none() {
+            return Err((reply, Refusal::QueueFull));
+        }
+
+        let mut queues = self.queues.lock();
+        if let Some(refusal) = queues.closed {
+            return Err((reply, refusal));
+        }
+        let TimedInput { input: Input { sequence, body, .. }, seen_tick, .. } = timed;
+        queues.inputs.push(PendingInput { member, sequence, body, seen_tick, arrived, reply });
+        self.changed.notify_one();
+        Ok(())
+    }
+
+    /// Checks an input, and notes the state that it acknowledges.
+    fn sender_of(
+        &self,
+        connection: &Connection,
+        input: &Input,
+        now: Instant,
+    ) -> Result<Arc<Member>, Refusal> {
+        let member = self.member(connection)?;
+        self.acknowledge(
+            now,
+            &member,
+            &Ack { match_id: input.match_id, epoch: input.epoch, tick: input.acknowledged },
+        );
+
         if member.viewer == Viewer::Spectator || member.session != input.session {
             return Err(Refusal::SessionClosed);
         }
         if input.body.len() > INPUT_BYTES_MAX || input.sequence == 0 {
             return Err(Refusal::InputInvalid);
         }
-        let _slot = member.slots.clone().try_acquire_owned().map_err(|_| Refusal::QueueFull)?;
-        let (sender, applied) = oneshot::channel();
-        let reply = InputReply { sender, _slot };
-        let mut queues = self.queues.lock();
-        queues.closed.map_or(Ok(()), Err)?;
-        queues.inputs.push(PendingInput {
-            member,
-            sequence: input.sequence,
-            body: input.body,
-            seen_tick,
-            arrived,
-            reply,
-        });
-        self.changed.notify_one();
-        Ok(applied)
+        Ok(member)
     }
 
     /// Queues a command and waits for its reply.

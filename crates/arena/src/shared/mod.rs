@@ -9,6 +9,7 @@ pub(crate) mod load;
 pub(crate) mod membership;
 mod peers;
 mod ring;
+pub(crate) mod slots;
 mod uptime;
 
 use std::collections::BTreeMap;
@@ -41,17 +42,15 @@ use crate::stats::Stats;
 use crate::storage::records::{Head, HostRecord};
 use crate::storage::{MatchStore, ReadError, Storage};
 use failed_restore::FailedRestore;
-use inbox::Inbox;
+use inbox::{Inbox, Joins};
 use load::Load;
 use membership::Membership;
+use slots::Slots;
 use uptime::UptimeCounter;
 
 /// The pause before a loop that has panicked starts again.
 const RESTART_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// Matches tick at this many instants per period. Those of one slot share a commit, and the slots spread the load of
-/// the storage and the gateways.
-const TICK_SLOTS: u32 = 4;
 /// The backoff between attempts of an operation that must succeed.
 const BACKOFF: Exponential = Exponential::new(Span::millis(20), Span::secs(2));
 /// Failed attempts between two log lines.
@@ -96,6 +95,8 @@ pub(crate) struct Shared {
     /// The matches that have a task here.
     pub matches: Mutex<BTreeMap<u64, Arc<Inbox>>, { lock_order::MATCHES }>,
     pub match_added: Notify,
+    pub joins: Arc<Joins>,
+    slots: Slots,
     /// The earliest deadline of an unloaded match in game time, or `u64::MAX`, as of this host's last poll.
     pub next_wake_ms: AtomicU64,
     /// The zones that this provider's transactions have made due.
@@ -123,6 +124,7 @@ pub(crate) struct Shared {
 impl Shared {
     pub fn new(game: MatchType, resources: Resources, env: Box<dyn Environment>) -> Self {
         let Resources { node, incarnation, region, config, tables, storage, runtime, clock } = resources;
+        let config = game.settings(config);
         let module = game.module;
         let retention = duration(config.allocation_retention);
         Self {
@@ -143,11 +145,14 @@ impl Shared {
                 retention,
                 hooks: Mutex::default(),
                 dormancy: Dormancy::default(),
+                has_warned: AtomicBool::new(false),
             },
             stats: Stats::new(game.name),
             load: Load::default(),
             matches: Mutex::default(),
             match_added: Notify::new(),
+            joins: Arc::default(),
+            slots: Slots::default(),
             next_wake_ms: AtomicU64::new(u64::MAX),
             hosts_read: Notify::new(),
             due_zones: broadcast::Sender::new(if game.is_zone() { DUE_ZONES_MAX } else { 1 }),
@@ -260,15 +265,6 @@ impl Shared {
 
     pub fn hosted(&self) -> u32 {
         self.matches.lock().values().filter(|inbox| !inbox.is_closed()).count() as u32
-    }
-
-    /// Returns the time of a match's next tick.
-    pub fn next_tick(&self, id: u64) -> Instant {
-        let (now, period) = (Instant::now(), self.game.period());
-        let offset = period * (id % u64::from(TICK_SLOTS)) as u32 / TICK_SLOTS;
-        let into_period =
-            (now.saturating_duration_since(self.origin) + offset).as_nanos() % period.as_nanos();
-        now + period - Duration::from_nanos(into_period as u64)
     }
 
     pub fn identity(&self, instance: u64) -> Identity {

@@ -12,6 +12,7 @@ use node::lock::Mutex;
 use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
 
+use super::loss::Losses;
 use super::{Call, Instance, MatchType, Output, Simulate};
 use crate::abort::Abort;
 use crate::data::LoadedData;
@@ -33,6 +34,7 @@ struct Findings {
     /// The names of the cases of each type's input, by module and tag.
     input_names: BTreeMap<(i32, u32), String>,
     state: Mutex<State>,
+    losses: Mutex<Losses>,
 }
 
 #[derive(Default)]
@@ -53,12 +55,21 @@ impl Audit {
     /// `input_names` has the names of the cases of each type's input, by module and tag.
     pub fn new(input_names: BTreeMap<(i32, u32), String>) -> Self {
         input_names.values().for_each(|name| report("input", name, Usage::Declared));
-        Self(Arc::new(Findings { input_names, state: Mutex::default() }))
+        Self(Arc::new(Findings { input_names, state: Mutex::default(), losses: Mutex::default() }))
     }
 
     /// Describes the first tick that has not replayed.
     pub fn violation(&self) -> Option<String> {
         self.0.state.lock().violation.clone()
+    }
+
+    /// Describes the first takeover that has undone more than the match's commit mode allows.
+    pub fn loss(&self) -> Option<String> {
+        self.0.losses.lock().violation.clone()
+    }
+
+    pub(crate) fn losses(&self) -> &Mutex<Losses> {
+        &self.0.losses
     }
 
     /// Runs the recorded ticks again, and returns the [`violation`](Self::violation). It blocks for up to a second.

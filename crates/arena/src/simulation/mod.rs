@@ -1,7 +1,9 @@
 //! Runs the game's code behind one message interface, so that it can be in the provider or in a child process.
 
 pub(crate) mod audit;
+mod commit_mode;
 pub(crate) mod engine;
+pub(crate) mod loss;
 pub(crate) mod process;
 mod zone;
 
@@ -11,7 +13,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::abort::{Abort, AbortCause};
-use crate::config::{Config, Launcher};
+use crate::config::{CommitMode, Config, Launcher};
 use crate::data::{LoadedData, MatchData};
 use crate::game::Match;
 use crate::game::zone::{Layout, Zone, ZoneEvent};
@@ -31,6 +33,8 @@ pub struct MatchType {
     pub(crate) build: &'static str,
     pub(crate) continues: &'static [&'static str],
     pub(crate) tick_rate: u32,
+    pub(crate) commit: Option<CommitMode>,
+    pub(crate) commit_every: Option<u32>,
     pub(crate) is_event_driven: bool,
     pub(crate) stops_clock: bool,
     pub(crate) reads_data: bool,
@@ -59,6 +63,9 @@ impl MatchType {
     /// Describes `Z` as a type of zones.
     pub fn of_zone<Z: Zone>() -> Self {
         const { assert!(!Z::EVENT_DRIVEN, "a zone needs a fixed tick rate") };
+        const {
+            assert!(!matches!(Z::COMMIT, Some(CommitMode::ResultsOnly)), "a zone has no result; use `EveryN`")
+        };
         const {
             assert!(Z::GRACE.as_secs() >= 1, "`Zone::GRACE` must be at least 1 s, in which a player can join")
         };
@@ -116,12 +123,21 @@ impl MatchType {
                 "`Match::REWIND_MAX` needs a fixed tick rate"
             )
         };
+        const {
+            assert!(
+                matches!(M::COMMIT_EVERY, None | Some(2..=1_000)),
+                "`Match::COMMIT_EVERY` must be 2 to 1,000"
+            )
+        };
+        const { assert!(M::COMMIT.is_none() || !M::EVENT_DRIVEN, "`Match::COMMIT` needs a fixed tick rate") };
         Self {
             module: M::MODULE,
             name: M::NAME,
             build: M::BUILD,
             continues: M::CONTINUES,
             tick_rate: M::TICK_RATE,
+            commit: M::COMMIT,
+            commit_every: M::COMMIT_EVERY,
             is_event_driven: M::EVENT_DRIVEN,
             stops_clock: M::EVENT_DRIVEN && M::CLOCK_STOPS_IN_DOWNTIME,
             reads_data: M::READS_DATA,

@@ -8,6 +8,7 @@ use prost::Message;
 use tables::BackendError;
 use tables::backend::{ConditionalWrite, RecordWrite};
 
+use super::committer::{Applied, Pending};
 use super::records::{Head, LogSegment, SnapshotRef, Spec, StoredEvent, StoredResult};
 use super::zone::NEVER;
 use super::{
@@ -35,12 +36,21 @@ pub(crate) struct Journal {
     pub head: Head,
     version: u64,
     staged: Vec<RecordWrite>,
+    /// The commit that has begun and not finished.
+    sent: Option<Sent>,
     /// The last ticks of the stored log segments.
     pub segments: Vec<u64>,
     /// The segments before the snapshot that are not removed yet. If this owner stops, they expire with the match.
     obsolete: VecDeque<u64>,
     /// The number of events up to the last written snapshot.
     snapshot_events: u64,
+}
+
+/// A write that must be repeated until it is known to be durable.
+struct Sent {
+    head: RecordWrite,
+    others: Vec<RecordWrite>,
+    applied: Applied,
 }
 
 impl Journal {
@@ -128,6 +138,7 @@ impl Journal {
             head,
             version,
             staged: Vec::new(),
+            sent: None,
             segments: Vec::new(),
             obsolete: VecDeque::new(),
             snapshot_events: 0,
@@ -268,6 +279,18 @@ impl Journal {
         self.write(self.head_write()).await
     }
 
+    /// Begins such a commit. The caller submits the write, and calls [`finish_commit`](Self::finish_commit) before it
+    /// begins another.
+    pub fn begin_commit(&mut self) -> Pending {
+        self.remove_obsolete(self.obsolete.len().min(REMOVALS_PER_COMMIT));
+        self.begin(self.head_write())
+    }
+
+    /// Returns whether the storage has responded to the commit that has begun.
+    pub fn has_response(&self) -> bool {
+        self.sent.as_ref().is_some_and(|sent| sent.applied.is_known())
+    }
+
     fn remove_obsolete(&mut self, count: usize) {
         for last in self.obsolete.drain(..count).collect::<Vec<_>>() {
             self.remove(Part::Log(last));
@@ -289,14 +312,33 @@ impl Journal {
         self.close(None).await
     }
 
-    /// A write whose outcome is unknown is repeated on the current version. That is idempotent, and its commit also
-    /// proves that the first attempt is durable.
     async fn write(&mut self, head: RecordWrite) -> Result<(), Deposed> {
-        let staged = std::mem::take(&mut self.staged);
+        self.finish_commit().await?;
+        let pending = self.begin(head);
+        self.store.storage.submit(vec![pending]).await;
+        self.finish_commit().await
+    }
+
+    fn begin(&mut self, head: RecordWrite) -> Pending {
+        debug_assert!(self.sent.is_none(), "a match has one commit at a time");
+        let others = std::mem::take(&mut self.staged);
+        let (pending, applied) = Pending::new(self.next_write(&head, &others));
+        self.sent = Some(Sent { head, others, applied });
+        pending
+    }
+
+    fn next_write(&self, head: &RecordWrite, others: &[RecordWrite]) -> ConditionalWrite {
+        ConditionalWrite::new(head.clone(), self.version, self.version + 1, others.to_vec())
+    }
+
+    /// Waits for the commit that has begun, if there is one. A write whose outcome is unknown is repeated on the current
+    /// version. That is idempotent, and its commit also proves that the first attempt is durable.
+    pub async fn finish_commit(&mut self) -> Result<(), Deposed> {
+        let Some(Sent { head, others, applied }) = self.sent.take() else { return Ok(()) };
+        let mut applied = applied.wait().await;
         let mut has_warned = false;
         loop {
-            let write = ConditionalWrite::new(head.clone(), self.version, self.version + 1, staged.clone());
-            let error = match self.store.storage.commit(write).await {
+            let error = match applied {
                 Ok(true) => {
                     self.version += 1;
                     if has_warned {
@@ -320,6 +362,7 @@ impl Journal {
                 tracing::warn!(match_id = self.id, %error, "failed to commit a match; pausing it and retrying");
             }
             tokio::time::sleep(RETRY_DELAY).await;
+            applied = self.store.storage.commit(self.next_write(&head, &others)).await;
         }
     }
 

@@ -29,6 +29,7 @@ use tables::backend::{ConditionalWrite, RecordWrite, Stored};
 use tables::{BackendError, TableId};
 
 use crate::abort::{Abort, AbortCause};
+pub(crate) use committer::Pending;
 pub use committer::Storage;
 use records::{Head, LogSegment, SnapshotRef, StoredResult};
 

@@ -12,12 +12,14 @@ use crate::Error;
 use crate::host::Host;
 use crate::running::opening::{self, Opening};
 use crate::running::runner::{Runner, Stop};
+use crate::running::ticking::Ticking;
 use crate::shared::inbox::Inbox;
 use crate::storage::records::Head;
 
 pub struct Owner {
     pub host: Host,
     pub runner: Box<Runner>,
+    driver: Ticking,
 }
 
 fn list(host: &Host, id: u64) -> Arc<Inbox> {
@@ -39,7 +41,7 @@ pub fn shown(applied: Result<Applied, Error>) -> Result<(u64, Result<u32, i32>),
 impl Owner {
     fn of(host: &Host, opening: Opening) -> Self {
         let Opening::Running(runner) = opening else { panic!("the match is not running") };
-        Self { host: host.clone(), runner }
+        Self { host: host.clone(), driver: Ticking::new(&runner), runner }
     }
 
     pub async fn start(host: &Host, id: u64) -> Self {
@@ -52,7 +54,7 @@ impl Owner {
     }
 
     pub async fn try_tick(&mut self) -> Result<(), Stop> {
-        self.runner.tick(Instant::now(), 1).await.map(drop)
+        self.runner.tick(&mut self.driver, Instant::now(), 1).await.map(drop)
     }
 
     pub async fn tick(&mut self) {

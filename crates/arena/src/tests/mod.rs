@@ -17,6 +17,7 @@ mod manual;
 mod matchmaking;
 mod recovery;
 mod rewind;
+mod slots;
 mod successors;
 mod traces;
 mod unreachable;

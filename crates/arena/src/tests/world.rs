@@ -58,6 +58,10 @@ pub struct Network {
     pub states: Mutex<Vec<(Connection, State)>>,
     pub results: Mutex<Vec<MatchResult>>,
     pub injector: Mutex<Option<Injector>>,
+    /// The number of heads in each commit that has any.
+    pub head_groups: Mutex<Vec<usize>>,
+    /// The further time of each such commit.
+    pub commit_time: Mutex<Duration>,
     /// Called for each durable batch of transactions.
     pub on_batch: Mutex<Option<Box<dyn FnMut() + Send>>>,
     /// A host's conditional writes wait while its lock is held.
@@ -77,6 +81,19 @@ pub struct Network {
     pub data: Mutex<Option<String>>,
     /// The hashes in the stored heads at each request to keep a version.
     pub used_when_kept: Mutex<Vec<String>>,
+}
+
+impl Network {
+    async fn commit_heads(&self, writes: &[ConditionalWrite]) {
+        let heads = writes.iter().filter(|write| write.guard.table == crate::storage::HEADS).count();
+        self.head_groups.lock().extend((heads > 0).then_some(heads));
+
+        let time = *self.commit_time.lock();
+        if heads > 0 && !time.is_zero() {
+            // Sleep: on the paused clock.
+            tokio::time::sleep(time).await;
+        }
+    }
 }
 
 struct Port(String, Weak<Network>);
@@ -189,6 +206,7 @@ impl Over for Faulty {
         let pause = network.pauses.lock().entry(self.0.clone()).or_default().clone();
         Box::pin(async move {
             drop(pause.lock().await);
+            network.commit_heads(&writes).await;
             let applied = match fault {
                 Some(Fault::HangBefore) => Ok(Vec::new()),
                 _ => self.1.apply_conditional(writes).await,

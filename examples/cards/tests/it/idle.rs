@@ -7,7 +7,7 @@ use expect_test::expect;
 use linkstead::testing::{Cluster, Result, simulated};
 use tokio::time::Instant;
 
-use crate::duels::{equip, start};
+use crate::duels::{equip, join, start};
 
 async fn wait(seconds: u64) {
     // Sleep: virtual time.
@@ -54,5 +54,22 @@ async fn only_user_of_a_storage_hardly_polls_it() -> Result {
     let cluster = Cluster::builder(cards::provider).exclusive_storage().start().await?;
     let [reads, writes] = idle_minute(cluster).await?;
     expect!["9 reads, 14 writes"].assert_eq(&format!("{reads} reads, {writes} writes"));
+    Ok(())
+}
+
+/// Both players are connected to their duel, so it stays loaded. Its clock stops in an outage, which takes a write a second.
+#[simulated(seed = 1)]
+async fn silent_match_hardly_calls_an_exclusive_storage() -> Result {
+    let cluster = Cluster::builder(cards::provider).exclusive_storage().start().await?;
+    let mut players = equip(&cluster).await?;
+    start(&mut players).await?;
+    let _duels = [join(&players[0]).await?, join(&players[1]).await?];
+    wait(70).await;
+
+    let [reads_before, writes_before] = cluster.storage_calls();
+    wait(60).await;
+    let [reads, writes] = cluster.storage_calls();
+    assert_eq!(cluster.provider(0)?.status()["matches"][0]["matches"], 1);
+    expect!["9 reads, 74 writes"].assert_eq(&format!("{} reads, {} writes", reads - reads_before, writes - writes_before));
     Ok(())
 }

@@ -1,20 +1,20 @@
 //! The owner's part of a handover, between two ticks. Choosing the successor is the host's job.
 
-use super::{Runner, Stop};
+use super::{Driver, Runner, Stop};
 use crate::error::Error;
 use crate::shared::inbox::Handover;
 
 impl Runner {
     /// Freezes the match, and releases it once the successor has restored it. Returns `Ok` if that fails and
     /// the match continues.
-    pub(super) async fn release(&mut self, handover: Handover) -> Result<(), Stop> {
-        match self.freeze().await? {
+    pub async fn release(&mut self, driver: &mut dyn Driver, handover: Handover) -> Result<(), Stop> {
+        match self.freeze(driver).await? {
             Ok(()) => {}
             // The successor replays the log instead.
             Err(_) if self.is_logged() => {
                 let hash = self.state.hash().await?;
-                self.append(hash);
-                self.commit().await?;
+                self.append(driver, hash);
+                self.commit(driver).await?;
             }
             Err(why) => {
                 let _ =
@@ -32,21 +32,22 @@ impl Runner {
         }
         let head = &mut self.journal.head;
         (head.released, head.frozen, head.successor) = (true, true, handover.successor.clone());
-        self.commit().await?;
-        self.reply(!self.is_logged());
+        self.commit(driver).await?;
+        self.reply();
         Err(Stop::Released(handover))
     }
 
     /// Writes and verifies a snapshot of the current tick, which the next commit publishes. Returns why that has failed.
-    pub(super) async fn freeze(&mut self) -> Result<Result<(), String>, Stop> {
+    pub async fn freeze(&mut self, driver: &mut dyn Driver) -> Result<Result<(), String>, Stop> {
+        self.finish_commit(driver).await?;
         let id = self.journal.id;
         let hash = self.state.hash().await?;
         let verified = match self.state.snapshot().await? {
             Ok(bytes) => {
-                self.append(hash);
+                self.append(driver, hash);
                 let snapshot = self.snapshots.replace(&mut self.journal, &bytes);
-                self.commit().await?;
-                self.reply(!self.is_logged());
+                self.commit(driver).await?;
+                self.reply();
                 let store = &self.shared.store;
                 let read = || store.snapshot(id, snapshot);
                 // Without this snapshot, an unloaded or released match could not move to another build.

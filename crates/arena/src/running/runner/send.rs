@@ -1,4 +1,4 @@
-//! Sends a match's replies and states. The tick loop decides when they may leave.
+//! Sends a match's replies and states. The core decides when they may leave.
 
 use std::sync::Arc;
 
@@ -6,12 +6,13 @@ use tokio::time::Instant;
 use wire::arena::message::{Applied, Joined, State};
 use wire::arena::timed::TimedState;
 
-use super::Runner;
+use super::{Driver, Runner, Stop};
 use crate::abort::Abort;
 use crate::environment::Push;
 use crate::running::admission::Held;
 use crate::shared::inbox::Member;
 use crate::simulation::Call;
+use crate::simulation::loss::Position;
 use crate::view::{Changes, Frame, Scene, Viewer};
 
 impl Runner {
@@ -28,14 +29,58 @@ impl Runner {
         Ok(self.state.inspect(Call { view: true, ..Call::default() }).await?.frame.unwrap_or_default())
     }
 
-    pub(super) fn send_states(&self, now: Instant, states: Vec<(Arc<Member>, State)>) {
+    /// Serves spectators, repeated joins and resent inputs from the committed state.
+    pub async fn reply_without_tick(&mut self, driver: &mut dyn Driver) -> Result<(), Stop> {
+        if self.has_paused() {
+            self.commit(driver).await?;
+        }
+        self.reply();
+
+        if self.selector.viewers.is_any_due() {
+            let frame = self.frame().await?;
+            let template = self.empty_state();
+            let mut states = self.selector.viewers.encode(frame, &template);
+            self.send_states(driver, Instant::now(), &mut states);
+        }
+        Ok(self.serve_inspections().await?)
+    }
+
+    /// Sends a tick's states after the replies that may leave, so that a gateway writes both at once.
+    pub(super) fn send(
+        &mut self,
+        driver: &dyn Driver,
+        now: Instant,
+        is_durable: bool,
+        mut states: Vec<(Arc<Member>, State)>,
+    ) {
+        let shared = self.shared.clone();
+        let has_turn = self.turn.is_some();
+        let mut send = || {
+            let is_predicted = !is_durable && !self.is_logged();
+            let held = if is_durable || is_predicted { self.selector.held.len() } else { 0 };
+            self.send_replies(held, is_predicted);
+            self.send_states(driver, now, &mut states);
+        };
+        if has_turn { shared.env.queue(&mut send) } else { send() }
+    }
+
+    /// Sends all held replies, after a commit between two ticks.
+    pub(super) fn reply(&mut self) {
+        self.send_replies(self.selector.held.len(), !self.is_logged());
+    }
+
+    fn send_states(&self, driver: &dyn Driver, now: Instant, states: &mut Vec<(Arc<Member>, State)>) {
         self.shared.stats.state_bytes.increment(states.iter().map(|(_, it)| it.changes.len() as u64).sum());
         let entities = states.iter().map(|(member, _)| self.selector.viewers.entities_in_view(member.viewer));
         self.shared.stats.entities_in_view.increment(entities.sum());
         self.shared.stats.states.increment(states.len() as u64);
 
-        let elapsed_ms = if self.shared.game.is_event_driven { self.clock_ms() } else { 0 };
-        for (member, state) in states {
+        if let Some((_, state)) = states.first() {
+            self.audit_sent(state.tick, !state.predicted);
+        }
+
+        let elapsed_ms = driver.elapsed_ms(self);
+        for (member, state) in states.drain(..) {
             member.lag.lock().sent(now, state.tick);
             let mut timed = TimedState::from(state);
             timed.elapsed_ms = elapsed_ms;
@@ -43,6 +88,13 @@ impl Runner {
                 timed.processed = self.state.ledger.seats[seat as usize].processed;
             }
             self.shared.env.push_state(&member.connection, &timed);
+        }
+    }
+
+    fn audit_sent(&self, tick: u64, is_durable: bool) {
+        if let Some(audit) = &self.audit {
+            let at = Position { match_id: self.journal.id, epoch: self.journal.head.epoch, tick };
+            audit.losses().lock().note_sent(&self.shared.game, at, is_durable);
         }
     }
 
@@ -58,9 +110,16 @@ impl Runner {
         Ok(())
     }
 
-    pub(super) fn reply(&mut self, predicted: bool) {
+    /// Sends the replies of earlier commits, and this many of the held ones.
+    fn send_replies(&mut self, count: usize, predicted: bool) {
+        for held in self.committed.iter().chain(&self.selector.held[..count]) {
+            if let Held::Input(_, applied) = held {
+                self.audit_sent(applied.tick, !predicted);
+            }
+        }
+
         // A caller may be gone.
-        for held in self.selector.held.drain(..) {
+        for held in self.committed.drain(..).chain(self.selector.held.drain(..count)) {
             match held {
                 Held::Input(reply, applied) => reply.send(Ok(Applied { predicted, ..applied })),
                 // A repeated join of an event-driven match takes no tick.

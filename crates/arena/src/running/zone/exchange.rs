@@ -10,11 +10,11 @@ use tables::Tx;
 use tokio::sync::watch;
 use wire::arena::Refusal;
 
+use super::driver::Progress;
+use super::seating::Request;
 use crate::allocation::zone_records::ZoneRecord;
 use crate::error::Error;
 use crate::game::zone::ZoneEvent;
-use crate::running::payments::Request;
-use crate::running::runner::zone::Progress;
 use crate::running::settle::{Events, count_failure, deliver_batches};
 use crate::shared::Shared;
 use crate::shared::inbox::Inbox;

@@ -1,8 +1,10 @@
 //! The life of a loaded zone around its ticks: it goes to sleep, restarts after a failure, or closes.
 
-pub(super) mod exchange;
+mod driver;
+mod exchange;
 pub(crate) mod orphan;
 pub(super) mod restoring;
+mod seating;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -10,7 +12,7 @@ use std::time::Duration;
 use tables::Tx;
 use wire::arena::Refusal;
 
-use super::runner::zone::{Progress, Suspect};
+use super::Exit;
 use super::runner::{Runner, Stop};
 use crate::abort::{Abort, AbortCause};
 use crate::environment::Condition;
@@ -20,6 +22,7 @@ use crate::shared::inbox::Inbox;
 use crate::storage::journal::Journal;
 use crate::storage::records::Head;
 use crate::storage::zone::{NEVER, Phase, ZoneHead};
+use driver::{Progress, Suspect, ZoneDriver};
 use exchange::Owner;
 
 /// Failures that close a zone, if each follows the last within [`FAILURE_WINDOW_MS`].
@@ -31,17 +34,39 @@ const DOUBLINGS_MAX: u32 = 6;
 /// Joins and handovers wait this long at most for the transactions of a zone that goes to sleep.
 const SLEEP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Runs a zone until it leaves this host or fails.
-pub(super) async fn run(shared: &Shared, inbox: &Inbox, runner: &mut Runner) -> Stop {
+/// Runs a zone until it leaves this host, or must restart after a failure.
+pub(super) async fn run(shared: &Shared, inbox: &Inbox, mut runner: Box<Runner>) -> Exit {
+    let mut driver = ZoneDriver::new(&runner);
+    match until_stop(shared, inbox, &mut runner, &mut driver).await {
+        Stop::Aborted(abort) => {
+            inbox.close(Refusal::Recovering);
+            let failed = super::into_journal(runner);
+            if Box::pin(fail(shared, inbox, failed, driver.suspect, &abort)).await {
+                Exit::Restart
+            } else {
+                Exit::Done
+            }
+        }
+        stop => super::leave(shared, &runner, stop),
+    }
+}
+
+/// Ends a zone that this host has failed to open. An orphan has no host that could run it.
+pub(super) async fn abort(shared: &Shared, inbox: &Inbox, journal: Journal, abort: &Abort, is_orphan: bool) {
+    match is_orphan {
+        true => Box::pin(orphan::settle(shared, inbox, journal, abort)).await,
+        false => give_up(shared, inbox, journal, abort).await,
+    }
+}
+
+async fn until_stop(shared: &Shared, inbox: &Inbox, runner: &mut Runner, driver: &mut ZoneDriver) -> Stop {
     let owner = Owner::new(shared, &runner.journal);
     loop {
-        let Some(committed) = runner.zone.as_ref().map(|zone| zone.progress.subscribe()) else {
-            return Stop::Deposed;
-        };
+        let committed = driver.progress.subscribe();
         let stop = tokio::select! {
             biased;
             never = Box::pin(owner.receive(inbox)) => match never {},
-            stop = Box::pin(runner.run()) => stop,
+            Err(stop) = Box::pin(driver.run(runner)) => stop,
             never = Box::pin(owner.follow(committed)) => match never {},
         };
         if !matches!(stop, Stop::Idle) {
@@ -50,7 +75,7 @@ pub(super) async fn run(shared: &Shared, inbox: &Inbox, runner: &mut Runner) -> 
 
         // The record may now show the zone as asleep, so no mail may be applied until it is read again.
         inbox.zone.send_replace(Default::default());
-        if let Err(stop) = Box::pin(runner.save()).await {
+        if let Err(stop) = Box::pin(driver.save(runner)).await {
             return stop;
         }
         if runner.journal.head.zone_mut().phase().is_closing_or_closed() {
@@ -65,7 +90,7 @@ pub(super) async fn run(shared: &Shared, inbox: &Inbox, runner: &mut Runner) -> 
             Box::pin(unload(shared, &mut runner.journal, 0, None)).await;
             return Stop::Unloaded;
         }
-        runner.stay_awake();
+        driver.stay_awake();
     }
 }
 
@@ -121,9 +146,13 @@ fn prepare_next_load(shared: &Shared, head: &mut Head) {
 }
 
 /// Stores in the head how the next epoch continues after a failure. Returns false if the zone has left this host.
-pub(super) async fn fail(shared: &Shared, inbox: &Inbox, mut runner: Box<Runner>, abort: &Abort) -> bool {
-    let suspect = runner.zone.take().and_then(|zone| zone.suspect);
-    let failed = super::into_journal(runner);
+async fn fail(
+    shared: &Shared,
+    inbox: &Inbox,
+    failed: Journal,
+    suspect: Option<Suspect>,
+    abort: &Abort,
+) -> bool {
     let id = failed.id;
 
     // The failed tick may have changed the head in memory.
@@ -177,7 +206,7 @@ fn record_failure(zone: &mut ZoneHead, suspect: Option<Suspect>, abort: &Abort, 
 }
 
 /// Closes a zone whose rules cannot run. If they run again, their first tick removes the players that they still have.
-pub(super) async fn give_up(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
+async fn give_up(shared: &Shared, inbox: &Inbox, mut journal: Journal, abort: &Abort) {
     journal.head.zone_mut().start_closing(&abort.to_string());
     if let Some(opens_ms) = Box::pin(close(shared, inbox, &mut journal)).await {
         unload(shared, &mut journal, opens_ms, Some(abort.cause)).await;

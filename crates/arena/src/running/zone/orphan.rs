@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tables::Tx;
 
+use super::driver::Progress;
 use super::exchange::Owner;
 use super::{SLEEP_TIMEOUT, close, give_up, prepare_next_load};
 use crate::abort::Abort;
 use crate::allocation::zone_records::ZoneRecord;
 use crate::error::Error;
-use crate::running::runner::zone::Progress;
 use crate::shared::Shared;
 use crate::shared::inbox::Inbox;
 use crate::storage::journal::Journal;

@@ -1,4 +1,5 @@
-//! Holds an input with a price back until its payment has committed or failed. Ticks wait for no payment.
+//! The seats of a zone, which change their players. An input with a price is held back until its payment has committed or
+//! failed. Ticks wait for no payment.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,19 +10,19 @@ use wire::arena::Refusal;
 use crate::allocation::zone_records::{OpenPayment, ZoneRecord};
 use crate::game::Rejection;
 use crate::hooks::ErasedHooks;
+use crate::running::admission::{FixedSeats, Seating};
 use crate::shared::Shared;
-use crate::shared::inbox::PendingInput;
+use crate::shared::inbox::Member;
 use crate::state::ledger::{Ledger, SeatState};
-use crate::storage::records::{Entry, EntryKind, Price};
+use crate::storage::records::{Entry, Price};
+use crate::ticket::Claims;
 
 pub(crate) type Outcome = Result<(), Rejection>;
 
-/// The payments of one match on this host.
-pub(crate) struct Payments {
+pub(super) struct ZoneSeating {
     /// `None` while the provider stops.
     hooks: Option<Arc<ErasedHooks>>,
-    is_zone: bool,
-    /// By visit.
+    /// The payments, by visit.
     waiting: BTreeMap<u64, Waiting>,
     requests: Vec<Request>,
 }
@@ -38,30 +39,45 @@ pub(crate) struct Request {
     pub reply: oneshot::Sender<Outcome>,
 }
 
-impl Payments {
-    pub fn new(shared: &Shared) -> Self {
-        let hooks = shared.hooks().ok().filter(|_| shared.game.is_zone());
-        Self { hooks, is_zone: shared.game.is_zone(), waiting: BTreeMap::new(), requests: Vec::new() }
+impl Seating for ZoneSeating {
+    fn seat_of(&self, ledger: &Ledger, claims: &Claims) -> Result<u32, Refusal> {
+        ledger.seat_of(claims.seat, claims.serial)
     }
 
-    /// Returns the entry of a seat's next input, without its seat, or `None` while it must wait.
-    pub fn entry_of(&mut self, seat: &SeatState, input: &PendingInput) -> Option<Entry> {
-        let PendingInput { sequence, seen_tick, .. } = *input;
-        let entry =
-            Entry { sequence, seen_tick, body: input.body.clone(), ..Entry::new(EntryKind::Input, 0) };
-        if !self.is_zone {
-            return Some(entry);
-        }
+    /// The seat may have another player by now, and the next join gets the cause.
+    fn closure(&self, seat: &SeatState, member: &Member) -> Option<Refusal> {
+        let is_closed =
+            FixedSeats.closure(seat, member).is_some() || seat.admission.account != member.account;
+        is_closed.then_some(Refusal::NotJoined)
+    }
+
+    fn admit(&mut self, seat: &SeatState, entry: Entry) -> Option<Entry> {
         if self.hooks.as_ref()?.pricing.as_ref().is_none_or(|pricing| !(pricing.has_price)(&entry.body)) {
             return Some(entry);
         }
 
         let session = seat.admission.session;
-        let payment = OpenPayment { session, sequence, input: entry.body.to_vec(), receipt: Vec::new() };
+        let payment = OpenPayment {
+            session,
+            sequence: entry.sequence,
+            input: entry.body.to_vec(),
+            receipt: Vec::new(),
+        };
         Some(match self.poll(seat.visit, payment)? {
             Ok(()) => Entry { price: Price::Paid.into(), ..entry },
             Err(rejection) => Entry { price: Price::Unpaid.into(), code: rejection.code(), ..entry },
         })
+    }
+
+    fn holds_back(&self, seat: &SeatState) -> bool {
+        let next = (seat.admission.session, seat.processed + 1);
+        self.waiting.get(&seat.visit).is_some_and(|waiting| waiting.payment.position() == next)
+    }
+}
+
+impl ZoneSeating {
+    pub fn new(shared: &Shared) -> Self {
+        Self { hooks: shared.hooks().ok(), waiting: BTreeMap::new(), requests: Vec::new() }
     }
 
     fn poll(&mut self, visit: u64, payment: OpenPayment) -> Option<Outcome> {
@@ -82,12 +98,6 @@ impl Payments {
         self.waiting.insert(visit, Waiting { payment: payment.clone(), outcome });
         self.requests.push(Request { visit, payment, reply });
         None
-    }
-
-    /// Returns whether the seat's next input waits for its payment.
-    pub fn is_paying(&self, seat: &SeatState) -> bool {
-        let next = (seat.admission.session, seat.processed + 1);
-        self.waiting.get(&seat.visit).is_some_and(|waiting| waiting.payment.position() == next)
     }
 
     /// Returns the payments that the last ticks have requested, and forgets those whose inputs can no longer arrive.

@@ -1,0 +1,96 @@
+//! Drives a match with a fixed rate: it ticks with its slot, and commits when its host does.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::admission::Selection;
+use super::runner::{Commit, Driver, Pace, Runner, Stop};
+use crate::abort::{Abort, AbortCause};
+use crate::config::duration;
+
+/// The other matches of a slot do not wait for one whose rules and view have taken longer in two ticks in a row.
+const SLOW_TICK: Duration = Duration::from_millis(1);
+/// An overlapping commit begins this long before the match would have to pause for it.
+const COMMIT_TIME: Duration = Duration::from_millis(100);
+/// Replies wait for the next commit, and a player may have only 64 unanswered inputs.
+const OVERLAPPING_INTERVAL_MAX: Duration = Duration::from_millis(250);
+
+pub(crate) struct Ticking {
+    /// The last tick with a connected player.
+    attended_tick: u64,
+    /// The ticks go on during a commit.
+    overlaps: bool,
+    /// The ticks between two regular commits.
+    interval: u64,
+    /// The host's commit interval ends with this tick.
+    is_host_due: bool,
+}
+
+impl Ticking {
+    pub fn new(runner: &Runner) -> Self {
+        let limit = runner.ticks_per_commit;
+        let overlaps = limit > 1 && runner.shared.config.overlap_commits;
+
+        let game = &runner.shared.game;
+        let lead = game.ticks(COMMIT_TIME).min(limit / 2);
+        let interval =
+            if overlaps { (limit - lead).min(game.ticks(OVERLAPPING_INTERVAL_MAX).max(1)) } else { limit };
+        Self { attended_tick: runner.journal.head.tick, overlaps, interval, is_host_due: false }
+    }
+
+    pub async fn run(&mut self, runner: &mut Runner) -> Result<Infallible, Stop> {
+        let place = runner.shared.take_place(runner.state.ledger.seats.len());
+        let mut pace = Pace::new(runner, place.phase());
+        let mut last_interval = None;
+        let mut slow_ticks = 0;
+
+        loop {
+            runner.turn = place.await_turn(pace.due, slow_ticks >= 2).await;
+            let interval = runner.shared.periods_until(pace.due).checked_div(self.interval);
+            self.is_host_due = last_interval.is_some() && interval != last_interval;
+            last_interval = interval;
+
+            let times = pace.tick(runner, self).await?;
+            slow_ticks = if times.simulate + times.serialise > SLOW_TICK { slow_ticks.min(1) + 1 } else { 0 };
+        }
+    }
+}
+
+impl Driver for Ticking {
+    fn select(&mut self, runner: &mut Runner, now: Instant) -> Selection {
+        runner.selector.select(&runner.inbox, &mut runner.state.ledger, now)
+    }
+
+    fn overrun(&mut self, runner: &Runner) -> Option<Abort> {
+        let game = &runner.shared.game;
+        let tick = runner.state.ledger.tick;
+        if runner.state.ledger.is_attended() {
+            self.attended_tick = tick;
+        }
+
+        let limit = game.abandon_after.unwrap_or(duration(runner.shared.config.abandon_after));
+        if tick - self.attended_tick >= game.ticks(limit).max(1) {
+            return Some(AbortCause::Abandoned.because(format!("no player was connected for {limit:?}")));
+        }
+
+        let is_over = tick >= game.ticks(game.duration_max);
+        is_over.then(|| AbortCause::Timeout.because(format!("it has run for {:?}", game.duration_max)))
+    }
+
+    fn commit(&self, runner: &Runner) -> Commit {
+        let is_due = self.is_host_due || runner.is_commit_due();
+        if !self.overlaps {
+            return if is_due { Commit::First } else { Commit::Later };
+        }
+
+        match () {
+            () if runner.must_commit_first() => Commit::First,
+            () if is_due || runner.state.ledger.tick >= runner.journal.head.tick + self.interval => {
+                Commit::Overlapping
+            }
+            () => Commit::Later,
+        }
+    }
+}
