@@ -234,6 +234,7 @@ impl Service {
             _ if cause == code::KICKED.number => Cause::Ended(Loss::Kicked),
             _ => Cause::Doubtful,
         };
+        self.acknowledged.lock().remove(&link);
         self.watches.lock().insert(self.now(), self.here(account, link), cause, None);
         self.watch_ticker.wake();
     }
@@ -255,21 +256,36 @@ impl Service {
                 ));
             }
         };
+        let is_kept =
+            !sync.replay && self.acknowledged.lock().get_mut(link).is_some_and(|it| it.keep(sync.received));
         let transition = self.transition(|machine| {
             let session = machine.current(account, link)?;
             if let Some(next) = &next {
                 machine.rotate(account, link, next)?;
             }
-            let tx = &mut *machine.store.tx;
-            if !session.is_resumable() {
-                return Ok(());
+            if is_kept || !session.is_resumable() {
+                return Ok(None);
             }
-            if self.queues.get(tx, &session.id)?.is_some_and(|queue| queue.is_advanced_by(sync.received)) {
+
+            let tx = &mut *machine.store.tx;
+            let is_new =
+                self.queues.get(tx, &session.id)?.is_some_and(|queue| queue.is_advanced_by(sync.received));
+            if is_new && !sync.replay {
+                return Ok(Some(
+                    self.queues.get_or_default(tx, &session.id)?.acknowledge_ahead(sync.received),
+                ));
+            }
+            if is_new {
                 self.queues.get_or_default(tx, &session.id)?.acknowledge(sync.received);
             }
-            if sync.replay { self.replay(tx, account, &session) } else { Ok(()) }
+            if sync.replay { self.replay(tx, account, &session).map(|()| None) } else { Ok(None) }
         });
-        transition.await
+
+        // Only a request of the connection gets here, so this precedes its end.
+        if let Some(written) = transition.await? {
+            self.acknowledged.lock().insert(link.clone(), written);
+        }
+        Ok(())
     }
 
     /// Serves a Logout. The caller replies, and then calls [`close`](Self::close).

@@ -144,7 +144,14 @@ impl Presence {
             }
             let stored = StoredPush { type_id: P::TYPE_ID.0 as u64, body: push.encode_to_vec() };
             service.note_sender(tx, account, session)?;
-            let outgoing = service.queues.get_or_default(tx, &session.id)?.push(stored, service.limits);
+            let queue = service.queues.get_or_default(tx, &session.id)?;
+            if let Some(kept) =
+                session.link().and_then(|link| service.acknowledged.lock().get(&link).copied())
+            {
+                queue.acknowledge(kept.received);
+            }
+
+            let outgoing = queue.push(stored, service.limits);
             if matches!(outgoing.first(), Some(Outgoing::Resync(_))) {
                 tx.on_commit(|| count("overflow"));
             }

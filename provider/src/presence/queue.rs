@@ -6,6 +6,17 @@ use wire::session::message::{Reliable, Resync};
 
 use super::records::{Queue, StoredPush};
 
+/// The acknowledged pushes that a stored queue may still have.
+const UNWRITTEN_MAX: u64 = 16;
+
+/// The acknowledgements of a connection, at the provider that receives them.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Acknowledged {
+    pub received: u64,
+    /// As last written to the queue.
+    unwritten_until: u64,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
     pub count: usize,
@@ -18,12 +29,34 @@ pub(crate) enum Outgoing {
     Resync(Resync),
 }
 
+impl Acknowledged {
+    /// Notes an acknowledgement, and returns false if the queue must have it too.
+    pub fn keep(&mut self, received: u64) -> bool {
+        let is_kept = received <= self.unwritten_until;
+        if is_kept {
+            self.received = self.received.max(received);
+        }
+        is_kept
+    }
+}
+
 impl Queue {
     /// Appends a push. If the queue is full, all earlier ones are dropped.
     pub fn push(&mut self, push: StoredPush, limits: Limits) -> Vec<Outgoing> {
-        let bytes: usize = self.pushes.iter().chain([&push]).map(|push| push.body.len()).sum();
+        let is_full = |queue: &Self| {
+            let bytes: usize = queue.pushes.iter().chain([&push]).map(|push| push.body.len()).sum();
+            queue.pushes.len() >= limits.count || bytes > limits.bytes
+        };
+
+        // The client may have acknowledged these. If it lacks one, its next replay begins with a Resync.
+        while self.base < self.unwritten_until && !self.pushes.is_empty() && is_full(self) {
+            self.pushes.remove(0);
+            self.base += 1;
+            self.overflowed = true;
+        }
+
         let mut out = Vec::new();
-        if self.pushes.len() >= limits.count || bytes > limits.bytes {
+        if is_full(self) {
             self.base = self.last();
             self.overflowed = true;
             self.pushes = Vec::new();
@@ -45,6 +78,13 @@ impl Queue {
         self.pushes.drain(..count as usize);
         self.pushes.shrink_to_fit();
         (self.base, self.overflowed) = (self.base + count, false);
+    }
+
+    /// Like [`acknowledge`](Self::acknowledge), and lets the next acknowledgements stay in memory.
+    pub fn acknowledge_ahead(&mut self, received: u64) -> Acknowledged {
+        self.acknowledge(received);
+        self.unwritten_until = self.base + UNWRITTEN_MAX;
+        Acknowledged { received: received.min(self.base), unwritten_until: self.unwritten_until }
     }
 
     /// Returns everything that the client has not acknowledged.

@@ -100,6 +100,9 @@ pub(crate) struct Queue {
     /// The providers that have a [`Sent`] record for this session, oldest first.
     #[prost(message, repeated, tag = "4")]
     pub senders: Vec<Sender>,
+    /// The session's provider keeps an acknowledgement up to this number only in memory.
+    #[prost(uint64, tag = "5")]
+    pub unwritten_until: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message, Shape)]

@@ -1,6 +1,7 @@
 //! A provider's part of cluster-wide sessions: the tables, and the transactions in which the state machine and the
 //! game's hooks run.
 
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -21,7 +22,7 @@ use super::duties::Duties;
 use super::hooks::{SessionHooks, SessionInfo};
 use super::machine::{self, Attachment, Closing, Event, Home, Machine, Rules, Store};
 use super::pacer::Pacer;
-use super::queue::Limits;
+use super::queue::{Acknowledged, Limits};
 use super::records::{AccountSessions, Membership, Queue, RoleOwner, Session};
 use super::watch::Watches;
 use crate::gateway::kick_sender::{self, Notice};
@@ -62,6 +63,7 @@ pub(crate) struct Service {
     /// Paces the checks of `watches`. A new watch that is due at once must wake it.
     pub(super) watch_ticker: node::ticker::Ticker,
     pub(super) unconfirmed: Mutex<Unconfirmed>,
+    pub(super) acknowledged: Mutex<BTreeMap<LinkRef, Acknowledged>>,
     pub(super) pacer: Mutex<Pacer<oneshot::Sender<()>>, { lock_order::SESSION_TASKS }>,
     pub(super) attaching: Arc<Semaphore>,
     pub(super) background: Arc<Semaphore>,
@@ -130,6 +132,7 @@ impl Service {
             watches: Mutex::default(),
             watch_ticker: node::ticker::Ticker::default(),
             unconfirmed: Mutex::default(),
+            acknowledged: Mutex::default(),
             pacer: Mutex::new(Pacer::new()),
             attaching: Arc::new(Semaphore::new(ATTACHING_MAX)),
             background: Arc::new(Semaphore::new(BACKGROUND_MAX)),

@@ -176,6 +176,12 @@ impl Cluster {
         [databases().map(|it| it.reads_sent()).sum(), databases().map(|it| it.writes_sent()).sum()]
     }
 
+    /// Returns how many rows the transactions of the running providers have written.
+    #[doc(hidden)]
+    pub fn rows_written(&self) -> u64 {
+        self.running().map(|host| host.database.rows_written()).sum()
+    }
+
     /// Returns for each running provider how many rows of each table it has read from the storage.
     #[doc(hidden)]
     pub fn rows_read(&self) -> Vec<std::collections::BTreeMap<tables::TableId, u64>> {

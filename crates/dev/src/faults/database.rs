@@ -32,6 +32,7 @@ pub struct Connection {
     rows_read: Mutex<BTreeMap<TableId, u64>>,
     reads_sent: AtomicU64,
     writes_sent: AtomicU64,
+    rows_written: AtomicU64,
 }
 
 impl Connection {
@@ -50,6 +51,7 @@ impl Connection {
             rows_read: Mutex::default(),
             reads_sent: AtomicU64::new(0),
             writes_sent: AtomicU64::new(0),
+            rows_written: AtomicU64::new(0),
         })
     }
 
@@ -70,6 +72,11 @@ impl Connection {
     /// Returns the number of batches and groups of conditional writes.
     pub fn writes_sent(&self) -> u64 {
         self.writes_sent.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of rows in the batches.
+    pub fn rows_written(&self) -> u64 {
+        self.rows_written.load(Ordering::Relaxed)
     }
 
     fn count_rows(&self, table: TableId, rows: usize) {
@@ -141,6 +148,7 @@ impl Over for Connection {
 
     fn apply(&self, batch: Batch) -> Answer<'_, Applied> {
         self.writes_sent.fetch_add(1, Ordering::Relaxed);
+        self.rows_written.fetch_add(batch.changes.len() as u64, Ordering::Relaxed);
         if let Some(link) = &self.link {
             return Box::pin(async move {
                 self.resumed().await;

@@ -1,5 +1,6 @@
 //! Cluster-wide sessions with the Rust client: presence, pushes, channels, Transmit and faults.
 
+mod acknowledgements;
 mod raw;
 mod tickets;
 mod town;
