@@ -7,6 +7,7 @@ mod callgrind;
 mod cluster;
 mod cold;
 mod cold_load;
+mod colyseus;
 mod connections;
 mod control;
 mod dirty_load;
@@ -129,6 +130,8 @@ enum Bench {
     Script(script::Options),
     /// Measure the example `cards` against Nakama, each on its own PostgreSQL.
     Nakama(nakama::Options),
+    /// Measure a real-time room against Colyseus, and against a server that only moves its packets.
+    Colyseus(colyseus::Options),
     /// One process of a benchmark; the benchmarks start these themselves.
     #[command(name = "bench-part", subcommand, hide = true)]
     Part(parts::Part),
@@ -182,6 +185,7 @@ fn main() -> ExitCode {
         (Some(nakama::PROVIDER), _) => provide(nakama::provider()),
         (Some(nakama::RELAY_PROVIDER), _) => provide(nakama::relay_provider()),
         (Some(nakama::SCRIPT_PROVIDER), _) => nakama::script_provider().and_then(provide),
+        (Some(colyseus::game::PROVIDER), _) => provide(colyseus::game::provider()),
         (Some(script::game::PROVIDER), _) => script::game::provider().and_then(provide),
         (Some(control::PROVIDER), _) => provide(control::provider()),
         (Some(transfer::PROVIDER), _) => provide(transfer::provider()),
@@ -232,6 +236,7 @@ fn run(bench: Bench) -> anyhow::Result<()> {
         Bench::Kit(options) => block_on(kit::run(&options)),
         Bench::Script(options) => block_on(script::run(&options)),
         Bench::Nakama(options) => nakama::run(&options),
+        Bench::Colyseus(options) => colyseus::run(&options),
         Bench::Part(part) => parts::run(part),
     }
 }

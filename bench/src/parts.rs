@@ -67,6 +67,8 @@ pub enum Part {
     ColdLoad(cold_load::Plan),
     /// The provider of `overload`.
     Overloaded(super::overload::game::Plan),
+    /// The bare server of `colyseus`.
+    Floor(super::colyseus::floor::Plan),
     /// A linkd with its in-memory clients; prints its result as JSON.
     Scale(super::scale::gateway::Plan),
     /// The players of one transport; prints their logs as JSON.
@@ -188,6 +190,7 @@ pub fn run(part: Part) -> anyhow::Result<()> {
                 return serves(provider(&service_manager, &proof).await);
             }
             Part::Overloaded(plan) => return serves(super::overload::game::serve(plan).await),
+            Part::Floor(plan) => return serves(super::colyseus::floor::serve(&plan).await),
             Part::Scale(plan) => json!(super::scale::gateway::run(&plan).await?),
             #[cfg(feature = "quic")]
             Part::Shooters(plan) => json!(super::matches::network::shooters::run(&plan).await?),

@@ -9,7 +9,7 @@ mod handover;
 #[cfg(feature = "quic")]
 pub mod network;
 mod period;
-mod players;
+pub mod players;
 mod recovery;
 mod trial;
 pub mod zones;
@@ -93,7 +93,8 @@ enum Backend {
     Postgres,
 }
 
-fn seconds(text: &str) -> Result<Duration, &'static str> {
+/// Parses the length of a measurement.
+pub fn seconds(text: &str) -> Result<Duration, &'static str> {
     let seconds = text.parse().ok().filter(|seconds| (0.1..=300.0).contains(seconds));
     seconds.map(Duration::from_secs_f64).ok_or("it must be a number from 0.1 to 300")
 }

@@ -1,4 +1,4 @@
-//! The processes of `cards` in each of its forms. It has no client.
+//! The processes of a game in each of its forms. It has no client.
 
 use std::time::Duration;
 

@@ -167,21 +167,25 @@ impl Meter<'_> {
     fn spent(&self) -> Result<Cost> {
         // First, so that it lacks the process of the query.
         let database = family(self.database.pid().context("the database has stopped")?)?;
-
-        // Only a transaction that writes takes an ID.
-        let query = "select pg_current_wal_insert_lsn() - '0/0', pg_snapshot_xmax(pg_current_snapshot())";
-        let row = self.database.sql(DATABASE, query)?;
-        let (logged, commits) =
-            row.trim().split_once('\t').context("failed to read the database's counters")?;
+        let (log_bytes, commits) = database_counters(self.database)?;
 
         Ok(Cost {
             server_us: cpu_time(&self.servers)?.as_micros() as f64,
             database_us: cpu_time(&database)?.as_micros() as f64,
-            log_bytes: logged.parse()?,
-            commits: commits.parse()?,
+            log_bytes,
+            commits,
             wake_ups: wake_ups(&self.servers)? as f64,
         })
     }
+}
+
+/// Returns the bytes of the database's log, and the number of its commits.
+pub fn database_counters(database: &Server) -> Result<(f64, f64)> {
+    // Only a transaction that writes takes an ID.
+    let query = "select pg_current_wal_insert_lsn() - '0/0', pg_snapshot_xmax(pg_current_snapshot())";
+    let row = database.sql(DATABASE, query)?;
+    let (logged, commits) = row.trim().split_once('\t').context("failed to read the database's counters")?;
+    Ok((logged.parse()?, commits.parse()?))
 }
 
 fn hundredths(value: f64) -> f64 {

@@ -10,9 +10,9 @@
 //! | `meter` | runs a workload, and measures its cost |
 //! | `targets` | compares the results with their targets |
 
-mod deployment;
+pub mod deployment;
 mod messages;
-mod meter;
+pub mod meter;
 mod ours;
 mod product;
 mod targets;

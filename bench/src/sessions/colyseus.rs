@@ -15,6 +15,8 @@ use crate::process::{self, Part};
 /// The first byte of a message.
 pub const JOIN_ROOM: u8 = 10;
 pub const ROOM_DATA: u8 = 13;
+pub const ROOM_STATE: u8 = 14;
+pub const ROOM_STATE_PATCH: u8 = 15;
 /// The message `post` with the number 1, in MessagePack.
 pub const POST: &[u8] = b"\x0d\xa4post\x01";
 
@@ -46,12 +48,12 @@ pub fn start() -> Result<(Part, TempDir)> {
     Ok((process::start(node)?, dir))
 }
 
-/// Reserves a seat in the room, and returns the path at which to take it.
-pub async fn reserve_seat(addr: &str) -> Result<String> {
+/// Reserves a seat in a room of this type, and returns the path at which to take it.
+pub async fn reserve_seat(addr: &str, room: &str) -> Result<String> {
     let stream = TokioIo::new(net::Tcp::dial(addr).await?);
     let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
     tokio::spawn(connection);
-    let request = hyper::Request::post("/matchmake/joinOrCreate/world")
+    let request = hyper::Request::post(format!("/matchmake/joinOrCreate/{room}"))
         .header("host", addr)
         .header("content-type", "application/json")
         .body(Full::new(Bytes::from_static(b"{}")))?;

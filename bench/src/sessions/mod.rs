@@ -1,7 +1,7 @@
 //! Benchmarks of cluster-wide sessions, on real processes and PostgreSQL.
 
 mod cluster;
-mod colyseus;
+pub mod colyseus;
 pub mod fanout;
 pub mod game;
 pub mod presence;

@@ -126,7 +126,7 @@ impl Server {
     async fn join(self, addr: &str, player: u32) -> Result<Socket> {
         let path = match self {
             Self::Linkstead => String::new(),
-            Self::Colyseus => colyseus::reserve_seat(addr).await?,
+            Self::Colyseus => colyseus::reserve_seat(addr, "world").await?,
         };
         // The library clears its whole read buffer before each read.
         let (stream, config) =

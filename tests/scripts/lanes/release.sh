@@ -68,7 +68,7 @@ benchmarks() {
         "control --store redis --seconds 1 --rounds 1" "transfer --accounts 10000 --seconds 1" \
         "memory --accounts 10000 --seconds 1" "capacity --workload 2x1000 --seconds 1" \
         "scale --sessions 20000 --seconds 0.5" "growth --providers 20 --seconds 5" \
-        "fanout --baseline colyseus --seconds 0.5" \
+        "fanout --baseline colyseus --seconds 0.5" "colyseus --matches 4 --seconds 2" \
         "query --count 10000 --seconds 0.5" "kit --count 1000 --seconds 0.5" \
         "script --accounts 10000 --publications 10 --seconds 0.5" \
         "match --workload network --seconds 1"; do
