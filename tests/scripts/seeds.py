@@ -23,6 +23,13 @@ SUITES = {
     "presence": "provider/src/lib.rs",
 }
 FAMILIES = ["cluster", "records", *SUITES, *GAMES]
+# Games, with a name and the settings of a commit mode other than the default.
+COMMIT_MODES = [
+    ("skirmish", "bounded_loss", ["commit=every_n", "overlap_commits=true"]),
+    ("skirmish", "every_n", ["commit=every_n", "overlap_commits=false"]),
+    ("skirmish", "results_only", ["commit=results_only"]),
+    ("village", "every_n", ["commit=every_n"]),
+]
 MINUTES_DEFAULT = 10
 SEED_SECONDS_MAX = 600
 OUTPUT_LINES_MAX = 40
@@ -73,6 +80,11 @@ def find_simulators(build: Path) -> Iterator[Simulator]:
         yield Simulator(game, command, weight=5)
         yield Simulator(f"{game}:lasting", [*command, "--lasting-fault"], weight=5)
         yield Simulator(f"{game}:twice", [*command, "--twice"], weight=2)
+
+    for game, name, settings in COMMIT_MODES:
+        command = [programs[game], "simulate", "--seeds={seed}..={seed}", "--keep-going"]
+        command += [f"--set=provider.matches.{setting}" for setting in settings]
+        yield Simulator(f"{game}:{name}", command, weight=3)
 
 
 def output_of(*command: str) -> str:

@@ -63,14 +63,14 @@ async function startDev(env) {
   return /http:\S+/.exec(await dev.line("playground:"))?.[0] ?? "";
 }
 
-/** Starts a gateway and two providers on PostgreSQL. The first kill ends a match. */
-async function startCluster() {
+/** Starts a gateway and two providers on PostgreSQL. The first kill ends a match. @param {string[]} settings */
+async function startCluster(...settings) {
   const postgres = await startPostgres();
   cleanups.push(postgres.stop);
   const { linkd, provider } = await startServices(run, postgres.url);
   const ops = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
   const game = ["kills_max=1", `ammunition=${BULLETS}`, "match_length=10m", "fill_wait=100ms"].map((it) => `game.${it}`);
-  game.push("provider.matches.keep_log=true");
+  game.push("provider.matches.keep_log=true", ...settings);
   const providers = ops.map((address, index) => provider(SKIRMISH, index + 1, [`node.ops=${address}`, ...game]));
   await Promise.all(providers.map((provider) => provider.line(" ready")));
   /** Returns the provider that runs the only match. */
@@ -144,6 +144,29 @@ async function shoot(page, count, untilSent = false) {
     if (unconfirmed === 0) await Promise.all([page.mouse.down(), page.mouse.up()]);
   }
   assert.fail(`the server did not accept ${count} shots`);
+}
+
+/** Starts a duel with predicted states, in which Ann has hit once. `crash` kills its host during a miss. @param {string} setting */
+async function startDuel(setting) {
+  const { findHost, url } = await startCluster(setting);
+  const [bob, ann] = [await logIn(await open(url, { width: 640, height: 400 }), "bob"), await logIn(await open(url), "ann")];
+  for (const page of [ann, bob]) await press(page, "Find a match");
+  await shows(ann, "bullets", `${BULLETS}`);
+  await aim(ann, OPPONENT);
+  await shoot(ann, 1);
+  await shows(bob, "health", "♥♥♡");
+  await ann.locator("#predicted").waitFor();
+
+  async function crash() {
+    await aim(ann, FLOOR);
+    // Ticks stop during the outage, so the reload must be over before it.
+    await ann.waitForFunction((texts) => texts.length >= 2, await record(ann, "clock"));
+    const host = await findHost();
+    host.child.kill("SIGSTOP");
+    await shoot(ann, 1, true);
+    await host.end("SIGKILL");
+  }
+  return { ann, bob, crash };
 }
 
 /** Records every text of an element, since polling may miss a brief one. @param {Page} page @param {string} id */
@@ -305,6 +328,25 @@ describe("the skirmish's page", () => {
     await shows(ann, "purse", /^46 coins · 2 wins$/);
     await shows(bob, "purse", /^10 coins · 0 wins$/);
     await checkPlayback(frames);
+  });
+
+  it("plays on after kill -9 of a host with bounded loss", async () => {
+    const { ann, bob, crash } = await startDuel("provider.matches.types.Skirmish.commit=every_n");
+    await crash();
+    await shows(ann, "epoch", /^2$/);
+    await shows(ann, "bullets", `${BULLETS - 2}`);
+
+    await aim(ann, OPPONENT);
+    await shoot(ann, 2);
+    await shows(ann, "purse", /^23 coins · 1 win$/);
+    await shows(bob, "purse", /^5 coins · 0 wins$/);
+  });
+
+  it("shows the abort after kill -9 of a host that commits only results", async () => {
+    const { ann, bob, crash } = await startDuel("provider.matches.commit=results_only");
+    await crash();
+    for (const page of [ann, bob]) await shows(page, "result-title", "The match was aborted: host_lost");
+    await shows(ann, "purse", /^0 coins/);
   });
 
   it("keeps the score when its button crashes the host, adds delay, and reports an absent opponent", { timeout: 10 * PATIENCE }, async () => {

@@ -184,6 +184,9 @@ fn first_cause(simulation: &Simulation, audit: Option<&Audit>, checked: Checked)
     if let Some(text) = audit.and_then(Audit::replay_later) {
         return Some(Violation::new(RULES_REPLAY, text));
     }
+    if let Some(text) = audit.and_then(Audit::loss) {
+        return Some(Violation::new("a crash loses no more than the commit mode allows", text));
+    }
 
     let Violation { check, cause, .. } = checked.err()?;
     let lines: Vec<_> = [cause].into_iter().chain(simulation.take_failures()).collect();
