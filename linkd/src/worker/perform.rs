@@ -151,6 +151,13 @@ impl State {
     ) -> Result<(), Loss> {
         let bounds = self.bounds;
         let provider = self.provider(to).ok_or(Loss::NoProvider)?;
+        if let Some(take) = provider.shortcut.as_ref().filter(|_| trace.is_none())
+            && take(dispatch.link_sid, dispatch.type_id, payload)
+        {
+            self.counters.dispatched();
+            return Ok(());
+        }
+
         let fresh = !provider.touched;
         if fresh {
             // Once per batch: the guard tracks what the batch itself adds.

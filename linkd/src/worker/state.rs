@@ -11,6 +11,7 @@ use arc_swap::ArcSwapOption;
 use base::{Generation, LinkSid, ModuleId, Mono};
 use bytes::Bytes;
 use net::Outbox;
+use net::in_process::Shortcut;
 use net::inbox::SharedScratch;
 use net::link::Link;
 use node::ticker::Ticker;
@@ -82,6 +83,8 @@ pub struct Provider {
     pub guard: Guard,
     /// The number of its Announce call, whose reply lists this linkd's features.
     pub announce_call: Option<u64>,
+    /// A provider in this process takes the inputs of its matches without a wake-up.
+    pub shortcut: Option<Shortcut>,
     pub touched: bool,
 }
 
@@ -332,6 +335,7 @@ impl State {
             link,
             guard: Guard::default(),
             announce_call: None,
+            shortcut: None,
             touched: false,
         });
     }

@@ -17,7 +17,8 @@ use crate::shared::error::{Error, Result};
 const CHECK_INTERVAL: Span = Span::secs(30);
 
 /// Makes a handler run only for an account that is not banned.
-pub(super) fn guarded(entry: Entry) -> Entry {
+pub(super) fn guarded(mut entry: Entry) -> Entry {
+    entry.inputs.iter_mut().for_each(|inputs| inputs.checks_bans = true);
     let Entry { protocol, start, .. } = entry;
     let start: Start = Box::new(move |cx, answer, body| {
         let now = answer.arrived.since(Mono::ZERO);

@@ -11,8 +11,8 @@ use client::{ErrorCode, GameCode};
 use wire::arena::timed::{PolledTicketRequest, TimedInput};
 use wire::{Level, Rpc, code};
 
-use super::eager::eager;
-use super::module::{Entry, Handlers, Module, Start};
+use super::inputs::Inputs;
+use super::module::{Handlers, Module};
 use crate::api::cx::Cx;
 use crate::gateway::link_ref::LinkRef;
 use crate::shared::descriptor::{Descriptor, Protocol};
@@ -91,9 +91,10 @@ impl<M: Match, const IS_ZONE: bool> Module for MatchModule<M, IS_ZONE> {
             let applied = module.host.timed_input(&connection(&cx), input);
             reply(cx, applied.await)
         });
-        if handlers.list.interceptors.is_none() {
-            let input = handlers.list.entries.pop().map(reply_from_match);
-            handlers.list.entries.extend(input);
+        let list = &mut handlers.list;
+        if let Some(entry) = list.entries.last_mut().filter(|_| list.interceptors.is_none()) {
+            entry.inputs =
+                Some(Inputs { host: handlers.module.host.clone(), codes: list.codes, checks_bans: false });
         }
         handlers.request(&ACK, protocols.ack, |module: Arc<Self>, cx: Cx, ack| async move {
             module.host.acknowledge(&connection(&cx), &ack);
@@ -139,12 +140,6 @@ async fn issue_ticket(host: &Host, cx: &Cx, polled: PolledTicketRequest) -> Resu
         let _ = Box::pin(host.keep_queued(&connection(cx), account)).await;
     }
     ticket
-}
-
-fn reply_from_match(entry: Entry) -> Entry {
-    let handler = entry.start;
-    let start: Start = Box::new(move |cx, answer, body| handler(cx, answer, body).map(eager));
-    Entry { start, ..entry }
 }
 
 fn reply<T>(cx: Cx, result: Result<T, arena::Error>) -> (Cx, Result<T>) {

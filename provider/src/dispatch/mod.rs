@@ -2,8 +2,8 @@
 
 mod bans;
 pub(crate) mod dynamic;
-mod eager;
 mod functions;
+pub(crate) mod inputs;
 pub(crate) mod interceptor;
 pub(crate) mod matches;
 pub(crate) mod methods;

@@ -11,6 +11,7 @@ use futures_util::FutureExt;
 use prost::Message;
 use wire::Rpc;
 
+use super::inputs::Inputs;
 use super::interceptor::Interceptors;
 use super::methods::Methods;
 use super::replier::Replier;
@@ -91,6 +92,8 @@ pub(crate) struct Entry {
     pub index: HandlerIndex,
     /// The request is a bean; see [`Answer::is_bean`].
     pub is_bean: bool,
+    /// Set if most of its requests go straight to a match, and not to `start`.
+    pub inputs: Option<Inputs>,
 }
 
 /// The handlers of one module, as `#[module]` lists them.
@@ -145,7 +148,14 @@ impl HandlerList {
 
         // The empty message is `00` as a bean and zero bytes in protobuf, and neither encoding accepts the other's.
         let is_bean = validate(&[0]).is_ok() && validate(&[]).is_err();
-        self.entries.push(Entry { type_id, protocol, start, index: HandlerIndex::NONE, is_bean });
+        self.entries.push(Entry {
+            type_id,
+            protocol,
+            start,
+            index: HandlerIndex::NONE,
+            is_bean,
+            inputs: None,
+        });
     }
 
     pub(super) fn add_transaction(

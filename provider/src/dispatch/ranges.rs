@@ -42,7 +42,7 @@ pub(super) fn entry(module: i32, module_name: &'static str, protocols: Vec<i32>)
         }))
     });
     let type_id = TypeId::new(ModuleId(module), RANGE_PROTOCOL);
-    Entry { type_id, protocol: &PROTOCOL, start, index: HandlerIndex::NONE, is_bean: false }
+    Entry { type_id, protocol: &PROTOCOL, start, index: HandlerIndex::NONE, is_bean: false, inputs: None }
 }
 
 async fn issue(cx: &Cx, module: i32, module_name: &str) -> Result<u64> {

@@ -14,6 +14,8 @@ use wire::link::{self, BadHead, Dispatch, LinkBroken, UserState, message};
 use wire::node::Frame;
 use wire::payload;
 
+use super::inputs;
+use super::module::Entry;
 use super::table::Table;
 use crate::api::cx::Cx;
 use crate::gateway::auth;
@@ -24,6 +26,7 @@ use crate::gateway::request_queue::{Action, Dropped, Event, Request, Ticket};
 use crate::gateway::session::{Opened, Session};
 use crate::shared::metrics::Drop;
 use crate::shared::overload::level;
+use crate::shared::overload::policy::Class;
 
 /// After this time a batch runs no more requests inline, because other work waits behind it.
 const INLINE_BUDGET: Span = Span::micros(200);
@@ -176,8 +179,16 @@ impl RequestReader {
             return Ok(());
         };
 
+        let route = self.table.route(type_id);
+        if let Some(route) = route.filter(|(entry, _)| entry.inputs.is_some() && frame.meta.trace.is_none())
+            && inputs::submit(&self.conn, link_sid, route, answer, body)
+        {
+            self.inline += 1;
+            return Ok(());
+        }
+
         let mut actions = std::mem::take(&mut self.actions);
-        let admitted = self.admit(link_sid, answer, body, &frame.meta.trace, &mut actions);
+        let admitted = self.admit(link_sid, route, answer, body, &frame.meta.trace, &mut actions);
         self.perform(&mut actions);
         self.actions = actions;
 
@@ -200,6 +211,7 @@ impl RequestReader {
     fn admit(
         &self,
         sid: LinkSid,
+        route: Option<&(Entry, Class)>,
         answer: Answer,
         body: &[u8],
         trace: &Option<[u8; 16]>,
@@ -208,7 +220,7 @@ impl RequestReader {
         let mut sessions = self.conn.sessions();
         let session = sessions.state(sid).map_err(Rejection::NoSession)?;
         let unknown = Rejection::Refused(&code::UNKNOWN_PROTOCOL, Some(Drop::UnknownNotify));
-        let &(ref entry, class) = self.table.route(answer.type_id).ok_or(unknown)?;
+        let &(ref entry, class) = route.ok_or(unknown)?;
         let answer = Answer { handler: entry.index, level: class.level, is_bean: entry.is_bean, ..answer };
 
         let scheduler = self.conn.scheduler();

@@ -70,6 +70,7 @@ pub(super) fn entries(service: &Arc<Service>) -> [Entry; 2] {
         start,
         index: HandlerIndex::NONE,
         is_bean: false,
+        inputs: None,
     })
 }
 

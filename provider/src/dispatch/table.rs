@@ -80,6 +80,11 @@ impl Table {
         self.entries.get(&type_id)
     }
 
+    /// Returns the protocols whose requests go straight to matches.
+    pub fn input_ids(&self) -> Vec<TypeId> {
+        self.entries.iter().filter(|(_, (entry, _))| entry.inputs.is_some()).map(|(id, _)| *id).collect()
+    }
+
     /// Refuses a second module of the same id or name.
     pub fn add<M: Module>(&mut self, module: M) -> Result<(), StartError> {
         self.add_as(module, M::DESCRIPTOR)

@@ -214,6 +214,7 @@ pub(super) fn entries(module: i32, views: Vec<(i32, Start)>) -> [Entry; 3] {
             start,
             index: HandlerIndex::NONE,
             is_bean: false,
+            inputs: None,
         },
     )
 }

@@ -67,6 +67,16 @@ std::thread_local! {
     static BATCH: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
+/// The value of [`BATCH`] while no connection is flushed.
+const ALL_CONNECTIONS: u64 = u64::MAX;
+
+/// Runs `send` without scheduling a flush for its writes. The caller flushes every connection later.
+pub(crate) fn without_flush(send: &mut dyn FnMut()) {
+    let outer = BATCH.replace(ALL_CONNECTIONS);
+    send();
+    BATCH.set(outer);
+}
+
 impl Conn {
     pub fn new(link: Link, worker: u8, gateways: Arc<Gateways>, hooks: Arc<dyn ModuleHooks>) -> Arc<Self> {
         let mut sessions = Sessions::new(gateways.common.config.in_flight_max);
@@ -161,7 +171,7 @@ impl Conn {
 
     /// Schedules a flush after a write, unless this thread's reader flushes at the end of its batch.
     pub fn pushed(&self) {
-        if BATCH.get() != self.link.generation.0 {
+        if ![self.link.generation.0, ALL_CONNECTIONS].contains(&BATCH.get()) {
             self.link.outbox.wake();
         }
     }

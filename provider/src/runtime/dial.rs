@@ -20,6 +20,7 @@ use wire::link::{self, message};
 use wire::node::Kind;
 use wire::session::message::AnnounceResult;
 
+use crate::dispatch::inputs;
 use crate::dispatch::reader::RequestReader;
 use crate::dispatch::table::Table;
 use crate::gateway::backpressure::ReadThrottle;
@@ -121,6 +122,10 @@ async fn connection<N: NetIo>(
     let link = Link::new(peer, gateways.common.next_generation(), write);
     link.probe_path();
     let conn = Conn::new(link.clone(), *worker, gateways.clone(), table.clone());
+    if let Some(shortcut) = inputs::shortcut(&conn, &table) {
+        net::in_process::offer_shortcut(&target.address, conn.local_node(), (*worker).into(), shortcut);
+    }
+
     let opened = Instant::now();
     let introduction = node::task::spawn_local(introduce(conn.clone(), table.clone()));
     let replies = node::task::spawn_local(conn.clone().serve_commits());

@@ -259,6 +259,8 @@ impl Builder {
         let mut about = About::of(&self);
 
         let (service_manager, epoch, linkds) = linkds.found().await?;
+        let types: Vec<_> = self.match_types.iter().map(|it| it.game).collect();
+        arena::host::MatchType::check_settings(&types, &self.game.extra.matches)?;
         Self::check_match_peers(&self.match_types, service_manager.as_ref(), &node, &config).await?;
         let session_hooks = self.take_session_hooks(&config, storage.is_some());
         if session_hooks.is_some() {

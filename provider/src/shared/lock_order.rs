@@ -6,8 +6,6 @@
 
 use node::lock::Rank;
 
-/// A request that the waking thread polls.
-pub const EAGER_WORK: Rank = 100;
 /// The database, while it opens.
 pub const DATABASE: Rank = 110;
 /// The lists of tables, timers and mesh services, while an entry is opened, started or dropped.

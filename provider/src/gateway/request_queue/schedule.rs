@@ -180,6 +180,23 @@ impl<S, J> Sessions<S, J> {
         self.ticket(now, slot)
     }
 
+    /// Starts a parallel request that needs no turn and is not `critical_plus`. Returns false, and changes nothing, if
+    /// [`submit`](Self::submit) must decide.
+    pub(crate) fn begin_parallel(&mut self, sid: LinkSid) -> bool {
+        let Some(slot) = self.index.get(sid).filter(|_| !self.draining) else { return false };
+        let session = &mut self.slots[slot];
+        if session.rejection().is_some()
+            || session.in_flight() >= self.in_flight_max
+            || !session.schedule.ready.is_empty()
+        {
+            return false;
+        }
+
+        session.overlapping += 1;
+        self.in_flight += 1;
+        true
+    }
+
     /// Applies the session's limit. Only other `critical_plus` requests count against a `critical_plus` request,
     /// and any request displaces a queued one of a lower level.
     fn make_space(&mut self, slot: usize, class: Class, actions: &mut Vec<Action<S, J>>) -> bool {

@@ -17,8 +17,8 @@ use wire::arena::timed::TimedState;
 
 use crate::api::links::Links;
 use crate::dispatch::table::type_id;
-use crate::gateway::bind;
 use crate::gateway::link_ref::LinkRef;
+use crate::gateway::{bind, connection};
 use crate::presence::service::Service;
 use crate::runtime::discovery::{LINKD, are_all_drained};
 use crate::runtime::parts::Parts;
@@ -113,6 +113,14 @@ impl Environment for ProviderEnvironment {
 
     fn push_state(&self, to: &Connection, timed: &TimedState) {
         self.send(to, message::STATE, timed);
+    }
+
+    fn queue(&self, send: &mut dyn FnMut()) {
+        connection::without_flush(send);
+    }
+
+    fn flush(&self) {
+        self.links.0.conns.all().iter().for_each(|conn| conn.link.outbox.flush());
     }
 
     /// The bind is not stored with a cluster-wide session, because a client joins again after a resume.

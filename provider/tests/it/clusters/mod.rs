@@ -20,6 +20,7 @@ mod outages;
 mod pairs;
 mod personal_data;
 mod pipelining;
+mod real_time;
 mod records;
 mod restarts;
 mod routing;
