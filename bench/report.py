@@ -34,6 +34,7 @@ COMMANDS = {
     "cold": "txn --backend postgres --seconds 0.6",
     "forward": "forward --baseline haproxy --seconds 1 " + workloads("1x1 64x1 64x16"),
     "room": "fanout --baseline colyseus --seconds 1.5",
+    "real-time": "colyseus",
     "acquire": "acquire --baseline redis --seconds 1 --workload modify-64",
     "redirect": "redirect --baseline nats --seconds 1 --workload hash-1024",
     "raft": "raft --baseline etcd --seconds 1 " + workloads("commands-1 commands-1024"),

@@ -158,6 +158,17 @@ def matches(runs: list[Run]) -> str:
     return results(figures)
 
 
+def real_time(runs: list[Run]) -> str:
+    theirs = values(runs, "cpu_us", subject="colyseus")
+    rows = []
+    for name in ("every-tick", "bounded-loss", "bounded-loss-slow", "colyseus", "floor"):
+        cpu = values(runs, "cpu_us", subject=name)
+        counts = [spread(values(runs, it, subject=name)) for it in ("wake_ups", "commits_per_s")]
+        latencies = [spread(values(runs, it, subject=name), divisor=1e3) for it in ("mean_us", "p99_us")]
+        rows.append([f"`{name}`", spread(cpu), ratio(cpu, theirs, "cpu_us"), *counts, *latencies])
+    return table(["server", "CPU time, µs", "ratio", "wake-ups", "commits a second", "mean, ms", "p99, ms"], rows)
+
+
 def kill(runs: list[Run]) -> str:
     subjects = {"with the exit watcher": "linkstead", "by the lease alone": "no-watcher"}
     rows = [[label, spread(values(runs, "p50_us", subject=it), "s", 1e6)] for label, it in subjects.items()]
@@ -248,6 +259,7 @@ TABLES: dict[str, Callable[[list[Run]], str]] = {
     "cold": partial(versus, peer="tokio-postgres", subject="records"),
     "forward": partial(versus, peer="HAProxy"),
     "room": partial(versus, peer="Colyseus", cost="cpu_ns_per_delivery", label="CPU time, µs"),
+    "real-time": real_time,
     "acquire": partial(versus, peer="Redis"),
     "redirect": partial(versus, peer="NATS"),
     "raft": partial(versus, peer="etcd"),

@@ -1,8 +1,8 @@
 //! Passes an input straight to its match, with no task or future. The tick writes the reply together with the player's
 //! state, so that the gateway sends both in one write.
 //!
-//! An input that needs more is declined, and becomes an ordinary request: for an interceptor, a trace, a ban check or a
-//! refusal.
+//! An input that needs more is declined, and becomes an ordinary request: for an interceptor, a trace, a ban check, a
+//! turn in the run queue or a refusal.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -96,8 +96,10 @@ impl Inputs {
         let session = sessions.state(sid).ok()?.clone();
 
         let needs_ban_check = self.checks_bans && session.ban_check_due.load(Ordering::Relaxed) <= now.0;
-        let is_shed = conn.scheduler().refuses(class, sessions.unreported());
-        (!needs_ban_check && !is_shed && sessions.begin_parallel(sid)).then_some(session)
+        let scheduler = conn.scheduler();
+        let is_overloaded =
+            !scheduler.allows_inline(now, class) || scheduler.refuses(class, sessions.unreported());
+        (!needs_ban_check && !is_overloaded && sessions.begin_parallel(sid)).then_some(session)
     }
 }
 

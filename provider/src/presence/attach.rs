@@ -268,8 +268,12 @@ impl Service {
             }
 
             let tx = &mut *machine.store.tx;
-            let is_new =
-                self.queues.get(tx, &session.id)?.is_some_and(|queue| queue.is_advanced_by(sync.received));
+            let queue = self.queues.get(tx, &session.id)?.unwrap_or_default();
+            if sync.replay && queue.has_trimmed_beyond(sync.received) {
+                tx.on_commit(|| count("overflow"));
+            }
+
+            let is_new = queue.is_advanced_by(sync.received);
             if is_new && !sync.replay {
                 return Ok(Some(
                     self.queues.get_or_default(tx, &session.id)?.acknowledge_ahead(sync.received),

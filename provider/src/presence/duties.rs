@@ -18,7 +18,7 @@ use super::service::Service;
 use crate::gateway::link_ref::LinkRef;
 use crate::shared::error::Result;
 
-/// A queue keeps this many senders after their pushes are acknowledged, so that their next pushes write no more rows.
+/// An empty queue keeps this many senders, so that their next pushes write no more rows.
 const IDLE_SENDERS_MAX: usize = 4;
 /// Beyond this many, the oldest sender's pushes have long been sent.
 const SENDERS_MAX: usize = 64;

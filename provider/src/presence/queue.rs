@@ -87,6 +87,11 @@ impl Queue {
         Acknowledged { received: received.min(self.base), unwritten_until: self.unwritten_until }
     }
 
+    /// Returns whether a push that was dropped as possibly acknowledged has never reached the client.
+    pub fn has_trimmed_beyond(&self, received: u64) -> bool {
+        self.overflowed && received < self.base && self.base <= self.unwritten_until
+    }
+
     /// Returns everything that the client has not acknowledged.
     pub fn replay(&self) -> Vec<Outgoing> {
         let resync = self.overflowed.then_some(Outgoing::Resync(Resync { dropped: self.base }));

@@ -199,7 +199,11 @@ async fn run(shared: &Arc<Shared>, inbox: &Arc<Inbox>, mut runner: Box<Runner>) 
             shared.stats.ended("finished").increment(1);
             settle::settle(shared, into_journal(runner), &result.result, viewers).await;
         }
-        Stop::Aborted(cause) if cause.cause == AbortCause::Crash => return Exit::Crashed(cause),
+        Stop::Aborted(cause) if cause.cause == AbortCause::Crash => {
+            // An overlapping commit would make the claim of the recovery fail. A takeover needs no handling here.
+            let _ = runner.journal.finish_commit().await;
+            return Exit::Crashed(cause);
+        }
         Stop::Aborted(cause) => {
             let result = runner.result(cause.cause.name());
             abort(shared, inbox, (into_journal(runner), result), &cause, viewers).await;

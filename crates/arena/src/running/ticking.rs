@@ -12,6 +12,8 @@ use crate::config::duration;
 
 /// The other matches of a slot do not wait for one whose rules and view have taken longer in two ticks in a row.
 const SLOW_TICK: Duration = Duration::from_millis(1);
+/// The ticks after which a match is weighed again.
+const SAMPLES: usize = 15;
 /// An overlapping commit begins this long before the match would have to pause for it.
 const COMMIT_TIME: Duration = Duration::from_millis(100);
 /// Replies wait for the next commit, and a player may have only 64 unanswered inputs.
@@ -41,20 +43,44 @@ impl Ticking {
     }
 
     pub async fn run(&mut self, runner: &mut Runner) -> Result<Infallible, Stop> {
-        let place = runner.shared.take_place(runner.state.ledger.seats.len());
+        let mut place = runner.shared.take_place(runner.state.ledger.seats.len());
         let mut pace = Pace::new(runner, place.phase());
         let mut last_interval = None;
-        let mut slow_ticks = 0;
+        let mut costs = Costs::default();
 
         loop {
-            runner.turn = place.await_turn(pace.due, slow_ticks >= 2).await;
+            runner.turn = place.await_turn(pace.due, costs.slow_in_a_row >= 2).await;
             let interval = runner.shared.periods_until(pace.due).checked_div(self.interval);
             self.is_host_due = last_interval.is_some() && interval != last_interval;
             last_interval = interval;
 
             let times = pace.tick(runner, self).await?;
-            slow_ticks = if times.simulate + times.serialise > SLOW_TICK { slow_ticks.min(1) + 1 } else { 0 };
+            if let Some(cost) = costs.add(times.simulate + times.serialise) {
+                place.weigh(runner.state.ledger.seats.len(), cost);
+                pace.set_phase(runner, place.phase());
+            }
         }
+    }
+}
+
+/// The time that a match's rules and view have lately taken.
+#[derive(Default)]
+struct Costs {
+    slow_in_a_row: u32,
+    samples: Vec<Duration>,
+}
+
+impl Costs {
+    /// Returns the median of each [`SAMPLES`] ticks, which a preempted thread does not raise.
+    fn add(&mut self, cost: Duration) -> Option<Duration> {
+        self.slow_in_a_row = if cost > SLOW_TICK { self.slow_in_a_row.saturating_add(1) } else { 0 };
+        self.samples.push(cost);
+        if self.samples.len() < SAMPLES {
+            return None;
+        }
+
+        self.samples.sort_unstable();
+        self.samples.drain(..).nth(SAMPLES / 2)
     }
 }
 

@@ -19,6 +19,8 @@ const PHASES: [u64; 4] = [0, 2, 1, 3];
 const SEATS_PER_SLOT: usize = 640;
 /// A smaller match costs the storage as much.
 const SEATS_MIN: usize = 8;
+/// A match with costly rules counts as more seats, so that a full slot simulates for about 5 ms.
+const COST_PER_SEAT: Duration = Duration::from_micros(8);
 /// A round waits this long for its matches, both before and after the commit. The later ones go on alone.
 const WAIT_MAX: Duration = Duration::from_millis(5);
 
@@ -73,13 +75,10 @@ pub(crate) struct Turn {
 }
 
 impl Shared {
-    /// Returns the first slot with room, or else the emptiest.
     pub fn take_place(self: &Arc<Self>, seats: usize) -> Place {
         let seats = seats.max(SEATS_MIN);
         let mut slots = self.slots.0.lock();
-        let with_room = slots.iter().position(|it| it.seats + seats <= SEATS_PER_SLOT);
-        let slot =
-            with_room.or_else(|| (0..slots.len()).min_by_key(|at| slots[*at].seats)).unwrap_or_default();
+        let slot = best_slot(&*slots, seats);
 
         slots[slot].seats += seats;
         Place { shared: self.clone(), slot, seats }
@@ -101,7 +100,28 @@ impl Shared {
     }
 }
 
+/// Returns the first slot with room, or else the emptiest.
+fn best_slot(slots: &[Slot], seats: usize) -> usize {
+    let with_room = slots.iter().position(|it| it.seats + seats <= SEATS_PER_SLOT);
+    with_room.or_else(|| (0..slots.len()).min_by_key(|at| slots[*at].seats)).unwrap_or_default()
+}
+
 impl Place {
+    /// Counts the match by the cost of its ticks, and moves it from an overfull slot to one that is clearly emptier.
+    pub fn weigh(&mut self, seats: usize, cost: Duration) {
+        let by_cost = (cost.as_micros() / COST_PER_SEAT.as_micros()).min(SEATS_PER_SLOT as u128) as usize;
+        let seats = seats.max(SEATS_MIN).max(by_cost);
+
+        let mut slots = self.shared.slots.0.lock();
+        slots[self.slot].seats -= std::mem::replace(&mut self.seats, seats);
+        let others = slots[self.slot].seats;
+        let best = best_slot(&*slots, seats);
+        if others + seats > SEATS_PER_SLOT && slots[best].seats + seats / 2 < others {
+            self.slot = best;
+        }
+        slots[self.slot].seats += seats;
+    }
+
     pub fn phase(&self) -> u64 {
         PHASES[self.slot]
     }

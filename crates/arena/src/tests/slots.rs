@@ -78,6 +78,21 @@ fn full_slot_opens_another() {
 }
 
 #[test]
+fn costly_matches_spread_over_all_slots() {
+    paused(async {
+        let world = World::new(|_| {});
+        let host = world.host("a");
+        let mut places: Vec<_> = (0..40).map(|_| host.0.take_place(2)).collect();
+        for _ in 0..3 {
+            places.iter_mut().for_each(|place| place.weigh(2, Duration::from_millis(2)));
+        }
+
+        let in_phase = |phase| places.iter().filter(|place| place.phase() == phase).count();
+        assert_eq!([0, 1, 2, 3].map(in_phase), [10; 4]);
+    });
+}
+
+#[test]
 fn match_that_holds_its_turn_stops_no_other() {
     paused(async {
         let world = World::new(|_| {});

@@ -70,6 +70,10 @@ async fn silent_match_hardly_calls_an_exclusive_storage() -> Result {
     wait(60).await;
     let [reads, writes] = cluster.storage_calls();
     assert_eq!(cluster.provider(0)?.status()["matches"][0]["matches"], 1);
-    expect!["9 reads, 74 writes"].assert_eq(&format!("{} reads, {} writes", reads - reads_before, writes - writes_before));
+    expect!["9 reads, 74 writes"].assert_eq(&format!(
+        "{} reads, {} writes",
+        reads - reads_before,
+        writes - writes_before
+    ));
     Ok(())
 }

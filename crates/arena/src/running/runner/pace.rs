@@ -26,6 +26,13 @@ impl Pace {
         Self { due, took: Duration::ZERO, phase }
     }
 
+    /// Moves the ticks to another part of the period.
+    pub fn set_phase(&mut self, runner: &Runner, phase: u64) {
+        if phase != self.phase {
+            *self = Self { took: self.took, ..Self::new(runner, phase) };
+        }
+    }
+
     /// Runs the ticks that are due, and a handover that waits.
     pub async fn tick(&mut self, runner: &mut Runner, driver: &mut dyn Driver) -> Result<TickTimes, Stop> {
         let period = runner.shared.game.period();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use linkstead::Account;
+use linkstead::client::Event;
 use linkstead::testing::{self, Cluster, Player, simulated};
 
 use super::town::{Note, Town, note, provider};
@@ -60,4 +61,22 @@ async fn acknowledged_pushes_fill_no_queue() -> testing::Result {
         assert_eq!(ann.expect_push::<Note>().await?.number, number);
     }
     ann.expect_no_push::<Note>().await
+}
+
+/// The sender drops the oldest push, which it cannot tell from an acknowledged one.
+#[simulated]
+async fn client_that_lacks_a_dropped_push_must_resync() -> testing::Result {
+    let cluster = Cluster::builder(provider).set("provider.sessions.reliable_max", 4).start().await?;
+    let (ann, home) = ann(&cluster).await?;
+    push_slowly(&cluster, home, &ann, 1).await?;
+
+    ann.go_offline_silently();
+    for number in 1..=5 {
+        push(&cluster, home, number).await?;
+    }
+    ann.go_online();
+
+    ann.expect_event(|event| matches!(event, Event::Resync)).await?;
+    assert_eq!(ann.expect_push::<Note>().await?.number, 2);
+    Ok(())
 }
