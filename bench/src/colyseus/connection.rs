@@ -1,5 +1,7 @@
 //! A player's protocol for each server. It leaves the validation of states to `player`.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Buf;
 use client::Client;
@@ -13,6 +15,7 @@ use super::socket::{Counted, Dialer};
 use crate::matches::players::request;
 use crate::sessions::colyseus::{self, JOIN_ROOM, ROOM_DATA, ROOM_STATE, ROOM_STATE_PATCH};
 
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// In Colyseus's encoding of a state, the byte before the number of the object whose fields follow.
 const NEXT_OBJECT: u8 = 0xff;
 /// The bits of a field's index. The others are the operation.
@@ -39,12 +42,7 @@ pub enum Connection {
 impl Connection {
     /// Joins the match of this player, and allocates it unless another player has.
     pub async fn linkstead(addr: &str, player: u32, tally: &SharedTally) -> Result<Self> {
-        let mut options = client::Options::new(addr, player.to_string());
-        options.handshake = false;
-        options.events_max = 0;
-        let client =
-            Client::connect_over(Dialer(tally.clone()), options).await.context("failed to log in")?;
-
+        let client = log_in(addr, player, tally).await?;
         request(&client, Rooms::OPEN_ROOM, player / SEATS).await?;
         Ok(Self::Linkstead(MatchClient::join_current(&client, Pitch::MODULE).await?))
     }
@@ -99,6 +97,22 @@ impl Connection {
                 *received += 1;
                 Ok(State { tick, received: *received, own, pawns: Vec::new() })
             }
+        }
+    }
+}
+
+/// A provider whose commits are slow sheds some logins. The trial limits the time.
+async fn log_in(addr: &str, player: u32, tally: &SharedTally) -> Result<Client> {
+    loop {
+        let mut options = client::Options::new(addr, player.to_string());
+        options.handshake = false;
+        options.events_max = 0;
+
+        match Client::connect_over(Dialer(tally.clone()), options).await {
+            Err(error) if error.code() == Some(&linkstead::code::BUSY) => {
+                tokio::time::sleep(RETRY_DELAY).await
+            }
+            client => return client.context("failed to log in"),
         }
     }
 }

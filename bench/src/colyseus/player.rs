@@ -80,18 +80,19 @@ pub async fn play(
     Ok(())
 }
 
-/// Validates that each tick has had one state, and that every pawn has made the step of its heading.
+/// Validates that no tick has had two states, and that every pawn has made the step of its heading. A late match
+/// skips states, which the trial limits.
 fn check_succession(last: &State, next: &State) -> Result<()> {
     let states = next.received - last.received;
     ensure!(
-        next.tick == last.tick + states,
-        "a state is missing or repeated: {states} arrived from tick {} to tick {}",
+        next.tick >= last.tick + states,
+        "a state is repeated: {states} arrived from tick {} to tick {}",
         last.tick,
         next.tick
     );
 
-    // The headings of the states that a `MatchClient` has skipped are unknown.
-    if states > 1 {
+    // The headings of the states that were skipped are unknown.
+    if next.tick > last.tick + 1 {
         return Ok(());
     }
 
@@ -118,13 +119,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn missing_states_and_moves_are_errors() {
+    fn repeated_states_and_missing_moves_are_errors() {
         let state = |tick, received, pawn| State { tick, received, own: pawn, pawns: vec![pawn] };
         let pawn = Pawn::default();
         let last = state(7, 1, pawn);
 
         assert!(check_succession(&last, &state(8, 2, pawn.moved())).is_ok());
-        assert!(check_succession(&last, &state(9, 2, pawn.moved())).is_err());
+        assert!(check_succession(&last, &state(7, 2, pawn)).is_err());
         assert!(check_succession(&last, &state(8, 2, pawn)).is_err());
     }
 

@@ -22,6 +22,8 @@ pub struct Config {
     pub overlap_commits: bool,
     /// The commits of single match types, by their names.
     pub types: BTreeMap<String, TypeConfig>,
+    /// The seats of the matches that tick and commit together, 1 to 100,000. Fewer lower the latency and cost more commits.
+    pub slot_seats: u32,
     /// Ticks between two snapshots, 1 to 100,000. A recovery replays about this many.
     pub snapshot_every: u32,
     /// How long this host's heartbeat may be missing before others take its matches, 500 ms to 5 min.
@@ -100,6 +102,7 @@ impl Default for Config {
             commit_every: 5,
             overlap_commits: false,
             types: BTreeMap::new(),
+            slot_seats: 640,
             snapshot_every: 200,
             lease: Time::secs(5),
             launcher: Launcher::Provider,
@@ -138,6 +141,7 @@ impl Config {
             let key = format!("types.{name}.commit_every");
             return Err(BadSetting::new("provider.matches", &key, "it must be 2 to 1,000"));
         }
+        require((1..=100_000).contains(&self.slot_seats), "slot_seats", "it must be 1 to 100,000")?;
         require((1..=100_000).contains(&self.snapshot_every), "snapshot_every", "it must be 1 to 100,000")?;
         let lease = Duration::from_millis(500)..=Duration::from_secs(300);
         require(lease.contains(&duration(self.lease)), "lease", "it must be 500 ms to 5 min")?;

@@ -15,11 +15,9 @@ use crate::storage::Pending;
 
 /// The phase of each slot, in quarters of a period. Further slots spread the load of the storage and the gateways.
 const PHASES: [u64; 4] = [0, 2, 1, 3];
-/// The seats at which the next slot opens. A gateway sends their states within about 5 ms.
-const SEATS_PER_SLOT: usize = 640;
 /// A smaller match costs the storage as much.
 const SEATS_MIN: usize = 8;
-/// A match with costly rules counts as more seats, so that a full slot simulates for about 5 ms.
+/// A match with costly rules counts as more seats, so that a slot of the default size simulates for about 5 ms.
 const COST_PER_SEAT: Duration = Duration::from_micros(8);
 /// A round waits this long for its matches, both before and after the commit. The later ones go on alone.
 const WAIT_MAX: Duration = Duration::from_millis(5);
@@ -78,7 +76,7 @@ impl Shared {
     pub fn take_place(self: &Arc<Self>, seats: usize) -> Place {
         let seats = seats.max(SEATS_MIN);
         let mut slots = self.slots.0.lock();
-        let slot = best_slot(&*slots, seats);
+        let slot = best_slot(&*slots, seats, self.config.slot_seats as usize);
 
         slots[slot].seats += seats;
         Place { shared: self.clone(), slot, seats }
@@ -101,22 +99,23 @@ impl Shared {
 }
 
 /// Returns the first slot with room, or else the emptiest.
-fn best_slot(slots: &[Slot], seats: usize) -> usize {
-    let with_room = slots.iter().position(|it| it.seats + seats <= SEATS_PER_SLOT);
+fn best_slot(slots: &[Slot], seats: usize, seats_max: usize) -> usize {
+    let with_room = slots.iter().position(|it| it.seats + seats <= seats_max);
     with_room.or_else(|| (0..slots.len()).min_by_key(|at| slots[*at].seats)).unwrap_or_default()
 }
 
 impl Place {
     /// Counts the match by the cost of its ticks, and moves it from an overfull slot to one that is clearly emptier.
     pub fn weigh(&mut self, seats: usize, cost: Duration) {
-        let by_cost = (cost.as_micros() / COST_PER_SEAT.as_micros()).min(SEATS_PER_SLOT as u128) as usize;
+        let seats_max = self.shared.config.slot_seats as usize;
+        let by_cost = (cost.as_micros() / COST_PER_SEAT.as_micros()).min(seats_max as u128) as usize;
         let seats = seats.max(SEATS_MIN).max(by_cost);
 
         let mut slots = self.shared.slots.0.lock();
         slots[self.slot].seats -= std::mem::replace(&mut self.seats, seats);
         let others = slots[self.slot].seats;
-        let best = best_slot(&*slots, seats);
-        if others + seats > SEATS_PER_SLOT && slots[best].seats + seats / 2 < others {
+        let best = best_slot(&*slots, seats, seats_max);
+        if others + seats > seats_max && slots[best].seats + seats / 2 < others {
             self.slot = best;
         }
         slots[self.slot].seats += seats;

@@ -67,10 +67,10 @@ fn matches_of_a_slot_share_one_commit_per_tick() {
 #[test]
 fn full_slot_opens_another() {
     paused(async {
-        let world = World::new(|_| {});
+        let world = World::new(|config| config.slot_seats = 160);
         let host = world.host("a");
-        let mut places: Vec<_> = (0..65).map(|_| host.0.take_place(10)).collect();
-        assert_eq!(places.iter().filter(|place| place.phase() == 0).count(), 64);
+        let mut places: Vec<_> = (0..17).map(|_| host.0.take_place(10)).collect();
+        assert_eq!(places.iter().filter(|place| place.phase() == 0).count(), 16);
 
         places.remove(0);
         assert_eq!(host.0.take_place(10).phase(), 0, "the freed place is used first");
