@@ -62,7 +62,7 @@ pub fn next_input(state: Option<&MatchState>, seat: u32, random: u64) -> Input {
 
 #[derive(Default)]
 struct Contender {
-    /// The accounts with a failed round. Its match may still pay coins that the bot has not counted.
+    /// The accounts with a round that failed or has an unknown reward. Its match may still pay coins that the bot has not counted.
     interrupted: Mutex<BTreeSet<String>>,
 }
 
@@ -70,19 +70,21 @@ impl Scenario for Contender {
     async fn run(&self, bot: &mut Bot) -> Result<(), Failure> {
         let was_interrupted = self.interrupted.lock().await.contains(bot.account());
         let played = Self::round(bot, was_interrupted).await;
-        if played.is_err() {
+        if !matches!(played, Ok(true)) {
             self.interrupted.lock().await.insert(bot.account().to_owned());
         }
-        played
+        played.map(drop)
     }
 }
 
 impl Contender {
-    /// Plays one match, and leaves it if the run ends first.
-    async fn round(bot: &mut Bot, may_get_more: bool) -> Result<(), Failure> {
+    /// Plays one match, and leaves it if the run ends first. Returns false if its reward is unknown.
+    async fn round(bot: &mut Bot, may_get_more: bool) -> Result<bool, Failure> {
         let before = bot.request_with_retry(Lobby::PURSE, GetPurse {}, RETRIES_MAX).await?.coins;
-        let Some(game) = find_match(bot).await? else { return Ok(()) };
-        let expected = before + u64::from(play(bot, &game).await?);
+        let Some(game) = find_match(bot).await? else { return Ok(true) };
+        let Some(earned) = play(bot, &game).await? else { return Ok(false) };
+
+        let expected = before + u64::from(earned);
         let mut coins = before;
         for _ in 0..POLLS_MAX {
             coins = bot.request_with_retry(Lobby::PURSE, GetPurse {}, RETRIES_MAX).await?.coins;
@@ -93,7 +95,8 @@ impl Contender {
         }
         let id = game.match_id();
         let is_paid = coins == expected || (may_get_more && coins > expected);
-        bot.check(is_paid, format!("after match {id} the purse has {coins} coins, not {expected}"))
+        bot.check(is_paid, format!("after match {id} the purse has {coins} coins, not {expected}"))?;
+        Ok(true)
     }
 }
 
@@ -123,7 +126,7 @@ async fn find_match(bot: &mut Bot) -> Result<Option<MatchClient>, Failure> {
     match bot.timed("Match.join", join()).await {
         Ok(game) => Ok(Some(game)),
         // The match's host has died during the start, or its clock is ahead.
-        Err(MatchError::Refused(refusal @ (Refusal::NoMatch | Refusal::TicketExpired))) => {
+        Err(MatchError::Refused(refusal @ (Refusal::NoMatch | Refusal::Ended | Refusal::TicketExpired))) => {
             let GameCode { code, name, .. } = refusal.describe();
             Err(Failure::Request { step: "Match.join", error: Error::Refused { code: code.into(), name } })
         }
@@ -131,13 +134,16 @@ async fn find_match(bot: &mut Bot) -> Result<Option<MatchClient>, Failure> {
     }
 }
 
-/// Returns the coins that the match must pay.
-async fn play(bot: &mut Bot, game: &MatchClient) -> Result<u32, Failure> {
+/// Returns the coins that the match must pay. In the mode `results_only`, they are known only from its summary.
+async fn play(bot: &mut Bot, game: &MatchClient) -> Result<Option<u32>, Failure> {
     let seat = game.seat().unwrap_or_default();
     let (mut coins, mut last) = (0, None::<Reply>);
+    let mut is_durable = false;
     while !bot.is_over() {
         let input = next_input(game.state().as_deref(), seat, bot.random.number());
-        match bot.timed("Match.input", game.input::<Reply>(&input)).await.map(|reply| reply.outcome) {
+        let reply = bot.timed("Match.input", game.input::<Reply>(&input)).await;
+        is_durable |= reply.as_ref().is_ok_and(|reply| !reply.predicted);
+        match reply.map(|reply| reply.outcome) {
             Ok(Ok(reply)) => {
                 let fired = u32::from(matches!(input.action, Some(Action::Shoot(_))));
                 let adds_up = last.is_none_or(|last| {
@@ -157,9 +163,12 @@ async fn play(bot: &mut Bot, game: &MatchClient) -> Result<u32, Failure> {
     }
     game.leave().await.map_err(failed)?;
     let result = match game.ended().await {
-        Err(MatchError::Left) => return Ok(coins),
+        Err(MatchError::Left) => return Ok(is_durable.then_some(coins)),
         result => result.map_err(failed)?,
     };
+    if !is_durable && result.aborted == "host_lost" {
+        return Ok(None);
+    }
     bot.check(
         result.aborted.is_empty(),
         format!("match {} was aborted: {}", result.match_id, result.aborted),
@@ -167,7 +176,7 @@ async fn play(bot: &mut Bot, game: &MatchClient) -> Result<u32, Failure> {
     let summary = Summary::decode(result.summary).map_err(|error| Failure::Check(error.to_string()))?;
     let paid = summary.standings.iter().find(|it| it.seat == seat).map_or(0, |it| it.coins);
     bot.check(paid >= coins, format!("the replies earned {coins} coins, but the summary has {paid}"))?;
-    Ok(paid)
+    Ok(Some(paid))
 }
 
 /// Separates an outage from a wrong result, which alone fails a simulation.
