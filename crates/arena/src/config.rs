@@ -135,12 +135,7 @@ impl Config {
         };
         require(self.capacity <= 10_000, "capacity", "it must be at most 10,000")?;
         require((2..=1_000).contains(&self.commit_every), "commit_every", "it must be 2 to 1,000")?;
-        let is_invalid =
-            |own: &TypeConfig| own.commit_every.is_some_and(|ticks| !(2..=1_000).contains(&ticks));
-        if let Some((name, _)) = self.types.iter().find(|(_, own)| is_invalid(own)) {
-            let key = format!("types.{name}.commit_every");
-            return Err(BadSetting::new("provider.matches", &key, "it must be 2 to 1,000"));
-        }
+        self.check_types()?;
         require((1..=100_000).contains(&self.slot_seats), "slot_seats", "it must be 1 to 100,000")?;
         require((1..=100_000).contains(&self.snapshot_every), "snapshot_every", "it must be 1 to 100,000")?;
         let lease = Duration::from_millis(500)..=Duration::from_secs(300);
@@ -170,6 +165,23 @@ impl Config {
         periods.into_iter().try_for_each(|(key, period)| {
             require(allowed.contains(&duration(period)), key, "it must be 10 ms to 366 days")
         })
+    }
+
+    fn check_types(&self) -> Result<(), BadSetting> {
+        for (name, own) in &self.types {
+            if own.commit_every.is_some_and(|ticks| !(2..=1_000).contains(&ticks)) {
+                let key = format!("types.{name}.commit_every");
+                return Err(BadSetting::new("provider.matches", &key, "it must be 2 to 1,000"));
+            }
+
+            if let Some(other) = self.types.keys().find(|it| *it < name && it.eq_ignore_ascii_case(name)) {
+                let why = format!(
+                    "the type also has settings as `{other}`; use one spelling, in lower case if one is an environment variable"
+                );
+                return Err(BadSetting::new("provider.matches", &format!("types.{name}"), why));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the settings of a type by its name. An environment variable gives that in lower case.

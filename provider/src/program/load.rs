@@ -130,6 +130,7 @@ impl Builder {
         if self.modules.is_empty() {
             return Err(StartError::NoModules);
         }
+        self.check_match_settings()?;
 
         let id = format!("{}-{}", self.name, sections.provider.config.server_id);
         resolved

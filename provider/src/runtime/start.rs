@@ -238,8 +238,18 @@ impl Builder {
         self.share_data_declarations();
     }
 
+    /// A provider without matches may share its file with one that has them.
+    pub(crate) fn check_match_settings(&self) -> Result<(), StartError> {
+        let types: Vec<_> = self.match_types.iter().map(|it| it.game).collect();
+        if types.is_empty() {
+            return Ok(());
+        }
+        Ok(arena::host::MatchType::check_settings(&types, &self.game.extra.matches)?)
+    }
+
     fn check_game(&self) -> Result<(), StartError> {
         self.program.check_file()?;
+        self.check_match_settings()?;
         if self.makes.is_empty() { Err(StartError::NoModules) } else { Ok(()) }
     }
 
@@ -259,8 +269,6 @@ impl Builder {
         let mut about = About::of(&self);
 
         let (service_manager, epoch, linkds) = linkds.found().await?;
-        let types: Vec<_> = self.match_types.iter().map(|it| it.game).collect();
-        arena::host::MatchType::check_settings(&types, &self.game.extra.matches)?;
         Self::check_match_peers(&self.match_types, service_manager.as_ref(), &node, &config).await?;
         let session_hooks = self.take_session_hooks(&config, storage.is_some());
         if session_hooks.is_some() {

@@ -128,6 +128,8 @@ impl Place {
     /// Waits for a tick. An overdue match gets no turn, and neither does a slow one, which starts after the others.
     pub async fn await_turn(&self, due: Instant, is_slow: bool) -> Option<Turn> {
         if due <= Instant::now() {
+            // Nothing else makes it wait, and the tasks that it has woken, such as the committer, wait for its thread.
+            tokio::task::yield_now().await;
             return None;
         }
 

@@ -115,6 +115,18 @@ fn match_that_holds_its_turn_stops_no_other() {
 }
 
 #[test]
+fn overdue_match_lets_other_tasks_run() {
+    paused(async {
+        let world = World::new(|_| {});
+        let place = world.host("a").0.take_place(2);
+        let other = tokio::spawn(async {});
+
+        assert!(place.await_turn(tokio::time::Instant::now(), true).await.is_none());
+        assert!(other.is_finished());
+    });
+}
+
+#[test]
 fn every_n_commits_all_matches_in_one_tick() {
     paused(async {
         let world = World::new(|config| config.commit = CommitMode::EveryN);
@@ -196,4 +208,11 @@ fn setting_that_a_type_would_ignore_is_refused() {
     assert_eq!(refusal("Range", game), "");
     assert!(refusal("Rang", game).contains("no such match type; it has [Range]"));
     assert!(refusal("Range", MatchType { is_event_driven: true, ..game }).contains("commits every tick"));
+}
+
+#[test]
+fn two_spellings_of_a_type_are_refused() {
+    let types = ["Range", "range"].map(|name| (name.to_owned(), TypeConfig::default())).into();
+    let refusal = Config { types, ..Config::default() }.check().unwrap_err().to_string();
+    assert!(refusal.contains("types.range") && refusal.contains("`Range`"), "{refusal}");
 }

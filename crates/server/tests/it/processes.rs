@@ -41,6 +41,15 @@ fn only_a_start_needs_the_secrets() {
 }
 
 #[test]
+fn check_refuses_the_settings_of_an_unknown_match_type() {
+    let folder = Folder::new();
+    folder.write(&template());
+    let arguments = "check-config --serve --set provider.matches.types.duel.commit=every_n";
+    let (code, output) = run(&mut program(&folder, arguments));
+    assert!(code == 2 && output.contains("no such match type; it has [Relay]"), "{output}");
+}
+
+#[test]
 fn only_version_and_schema_need_no_file() {
     let folder = Folder::new();
     let elsewhere = |arguments| run(program(&folder, arguments).env("LINKSTEAD_GAME_FILE", "other.toml"));
