@@ -166,7 +166,9 @@ def real_time(runs: list[Run]) -> str:
         counts = [spread(values(runs, it, subject=name)) for it in ("wake_ups", "commits_per_s")]
         latencies = [spread(values(runs, it, subject=name), divisor=1e3) for it in ("mean_us", "p99_us")]
         rows.append([f"`{name}`", spread(cpu), ratio(cpu, theirs, "cpu_us"), *counts, *latencies])
-    return table(["server", "CPU time, µs", "ratio", "wake-ups", "commits a second", "mean, ms", "p99, ms"], rows)
+    return table(
+        ["server", "CPU time, µs", "ratio", "wake-ups", "commits a second", "mean, ms", "p99, ms"], rows
+    )
 
 
 def kill(runs: list[Run]) -> str:

@@ -35,7 +35,8 @@ class SeedsTest(CheckoutTest):
         self.search("0")
         seed = int(self.call("git", "rev-parse", "HEAD")[:8], 16)
         runs = [run for run in (self.checkout / "ran").read_text().splitlines() if str(seed) in run]
-        self.assertEqual(len(runs), 3 + len(SEEDS["SUITES"]) + 3 * len(SEEDS["GAMES"]))
+        games = 3 * len(SEEDS["GAMES"]) + len(SEEDS["COMMIT_MODES"])
+        self.assertEqual(len(runs), 3 + len(SEEDS["SUITES"]) + games)
 
     def test_failure_prints_the_line_that_pins_it(self):
         output = self.search("--seeds", "5..9", "records", status=1)
