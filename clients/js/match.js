@@ -14,14 +14,14 @@
  *
  * After a lost owner or connection, it joins again and resends the unanswered inputs, so each is applied once.
  *
- * Parts: 1 refusals and errors, 2 messages, 3 deltas, 4 tickets and results, 5 the match, 6 zones.
+ * Parts: 1 refusals and errors, 2 messages, 3 deltas, 4 tickets and results, 5 the match, 6 packets, 7 zones.
  */
 
 import { LinksteadError, decodeMessage, encodeMessage, runtime, wire } from "./linkstead.js";
 
 /** @import { Client, Field, Input, MessageType, Replied, Rpc } from "./linkstead.js" */
 
-const { performance } = runtime;
+const { performance, queueMicrotask } = runtime;
 
 // ---- 1. Refusals and errors -----------------------------------------------------------------------------------------
 
@@ -56,7 +56,8 @@ export const REFUSALS = Object.freeze({
  * | kind | meaning |
  * |---|---|
  * | `refused` | the match refused the request; `refusal` has the name |
- * | `too_large`, `window_full`, `spectator` | the input was not sent |
+ * | `too_large`, `window_full`, `spectator` | the input or packet was not sent |
+ * | `no_packets` | the match has no packets |
  * | `ended` | the match ended before the input's reply; `applied` specifies whether it applied the input |
  * | `left`, `replaced` | this client has left, or the connection has begun a later join of the same match type |
  * | `inputs_lost` | the new owner lacks inputs that were answered as predicted |
@@ -64,7 +65,7 @@ export const REFUSALS = Object.freeze({
  * | `no_zone` | the player is in no zone; `reason` has the server's text |
  *
  * @typedef {"refused" | "too_large" | "window_full" | "spectator" | "ended" | "left" | "replaced" | "inputs_lost"
- *   | "unreachable" | "no_zone"} MatchErrorKind
+ *   | "unreachable" | "no_zone" | "no_packets"} MatchErrorKind
  */
 
 /** An error of a match. Failures of the connection, the cluster or a message's encoding are a `LinksteadError`. */
@@ -117,6 +118,8 @@ const isAny = (error, ...names) =>
 export const INPUT_BYTES_MAX = 1024;
 /** The limit of the distance between the oldest and the newest unanswered input. */
 export const INPUT_WINDOW = 64n;
+/** The largest `data` of a packet, in bytes. */
+export const PACKET_BYTES_MAX = 16 * 1024;
 const BASELINE_AGE_MAX = 64n;
 const ENTITY_BYTES_MAX = 4096;
 const ENTITIES_MAX = 4096;
@@ -152,7 +155,13 @@ const ENTITIES_MAX = 4096;
 /** @typedef {{ tick: bigint, code: number, reply: Uint8Array, predicted: boolean }} Applied */
 /**
  * @typedef {{ epoch: bigint, seat: number, spectator: boolean, session: bigint, processed: bigint, tick: bigint,
- *   tickRate: number }} Joined
+ *   tickRate: number, packetBytesPerSecond?: bigint }} Joined
+ */
+/** @typedef {{ channel: number, data: Uint8Array, to: number[], toLeader: boolean, isUnreliable: boolean }} Outgoing */
+/** @typedef {{ channel: number, data: Uint8Array, isPrivate: boolean, isGap: boolean }} Incoming */
+/**
+ * @typedef {{ matchId: bigint, epoch: bigint, tick: bigint, seat: number, number: bigint, packets: Incoming[],
+ *   time: bigint, throttled: bigint }} Delivery
  */
 
 /**
@@ -174,16 +183,22 @@ function message(name, kinds) {
 const U64 = "uint64";
 const EMPTY = message("Empty", {});
 const PARTICIPANT = message("Participant", { seat: "uint32", account: "string", session: U64, processed: U64 });
+const OUTGOING = message("Outgoing", {
+  ...{ channel: "uint32", data: "bytes", to: { kind: "uint32", repeated: true, packed: true } },
+  ...{ toLeader: "bool", isUnreliable: "bool" },
+});
+const INCOMING = message("Incoming", { channel: "uint32", data: "bytes", isPrivate: "bool", isGap: "bool" });
 
 /** The messages of the protocol, for tests and tools. */
 export const MESSAGES = Object.freeze({
   TicketRequest: message("TicketRequest", { matchId: U64, hasWaited: U64 }),
   /** @type {MessageType<Ticket>} */
   Ticket: message("Ticket", { matchId: U64, token: "bytes" }),
-  Join: message("Join", { matchId: U64, token: "bytes", client: "fixed64" }),
+  Join: message("Join", { matchId: U64, token: "bytes", client: "fixed64", acceptsPackets: U64 }),
   /** @type {MessageType<Joined>} */
   Joined: message("Joined", {
     ...{ epoch: U64, seat: "uint32", spectator: "bool", session: U64, processed: U64, tick: U64, tickRate: "uint32" },
+    packetBytesPerSecond: U64,
   }),
   Input: message("Input", {
     ...{ matchId: U64, session: U64, sequence: U64, body: "bytes", epoch: U64, acknowledged: U64 },
@@ -212,6 +227,17 @@ export const MESSAGES = Object.freeze({
   /** @type {MessageType<ZoneTicket>} */
   ZoneTicket: message("ZoneTicket", { matchId: U64, token: "bytes", zone: "string", session: U64, reason: "string" }),
   Exit: message("Exit", { client: "fixed64" }),
+  Batch: message("Batch", {
+    ...{ matchId: U64, session: U64, sequence: U64, echo: U64 },
+    packets: { type: () => OUTGOING, repeated: true },
+  }),
+  Outgoing: OUTGOING,
+  /** @type {MessageType<Delivery>} */
+  Delivery: message("Delivery", {
+    ...{ matchId: U64, epoch: U64, tick: U64, seat: "uint32", number: U64 },
+    ...{ packets: { type: () => INCOMING, repeated: true }, time: U64, throttled: U64 },
+  }),
+  Incoming: INCOMING,
 });
 
 /** Returns the protocols of the match type with this module id, for tests and tools. @param {number} module */
@@ -226,9 +252,12 @@ export function protocolsOf(module) {
     result: { ...id("result", 6), request: MESSAGES.ResultRequest, reply: MESSAGES.MatchResult },
     enter: { name: "Zone.enter", module, protocol: 7, request: MESSAGES.Enter, reply: MESSAGES.ZoneTicket },
     exit: { name: "Zone.exit", module, protocol: 8, request: MESSAGES.Exit, reply: EMPTY },
+    packets: { ...id("packets", 9), notify: MESSAGES.Batch },
     State: { ...id("State", 101), push: MESSAGES.State },
     Moved: { ...id("Moved", 102), push: MESSAGES.Moved },
     Ended: { ...id("Ended", 103), push: MESSAGES.MatchResult },
+    Reliable: { ...id("Reliable", 104), push: MESSAGES.Delivery },
+    Unreliable: { ...id("Unreliable", 105), push: MESSAGES.Delivery },
   };
 }
 
@@ -398,6 +427,13 @@ const retryDelayMs = () => 70 + Math.random() * 60;
  * @property {number} code 0, or the code with which the game's rules rejected the input
  * @property {R | null} reply null if the input was rejected
  * @property {string} [mistake] under `dev`, the message and the line of a script's mistake that has rejected it
+ */
+
+/**
+ * The events of a {@link Match}. `throttled` is the number of this client's packets that the host has dropped for
+ * exceeding a limit.
+ * @template E
+ * @typedef {{ state: TimedState<E>, recovering: boolean, packet: Packet, gap: Gap, throttled: number }} MatchEvents
  */
 
 /**
@@ -598,12 +634,16 @@ export class Match {
   #checksClock = false;
   #unacknowledgedSince = Infinity;
   #acknowledgesFullState = false;
+  #outbox = new PacketOutbox();
+  #inbox = new PacketInbox();
+  /** The `time` of the latest status, until a batch has carried it. */
+  #echo = 0n;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   /** @type {(() => void)[]} */
   #unsubscribe;
   /** @type {Record<string, Set<(event: never) => void>>} */
-  #handlers = { state: new Set(), recovering: new Set() };
+  #handlers = { state: new Set(), recovering: new Set(), packet: new Set(), gap: new Set(), throttled: new Set() };
   #stats = { fullStates: 0, deltaStates: 0, rejoins: 0, resentInputs: 0 };
 
   /**
@@ -618,14 +658,16 @@ export class Match {
     this.#client = client;
     this.#type = type;
     this.#protocols = protocolsOf(type.module);
-    this.#join = { matchId, token, client: randomClientId() };
+    this.#join = { matchId, token, client: randomClientId(), acceptsPackets: 1n };
     this.#joinTimeoutMs = joinTimeoutMs;
     this.#settled = settled;
-    const { State, Moved, Ended } = this.#protocols;
+    const { State, Moved, Ended, Reliable, Unreliable } = this.#protocols;
     this.#unsubscribe = [
       client.on(State, (state) => state.matchId === matchId && this.#received(state)),
       client.on(Moved, (moved) => moved.matchId === matchId && this.#moved(moved.epoch)),
       client.on(Ended, (result) => result.matchId === matchId && this.#finishWith(result)),
+      client.on(Reliable, (delivery) => delivery.matchId === matchId && this.#receivedPackets(delivery, true)),
+      client.on(Unreliable, (delivery) => delivery.matchId === matchId && this.#receivedPackets(delivery, false)),
       client.on("state", () => this.#recover(0)),
       // An older linkstead.js lacks the hook.
       client.hooks.onProbe?.(() => this.#checkClock()) ?? (() => {}),
@@ -662,7 +704,7 @@ export class Match {
     return this.#state;
   }
 
-  /** Whether the client is joining again after a failure. Inputs are held meanwhile. */
+  /** Whether the client is joining again after a failure. Inputs are held meanwhile, and packets are dropped. */
   get recovering() {
     return this.#recovery !== null && !this.#recovery.isRoutine;
   }
@@ -672,19 +714,22 @@ export class Match {
   }
 
   /**
-   * Calls `handler` for each newer state, or for each change of `recovering`. Returns a function that unsubscribes. A
-   * handler's exception becomes an `error` event of the client. An event-driven match repeats its tick to correct
-   * `elapsedMs`.
-   * @template {"state" | "recovering"} N
+   * Calls `handler` for each newer state, change of `recovering`, packet, gap or report of throttled packets. Returns a
+   * function that unsubscribes. A handler's exception becomes an `error` event of the client. An event-driven match
+   * repeats its tick to correct `elapsedMs`. Packets and gaps are held until `packet` has a handler.
+   * @template {keyof MatchEvents<E>} N
    * @param {N} name
-   * @param {(event: { state: TimedState<E>, recovering: boolean }[N]) => void} handler
+   * @param {(event: MatchEvents<E>[N]) => void} handler
    */
   on(name, handler) {
     if (!Object.hasOwn(this.#handlers, name)) {
-      throw new LinksteadError("bad_options", `a match has no event ${name}; its events are state and recovering`);
+      const names = Object.keys(this.#handlers).join(", ");
+      throw new LinksteadError("bad_options", `a match has no event ${name}; its events are ${names}`);
     }
     const entry = (/** @type {never} */ event) => handler(event);
     this.#handlers[name].add(entry);
+    // The caller may be about to attach its other handlers.
+    if (name === "packet") queueMicrotask(() => this.#deliverPackets());
     return () => void this.#handlers[name].delete(entry);
   }
 
@@ -710,10 +755,39 @@ export class Match {
       }
       // An invalid tick must fail before the input has a number.
       encodeMessage(MESSAGES.Input, { seenTick });
+      this.#flushPackets();
       this.#sequence = sequence;
       this.#pending.push({ sequence, body, seenTick, sent: new Transmissions(), resolve, reject });
       if (!this.#recovery && this.#resendAt === Infinity) this.#sendInputs(this.#pending.slice(-1));
     });
+  }
+
+  /**
+   * Queues a copy of `data` for the other players and the spectators, or for those in `to`. The packets of one task
+   * leave together at its end. None is ever resent: if a reliable one is lost, the receivers get a `gap`.
+   * @param {number} channel the kind of the packet, which the game chooses
+   * @param {Uint8Array} data
+   * @param {PacketOptions} [options]
+   */
+  sendPacket(channel, data, options = {}) {
+    const refusal = (/** @type {MatchErrorKind} */ kind, /** @type {string} */ cause) =>
+      new MatchError(kind, `failed to send a packet: ${cause}`);
+    if (this.#end) throw this.#end instanceof Error ? this.#end : refusal("ended", "the match has ended");
+    if (this.#leave) throw left();
+    if (this.seat === null) throw refusal("spectator", "this client is a spectator; join with a player's ticket");
+    if (!this.#joined?.packetBytesPerSecond) throw refusal("no_packets", "this match has no packets; send an input");
+
+    const mistake = packetMistake(channel, data, options);
+    if (mistake) throw new LinksteadError("bad_options", `failed to send a packet: ${mistake}`);
+    if (data.length > PACKET_BYTES_MAX) {
+      throw refusal("too_large", `it has ${data.length} bytes and the limit is ${PACKET_BYTES_MAX}; send less`);
+    }
+
+    const { to = [], unreliable: isUnreliable = false } = options;
+    const toLeader = to === "leader";
+    if (this.#outbox.isEmpty) queueMicrotask(() => this.#flushPackets());
+    // The `slice` of Node's Buffer would not copy.
+    this.#outbox.add({ channel, data: new Uint8Array(data), to: toLeader ? [] : to.slice(), toLeader, isUnreliable });
   }
 
   /** Waits for the result. Rejects with the error that ended this match client first, such as `left`. */
@@ -725,6 +799,7 @@ export class Match {
 
   /** Gives up the seat for good once all inputs are answered, or stops watching. Succeeds if the match has ended. */
   async leave() {
+    this.#flushPackets();
     this.#leave ??= new Transmissions();
     this.#sendLeave();
     const end = await this.#ended;
@@ -733,6 +808,7 @@ export class Match {
 
   /** Disconnects from the match, but keeps the seat. */
   close() {
+    this.#flushPackets();
     this.#finish(left());
   }
 
@@ -845,6 +921,10 @@ export class Match {
     this.#checksClock = false;
     // An event-driven match would not replace a lost state until its next step. An older linkstead.js lacks the hook.
     if (joined.tickRate > 0) this.#client.hooks.markUnreliable?.(this.#protocols.State);
+    if (joined.packetBytesPerSecond) {
+      this.#client.hooks.markUnreliable?.(this.#protocols.Unreliable);
+      this.#sendBatches();
+    }
     // A full state that preceded this reply may also have preceded the join.
     this.#acknowledgesFullState = true;
     this.#sendInputs([...this.#pending]);
@@ -977,6 +1057,7 @@ export class Match {
       if (!error && age === 0n) this.#acknowledgesFullState = false;
     }
     this.#emit("state", this.#state);
+    this.#deliverPackets();
   }
 
   /**
@@ -997,6 +1078,47 @@ export class Match {
     const entity = this.#decoded.get(bytes) ?? decodeMessage(orEmpty(this.#type.entity), bytes);
     this.#decoded.set(bytes, entity);
     return entity;
+  }
+
+  #flushPackets() {
+    if (!this.#outbox.isEmpty) this.#sendBatches();
+  }
+
+  /** Sends the queued packets, or else an empty batch. The host notices dropped ones by the next batch's `sequence`. */
+  #sendBatches() {
+    const batches = this.#outbox.take();
+    if (this.#end || this.recovering || !this.#joined?.packetBytesPerSecond) return;
+
+    for (const { sequence, packets } of batches) {
+      const batch = { matchId: this.matchId, session: this.session, sequence, echo: this.#echo, packets };
+      const error = attempt(() => this.#client.send(this.#protocols.packets, batch));
+      if (!error) this.#echo = 0n;
+    }
+  }
+
+  /** @param {Delivery} delivery @param {boolean} isReliable */
+  #receivedPackets(delivery, isReliable) {
+    if (delivery.epoch < this.#inbox.epoch) return;
+
+    if (isReliable) this.#inbox.addReliable(delivery);
+    else this.#inbox.addUnreliable(delivery, this.#state?.tick ?? -1n);
+
+    // The answer uses no timer, because a browser delays those of a hidden tab.
+    if (isReliable && delivery.time > 0n) {
+      this.#echo = delivery.time;
+      this.#sendBatches();
+    }
+
+    this.#deliverPackets();
+    if (isReliable && delivery.throttled > 0n) this.#emit("throttled", Number(delivery.throttled));
+  }
+
+  #deliverPackets() {
+    while (this.#state && this.#handlers.packet.size > 0) {
+      const event = this.#inbox.take(this.#state.tick);
+      if (!event) return;
+      this.#emit("data" in event ? "packet" : "gap", event);
+    }
   }
 
   /** @param {EncodedResult} result */
@@ -1024,7 +1146,7 @@ export class Match {
     this.#resolveEnd(end);
   }
 
-  /** @param {"state" | "recovering"} name @param {unknown} event */
+  /** @param {keyof MatchEvents<E>} name @param {unknown} event */
   #emit(name, event) {
     for (const handler of Array.from(this.#handlers[name])) {
       try {
@@ -1036,7 +1158,145 @@ export class Match {
   }
 }
 
-// ---- 6. Zones -------------------------------------------------------------------------------------------------------
+// ---- 6. Packets -----------------------------------------------------------------------------------------------------
+
+const BATCH_PACKETS_MAX = 256;
+const BATCH_BYTES_MAX = 32 * 1024;
+/** The limit of the unsent packets, and that of the undelivered ones. */
+const QUEUE_BYTES_MAX = 1024 * 1024;
+/** The bytes that a queued packet counts besides its data, so that empty ones are limited too. */
+const PACKET_OVERHEAD_BYTES = 64;
+
+/**
+ * @typedef {object} PacketOptions
+ * @property {"leader" | readonly number[]} [to] the leader or some seats, which may include the sender
+ * @property {boolean} [unreliable] the packet may be lost or overtaken, without a gap
+ */
+
+/**
+ * @typedef {object} Packet
+ * @property {number} seat the sender's
+ * @property {number} channel
+ * @property {Uint8Array} data
+ * @property {boolean} isPrivate the sender has chosen its recipients
+ * @property {boolean} isReliable
+ */
+
+/**
+ * Reliable packets are missing here: those of `seat`, or of any sender if it is null.
+ * @typedef {{ seat: number | null }} Gap
+ */
+
+/** Describes the first wrong argument of `sendPacket`, if any. @param {unknown} channel @param {unknown} data @param {unknown} options */
+function packetMistake(channel, data, options) {
+  const isUint32 = (/** @type {unknown} */ value) => typeof value === "number" && value === value >>> 0;
+  if (!isUint32(channel)) return "the channel must be an unsigned 32-bit integer";
+  if (!(data instanceof Uint8Array)) return "the data must be a Uint8Array";
+  if (typeof options !== "object" || !options || Array.isArray(options)) return "the options must be an object";
+
+  const unknown = Object.keys(options).find((name) => name !== "to" && name !== "unreliable");
+  if (unknown !== undefined) return `there is no option ${unknown}; the options are to and unreliable`;
+
+  const { to, unreliable = false } = /** @type {Record<string, unknown>} */ (options);
+  if (typeof unreliable !== "boolean") return "`unreliable` must be a boolean";
+  if (to === undefined || to === "leader") return "";
+  if (!Array.isArray(to)) return '`to` must be "leader" or an array of seats; omit it to send to all';
+  if (to.length === 0) return "`to` has no seats; omit it to send to all";
+  // Unlike `every`, this also visits the holes of a sparse array.
+  return to.findIndex((seat) => !isUint32(seat)) < 0 ? "" : "each seat in `to` must be an unsigned 32-bit integer";
+}
+
+/** @param {Outgoing | Packet | Gap} entry */
+const queuedBytes = (entry) => PACKET_OVERHEAD_BYTES + ("data" in entry ? entry.data.length : 0);
+
+/** Numbers the packets of one task, and divides them into batches. When it is full, it drops further ones. */
+class PacketOutbox {
+  /** The reliable packets so far, including the dropped ones. */
+  #sequence = 0n;
+  /** @type {{ sequence: bigint, packets: Outgoing[], bytes: number }[]} */
+  #batches = [];
+  #bytes = 0;
+
+  get isEmpty() {
+    return this.#batches.length === 0;
+  }
+
+  /** @param {Outgoing} packet */
+  add(packet) {
+    this.#bytes += queuedBytes(packet);
+    if (this.#bytes <= QUEUE_BYTES_MAX) {
+      const last = this.#batches[this.#batches.length - 1];
+      const fits = last && last.packets.length < BATCH_PACKETS_MAX && last.bytes + packet.data.length <= BATCH_BYTES_MAX;
+      const batch = fits ? last : this.#beginBatch();
+      batch.packets.push(packet);
+      batch.bytes += packet.data.length;
+    }
+
+    if (!packet.isUnreliable) this.#sequence += 1n;
+  }
+
+  /** Removes and returns the batches, at least one. After dropped packets, a last, empty batch reports the loss. */
+  take() {
+    if (this.isEmpty || this.#bytes > QUEUE_BYTES_MAX) this.#beginBatch();
+    this.#bytes = 0;
+    return this.#batches.splice(0);
+  }
+
+  #beginBatch() {
+    this.#batches.push({ sequence: this.#sequence, packets: [], bytes: 0 });
+    return this.#batches[this.#batches.length - 1];
+  }
+}
+
+/** Finds the gaps among the received packets, and holds both in order. When it is full, one gap replaces them all. */
+class PacketInbox {
+  /** With `#number`, the position at which the next reliable delivery should begin. */
+  epoch = 1n;
+  #number = 0n;
+  /** Each entry waits for a state with its `tick`. @type {{ tick: bigint, event: Packet | Gap }[]} */
+  #held = [];
+  #bytes = 0;
+
+  /** @param {Delivery} delivery */
+  addReliable({ epoch, number, tick, seat, packets }) {
+    if (epoch !== this.epoch || number !== this.#number) this.#hold(tick, { seat: null });
+    this.epoch = epoch;
+    this.#number = number + BigInt(packets.length);
+
+    for (const { channel, data, isPrivate, isGap } of packets) {
+      this.#hold(tick, isGap ? { seat } : { seat, channel, data, isPrivate, isReliable: true });
+    }
+  }
+
+  /** Drops packets that would wait for a state, since they would be stale by then. @param {Delivery} delivery @param {bigint} stateTick */
+  addUnreliable({ tick, seat, packets }, stateTick) {
+    if (tick > stateTick || (this.#held[this.#held.length - 1]?.tick ?? 0n) > stateTick) return;
+
+    for (const { channel, data, isPrivate } of packets) this.#hold(tick, { seat, channel, data, isPrivate, isReliable: false });
+  }
+
+  /** Removes and returns the oldest entry, unless it waits for a later state. @param {bigint} stateTick */
+  take(stateTick) {
+    const oldest = this.#held[0];
+    if (!oldest || oldest.tick > stateTick) return null;
+
+    this.#held.shift();
+    this.#bytes -= queuedBytes(oldest.event);
+    return oldest.event;
+  }
+
+  /** @param {bigint} tick @param {Packet | Gap} event */
+  #hold(tick, event) {
+    this.#held.push({ tick, event });
+    this.#bytes += queuedBytes(event);
+    if (this.#bytes <= QUEUE_BYTES_MAX) return;
+
+    this.#held = [{ tick, event: { seat: null } }];
+    this.#bytes = PACKET_OVERHEAD_BYTES;
+  }
+}
+
+// ---- 7. Zones -------------------------------------------------------------------------------------------------------
 
 /** An `Enter` or `Exit` is repeated after this long without a reply. The server holds one for up to 2 s. */
 const ZONE_TIMEOUT_MS = 4000;

@@ -151,11 +151,11 @@ describe("the definitions", () => {
   });
 
   it("have the fields of the Rust client's messages", () => {
-    const source = rust("message.rs") + rust("zone.rs");
+    const source = rust("message.rs") + rust("zone.rs") + rust("packets.rs");
     const structs = [...source.matchAll(/prost::Message\)\]\n(?:#.*\n)?pub struct (\w+) \{([^}]*)\}/g)];
     const camel = (/** @type {string} */ name) => name.replace(/_(.)/g, (_, char) => char.toUpperCase());
     const laterFieldsOf = (/** @type {string} */ name) => {
-      const body = new RegExp(`(Timed|Polled)${name} {[^}]*`).exec(rust("timed.rs"))?.[0] ?? "";
+      const body = new RegExp(`(Timed|Polled|Packet)${name} {[^}]*`).exec(rust("timed.rs"))?.[0] ?? "";
       return [...body.matchAll(/\w+ = \d+/g)].map(([field]) => `uint64 ${camel(field)}`);
     };
     const fieldsOf = (/** @type {string} */ body) =>

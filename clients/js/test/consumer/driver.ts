@@ -126,6 +126,17 @@ function play(joined: typeof match) {
   predictor = new Predictor(0n, (sum, amount: bigint) => sum + amount);
   match.on("state", printState);
   if (match.state) printState(match.state);
+  match.on("packet", ({ seat, channel, isPrivate, isReliable, data }) => {
+    print("packet", seat, channel, Number(isPrivate), Number(isReliable), hex(data));
+  });
+  match.on("gap", ({ seat }) => print("gap", seat ?? "-"));
+  match.on("throttled", (count) => print("throttled", count));
+}
+
+async function sendPackets([recipients, reliable, channel, data, count = "1"]: string[]): Promise<string> {
+  const to = recipients === "all" ? undefined : recipients === "leader" ? "leader" : recipients.split(",").map(Number);
+  for (let sent = 0; sent < Number(count); sent++) match.sendPacket(Number(channel), bytes(data), { to, unreliable: reliable === "0" });
+  return "-";
 }
 
 function printState(state: NonNullable<typeof match.state>) {
@@ -157,6 +168,8 @@ const withOutcome: Record<string, (args: string[]) => Promise<string>> = {
   rows,
   join: () => join(matches.Tally, 0n),
   join_turns: ([matchId]) => join(matches.Turns, BigInt(matchId)),
+  join_packets: ([matchId]) => join(matches.Voice, BigInt(matchId)),
+  packet: sendPackets,
   leave: () => world.leave().then(() => "-"),
   account: async () => hex(client.account),
   is_new: async () => String(client.isNewAccount),

@@ -1,6 +1,7 @@
 /** Each marked line must fail to compile, which shows that the declarations are not `any`. */
 
 import type { Client } from "linkstead";
+import type { Match } from "linkstead/match.js";
 import { subscribe } from "linkstead/view.js";
 
 import { Probe, withModules } from "./conformance.js";
@@ -33,4 +34,12 @@ export async function misuseMethods(plain: Client) {
   // @ts-expect-error A 64-bit number is a bigint.
   const number: number = (await client.Probe.purse()).number;
   return client.reconnect() && number;
+}
+
+export function misusePackets(match: Match<unknown, unknown, unknown, unknown>) {
+  // @ts-expect-error The recipients are the leader or seats.
+  match.sendPacket(1, new Uint8Array(), { to: "all" });
+  // @ts-expect-error A gap may have no seat.
+  match.on("gap", ({ seat }) => seat.toFixed());
+  match.on("packet", ({ seat, data }) => match.sendPacket(1, data, { to: [seat], unreliable: true }));
 }
